@@ -2,7 +2,7 @@
 export default {
   base: "./",
   build: {
-    outDir: "../operator/faultlab_operator/http/observatory/page",
+    outDir: "../operator/faultlab_operator/http/web_ui/page",
     emptyOutDir: true,
     modulePreload: { polyfill: false },
     target: "es2022",

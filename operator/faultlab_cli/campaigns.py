@@ -17,7 +17,7 @@ from faultlab.sim.campaign import CampaignTally, run_campaign
 from faultlab.sim.case import CASE_FILE, DIAGRAM_FILE, TRACE_FILE, Case, read_case, shrink_case, write_case
 from faultlab.sim.hosted.run import HostedCase
 from faultlab.sim.outcome import SimulationOutcome
-from faultlab.sim.simulation import SimulationSpec
+from faultlab.sim.spec import SimulationSpec
 from faultlab_cli.errors import CliError
 from faultlab_cli.terminal.documents import Output, print_document
 from faultlab_kube.errors import InputError

@@ -18,7 +18,7 @@ from faultlab_cli.terminal.escaping import escape_controls
 COMMANDS: lazy_commands.Sections = {
     "Run and judge": {
         "run": "commands.runs:run",
-        "try": "commands.survey:try_namespace",
+        "try": "commands.discovery:try_namespace",
         "scenarios": "commands.library:scenarios",
         "faults": "commands.library:faults",
         "report": "commands.runs:report",

@@ -103,7 +103,7 @@ def _log_to_stderr(debug: bool) -> None:
 def _print_page_link(settings: Settings) -> None:
     """Prints the URL of the web UI, including the token that enables its actions."""
     # Not at the top, because these import kopf, which must come after `defer_unused_libraries`.
-    from faultlab_operator.http.observatory.link import build_page_link
+    from faultlab_operator.http.web_ui.link import build_page_link
     from faultlab_operator.kube.connection import find_connection
 
     print(asyncio.run(build_page_link(find_connection(os.environ), settings)))

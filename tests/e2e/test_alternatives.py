@@ -8,7 +8,7 @@ import yaml
 
 from faultlab_cli.alternatives.variants import RunRequest, build_alternatives
 from faultlab_cli.library import SCENARIOS
-from faultlab_operator.judge.declared import find_check_for_anomaly
+from faultlab_operator.judge.check_registry import find_check_for_anomaly
 
 from tests.e2e.lab import Lab
 from tests.e2e.proof import RUN_TIMEOUT_S, passes

@@ -11,7 +11,7 @@ from typing import Any
 import httpx
 import pytest
 
-from faultlab.contract.observatory import TOKEN_HEADER
+from faultlab.contract.web_ui import TOKEN_HEADER
 
 from tests.e2e.kind_lab import KindLab
 from tests.e2e.lab import ROOT, SYSTEM_NAMESPACE

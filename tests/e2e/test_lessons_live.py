@@ -9,7 +9,7 @@ import pytest
 
 from faultlab.course import catalogue, play
 from faultlab.course.run import Run
-from faultlab_cli.learn import live, sitting
+from faultlab_cli.learn import lesson_flow, live
 from faultlab_cli.learn.dialogue import Dialogue
 from faultlab_operator.course.stored import read_lesson_run
 
@@ -51,7 +51,9 @@ def test_a_lesson_is_played_live_with_each_answer(
             monkeypatch.setattr(sys, "stdin", io.StringIO(f"{predicted + 1}\n{observed + 1}\n"))
             dialogue, remaining = Dialogue(), iter(both)
             with dialogue.console.capture() as captured:
-                sitting.take_lesson(lesson, both[0].settings, lambda _, runs=remaining: next(runs), dialogue)  # type: ignore[misc]
+                lesson_flow.take_lesson(
+                    lesson, both[0].settings, lambda _, runs=remaining: next(runs), dialogue
+                )  # type: ignore[misc]
             text = " ".join(captured.get().split())
             assert " ".join(outcome.predictions[predicted].paragraphs) in text
             assert outcome.too_simple in text

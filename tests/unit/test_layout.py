@@ -165,7 +165,7 @@ def test_a_small_protocol_is_a_folder_and_a_line_in_a_table() -> None:
         homes |= {package / "course" / part for part in ("experiments", "exercises", "sandbox")}
         modules = [path for path in package.rglob("*.py") if not homes & {*path.parents}]
         found = {str(path.relative_to(package)) for path in modules if named.search(path.read_text())}
-        assert found - {"load/dialects/__init__.py", "__init__.py"} == {"systems/__init__.py"}
+        assert found - {"load/drivers/__init__.py", "__init__.py"} == {"systems/__init__.py"}
 
 
 def test_the_operators_general_rooms_know_no_fault() -> None:

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { anchors, moved } from "../node_modules/.tried/model/align.js";
 import { History } from "../node_modules/.tried/model/history.js";
 
-const file = new URL("../../tests/unit/operator/http/observatory-example.json", import.meta.url);
+const file = new URL("../../tests/unit/operator/http/web-ui-example.json", import.meta.url);
 const { changes } = JSON.parse(readFileSync(file, "utf8"));
 
 test("runs meet where their first faults began", () => {

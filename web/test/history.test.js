@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { History, laneKey } from "../node_modules/.tried/model/history.js";
 import { apply, clashes, EMPTY, standing } from "../node_modules/.tried/model/state.js";
 
-const file = new URL("../../tests/unit/operator/http/observatory-example.json", import.meta.url);
+const file = new URL("../../tests/unit/operator/http/web-ui-example.json", import.meta.url);
 const { changes } = JSON.parse(readFileSync(file, "utf8"));
 const SYSTEM = changes.find((one) => one.type === "system").id;
 const LOAD = changes.find((one) => one.type === "load").id;

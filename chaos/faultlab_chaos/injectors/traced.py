@@ -19,7 +19,7 @@ from faultlab_chaos.contract.wire import (
     Trigger,
 )
 from faultlab_chaos.errors import ChaosError, ContainerNotFound, RequestRefused
-from faultlab_chaos.tracing.holds import Attacher, Attachment, Report, describe_stray_tracer
+from faultlab_chaos.tracing.attachments import Attacher, Attachment, Report, describe_stray_tracer
 
 MAX_PODS: Final = 16
 MAX_FAILPOINT_LENGTH: Final = 63

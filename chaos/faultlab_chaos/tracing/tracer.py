@@ -10,7 +10,7 @@ from contextlib import suppress
 from itertools import chain
 from typing import Any
 
-from faultlab_chaos.tracing import moments, tracee
+from faultlab_chaos.tracing import failpoints, tracee
 from faultlab_chaos.tracing.effects.base import Effect, EffectRefused
 from faultlab_chaos.tracing.processes import (
     find_ancestors,
@@ -165,7 +165,7 @@ class Tracer:
             if reason == SYSCALL_STOP:
                 self._on_system_call(thread)
             elif reason == signal.SIGWINCH:
-                self._on_failpoint(moments.read_reported_code(Tracee(thread, 0)))
+                self._on_failpoint(failpoints.read_reported_code(Tracee(thread, 0)))
             elif reason >> 8 == _EVENT_EXEC:
                 self._on_exec(thread)
             elif reason in _HARDWARE_FAULTS:

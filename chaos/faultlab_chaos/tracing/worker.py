@@ -24,7 +24,7 @@ import time
 from contextlib import suppress
 from typing import Any
 
-from faultlab_chaos.tracing import moments
+from faultlab_chaos.tracing import failpoints
 from faultlab_chaos.tracing.architectures import UNSUPPORTED
 from faultlab_chaos.tracing.effects.base import Effect, EffectRefused
 from faultlab_chaos.tracing.effects.table import EFFECTS
@@ -80,7 +80,7 @@ class Worker:
         self._watchdog = _Watchdog()
         self._watchdog.set(time.monotonic() + 3 * GRACE_S)
         self._tracer = Tracer(process, start_ticks, self._on_failpoint)
-        self._flags = moments.FlagPages(process)
+        self._flags = failpoints.FlagPages(process)
         self._leases: dict[int, _Lease] = {}
         self._pausing: list[int] = []
         """Requests that are answered once every thread has stopped."""
@@ -164,11 +164,11 @@ class Worker:
         """Passes the active effects to the tracer, and the awaited failpoints to the program."""
         leases = self._leases.values()
         self._tracer.configure([lease.effect for lease in leases if lease.active])
-        self._flags.write([moments.to_code(lease.failpoint) for lease in leases if not lease.active])
+        self._flags.write([failpoints.to_code(lease.failpoint) for lease in leases if not lease.active])
 
     def _on_failpoint(self, code: int) -> None:
         for name, lease in self._leases.items():
-            if lease.active or moments.to_code(lease.failpoint) != code:
+            if lease.active or failpoints.to_code(lease.failpoint) != code:
                 continue
             lease.reached += 1
             if lease.reached == lease.nth:

@@ -9,6 +9,7 @@ from typing import Any
 from aiohttp import web
 
 from faultlab_embedded.apiserver.duplicate_fields import find_duplicate_fields
+from faultlab_embedded.apiserver.encoders import ObjectEncoder, choose_encoder
 from faultlab_embedded.apiserver.formats import (
     Object,
     ResponseFormat,
@@ -22,7 +23,6 @@ from faultlab_embedded.apiserver.paging import check_get_version, check_list_ver
 from faultlab_embedded.apiserver.patching import APPLY_PATCH, parse_apply_body, read_patch
 from faultlab_embedded.apiserver.pod_access import ACCESS_COLUMN, ACCESS_WARNING, is_describe
 from faultlab_embedded.apiserver.settings import ApiServerSettings
-from faultlab_embedded.apiserver.shapes import ObjectEncoder, choose_encoder
 from faultlab_embedded.apiserver.target import Target, parse_flag, parse_integer, parse_write_options
 from faultlab_embedded.apiserver.watch import WatchStream
 from faultlab_embedded.store.deletion import JOBS, ORPHANS_WARNING

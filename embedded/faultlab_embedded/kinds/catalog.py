@@ -55,7 +55,7 @@ _SELECTABLE = {
     "involvedObject.apiVersion involvedObject.resourceVersion involvedObject.fieldPath reason "
     "reportingComponent source type",
     "jobs": "status.successful",
-    "namespaces": "status.compute_phase",
+    "namespaces": "status.phase",
     "nodes": "spec.unschedulable",
     "pods": "spec.nodeName spec.restartPolicy spec.schedulerName spec.serviceAccountName spec.hostNetwork "
     "status.phase status.podIP status.nominatedNodeName",

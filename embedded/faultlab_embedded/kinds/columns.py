@@ -302,7 +302,7 @@ BUILTIN_COLUMNS: dict[str, Sequence[Column]] = {
         Column("Data", _make_count_cell(".data")),
         AGE,
     ),
-    "namespaces": (NAME, Column("Status", _make_list_cell(".status.compute_phase")), AGE),
+    "namespaces": (NAME, Column("Status", _make_list_cell(".status.phase")), AGE),
     "nodes": (
         NAME,
         Column("Status", _format_node_status),

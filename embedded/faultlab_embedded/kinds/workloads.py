@@ -15,7 +15,7 @@ from faultlab_embedded.kinds.checks import (
     check_selector_and_template,
 )
 from faultlab_embedded.kinds.core import check_claim
-from faultlab_embedded.kinds.podchecks import RESTART_POLICIES, check_template
+from faultlab_embedded.kinds.pod_validation import RESTART_POLICIES, check_template
 from faultlab_embedded.store import names
 from faultlab_embedded.store.errors import FieldError
 from faultlab_embedded.store.strategy import Object

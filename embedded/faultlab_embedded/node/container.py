@@ -23,11 +23,11 @@ from faultlab_embedded.node.attachment import Attachment, OutputBroadcaster
 from faultlab_embedded.node.backoff import BackOff
 from faultlab_embedded.node.context import NodeContext
 from faultlab_embedded.node.environment import ConfigError, build_container_environment
+from faultlab_embedded.node.pod_context import PodContext, prepare_launch
 from faultlab_embedded.node.runtime import commands, hooks, probes, state_file
 from faultlab_embedded.node.runtime.launch import ContainerLaunch, ExecSpec, Process, StartFailed
 from faultlab_embedded.node.status import IMAGE_SUBSTITUTED, ContainerState, build_waiting_state, now
 from faultlab_embedded.node.storage.image_files import copy_contents
-from faultlab_embedded.node.surroundings import PodContext, prepare_launch
 
 Object = Mapping[str, Any]
 _RETRY_DELAYS_S = (0.2, 0.5, 1.0, 2.0, 5.0)

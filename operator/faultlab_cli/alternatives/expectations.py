@@ -76,7 +76,7 @@ def _expect_anomaly(expect: list[Document], anomaly: str) -> None:
 
 def _find_violated_checks(expect: list[Document], anomaly: str) -> list[Document]:
     """Returns the entries for the check that this anomaly violates."""
-    from faultlab_operator.judge.declared import find_check_for_anomaly
+    from faultlab_operator.judge.check_registry import find_check_for_anomaly
 
     return _find_entries(expect, "check", find_check_for_anomaly(anomaly))
 

@@ -115,7 +115,7 @@ def build_alternatives(scenario: Document, request: RunRequest) -> list[Variant]
 
 def _build_alternative(scenario: Document, alternative: Document, request: RunRequest) -> Document:
     """Returns an alternative's manifest: another scenario that it names, or this one with its settings."""
-    from faultlab_operator.judge.lesson.remedies import merge_settings
+    from faultlab_operator.judge.summary.remedies import merge_settings
 
     if alternative.get("scenario"):
         other = _find_other_scenario(alternative["scenario"], request)

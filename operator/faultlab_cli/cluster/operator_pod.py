@@ -14,7 +14,7 @@ from typing import TypeVar
 
 import httpx
 
-from faultlab.contract.observatory import TOKEN_HEADER, derive_page_token
+from faultlab.contract.web_ui import TOKEN_HEADER, derive_page_token
 from faultlab_cli.cluster.kube import ApiError, Document, Kube, Unreachable
 from faultlab_cli.cluster.operator_route import CLI_HEADERS as CLI_HEADERS
 from faultlab_cli.cluster.operator_route import PORT as PORT

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import msgspec
 
-from faultlab.contract.observatory import Lab
+from faultlab.contract.web_ui import Lab
 from faultlab_cli.cluster.kube import connect
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.errors import CliError

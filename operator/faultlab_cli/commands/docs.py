@@ -4,7 +4,7 @@ from typing import Annotated, Final
 
 import typer
 
-from faultlab_cli.docs import pages, showing, topics
+from faultlab_cli.docs import display, pages, topics
 from faultlab_cli.errors import CliError
 from faultlab_cli.terminal import browser
 
@@ -46,21 +46,21 @@ def docs(
     if port and not serve:
         raise CliError("--port applies only to --serve: add it, or leave --port out")
     anchor, *others = _find_anchors(" ".join(topic or ()))
-    has_site = showing.has_site(anchor)
+    has_site = display.has_site(anchor)
     if serve:
         if not has_site:
-            raise CliError(showing.NOT_BUILT_MESSAGE)
-        showing.serve(anchor, port, browser.can_open_browser())
+            raise CliError(display.NOT_BUILT_MESSAGE)
+        display.serve(anchor, port, browser.can_open_browser())
         return
     in_browser = has_site and not text and browser.can_open_browser()
-    if in_browser and showing.needs_server(anchor):
-        showing.serve(anchor, 0, open_browser=True)
+    if in_browser and display.needs_server(anchor):
+        display.serve(anchor, 0, open_browser=True)
     elif in_browser:
-        showing.open_site(anchor)
-        typer.echo(f"{showing.build_url(anchor)}\nIf the browser cannot read it, add --serve.")
+        display.open_site(anchor)
+        typer.echo(f"{display.build_url(anchor)}\nIf the browser cannot read it, add --serve.")
     else:
-        showing.print_markdown(anchor)
-        location = showing.build_url(anchor) if has_site else pages.manual_folder() / anchor.page.path
+        display.print_markdown(anchor)
+        location = display.build_url(anchor) if has_site else pages.manual_folder() / anchor.page.path
         typer.echo(f"\nFrom {location}", err=True)
     if others:
         typer.echo(f"See also: {', '.join(other.name for other in others[:MAX_SEE_ALSO])}", err=True)

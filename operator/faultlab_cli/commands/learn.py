@@ -141,7 +141,7 @@ def _check_scenario(file: str, scenario: str) -> None:
 
 def _take_lesson(name: str, overrides: dict[str, str], seed: int | None, *, live: bool) -> None:
     from faultlab.course import catalogue, play
-    from faultlab_cli.learn import listing, progress, runs, sitting
+    from faultlab_cli.learn import lesson_flow, listing, progress, runs
     from faultlab_cli.learn.dialogue import Dialogue, StudentQuit
 
     is_file = name.endswith(".toml")
@@ -162,7 +162,7 @@ def _take_lesson(name: str, overrides: dict[str, str], seed: int | None, *, live
 
     dialogue = Dialogue()
     try:
-        sitting.take_lesson(
+        lesson_flow.take_lesson(
             lesson,
             settings,
             lambda run_settings: runs.run_lesson(lesson, run_settings, chosen_seed, live=live),
@@ -174,6 +174,6 @@ def _take_lesson(name: str, overrides: dict[str, str], seed: int | None, *, live
     if is_file:
         return
     progress.mark_done("lessons", name)
-    sitting.offer_variations(lesson, dialogue)
+    lesson_flow.offer_variations(lesson, dialogue)
     if next_name := listing.next_lesson(play.contents(), progress.read_done("lessons"), after=name):
         dialogue.suggest_command(f"Next: {catalogue.load(next_name).title}", f"faultlab learn {next_name}")

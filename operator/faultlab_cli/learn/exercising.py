@@ -11,7 +11,7 @@ from rich.text import Text
 from faultlab.course.exercises import Exercise, catalogue
 from faultlab.course.exercises.checking import Result
 from faultlab_cli.errors import CliError
-from faultlab_cli.learn import answer, progress
+from faultlab_cli.learn import progress, submission
 from faultlab_cli.learn.dialogue import Dialogue, StudentQuit
 from faultlab_cli.learn.stepper import print_steps, step_through
 from faultlab_cli.terminal.escaping import escape_controls
@@ -43,7 +43,7 @@ class ExerciseSession:
             dialogue.suggest_command(
                 "Open this new file in your editor:" if created else "Your code is in:", str(self._path)
             )
-        self._check(answer.read(self._path))
+        self._check(submission.read(self._path))
         if not watches:
             return self._has_passed
         try:
@@ -98,7 +98,7 @@ class ExerciseSession:
         previous = self._checked_source
         while not _is_typed_within(_POLL_S):
             try:
-                latest = answer.read(self._path)
+                latest = submission.read(self._path)
             except OSError:
                 continue  # Many editors save by replacing the file.
             if (
@@ -121,9 +121,9 @@ class ExerciseSession:
 
     def _check(self, source: bytes) -> None:
         """Checks this version of the student's code, and prints the result."""
-        dialogue, code = self._dialogue, answer.decode(source)
+        dialogue, code = self._dialogue, submission.decode(source)
         dialogue.print_paragraphs(f"Running {self._path} ...", style="dim")
-        result = answer.check_in_subprocess(self._exercise.name, code)
+        result = submission.check_in_subprocess(self._exercise.name, code)
         self._checked_source, self._result = source, result
         if result.run:
             dialogue.print_paragraphs(

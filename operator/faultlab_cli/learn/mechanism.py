@@ -25,7 +25,7 @@ from faultlab.course.mechanism import (
     Timeline,
     make_row,
 )
-from faultlab_cli.learn.pictures import STYLES
+from faultlab_cli.learn.diagrams import STYLES
 
 CHANGE_MARKER: Final = "*"
 _AXIS_CHARACTERS: Final = 24

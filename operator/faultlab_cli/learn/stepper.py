@@ -8,9 +8,9 @@ from rich.text import Text
 
 from faultlab.course.run import Run, Step
 from faultlab.course.texts import format_duration
+from faultlab_cli.learn.diagrams import draw_diagram
 from faultlab_cli.learn.dialogue import Dialogue, create_reading_console
 from faultlab_cli.learn.mechanism import CHANGE_MARKER, is_same_state, render_state
-from faultlab_cli.learn.pictures import draw_diagram
 
 AUTOPLAY_STEP_S: Final = 2.5
 """How long each step is shown while the run plays by itself."""

@@ -7,11 +7,11 @@ import msgspec
 
 from faultlab.contract.run import VerdictDocument
 from faultlab.history import write_events
+from faultlab.maelstrom.formatting import SECOND, excerpt, format_seconds
 from faultlab.maelstrom.judge.scene import Scene, build_overview, render_scene
 from faultlab.maelstrom.judge.verdict import Judgement
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.journal import LogLine, Message
-from faultlab.maelstrom.words import SECOND, excerpt, format_seconds
 from faultlab.sim.diagram import Headline
 from faultlab_cli.maelstrom.tables import Tables
 from faultlab_cli.runs.artifacts import HISTORY_FILE, REPORT_FILE, VERDICT_FILE

@@ -8,8 +8,8 @@ from typing import Final
 
 import msgspec
 
-from faultlab.contract.lesson import Summary
 from faultlab.contract.run import Verdict
+from faultlab.contract.summary import Summary
 from faultlab_cli.maelstrom.document import TONES, WORLD
 from faultlab_cli.resources.tables import print_columns
 from faultlab_cli.runs.artifacts import REPORT_FILE, VERDICT_FILE

@@ -4,11 +4,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from faultlab.contract.run import TableRecord
+from faultlab.maelstrom.formatting import excerpt, format_seconds
 from faultlab.maelstrom.judge.scene import Scene
 from faultlab.maelstrom.judge.verdict import Judgement
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.journal import Message
-from faultlab.maelstrom.words import excerpt, format_seconds
 
 MAX_CELL_LENGTH: Final = 5_000
 """The limit, in characters, for one node's lost values. The evidence in verdict.json has all of them."""

@@ -8,9 +8,9 @@ from typing import Any, Final
 from faultlab.checker.isolation.levels import Order, Rule
 from faultlab_cli.library import SCENARIOS
 from faultlab_cli.reference.fields import SCENARIO, parse_documents, to_flow_yaml
+from faultlab_operator.judge.check_registry import SYSTEM_MEASURES
 from faultlab_operator.judge.checks.general import CHECKS, collect_system_checks
 from faultlab_operator.judge.checks.levels import CHECKED_LEVELS
-from faultlab_operator.judge.declared import SYSTEM_MEASURES
 from faultlab_operator.judge.expectations import ALWAYS_CHECKED
 from faultlab_operator.judge.figures.catalog import FIGURES
 from faultlab_operator.judge.invariants import INVARIANTS

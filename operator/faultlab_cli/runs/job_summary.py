@@ -6,8 +6,8 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import quote, urlsplit
 
-from faultlab.contract.lesson import Summary, Tone
 from faultlab.contract.run import VerdictDocument
+from faultlab.contract.summary import Summary, Tone
 from faultlab_cli.runs.artifacts import REPORT_FILE
 from faultlab_cli.terminal.escaping import escape_controls, single_line
 from faultlab_operator.common.formatting import format_quantity
@@ -18,8 +18,8 @@ from faultlab_operator.common.presentation import (
     classify_harm,
     get_check_state,
 )
-from faultlab_operator.judge.lesson.stored import get_summary
-from faultlab_operator.judge.released import upgrade_verdict
+from faultlab_operator.judge.legacy_verdicts import upgrade_verdict
+from faultlab_operator.judge.summary.stored import get_summary
 from faultlab_operator.runs.lead import format_quotes, read_quotes
 
 MARKS: Final[dict[Tone, str]] = {

@@ -14,13 +14,13 @@ from xml.etree import ElementTree
 
 import msgspec
 
-from faultlab.contract.lesson import Summary
 from faultlab.contract.run import SIMULATION, CheckRecord, VerdictDocument
+from faultlab.contract.summary import Summary
 from faultlab_cli.terminal.escaping import escape_controls
 from faultlab_operator.common.formatting import format_quantity
 from faultlab_operator.common.presentation import REMEDIES_HEADING
-from faultlab_operator.judge.lesson.stored import get_summary
 from faultlab_operator.judge.steady.evidence import build_evidence_tables
+from faultlab_operator.judge.summary.stored import get_summary
 from faultlab_operator.runs.lead import format_quotes, read_quotes
 
 VALIDITY_CASE: Final = "the run counts"

@@ -14,8 +14,8 @@ from typing import Final
 from rich.console import Console
 from rich.text import Text
 
-from faultlab.contract.lesson import Summary
 from faultlab.contract.run import CheckRecord, VerdictDocument
+from faultlab.contract.summary import Summary
 from faultlab_cli.runs.artifacts import REPORT_FILE
 from faultlab_cli.runs.outcome import NextStep, Outcome
 from faultlab_cli.runs.summary import MARKS, print_verdict
@@ -24,7 +24,7 @@ from faultlab_cli.terminal.escaping import single_line
 from faultlab_cli.terminal.line_budget import Paragraph, fit_paragraphs
 from faultlab_operator.common.formatting import format_count, join_names
 from faultlab_operator.common.presentation import CheckState, get_check_state
-from faultlab_operator.judge.declared import get_declaration
+from faultlab_operator.judge.check_registry import get_declaration
 from faultlab_operator.judge.doubts import (
     ABORTED,
     DOUBTS,
@@ -34,9 +34,9 @@ from faultlab_operator.judge.doubts import (
     NOT_STARTED,
 )
 from faultlab_operator.judge.expectations import ANOMALY_OCCURRED
-from faultlab_operator.judge.lesson.happened import select_failures
-from faultlab_operator.judge.lesson.stored import get_summary
-from faultlab_operator.judge.released import upgrade_verdict
+from faultlab_operator.judge.legacy_verdicts import upgrade_verdict
+from faultlab_operator.judge.summary.outcome import select_failures
+from faultlab_operator.judge.summary.stored import get_summary
 from faultlab_operator.runs.lead import Quote, read_quotes
 
 MAX_LINES: Final = 20

@@ -11,8 +11,8 @@ from rich.panel import Panel
 from rich.table import Table
 from rich.text import Text
 
-from faultlab.contract.lesson import Summary, Tone
 from faultlab.contract.run import PartRecord, VerdictDocument
+from faultlab.contract.summary import Summary, Tone
 from faultlab_cli.runs.heat import print_heat
 from faultlab_cli.terminal.fitted_table import build_fitted_table
 from faultlab_operator.common.formatting import format_quantity
@@ -24,9 +24,9 @@ from faultlab_operator.common.presentation import (
     get_check_state,
     list_statistics,
 )
-from faultlab_operator.judge.lesson.stored import get_summary
-from faultlab_operator.judge.released import upgrade_verdict
+from faultlab_operator.judge.legacy_verdicts import upgrade_verdict
 from faultlab_operator.judge.steady.evidence import build_evidence_tables
+from faultlab_operator.judge.summary.stored import get_summary
 from faultlab_operator.report.traffic import build_traffic_tables
 
 COLOURS: Final[dict[Tone, str]] = {

@@ -8,7 +8,7 @@ from msgspec import structs
 
 from faultlab.contract.run import CutEdge, FaultRecord
 from faultlab.sim.topologies import grudge_to_cut
-from faultlab.systems.raft.simulation.world import RaftSimulation
+from faultlab.systems.raft.simulation.cluster import RaftSimulation
 from faultlab_cli.simulated.network_faults import DegradedLinks
 from faultlab_operator.core import Key
 from faultlab_operator.faults import network
@@ -18,7 +18,7 @@ from faultlab_operator.faults.network.resource import NetworkFault
 from faultlab_operator.faults.partition.resource import NetworkPartition, NetworkPartitionSpec
 from faultlab_operator.faults.partition.selection import select
 from faultlab_operator.resources.duration import Duration
-from faultlab_operator.scenario.world import ObservedFault
+from faultlab_operator.scenario.environment import ObservedFault
 
 
 def find_unsupported(kind: str, spec: Mapping[str, Any]) -> list[str]:

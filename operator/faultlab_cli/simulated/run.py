@@ -33,10 +33,10 @@ from faultlab_operator.runs.record import ARTIFACTS
 from faultlab_operator.runs.recorder import Recorder
 from faultlab_operator.scenario.collection.run_events import record_step, record_warnings
 from faultlab_operator.scenario.dry_run import describe_refusal, find_unsupported_expectations
+from faultlab_operator.scenario.environment import Progress
 from faultlab_operator.scenario.manifests import build_all_manifests
 from faultlab_operator.scenario.phases import plan
 from faultlab_operator.scenario.resource import Scenario
-from faultlab_operator.scenario.world import Progress
 
 DEFAULT_SEED = 1
 DEFAULT_NAMESPACE = "faultlab"

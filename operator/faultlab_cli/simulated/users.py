@@ -17,13 +17,13 @@ from faultlab.contract.load import LoadConfig, LoadOffer, LoadStatus
 from faultlab.contract.member import PeerAddress
 from faultlab.load.change_log import ChangeLog
 from faultlab.load.client import LoadClient
-from faultlab.load.dialects.contract import Indefinite, NotSent, Reply
+from faultlab.load.drivers.contract import Indefinite, NotSent, Reply
 from faultlab.load.plan import describe_met_stop_condition, multiplier_at
 from faultlab.load.recorder import history_path
 from faultlab.load.worker import StoreWorker
 from faultlab.runtime.resp.encoder import Result
 from faultlab.systems.raft.kv.commands import COMMANDS, prepare
-from faultlab.systems.raft.simulation.world import RaftSimulation
+from faultlab.systems.raft.simulation.cluster import RaftSimulation
 
 ONE_WAY_NS = 150_000
 """The one-way delay between a client and a member."""

@@ -12,9 +12,9 @@ from faultlab.sim.hardware.clocks import MachineClock
 from faultlab.sim.hardware.network import NetworkOptions
 from faultlab.sim.streams import RandomStreams
 from faultlab.systems.raft.rules import Rule, parse_rule
+from faultlab.systems.raft.simulation.cluster import RaftSimulation
 from faultlab.systems.raft.simulation.options import DiskOptions, Options
 from faultlab.systems.raft.simulation.supervisor import Supervisor
-from faultlab.systems.raft.simulation.world import RaftSimulation
 from faultlab_cli.errors import CliError
 from faultlab_cli.simulated.faults import SimulatedFaults, find_unsupported
 from faultlab_cli.simulated.users import SimulatedLoad
@@ -28,18 +28,7 @@ from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.runs.errors import ScenarioError
 from faultlab_operator.runs.record import HISTORY_FILE, history_bytes, write_record
 from faultlab_operator.runs.recorder import Recorder
-from faultlab_operator.scenario.manifests import (
-    build_fault_manifest,
-    build_load_manifest,
-    build_system_manifest,
-    get_all_systems,
-    get_load_name,
-    get_loaded_system,
-)
-from faultlab_operator.scenario.nemesis.plan import find_plan_errors
-from faultlab_operator.scenario.resource import Scenario
-from faultlab_operator.scenario.run_record import LoadInfo, build_run_record
-from faultlab_operator.scenario.world import (
+from faultlab_operator.scenario.environment import (
     Action,
     ApplyLoad,
     ApplySystem,
@@ -57,6 +46,17 @@ from faultlab_operator.scenario.world import (
     OfferAtMost,
     Progress,
 )
+from faultlab_operator.scenario.manifests import (
+    build_fault_manifest,
+    build_load_manifest,
+    build_system_manifest,
+    get_all_systems,
+    get_load_name,
+    get_loaded_system,
+)
+from faultlab_operator.scenario.nemesis.plan import find_plan_errors
+from faultlab_operator.scenario.resource import Scenario
+from faultlab_operator.scenario.run_record import LoadInfo, build_run_record
 from faultlab_operator.systems.raft.children import (
     build_initial_membership,
     build_raft_config,

@@ -12,15 +12,15 @@ import typer
 from rich.console import Console
 from rich.text import Text
 
-from faultlab.contract.observatory import Lab, Mark
+from faultlab.contract.web_ui import Lab, Mark
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.live import ALARM_STYLE, EVENT_STYLES
 from faultlab_cli.terminal.documents import Output, to_yaml
 from faultlab_cli.terminal.escaping import escape_json, single_line
-from faultlab_cli.terminal.in_order import ReorderBuffer
+from faultlab_cli.terminal.reorder_buffer import ReorderBuffer
+from faultlab_cli.watching.marks import MarkExtractor, namespace_of
 from faultlab_cli.watching.stream import OPERATOR_HISTORY_S, ConnectionChange, Feed, follow, read_until_now
-from faultlab_cli.watching.words import MarkExtractor, namespace_of
 
 REORDER_DELAY_S: Final = 0.4
 """The delay of each line when following, because simultaneous events from several pods arrive out of order.

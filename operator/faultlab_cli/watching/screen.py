@@ -13,7 +13,7 @@ from rich.live import Live
 from rich.text import Text
 
 from faultlab_cli.cluster.operator_pod import OperatorPod
-from faultlab_cli.watching.picture import MAX_LANE_WIDTH, SLOT_MS, draw
+from faultlab_cli.watching.rendering import MAX_LANE_WIDTH, SLOT_MS, draw
 from faultlab_cli.watching.state import LabState
 from faultlab_cli.watching.stream import ConnectionChange, Feed, follow, read_until_now
 

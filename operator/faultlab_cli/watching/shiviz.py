@@ -13,10 +13,10 @@ from collections.abc import Iterable
 from typing import Final
 
 from faultlab.contract.clocks import host_labels
-from faultlab.contract.observatory import Mark
+from faultlab.contract.web_ui import Mark
 from faultlab_cli.errors import CliError
 from faultlab_cli.terminal.escaping import single_line
-from faultlab_cli.watching.words import namespace_of
+from faultlab_cli.watching.marks import namespace_of
 
 HEADER: Final = r"(?<event>.*)\n(?<host>\S*) (?<clock>{.*})" + "\n\n"
 """The start of the file: its pattern, here ShiViz's default, and an empty delimiter of executions."""

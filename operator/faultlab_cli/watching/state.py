@@ -5,7 +5,7 @@ from typing import Any, Final, Literal, TypeAlias
 
 import msgspec
 
-from faultlab.contract.observatory import (
+from faultlab.contract.web_ui import (
     Change,
     Fault,
     Gone,
@@ -18,7 +18,7 @@ from faultlab.contract.observatory import (
     System,
     Tick,
 )
-from faultlab_cli.watching.words import namespace_of
+from faultlab_cli.watching.marks import namespace_of
 
 MAX_HISTORY_LENGTH: Final = 2400
 """How many changes of one member, and ticks of one load, are kept. That is ten minutes of ticks."""

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple, TypeAlias
 import httpx
 import msgspec
 
-from faultlab.contract.observatory import Change
+from faultlab.contract.web_ui import Change
 from faultlab_cli.cluster.kube import ApiError, Unreachable
 from faultlab_cli.cluster.operator_pod import OperatorPod, OperatorUnavailable
 from faultlab_cli.errors import CliError

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 from typing import assert_never
 
-from faultlab.contract.lesson import Unit
+from faultlab.contract.summary import Unit
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 
 

@@ -2,8 +2,8 @@
 
 from typing import Final, Literal
 
-from faultlab.contract.lesson import Figure, Summary
 from faultlab.contract.run import CheckRecord, ServiceRecord, VerdictDocument
+from faultlab.contract.summary import Figure, Summary
 from faultlab_operator.common.formatting import (
     format_milliseconds,
     format_number,

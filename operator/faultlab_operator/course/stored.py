@@ -15,11 +15,11 @@ from faultlab.contract.run import RunEvent, VerdictDocument
 from faultlab.course.errors import CourseError
 from faultlab.course.facts.clients import client_facts, consistency_facts, write_rate
 from faultlab.course.run import Run, Step, Value
-from faultlab_operator.course.answers import ClientPanels
+from faultlab_operator.course.client_panels import ClientPanels
+from faultlab_operator.course.cues import LEAD_IN_NS, pick_cues
 from faultlab_operator.course.followed_key import FollowedKey, has_store_history
-from faultlab_operator.course.moments import LEAD_IN_NS, pick_cues
-from faultlab_operator.course.pictures import StepBuilder
 from faultlab_operator.course.schedule import FollowedTransactions
+from faultlab_operator.course.step_builder import StepBuilder
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.windows import to_history_ns
 from faultlab_operator.loads.transactions import Transactions

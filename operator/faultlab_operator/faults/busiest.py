@@ -9,7 +9,7 @@ from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.traffic_sampler import TrafficSampler, make_sampled_pod
-from faultlab_operator.metering.survey import TrafficAnalysis
+from faultlab_operator.metering.analysis import TrafficAnalysis
 from faultlab_operator.metering.traces import Pod
 from faultlab_operator.services import Services
 

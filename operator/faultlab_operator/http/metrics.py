@@ -12,9 +12,9 @@ from prometheus_client import CollectorRegistry, generate_latest
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily, Metric
 
 from faultlab.contract.load import LATENCY_BOUNDS_S, LoadStatus
-from faultlab.contract.observatory import Fault, Holds, Load, Run, Spread, System
+from faultlab.contract.web_ui import Fault, Holds, Load, Run, Spread, System
 from faultlab_operator.core import WorkQueue
-from faultlab_operator.http.observatory.lab_snapshot import LabDocument, LabSnapshots
+from faultlab_operator.http.web_ui.lab_snapshot import LabDocument, LabSnapshots
 
 
 class HistogramValue(NamedTuple):

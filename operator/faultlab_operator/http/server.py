@@ -31,14 +31,14 @@ from faultlab_operator.http.fault_support import FaultSupportReport
 from faultlab_operator.http.guard import add_headers, make_guard_middleware
 from faultlab_operator.http.index import IndexPage
 from faultlab_operator.http.live import LiveViews
-from faultlab_operator.http.load_news import LoadEventPublisher
+from faultlab_operator.http.load_events import LoadEventPublisher
 from faultlab_operator.http.locust import LocustProxy
 from faultlab_operator.http.manual import Manual
-from faultlab_operator.http.observatory.files import PageFiles
-from faultlab_operator.http.observatory.lab_snapshot import LabSnapshots
-from faultlab_operator.http.observatory.service import WebUi
 from faultlab_operator.http.scraping import ScrapeProxy
 from faultlab_operator.http.tokens import Tokens
+from faultlab_operator.http.web_ui.files import PageFiles
+from faultlab_operator.http.web_ui.lab_snapshot import LabSnapshots
+from faultlab_operator.http.web_ui.service import WebUi
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.services import Services
 

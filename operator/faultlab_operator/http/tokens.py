@@ -11,7 +11,7 @@ from typing import Final
 
 from aiohttp import web
 
-from faultlab.contract.observatory import TOKEN_HEADER, derive_page_token
+from faultlab.contract.web_ui import TOKEN_HEADER, derive_page_token
 
 TICKET_LIFETIME_S: Final = 600
 

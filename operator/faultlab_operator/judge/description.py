@@ -8,19 +8,19 @@ from faultlab.history.totals import compute_totals
 from faultlab_operator.common.times import format_time, parse_wall_ns
 from faultlab_operator.judge.decision import Decision
 from faultlab_operator.judge.doubts import NO_REQUEST_AFFECTED
-from faultlab_operator.judge.lesson.compose import compose_summary, strip_onsets
-from faultlab_operator.judge.lesson.figures import rank_figures
-from faultlab_operator.judge.lesson.happened import is_shown_anomaly, select_failures
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.power_failures import build_power_failure_tables
 from faultlab_operator.judge.prevention import build_prevention_notes
 from faultlab_operator.judge.reachability import get_leader_title
 from faultlab_operator.judge.replaced_pods import build_replacement_tables
-from faultlab_operator.judge.steady.account import build_cpu_tables, summarize_cpu_by_period
 from faultlab_operator.judge.steady.audits import describe_wait
 from faultlab_operator.judge.steady.catalog import AMPLIFICATION, AUDIT
+from faultlab_operator.judge.steady.narrator import build_cpu_tables, summarize_cpu_by_period
 from faultlab_operator.judge.steady.unready import build_unready_notes
 from faultlab_operator.judge.subjects.contract import Subject
+from faultlab_operator.judge.summary.compose import compose_summary, strip_onsets
+from faultlab_operator.judge.summary.figures import rank_figures
+from faultlab_operator.judge.summary.outcome import is_shown_anomaly, select_failures
 from faultlab_operator.judge.traffic import build_traffic_notes
 from faultlab_operator.judge.validity import failed_to_start
 from faultlab_operator.runs.record import RunRecord

@@ -8,17 +8,17 @@ from collections.abc import Collection, Iterable, Sequence
 
 import msgspec
 
-from faultlab.contract.lesson import Damage
 from faultlab.contract.run import CheckRecord
+from faultlab.contract.summary import Damage
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.checks.contents import downgrade_if_client_is_suspect
-from faultlab_operator.judge.checks.general import CHECKS, CheckContext, collect_system_checks
-from faultlab_operator.judge.declared import (
+from faultlab_operator.judge.check_registry import (
     ANOMALIES,
     SYSTEM_MEASURES,
     find_check_for_anomaly,
     get_declaration,
 )
+from faultlab_operator.judge.checks.contents import downgrade_if_client_is_suspect
+from faultlab_operator.judge.checks.general import CHECKS, CheckContext, collect_system_checks
 from faultlab_operator.judge.invariants import INVARIANTS
 from faultlab_operator.judge.leaks.declaration import is_leak_check
 from faultlab_operator.judge.prevention import mark_prevented, was_never_tested

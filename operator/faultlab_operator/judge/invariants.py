@@ -12,8 +12,8 @@ from typing import Any, Final, Literal, NamedTuple
 
 import msgspec
 
-from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import CheckRecord, RunEvent
+from faultlab.contract.summary import Damage, Figure
 from faultlab.history.events import Event
 from faultlab_operator.common.formatting import join_names
 from faultlab_operator.judge.checks.outcomes import outcome_to_record

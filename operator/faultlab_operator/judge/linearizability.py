@@ -7,8 +7,8 @@ from functools import cached_property
 from typing import Any
 
 from faultlab.checker import CheckResult, check
-from faultlab.contract.lesson import Damage
 from faultlab.contract.run import CheckRecord
+from faultlab.contract.summary import Damage
 from faultlab.history.events import Event, HistoryError
 from faultlab.history.operations import Operation
 from faultlab.history.parallel import count_usable_cores

@@ -3,9 +3,9 @@
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from faultlab.contract.lesson import Damage
 from faultlab.contract.replacement import Replacement, UnreadyWorkload
 from faultlab.contract.run import CheckRecord, FaultRecord, TableRecord
+from faultlab.contract.summary import Damage
 from faultlab_operator.common.formatting import format_history_time
 from faultlab_operator.common.workloads import MAX_NAMED
 from faultlab_operator.judge.availability import Window

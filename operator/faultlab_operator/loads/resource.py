@@ -515,7 +515,7 @@ class LoadTest(Resource):
     plural: ClassVar[str] = "loadtests"
     short_names: ClassVar[tuple[str, ...]] = ("load", "loads")
     columns: ClassVar[tuple[Column, ...]] = (
-        Column("Phase", ".status.compute_phase"),
+        Column("Phase", ".status.phase"),
         Column("Users", ".status.users", "integer", "Clients that are active now.", wide=True),
         Column("Ops", ".status.operations", "integer", "Operations completed."),
         Column("Rate", ".status.operationsPerSecond", "number", "Operations per second just now."),

@@ -5,8 +5,8 @@ from collections.abc import Collection, Iterator
 from typing import Final, NamedTuple
 
 from faultlab_chaos.contract.metering import CONNECT, OTHER_SIZE, SCRAPE
-from faultlab_operator.metering import chatter
-from faultlab_operator.metering.chatter import RunSpans, TrafficClass, Witness
+from faultlab_operator.metering import background_traffic
+from faultlab_operator.metering.background_traffic import RunSpans, TrafficClass, Witness
 from faultlab_operator.metering.series import Series, Span
 from faultlab_operator.metering.traces import NODE, Flow, FlowKey, Shape, Trace, Traces
 
@@ -108,7 +108,7 @@ class Streams:
         for key, flow in trace.flows.items():
             if key.address == NODE:
                 from_node += flow.values()
-        return not (self._node_relays or chatter.exceeds_probes(from_node, times))
+        return not (self._node_relays or background_traffic.exceeds_probes(from_node, times))
 
     def _classify_flow(self, trace: Trace, key: FlowKey, fault: Span) -> dict[Shape, TrafficClass]:
         flow, times = trace.flows[key], self.compute_spans(trace, fault)
@@ -119,10 +119,10 @@ class Streams:
         if self._traces.are_partners(trace.pod, key.address):
             return dict.fromkeys(shapes, "work")
         classes = {shape: self._classify_shape(trace, key, shape, fault) for shape in shapes}
-        by_products = chatter.find_handshakes(flow, classes, times, trace.connections[key])
-        if chatter.has_one_way_messages(flow, times):
+        by_products = background_traffic.find_handshakes(flow, classes, times, trace.connections[key])
+        if background_traffic.has_one_way_messages(flow, times):
             classes |= {shape: "unclear" for shape in shapes if shape.size > 0 and classes[shape] != "work"}
-        greetings = chatter.find_greetings(flow, shapes, times, is_client=key.is_client)
+        greetings = background_traffic.find_greetings(flow, shapes, times, is_client=key.is_client)
         if greetings and self._forwards_the_probe(trace, key, times):
             by_products += greetings
         return classes | dict.fromkeys(by_products, "chatter")
@@ -132,11 +132,11 @@ class Streams:
         if shape.size == OTHER_SIZE:  # Background traffic repeats itself, and has few sizes.
             return "unclear" if key.address == NODE else "work"
         if shape.size == SCRAPE:  # Their period may be longer than the run.
-            return "work" if chatter.grew_with_the_load(series, times) else "chatter"
+            return "work" if background_traffic.grew_with_the_load(series, times) else "chatter"
         if self.ended_with_the_start_up(series) and series.count(times.loaded) >= MIN_START_UP_MESSAGES:
             return "work"
         replicas = list(self._find_witnesses(trace, key, shape, fault))[:MAX_WITNESSES]
-        return chatter.classify(
+        return background_traffic.classify(
             series, times, replicas, is_client=key.is_client, connections=trace.connections[key]
         )
 
@@ -159,7 +159,7 @@ class Streams:
                     other_key._replace(address=key.address) == key
                     and self._get_client_group(other, other_key) == client
                 ):
-                    opened += chatter.count_opened_connections(flow, span)
+                    opened += background_traffic.count_opened_connections(flow, span)
         return 0.5 <= opened / max(self._probes_per_s * span.length_s, 1) <= 1.5
 
     def _get_client_group(self, trace: Trace, key: FlowKey) -> str:

@@ -8,8 +8,8 @@ import msgspec
 from faultlab.contract.facts import facts_of
 from faultlab.contract.facts.common import Campaign, ReplicaState
 from faultlab.contract.member import MemberStatus
-from faultlab.contract.observatory import Holds, LogEnds, Spread, System, Tick
 from faultlab.contract.run import MemberView, RunEvent
+from faultlab.contract.web_ui import Holds, LogEnds, Spread, System, Tick
 from faultlab_operator.core import Key
 from faultlab_operator.judge.leadership import is_election
 from faultlab_operator.replay.outages import Outage

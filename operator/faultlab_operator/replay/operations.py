@@ -11,7 +11,7 @@ import msgspec
 
 from faultlab.contract.load import percentile
 from faultlab.contract.locks import parse_tenure_owner
-from faultlab.contract.observatory import TICK_MS, Hold, Holds, Slice, Tick
+from faultlab.contract.web_ui import TICK_MS, Hold, Holds, Slice, Tick
 from faultlab.history.events import Event
 from faultlab.history.operations import NEMESIS
 from faultlab.history.progress import report_progress

@@ -4,8 +4,8 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
-from faultlab.contract.observatory import Fault
 from faultlab.contract.run import FaultRecord, RunEvent
+from faultlab.contract.web_ui import Fault
 from faultlab_operator.replay.view_model import parse_unix_ms
 
 SILENCING_EFFECTS: Final = ("killed", "paused")

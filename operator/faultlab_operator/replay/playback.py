@@ -13,7 +13,8 @@ from typing import Any
 
 import msgspec
 
-from faultlab.contract.observatory import (
+from faultlab.contract.run import FaultRecord, VerdictDocument
+from faultlab.contract.web_ui import (
     Change,
     Fault,
     Lab,
@@ -24,7 +25,6 @@ from faultlab.contract.observatory import (
     Replay,
     Run,
 )
-from faultlab.contract.run import FaultRecord, VerdictDocument
 from faultlab.history.events import Event, HistoryError
 from faultlab.history.reading import read_events
 from faultlab_operator.common.formatting import describe_failpoint

@@ -11,9 +11,9 @@ from typing import Any, Final
 from faultlab.checker import MODELS
 from faultlab.checker.possible_values import ValueTrace, trace_possible_values
 from faultlab.contract.locks import parse_tenure_owner
-from faultlab.contract.observatory import Mark
 from faultlab.contract.proofs import CycleStep, Held, OffendingOperation, Proof, Proofs
 from faultlab.contract.run import CheckRecord
+from faultlab.contract.web_ui import Mark
 from faultlab.history.operations import Operation
 from faultlab_operator.common.formatting import format_count, format_duration
 from faultlab_operator.common.times import NS_PER_MS

@@ -8,7 +8,7 @@ from collections import deque
 from typing import Final, NamedTuple
 
 from faultlab.contract.load import LoadStatus
-from faultlab.contract.observatory import TICK_MS, Slice
+from faultlab.contract.web_ui import TICK_MS, Slice
 from faultlab_operator.replay.view_model import parse_unix_ms
 
 MAX_SAMPLES: Final = 16

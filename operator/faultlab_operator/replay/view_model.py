@@ -7,9 +7,9 @@ from typing import Any, Literal
 import msgspec
 from pydantic import ValidationError
 
-from faultlab.contract.observatory import REPLICA_FIELDS, Bundle, CheckResult, Edge, Member, Run, System, Tile
-from faultlab.contract.observatory.drawing import Drawing
 from faultlab.contract.run import CutEdge, MemberView, VerdictDocument, find_leader
+from faultlab.contract.web_ui import REPLICA_FIELDS, Bundle, CheckResult, Edge, Member, Run, System, Tile
+from faultlab.contract.web_ui.drawing import Drawing
 from faultlab_operator.common.edges import MAX_LISTED, group_sources_by_target
 from faultlab_operator.common.formatting import format_quantity
 from faultlab_operator.common.presentation import get_check_state
@@ -17,11 +17,11 @@ from faultlab_operator.common.times import NS_PER_MS, parse_wall_ns
 from faultlab_operator.core import Key
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.resource import FaultResource
-from faultlab_operator.judge.declared import EXPECTED_ANOMALY, find_check_for_anomaly, get_declaration
+from faultlab_operator.judge.check_registry import EXPECTED_ANOMALY, find_check_for_anomaly, get_declaration
 from faultlab_operator.judge.expectations import format_record_name
 from faultlab_operator.judge.figures.bounds import describe_bounds
-from faultlab_operator.judge.lesson.stored import get_summary
-from faultlab_operator.judge.released import upgrade_verdict
+from faultlab_operator.judge.legacy_verdicts import upgrade_verdict
+from faultlab_operator.judge.summary.stored import get_summary
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import KEY_VALUE_PROTOCOLS, Place

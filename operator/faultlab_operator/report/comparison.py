@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any, Final, NamedTuple
 
-from faultlab.contract.lesson import Summary
-from faultlab.contract.observatory import Change
 from faultlab.contract.run import VerdictDocument
+from faultlab.contract.summary import Summary
+from faultlab.contract.web_ui import Change
 from faultlab_operator.common.formatting import (
     format_duration,
     format_milliseconds,
@@ -19,8 +19,8 @@ from faultlab_operator.common.formatting import (
 from faultlab_operator.common.presentation import format_recovery
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import iter_write_gaps
-from faultlab_operator.judge.lesson.stored import get_summary
 from faultlab_operator.judge.loaded_run import RecordedRun
+from faultlab_operator.judge.summary.stored import get_summary
 from faultlab_operator.report import charts, heat, side_by_side
 from faultlab_operator.report.embedded_replay import embed_replay
 from faultlab_operator.report.page import MAX_BYTES, build_time_axis, draw_role_lanes, render_page

@@ -7,8 +7,8 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from faultlab.contract.observatory import Change, Mark
 from faultlab.contract.proofs import Proof
+from faultlab.contract.web_ui import Change, Mark
 
 MIN_CHANGES: Final = 100
 """The minimum number of changes in a useful replay."""

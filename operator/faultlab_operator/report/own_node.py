@@ -5,11 +5,11 @@ from typing import NamedTuple
 
 from markupsafe import Markup
 
-from faultlab.contract.lesson import Tone
 from faultlab.contract.run import TableRecord, Verdict, VerdictDocument
+from faultlab.contract.summary import Tone
 from faultlab.history import Operation
 from faultlab_operator.common.presentation import MAX_TILES, classify_harm, get_check_state
-from faultlab_operator.judge.lesson.stored import get_summary
+from faultlab_operator.judge.summary.stored import get_summary
 from faultlab_operator.report import charts
 from faultlab_operator.report.latency import draw_latency_charts
 from faultlab_operator.report.page import render_page

@@ -11,20 +11,20 @@ from typing import Final, NamedTuple
 
 from markupsafe import Markup
 
-from faultlab.contract.observatory import Change
 from faultlab.contract.run import FaultRecord, RunEvent, VerdictDocument
+from faultlab.contract.web_ui import Change
 from faultlab_operator.common.formatting import format_history_time, format_term_suffix
 from faultlab_operator.common.presentation import MAX_TILES, REMEDIES_HEADING, classify_harm, list_statistics
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.common.workloads import MAX_NAMED
 from faultlab_operator.judge.diagnosis.findings import Diagnosis
 from faultlab_operator.judge.leadership import is_election
-from faultlab_operator.judge.lesson.stored import get_summary
+from faultlab_operator.judge.legacy_verdicts import upgrade_verdict
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.reachability import compute_reachability, get_leader_title
-from faultlab_operator.judge.released import upgrade_verdict
 from faultlab_operator.judge.story import topology
 from faultlab_operator.judge.story.faults import describe_restarts, find_fenced_members
+from faultlab_operator.judge.summary.stored import get_summary
 from faultlab_operator.judge.windows import to_history_ns
 from faultlab_operator.replay.proofs import extract_proofs
 from faultlab_operator.replay.view_model import parse_unix_ms

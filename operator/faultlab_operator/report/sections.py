@@ -11,7 +11,7 @@ from faultlab_operator.common.edges import MAX_FULLY_PROBED
 from faultlab_operator.common.formatting import format_milliseconds
 from faultlab_operator.common.presentation import CheckState, get_check_state
 from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
-from faultlab_operator.judge.declared import explain_check
+from faultlab_operator.judge.check_registry import explain_check
 from faultlab_operator.report import pods
 from faultlab_operator.report.evidence import render_evidence
 from faultlab_operator.report.templating import render

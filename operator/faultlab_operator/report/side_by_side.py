@@ -9,12 +9,12 @@ from typing import Any, Final, NamedTuple
 
 from pydantic import ValidationError
 
-from faultlab.contract.lesson import Summary
 from faultlab.contract.run import VerdictDocument
+from faultlab.contract.summary import Summary
 from faultlab_operator.common.formatting import format_quantity
 from faultlab_operator.common.masking import mask_manifest
 from faultlab_operator.common.presentation import Harm, classify_harm, get_check_state
-from faultlab_operator.judge.released import upgrade_verdict
+from faultlab_operator.judge.legacy_verdicts import upgrade_verdict
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.systems import SYSTEMS
 

@@ -8,11 +8,11 @@ from typing import Final
 
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.resources.duration import Duration
+from faultlab_operator.scenario.environment import Observation, ObservedFault, ObservedLoad
 from faultlab_operator.scenario.load_calibration import MIN_MEASURED_S
 from faultlab_operator.scenario.manifests import format_fault_name
 from faultlab_operator.scenario.nemesis.plan import ScriptedFault, plan_faults
 from faultlab_operator.scenario.resource import MAX_EXTENDED, ScenarioSpec, TimelineEntry
-from faultlab_operator.scenario.world import Observation, ObservedFault, ObservedLoad
 
 EXTENSION_MARGIN: Final = 3.0
 """An extended fault is planned for this many times the operations that it needs. Clients that the fault

@@ -25,6 +25,27 @@ from faultlab_operator.scenario.cleanup import clean_up
 from faultlab_operator.scenario.collection.capacity import compute_max_operations, make_room
 from faultlab_operator.scenario.collection.locust_files import save_locust_files
 from faultlab_operator.scenario.dry_run import find_refusals
+from faultlab_operator.scenario.environment import (
+    Action,
+    ApplyLoad,
+    ApplySystem,
+    BeginPlan,
+    ChangeSystem,
+    CheckRecovery,
+    Cleanup,
+    CollectHistory,
+    CreateFault,
+    DryRun,
+    FinishLoad,
+    HealFault,
+    Judge,
+    Observation,
+    ObservedFault,
+    ObservedLoad,
+    ObservedSystem,
+    OfferAtMost,
+    Progress,
+)
 from faultlab_operator.scenario.manifests import (
     build_fault_manifest,
     build_load_manifest,
@@ -48,27 +69,6 @@ from faultlab_operator.scenario.run import OngoingRun
 from faultlab_operator.scenario.spec_patches import ChangeTarget, build_next_patch
 from faultlab_operator.scenario.steady.guards import depends_on_cpu
 from faultlab_operator.scenario.steady.starved_start import measure_starved_start_s
-from faultlab_operator.scenario.world import (
-    Action,
-    ApplyLoad,
-    ApplySystem,
-    BeginPlan,
-    ChangeSystem,
-    CheckRecovery,
-    Cleanup,
-    CollectHistory,
-    CreateFault,
-    DryRun,
-    FinishLoad,
-    HealFault,
-    Judge,
-    Observation,
-    ObservedFault,
-    ObservedLoad,
-    ObservedSystem,
-    OfferAtMost,
-    Progress,
-)
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
 

@@ -10,6 +10,7 @@ from faultlab_operator.core import Cache, Key
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.resource import FaultResource
 from faultlab_operator.faults.state import is_finished, parse_fault
+from faultlab_operator.scenario.environment import ObservedFault, ObservedLoad, ObservedSystem
 from faultlab_operator.scenario.manifests import (
     get_external_systems,
     get_load_name,
@@ -22,7 +23,6 @@ from faultlab_operator.scenario.ownership import classify_ownership, describe_na
 from faultlab_operator.scenario.raw.manifests import describe_pending_rollout
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.spec_patches import count_applied_changes
-from faultlab_operator.scenario.world import ObservedFault, ObservedLoad, ObservedSystem
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import DEFAULT_PROFILE, LoadProfile
 

@@ -11,8 +11,8 @@ from faultlab_operator.common.controllers import Pod
 from faultlab_operator.common.pod_problems import find_first_problem, find_permanent_problems
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.core import Cache, Key
+from faultlab_operator.scenario.environment import ObservedSystem
 from faultlab_operator.scenario.observation import PlainObject
-from faultlab_operator.scenario.world import ObservedSystem
 from faultlab_operator.systems import SYSTEMS
 
 MIN_WAIT: Final = timedelta(seconds=3)

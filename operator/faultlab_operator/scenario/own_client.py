@@ -4,8 +4,8 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from faultlab.contract.own_client import SPEAKS
+from faultlab_operator.judge.check_registry import ANOMALIES
 from faultlab_operator.judge.checks.contents import explain_workload_mismatch
-from faultlab_operator.judge.declared import ANOMALIES
 from faultlab_operator.loads.own_code import describe_protocol_mismatch
 from faultlab_operator.scenario.resource import ScenarioSpec
 

@@ -22,6 +22,26 @@ from faultlab.contract.load import LoadStatus
 from faultlab.contract.run import FaultRecord, Phase, Verdict
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.runs.record import describe_refused_fault
+from faultlab_operator.scenario.environment import (
+    MAX_REASONS,
+    Action,
+    ApplyLoad,
+    ApplySystem,
+    BeginPlan,
+    ChangeSystem,
+    CheckRecovery,
+    Cleanup,
+    CollectHistory,
+    CreateFault,
+    DryRun,
+    FinishLoad,
+    HealFault,
+    Judge,
+    Observation,
+    ObservedFault,
+    OfferAtMost,
+    Progress,
+)
 from faultlab_operator.scenario.fault_length import (
     choose_extended_duration,
     collect_extensions_s,
@@ -50,26 +70,6 @@ from faultlab_operator.scenario.steady.last_periods import lacks_last_requests
 from faultlab_operator.scenario.steady.starved_start import awaits_starved_start
 from faultlab_operator.scenario.steady.timeouts import awaits_first_responses, awaits_last_responses
 from faultlab_operator.scenario.wait_reasons import explain_hopeless, explain_timeout
-from faultlab_operator.scenario.world import (
-    MAX_REASONS,
-    Action,
-    ApplyLoad,
-    ApplySystem,
-    BeginPlan,
-    ChangeSystem,
-    CheckRecovery,
-    Cleanup,
-    CollectHistory,
-    CreateFault,
-    DryRun,
-    FinishLoad,
-    HealFault,
-    Judge,
-    Observation,
-    ObservedFault,
-    OfferAtMost,
-    Progress,
-)
 
 WARM_UP_TIMEOUT_S = 15.0
 """How much longer a warm-up may last until the load reaches its minimum."""

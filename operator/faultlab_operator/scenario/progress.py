@@ -4,6 +4,7 @@ from pathlib import Path
 
 from faultlab.contract.run import PhaseRecord, VerdictDocument
 from faultlab_operator.runs.record import ARTIFACTS, REPORT_FILE
+from faultlab_operator.scenario.environment import Observation, Progress
 from faultlab_operator.scenario.resource import (
     MAX_CHECK_NAME_LENGTH,
     MAX_CHECKS,
@@ -12,7 +13,6 @@ from faultlab_operator.scenario.resource import (
     ScenarioPhase,
     ScenarioStatus,
 )
-from faultlab_operator.scenario.world import Observation, Progress
 
 MAX_TEXT_LENGTH = 1000
 """The longest reason or message in the status, in characters. verdict.json has the whole text."""

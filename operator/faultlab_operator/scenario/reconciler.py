@@ -22,6 +22,7 @@ from faultlab_operator.kube.conditions import set_condition
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.scenario.cleanup import clean_up
 from faultlab_operator.scenario.collection.run_events import record_step, record_warnings
+from faultlab_operator.scenario.environment import Observation, Progress
 from faultlab_operator.scenario.kubernetes import KubernetesEnvironment
 from faultlab_operator.scenario.phases import Step, plan, should_clean_up
 from faultlab_operator.scenario.progress import build_report_url, read_progress, set_progress, set_verdict
@@ -29,7 +30,6 @@ from faultlab_operator.scenario.resource import MAX_WARNINGS, Scenario, Scenario
 from faultlab_operator.scenario.retention import make_initial_summary
 from faultlab_operator.scenario.run import OngoingRun
 from faultlab_operator.scenario.wait_reasons import describe_unready_systems
-from faultlab_operator.scenario.world import Observation, Progress
 from faultlab_operator.services import Services
 
 log = logging.getLogger(__name__)

@@ -569,7 +569,7 @@ class Scenario(Resource):
     plural: ClassVar[str] = "scenarios"
     short_names: ClassVar[tuple[str, ...]] = ("scn",)
     columns: ClassVar[tuple[Column, ...]] = (
-        Column("Phase", ".status.compute_phase"),
+        Column("Phase", ".status.phase"),
         Column("Verdict", ".status.verdict"),
         Column(
             "Failover", ".status.failover", description="From the last write of the old leader to the next."

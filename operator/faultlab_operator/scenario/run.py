@@ -61,6 +61,7 @@ from faultlab_operator.scenario.collection.run_traffic import RunTraffic
 from faultlab_operator.scenario.collection.transfer import HistoryTransfer
 from faultlab_operator.scenario.collection.usage_sampler import UsageSampler
 from faultlab_operator.scenario.diagnostics.collector import DiagnosticsCollector
+from faultlab_operator.scenario.environment import ObservedFault, Progress
 from faultlab_operator.scenario.judge_process import JudgeProcess
 from faultlab_operator.scenario.manifests import get_all_systems, get_load_name, get_loaded_system
 from faultlab_operator.scenario.nemesis.abilities import describe_left_out, find_impossible_faults
@@ -77,7 +78,6 @@ from faultlab_operator.scenario.run_record import (
 from faultlab_operator.scenario.serving import BASELINE_FILE, ServingMonitor
 from faultlab_operator.scenario.steady.guards import get_settle_s
 from faultlab_operator.scenario.steady.last_periods import LastPeriods
-from faultlab_operator.scenario.world import ObservedFault, Progress
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND

@@ -8,6 +8,7 @@ from faultlab.contract.run import FaultRecord
 from faultlab_operator.core import Key
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.runs.record import RunRecord
+from faultlab_operator.scenario.environment import Progress
 from faultlab_operator.scenario.manifests import (
     build_system_manifest,
     fill_defaults,
@@ -18,7 +19,6 @@ from faultlab_operator.scenario.manifests import (
 )
 from faultlab_operator.scenario.raw.manifests import is_plain
 from faultlab_operator.scenario.resource import Scenario
-from faultlab_operator.scenario.world import Progress
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
 

@@ -19,7 +19,7 @@ from faultlab_operator.common.controllers import Pod
 from faultlab_operator.common.pod_problems import describe_instability
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.runs.record import replace_file
-from faultlab_operator.scenario.world import ObservedFault
+from faultlab_operator.scenario.environment import ObservedFault
 
 BASELINE_FILE: Final = "serving-baseline.json"
 MAX_FAILING_NS: Final = NS_PER_S

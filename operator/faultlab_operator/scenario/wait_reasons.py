@@ -1,8 +1,8 @@
 """Says what a run is waiting for. Pure."""
 
 from faultlab.contract.run import Phase
+from faultlab_operator.scenario.environment import Observation
 from faultlab_operator.scenario.resource import ScenarioSpec
-from faultlab_operator.scenario.world import Observation
 
 
 def describe_unready_systems(observed: Observation) -> str:

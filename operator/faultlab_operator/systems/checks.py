@@ -8,8 +8,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, Generic, NamedTuple, TypeVar
 
-from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import CheckRecord, RunEvent
+from faultlab.contract.summary import Damage, Figure
 from faultlab.history.events import Event
 from faultlab.history.operations import Operation
 from faultlab_operator.systems.system_run import SystemRun

@@ -5,11 +5,11 @@ from copy import copy
 from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, Protocol, TypeVar
 
 from faultlab.contract.facts import HasFacts
-from faultlab.contract.lesson import Figure
 from faultlab.contract.member import PeerAddress
-from faultlab.contract.observatory import Clash, Holds, Mark, Spread
-from faultlab.contract.observatory.drawing import Drawing
 from faultlab.contract.run import HeatMap, MemberView, PartRecord, RunEvent, TableRecord
+from faultlab.contract.summary import Figure
+from faultlab.contract.web_ui import Clash, Holds, Mark, Spread
+from faultlab.contract.web_ui.drawing import Drawing
 from faultlab.history.events import Event
 from faultlab.history.operations import Operation
 from faultlab_operator.common.containers import ClientPort

@@ -9,8 +9,8 @@ import importlib.util
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from faultlab.contract.lesson import Figure
 from faultlab.contract.run import FaultRecord, RunEvent, VerdictDocument
+from faultlab.contract.summary import Figure
 from faultlab.course.facts.stores import side_facts
 from faultlab.course.mechanism import Panel
 from faultlab.course.run import Message, Value

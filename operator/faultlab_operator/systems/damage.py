@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from math import ceil
 from typing import Final
 
-from faultlab.contract.lesson import Damage
+from faultlab.contract.summary import Damage
 
 MAX_ONSETS: Final = 10_000
 

@@ -4,8 +4,8 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from faultlab.contract.lesson import Figure
 from faultlab.contract.run import CutEdge, FaultRecord
+from faultlab.contract.summary import Figure
 from faultlab_operator.common.formatting import format_count
 from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.systems.contract import SystemRun

@@ -8,7 +8,7 @@ from side_by_side import targets
 from side_by_side.cluster import Cluster
 from side_by_side.failover import Times
 from side_by_side.load import Round, Workload, read_etcd, read_redis
-from side_by_side.lock_contention import jain
+from side_by_side.lock_contention import compute_jain_index
 from side_by_side.prober import Prober, Success
 from side_by_side.processes import file_system, free_ports
 
@@ -138,6 +138,6 @@ def test_ports_are_free_and_all_different_and_a_file_system_has_a_name(tmp_path:
 
 
 def test_fairness_is_the_share_of_clients_that_would_have_had_all_if_the_others_had_nothing() -> None:
-    assert jain([7, 7, 7, 7]) == 1
-    assert jain([9, 9, 0, 0]) == 0.5
-    assert jain([9, 0, 0, 0]) == 0.25
+    assert compute_jain_index([7, 7, 7, 7]) == 1
+    assert compute_jain_index([9, 9, 0, 0]) == 0.5
+    assert compute_jain_index([9, 0, 0, 0]) == 0.25

@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 import yaml
 
-from faultlab.contract.observatory import TOKEN_HEADER
+from faultlab.contract.web_ui import TOKEN_HEADER
 
 from tests.support.polling import wait_until
 from tests.unit.charts.chart_cluster import Cluster

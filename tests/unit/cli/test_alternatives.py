@@ -21,7 +21,7 @@ from faultlab_cli.main import app
 from faultlab_cli.runs.outcome import Outcome
 from faultlab_cli.simulated.admission import Admission
 from faultlab_cli.simulated.run import simulate_scenario
-from faultlab_operator.judge.lesson.remedies import find_remedies
+from faultlab_operator.judge.summary.remedies import find_remedies
 from faultlab_operator.runs.scenario_spec import read_spec
 from faultlab_operator.scenario.dry_run import find_unsupported_expectations
 from faultlab_operator.scenario.manifests import build_all_manifests

@@ -7,7 +7,7 @@ from urllib.parse import urlsplit
 import pytest
 from typer.testing import CliRunner, Result
 
-from faultlab_cli.docs import pages, showing, topics
+from faultlab_cli.docs import display, pages, topics
 from faultlab_cli.errors import CliError
 from faultlab_cli.main import app
 from faultlab_cli.terminal import browser
@@ -47,7 +47,7 @@ def manual(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text(text)
     monkeypatch.setattr(pages, "PACKAGE", tmp_path)
-    monkeypatch.setattr(showing, "SITE", tmp_path / "site")
+    monkeypatch.setattr(display, "SITE", tmp_path / "site")
     monkeypatch.setenv("FAULTLAB_HOME", str(tmp_path / "home"))
 
 
@@ -141,10 +141,10 @@ def test_a_browser_gets_the_site_and_keeps_the_anchor(site: Path, opened: list[s
 def test_the_home_page_is_served_for_the_lessons_even_if_the_usual_port_is_taken(
     opened: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(showing.ThreadingHTTPServer, "serve_forever", lambda _: None)
+    monkeypatch.setattr(display.ThreadingHTTPServer, "serve_forever", lambda _: None)
     with socket.create_server(("127.0.0.1", 0)) as taken:
         usual = taken.getsockname()[1]
-        monkeypatch.setattr(showing, "PREFERRED_PORT", usual)
+        monkeypatch.setattr(display, "PREFERRED_PORT", usual)
         docs()
     (address,) = map(urlsplit, opened)
     assert (address.scheme, address.hostname, address.path) == ("http", "127.0.0.1", "/index.html")
@@ -155,7 +155,7 @@ def test_the_home_page_is_served_for_the_lessons_even_if_the_usual_port_is_taken
 def test_a_pipe_gets_the_home_page_and_no_server_even_on_a_desktop(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("DISPLAY", ":0")
     monkeypatch.delenv("CI", raising=False)
-    monkeypatch.setattr(showing, "serve", lambda *_, **__: pytest.fail("it would wait for Ctrl-C"))
+    monkeypatch.setattr(display, "serve", lambda *_, **__: pytest.fail("it would wait for Ctrl-C"))
     assert docs().stdout == "# Home\n"
 
 

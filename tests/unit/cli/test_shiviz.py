@@ -10,7 +10,7 @@ import pytest
 from typer.testing import CliRunner
 
 from faultlab.contract.clocks import Stamp
-from faultlab.contract.observatory import Mark
+from faultlab.contract.web_ui import Mark
 from faultlab_cli.errors import CliError
 from faultlab_cli.main import app
 from faultlab_cli.watching.shiviz import format_shiviz_log

@@ -14,7 +14,7 @@ import msgspec
 import pytest
 from rich.console import Console
 
-from faultlab.contract.observatory import (
+from faultlab.contract.web_ui import (
     Change,
     Fault,
     Gone,
@@ -30,14 +30,14 @@ from faultlab.contract.observatory import (
 )
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.errors import CliError
-from faultlab_cli.terminal.in_order import ReorderBuffer
+from faultlab_cli.terminal.reorder_buffer import ReorderBuffer
 from faultlab_cli.watching import stream
 from faultlab_cli.watching.events import create_line_printer, parse_since
-from faultlab_cli.watching.picture import draw
+from faultlab_cli.watching.marks import QUIET_MS, MarkExtractor
+from faultlab_cli.watching.rendering import draw
 from faultlab_cli.watching.screen import OperatorClock, capture_keyboard
 from faultlab_cli.watching.state import LabState, classify_member, filter_by_namespace
 from faultlab_cli.watching.stream import ConnectionChange, Feed, follow, read_until_now
-from faultlab_cli.watching.words import QUIET_MS, MarkExtractor
 
 from tests.support.polling import wait_until
 from tests.unit.cli.cli_cluster import Cluster, operator, proxied

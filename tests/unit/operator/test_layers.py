@@ -9,7 +9,7 @@ from asyncio.sslproto import SSLProtocol
 import pytest
 
 from faultlab_operator import startup
-from faultlab_operator.http.observatory.keys import KEY_CLIENTS
+from faultlab_operator.http.web_ui.keys import KEY_CLIENTS
 from faultlab_operator.systems.contract import KEY_VALUE_PROTOCOLS
 
 

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import CheckRecord
+from faultlab.contract.summary import Damage, Figure
 
 from tests.support import ROOT
 

@@ -1,4 +1,4 @@
-/** The documents that the lab sends: workloads/faultlab/contract/observatory/__init__.py, which explains each field. */
+/** The documents that the lab sends: workloads/faultlab/contract/web_ui/__init__.py, which explains each field. */
 
 export interface Member {
   name: string;
@@ -114,7 +114,7 @@ export interface CheckResult {
   shown?: boolean;
 }
 
-/** `faultlab/contract/lesson.py`. */
+/** `faultlab/contract/summary.py`. */
 export interface Lesson {
   title: string;
   tone: "held" | "shown" | "prevented" | "broken" | "unproven";

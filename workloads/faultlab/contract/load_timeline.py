@@ -10,7 +10,7 @@ load pod serves:
 
 import msgspec
 
-from faultlab.contract.observatory import Change
+from faultlab.contract.web_ui import Change
 
 LOAD_ID = "load"
 """The id of the load itself, in `Tick.loads`. What it did at one member has `LOAD_ID MEMBER`."""

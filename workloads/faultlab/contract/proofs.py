@@ -1,11 +1,11 @@
 """Evidence that a run violated an invariant, for the lab's page and for reports.
 
-Names and times are as in `contract/observatory`.
+Names and times are as in `contract/web_ui`.
 """
 
 import msgspec
 
-from faultlab.contract.observatory import Mark
+from faultlab.contract.web_ui import Mark
 
 
 class _Document(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):

@@ -12,12 +12,12 @@ import msgspec
 
 from faultlab.contract.clocks import Stamp
 from faultlab.contract.http_calls import HttpCounts
-from faultlab.contract.lesson import Damage, Figure, Summary
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.member import MemberStatus, Weight
 from faultlab.contract.pod_traffic import FaultTraffic
 from faultlab.contract.power_failure import PowerFailure
 from faultlab.contract.replacement import Replacement
+from faultlab.contract.summary import Damage, Figure, Summary
 
 Phase = Literal[
     "Pending", "Deploy", "Healthy", "Setup", "WarmUp", "Fault", "Heal", "Settle", "FinalRead", "Check", "Done"

@@ -16,7 +16,7 @@ import msgspec
 
 from faultlab.history import limits
 from faultlab.history.events import Event, HistoryError, ImpliedInvocation
-from faultlab.history.forms import (
+from faultlab.history.formats import (
     build_ambiguous_key_error,
     build_event_error,
     choose_parser,

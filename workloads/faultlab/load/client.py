@@ -34,8 +34,8 @@ import hiredis
 
 from faultlab.contract.member import PeerAddress
 from faultlab.history.events import EventType
-from faultlab.load.dialects.addresses import is_outdated, pod_name
-from faultlab.load.dialects.contract import (
+from faultlab.load.drivers.addresses import is_outdated, pod_name
+from faultlab.load.drivers.contract import (
     ClientError,
     Connect,
     Gone,

@@ -37,7 +37,7 @@ from faultlab.contract.users import USERS
 from faultlab.history.events import Event, encode_event
 from faultlab.history.operations import NEMESIS
 from faultlab.load.change_log import CAUSE_PHRASES, ChangeLog
-from faultlab.load.dialects import addresses
+from faultlab.load.drivers import addresses
 from faultlab.load.main import find_config_problem
 from faultlab.load.recorder import merge_history, merge_paces, merge_windows
 from faultlab.load.reports import WorkerReport, build_report, mark_failed_if_dead

@@ -16,7 +16,7 @@ from locust.web import WebUI
 
 from faultlab.contract.load import LoadChange, LoadPhase
 from faultlab.contract.load_timeline import LOAD_ID, MAX_LAB_UPDATE_BYTES, ErrorCount, LabUpdate
-from faultlab.contract.observatory import TICK_MS, Load
+from faultlab.contract.web_ui import TICK_MS, Load
 from faultlab.load.stats.ticks import Tick
 from faultlab.load.stats.timeline import Timeline
 

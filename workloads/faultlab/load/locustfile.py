@@ -15,7 +15,7 @@ from locust.exception import StopUser
 from faultlab.contract.load import LoadConfig
 from faultlab.load.client import LoadClient
 from faultlab.load.coordinator import Coordinator
-from faultlab.load.dialects import DRIVERS
+from faultlab.load.drivers import DRIVERS
 from faultlab.load.own_client.log import keep_log
 from faultlab.load.own_client.worker import OwnClientWorker
 from faultlab.load.routes import add_routes

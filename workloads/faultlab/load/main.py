@@ -13,7 +13,7 @@ from faultlab.contract.addresses import ALL_ADDRESSES, bare_host
 from faultlab.contract.load import MAX_SEQUENTIAL_KEYS, SERVICE_PROTOCOLS, Keys, LoadConfig
 from faultlab.contract.own_client import SPEAKS
 from faultlab.contract.ports import LOCUST_PORT
-from faultlab.load import dialects, plan
+from faultlab.load import drivers, plan
 from faultlab.load.locust_import import import_locust
 from faultlab.load.login import read_login
 from faultlab.load.own_client import preparation as own_client
@@ -112,7 +112,7 @@ def find_config_problem(config: LoadConfig) -> str | None:
     if not is_service_load and config.reconnect_every_ms is not msgspec.UNSET:
         return f"reconnectEvery: only for a service, and this system speaks {config.speaks}; leave it out"
     return plan.find_plan_problem(config.shape, config.stop) or (
-        settings.find_config_problem(config) if is_service_load else dialects.find_config_problem(config)
+        settings.find_config_problem(config) if is_service_load else drivers.find_config_problem(config)
     )
 
 

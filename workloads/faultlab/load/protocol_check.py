@@ -9,7 +9,7 @@ from collections.abc import Callable
 from typing import Final
 
 from faultlab.contract.member import PeerAddress
-from faultlab.load.dialects.contract import Connect, MemberConnection, Misconfigured, NotSent, Unanswered
+from faultlab.load.drivers.contract import Connect, MemberConnection, Misconfigured, NotSent, Unanswered
 
 MAX_SILENCE_NS: Final = 3_000_000_000
 """How long a member may hang up on every client from the load's start."""

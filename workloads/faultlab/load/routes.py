@@ -13,7 +13,7 @@ from locust.env import Environment
 from faultlab.contract.load import TOKEN_DIGEST, LoadOffer
 from faultlab.contract.spreadsheets import neutralize_formulas
 from faultlab.load.coordinator import Coordinator
-from faultlab.load.dialects.addresses import is_ip_address
+from faultlab.load.drivers.addresses import is_ip_address
 from faultlab.load.faults_tab import FaultsTab
 from faultlab.load.service.responses import merge_samples
 

@@ -14,10 +14,10 @@ from faultlab.contract.responses import ResponseSample
 from faultlab.history.events import Event
 from faultlab.history.reading import read_events
 from faultlab.load.client import LoadClient, OperationResult
-from faultlab.load.dialects import DRIVERS
-from faultlab.load.dialects.addresses import follow_pod_changes
-from faultlab.load.dialects.contract import Connect, Driver, KeyRouter
-from faultlab.load.dialects.fixed_map import FixedSlotMap
+from faultlab.load.drivers import DRIVERS
+from faultlab.load.drivers.addresses import follow_pod_changes
+from faultlab.load.drivers.contract import Connect, Driver, KeyRouter
+from faultlab.load.drivers.fixed_map import FixedSlotMap
 from faultlab.load.final_read import FinalRead, TaskRunner, run_sequentially
 from faultlab.load.login import read_login
 from faultlab.load.mixture import WorkloadMix

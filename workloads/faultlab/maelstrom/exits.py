@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from typing import Final
 
 from faultlab.maelstrom.errors import NodeError
+from faultlab.maelstrom.formatting import SECOND, excerpt, format_seconds
 from faultlab.maelstrom.router.journal import Log, LogLine
 from faultlab.maelstrom.tracebacks import LoggedError, find_logged_errors
-from faultlab.maelstrom.words import SECOND, excerpt, format_seconds
 
 _WINDOWS_LINES: Final = "its lines end as on Windows; save it with LF line endings"
 _UTF8_MARK: Final = b"\xef\xbb\xbf"

@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from typing import Literal, NamedTuple
 
-from faultlab.contract.lesson import Figure
+from faultlab.contract.summary import Figure
 from faultlab.history import Operation
 from faultlab.maelstrom.router.journal import Message
 from faultlab.maelstrom.tracebacks import LoggedError

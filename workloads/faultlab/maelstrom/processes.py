@@ -19,9 +19,9 @@ from typing import Final, Self
 
 from faultlab.maelstrom.errors import NodeError, OptionError
 from faultlab.maelstrom.exits import diagnose_script, explain_exit, explain_start_failure
+from faultlab.maelstrom.formatting import SECOND
 from faultlab.maelstrom.reaper import Reaper
 from faultlab.maelstrom.router.journal import MAX_LOG_BYTES, Log
-from faultlab.maelstrom.words import SECOND
 from faultlab.sim.loop import Loop
 
 MAX_LINE_BYTES: Final = 8 << 20

@@ -8,7 +8,7 @@ import msgspec
 
 from faultlab.history.limits import TOO_DEEP, is_too_deep
 from faultlab.maelstrom.errors import NodeError
-from faultlab.maelstrom.words import excerpt, format_list, format_value
+from faultlab.maelstrom.formatting import excerpt, format_list, format_value
 
 
 class ErrorCode(NamedTuple):

@@ -7,12 +7,12 @@ from typing import Final, NamedTuple
 from faultlab.history import Operation
 from faultlab.maelstrom.errors import NodeError
 from faultlab.maelstrom.findings import Finding
+from faultlab.maelstrom.formatting import SECOND, format_seconds
 from faultlab.maelstrom.options import Options
 from faultlab.maelstrom.router.clients import History
 from faultlab.maelstrom.router.journal import Journal, Log
 from faultlab.maelstrom.router.network import Injection, Traffic
 from faultlab.maelstrom.silence import explain_silence
-from faultlab.maelstrom.words import SECOND, format_seconds
 
 STALL_NS: Final = SECOND
 

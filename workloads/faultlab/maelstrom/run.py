@@ -6,6 +6,7 @@ from typing import Final
 from faultlab.checker.consistency.check import pause_garbage_collector
 from faultlab.history import pair_events
 from faultlab.maelstrom.errors import NodeError
+from faultlab.maelstrom.formatting import SECOND, format_list, format_seconds
 from faultlab.maelstrom.options import Options
 from faultlab.maelstrom.protocol import INIT
 from faultlab.maelstrom.record import Lateness, Record
@@ -15,7 +16,6 @@ from faultlab.maelstrom.router.nemesis import Fault, Nemesis, plan_faults
 from faultlab.maelstrom.router.network import Network
 from faultlab.maelstrom.router.services import Services
 from faultlab.maelstrom.silence import explain_silence
-from faultlab.maelstrom.words import SECOND, format_list, format_seconds
 from faultlab.maelstrom.workloads import WORKLOADS
 from faultlab.sim.loop import MS
 from faultlab.sim.streams import RandomStreams

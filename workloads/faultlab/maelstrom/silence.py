@@ -6,10 +6,10 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
+from faultlab.maelstrom.formatting import excerpt, format_seconds
 from faultlab.maelstrom.protocol import read_body
 from faultlab.maelstrom.router.journal import ARRIVED, Journal, Log, Message
 from faultlab.maelstrom.tracebacks import LoggedError, find_logged_errors
-from faultlab.maelstrom.words import excerpt, format_seconds
 from faultlab.sim.loop import MS
 
 _MESSAGES_SEARCHED: Final = 100_000

@@ -8,8 +8,8 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
+from faultlab.maelstrom.formatting import excerpt
 from faultlab.maelstrom.router.journal import Log, LogLine
-from faultlab.maelstrom.words import excerpt
 
 LINES_SEARCHED: Final = 50_000
 """Only this many of the last lines in a period are searched."""

@@ -1,8 +1,8 @@
 """Failpoints: named points in a program at which a fault can begin, as in `when: prepared, nth: 20`.
 
-The agent's tracer (`faultlab_chaos.tracing.moments`) sets flags in a page that it shares with this process.
-At a flagged failpoint the thread sends itself SIGWINCH with the CRC-32 of the name. The kernel stops it for
-the tracer right there; without a tracer the signal is ignored.
+The agent's tracer (`faultlab_chaos.tracing.failpoints`) sets flags in a page that it shares with this
+process. At a flagged failpoint the thread sends itself SIGWINCH with the CRC-32 of the name. The kernel stops
+it for the tracer right there; without a tracer the signal is ignored.
 """
 
 import mmap

@@ -8,10 +8,10 @@ import msgspec
 
 from .action import Action
 from .diagram import Headline, render
+from .formatting import TraceFormatter, format_lines
 from .outcome import SimulationOutcome
 from .shrink import ShrinkResult, shrink
 from .trace import Trace, TraceEvent
-from .words import TraceFormatter, format_lines
 
 CASE_FILE = "case.json"
 TRACE_FILE = "trace.txt"

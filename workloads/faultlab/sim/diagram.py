@@ -14,8 +14,8 @@ from typing import Any
 
 import msgspec
 
+from .formatting import TraceFormatter, describe_event
 from .trace import TraceEvent
-from .words import TraceFormatter, describe_event
 
 MAX_MESSAGES = 20_000
 """The limit on messages in the diagram. The last ones are drawn, since a violation is at the end."""

@@ -6,8 +6,8 @@ from typing import Any, ClassVar
 
 from .action import Action
 from .loop import MS
+from .simulation import Simulation
 from .topologies import Cut
-from .world import Simulation
 
 Undo = Callable[[], None]
 

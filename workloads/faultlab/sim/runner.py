@@ -8,7 +8,7 @@ from typing import Any
 from faultlab.history.events import Event
 
 from .outcome import SimulationOutcome
-from .world import Simulation
+from .simulation import Simulation
 
 
 def run_phases(

@@ -2,7 +2,7 @@
 
 from importlib import import_module
 
-from faultlab.sim.simulation import SimulationSpec
+from faultlab.sim.spec import SimulationSpec
 from faultlab.systems import SIMULATED, package_of
 
 

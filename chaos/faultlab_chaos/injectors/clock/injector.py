@@ -22,7 +22,7 @@ from faultlab_chaos.injectors.clock.probe import ClockProbe, Clocks
 from faultlab_chaos.injectors.clock.triggers import shift_at_failpoint
 from faultlab_chaos.injectors.contract import CapabilityCheck
 from faultlab_chaos.injectors.traced import check_trigger, container_only, get_pending_trigger
-from faultlab_chaos.tracing.holds import Attacher, Attachment
+from faultlab_chaos.tracing.attachments import Attacher, Attachment
 from faultlab_chaos.tracing.processes import read_start_ticks
 
 MAX_PODS: Final = 16

@@ -23,7 +23,7 @@ from faultlab_chaos.injectors.clock.trampoline import (
 )
 from faultlab_chaos.tracing import memory
 from faultlab_chaos.tracing.architectures import NATIVE, UNSUPPORTED
-from faultlab_chaos.tracing.holds import Attachment
+from faultlab_chaos.tracing.attachments import Attachment
 from faultlab_chaos.tracing.memory import Region
 from faultlab_chaos.tracing.vdso import Vdso, find_scratch, is_writable, read_vdso
 

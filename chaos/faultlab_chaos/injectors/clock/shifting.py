@@ -25,7 +25,7 @@ from faultlab_chaos.injectors.clock.trampoline import (
 )
 from faultlab_chaos.tracing import memory
 from faultlab_chaos.tracing.architectures import NATIVE
-from faultlab_chaos.tracing.holds import Attacher, Attachment, read_process_state
+from faultlab_chaos.tracing.attachments import Attacher, Attachment, read_process_state
 from faultlab_chaos.tracing.processes import read_process_tree
 from faultlab_chaos.tracing.vdso import Vdso, read_vdso
 

@@ -5,7 +5,7 @@ import time
 from collections.abc import Callable
 from typing import Final
 
-from faultlab_chaos.tracing.holds import Attachment
+from faultlab_chaos.tracing.attachments import Attachment
 
 POLL_S: Final = 0.01
 

@@ -19,7 +19,7 @@ from faultlab_chaos.injectors.subject import (
     running_subject,
 )
 from faultlab_chaos.injectors.traced import EffectRequest, TracedInjector
-from faultlab_chaos.tracing.holds import Report
+from faultlab_chaos.tracing.attachments import Report
 
 MAX_DELAY_MS: Final = 3_600_000
 MAX_BITS: Final = 64

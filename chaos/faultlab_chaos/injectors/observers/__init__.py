@@ -13,7 +13,7 @@ from faultlab_chaos.injectors.clock.placement import find_patch
 from faultlab_chaos.injectors.clock.probe import ClockProbe
 from faultlab_chaos.injectors.stress.cgroups import Cgroups
 from faultlab_chaos.injectors.traced import container_only
-from faultlab_chaos.tracing.holds import Attacher, read_process_state
+from faultlab_chaos.tracing.attachments import Attacher, read_process_state
 from faultlab_chaos.tracing.processes import read_cpu_seconds, read_process_tree, read_status
 from faultlab_chaos.tracing.vdso import read_vdso
 

@@ -22,8 +22,8 @@ from faultlab_chaos.injectors.process.capability_checks import make_checks
 from faultlab_chaos.injectors.process.successors import SuccessorWatcher, Watch
 from faultlab_chaos.injectors.subject import POD as SUBJECT_POD
 from faultlab_chaos.injectors.traced import check_trigger, container_only, get_pending_trigger
-from faultlab_chaos.tracing.holds import Attacher, Attachment, describe_stray_tracer, read_process_state
-from faultlab_chaos.tracing.moments import UNNAMED
+from faultlab_chaos.tracing.attachments import Attacher, Attachment, describe_stray_tracer, read_process_state
+from faultlab_chaos.tracing.failpoints import UNNAMED
 
 MAX_PODS: Final = 64
 MAX_SIGNAL: Final = 64

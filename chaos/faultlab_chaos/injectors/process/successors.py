@@ -13,7 +13,7 @@ from typing import Final
 
 from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.errors import ChaosError
-from faultlab_chaos.tracing.holds import Attacher, Attachment
+from faultlab_chaos.tracing.attachments import Attacher, Attachment
 
 IDLE_POLL_S: Final = 0.05
 """The polling interval while every successor is paused."""

@@ -21,7 +21,7 @@ from faultlab_chaos.injectors.subject import (
     running_subject,
 )
 from faultlab_chaos.injectors.traced import EffectRequest, TracedInjector
-from faultlab_chaos.tracing.holds import Report
+from faultlab_chaos.tracing.attachments import Report
 
 MAX_CORES: Final = 16
 _LISTENING: Final = "0A"

@@ -10,7 +10,7 @@ from dataclasses import replace
 from faultlab_embedded.images.folders import (
     base_image,
     dockerfile,
-    doubts,
+    index_hints,
     indexes,
     installs,
     missing_arguments,
@@ -67,7 +67,7 @@ def apply_script(shell: Shell, script: str) -> list[str]:
 
 def _record_skipped(shell: Shell, command: str, summary: str) -> None:
     """Records what a skipped command may have changed: the package index, variables and directories."""
-    doubts.record_skipped_command(shell, command, summary)
+    index_hints.record_skipped_command(shell, command, summary)
     shell.unknown_variables.update(re.findall(r"(?:^|export\s|\)\s)\s*(\w+)=", command))
     _record_directories(shell, command)
 

@@ -5,7 +5,7 @@ import re
 from collections.abc import Sequence
 from functools import partial
 
-from faultlab_embedded.images.folders import doubts, indexes
+from faultlab_embedded.images.folders import index_hints, indexes
 from faultlab_embedded.images.folders.files import find_matching, get_subtree, read_text
 from faultlab_embedded.images.folders.indexes import EXTRA, LINKS, MAIN, NO_INDEX, TRUSTED, Option
 from faultlab_embedded.images.folders.requirements import (
@@ -80,7 +80,7 @@ def add_fallback_install(shell: Shell, find: Find, name: str) -> None:
     """
     for project_file in indexes.PROJECT_FILES:
         found = {path: tree.get("") for path, tree in find(f"/{project_file}").items()}
-        doubts.record_project_indexes(shell, found, ["/"])
+        index_hints.record_project_indexes(shell, found, ["/"])
     command = _InstallCommand(shell, find, [("-r", name)])
     settings, command.index_hints = shell.read_index_options(for_uv=True)
     command.read([] if shell.stage.earlier_sources else settings)
@@ -189,7 +189,7 @@ class _InstallCommand:
     def check_uv_files(self) -> None:
         """Records the indexes in uv's project files, and any `[tool.uv.sources]`, which pip does not read."""
         projects = [path for path in self._inputs.files if path.endswith("/pyproject.toml")]
-        doubts.record_project_indexes(self._shell, self._shell.files, [self._shell.directory, *projects])
+        index_hints.record_project_indexes(self._shell, self._shell.files, [self._shell.directory, *projects])
         for path, file in self._inputs.files.items():
             if file and path.endswith("/pyproject.toml") and _has_uv_sources(read_text(file.source)):
                 self.index_hints.append(f"[tool.uv.sources] in {path}, which pip does not read")
@@ -203,7 +203,7 @@ class _InstallCommand:
         self.sources += indexes.build_trusted_host_options(value for _, value in sources)
         strategy = dict(self._pairs).get("--index-strategy", self._shell.variables.get("UV_INDEX_STRATEGY"))
         if indexes.may_uv_differ(sources, strategy):
-            self._add_index_hint(doubts.UV_DIFFERS_MESSAGE)
+            self._add_index_hint(index_hints.UV_DIFFERS_MESSAGE)
 
     def add_to_stage(self) -> None:
         """Appends the command to the stage's installs, unless it is a duplicate or installs only pip."""

@@ -17,7 +17,7 @@ from faultlab_embedded.images.folders import (
     base_image,
     commands,
     dockerfile,
-    doubts,
+    index_hints,
     indexes,
     installs,
     missing_arguments,
@@ -207,7 +207,7 @@ class _DockerfileInterpreter:
         unused = [
             f"--build-arg {name}, for which there is no ARG"
             for name in ignored
-            if doubts.mentions_index(name, stage)
+            if index_hints.mentions_index(name, stage)
         ]
         stage.installs = [
             install._replace(index_hints=(*install.index_hints, *unused)) for install in stage.installs
@@ -237,7 +237,7 @@ class _DockerfileInterpreter:
         self._search_for_index_hints(description, instruction)
 
     def _search_for_index_hints(self, description: str, instruction: Instruction) -> None:
-        if doubts.mentions_index(
+        if index_hints.mentions_index(
             f"{description} {instruction.text}\n{instruction.heredoc or ''}", self._stage
         ):
             self._stage.index_hints.append(f"{description}, which is left out (line {instruction.line})")
@@ -336,7 +336,7 @@ class _DockerfileInterpreter:
                 shell.secret_files.append(target if named_target else "/run/secrets")
                 shell.unknown_variables.update(filter(None, [mount.get("env")]))
             is_requirements = kind == "secret" and "requirements" in target
-            if is_requirements or doubts.mentions_index(f"{target} {mount.get('env', '')}", stage):
+            if is_requirements or index_hints.mentions_index(f"{target} {mount.get('env', '')}", stage):
                 shell.add_index_hint(
                     f"a {kind} mount with settings for pip or uv, whose content is not known"
                 )

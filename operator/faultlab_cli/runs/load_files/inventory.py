@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Final
 
 from faultlab.contract.locustfile.left_behind import MAX_NAMES, MAX_PACKED_BYTES, LeftBehind, Reason
+from faultlab_cli.runs.load_files.bundle import Bundle
 from faultlab_cli.runs.load_files.folders import find_project_root, is_home_or_above, normalize_path
-from faultlab_cli.runs.load_files.parcel import Bundle
 from faultlab_cli.runs.load_files.search import SearchResult
 from faultlab_cli.runs.load_files.withheld import UNLISTED_REASONS, find_reason_by_name
 

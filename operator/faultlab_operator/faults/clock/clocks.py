@@ -10,7 +10,7 @@ from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.faults.roles import choose_containers
 from faultlab_operator.faults.traced.counters import group_targets_by_node
-from faultlab_operator.faults.traced.moments import extract_onsets
+from faultlab_operator.faults.traced.failpoints import extract_onsets
 from faultlab_operator.faults.traced.serving import withdraw_if_missed
 
 if TYPE_CHECKING:

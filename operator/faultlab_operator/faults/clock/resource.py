@@ -9,7 +9,7 @@ from faultlab_operator.faults.resource import (
     ContainerStatus,
     FaultResource,
 )
-from faultlab_operator.faults.traced.moments import TriggeredSpec
+from faultlab_operator.faults.traced.failpoints import TriggeredSpec
 from faultlab_operator.resources.base import Column, Rule, pattern_field
 from faultlab_operator.resources.duration import PATTERN, Duration
 

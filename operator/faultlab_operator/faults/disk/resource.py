@@ -11,7 +11,7 @@ from faultlab_chaos.contract.wire import MAX_DAMAGE, MAX_UNFOLLOWED, InjectionSt
 from faultlab_operator.common.formatting import format_count
 from faultlab_operator.faults.resource import CHOSEN, FaultResource
 from faultlab_operator.faults.traced.counters import TOLERANCE, CountedFault, CountedStatus
-from faultlab_operator.faults.traced.moments import TriggeredSpec
+from faultlab_operator.faults.traced.failpoints import TriggeredSpec
 from faultlab_operator.resources.base import Column, Model, Rule, StatusName, pattern_field
 from faultlab_operator.resources.duration import Duration, get_cel_pattern
 

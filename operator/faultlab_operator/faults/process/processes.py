@@ -15,7 +15,7 @@ from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.faults.process.resource import ProcessFault, Victim
 from faultlab_operator.faults.process.serving import check_still_serving
 from faultlab_operator.faults.roles import choose_containers
-from faultlab_operator.faults.traced import moments
+from faultlab_operator.faults.traced import failpoints
 from faultlab_operator.faults.traced.counters import group_targets_by_node
 
 if TYPE_CHECKING:
@@ -187,4 +187,4 @@ def _collect_onsets(fault: ProcessFault, states: Mapping[str, InjectionState]) -
     """Returns each pod with the time at which it was hit, or the injection's if an older agent gives none."""
     injected_at = fault.status.injected_at
     undated = {name: injected_at for name, state in states.items() if state.applied and injected_at}
-    return tuple((undated | dict(moments.extract_onsets(states.values()))).items())
+    return tuple((undated | dict(failpoints.extract_onsets(states.values()))).items())

@@ -5,7 +5,7 @@ from typing import Annotated, ClassVar, Literal
 from pydantic import Field
 
 from faultlab_operator.faults.resource import CHOSEN, ContainerStatus, FaultResource
-from faultlab_operator.faults.traced.moments import TriggeredSpec
+from faultlab_operator.faults.traced.failpoints import TriggeredSpec
 from faultlab_operator.resources.base import Column, Model, Rule, StatusName, Time
 from faultlab_operator.resources.duration import Duration, get_cel_pattern
 

@@ -8,7 +8,7 @@ from pydantic import Field
 from faultlab_operator.common.formatting import format_count, format_times
 from faultlab_operator.faults.resource import CHOSEN, FaultResource
 from faultlab_operator.faults.traced.counters import TOLERANCE, CountedFault, CountedStatus
-from faultlab_operator.faults.traced.moments import TriggeredSpec
+from faultlab_operator.faults.traced.failpoints import TriggeredSpec
 from faultlab_operator.resources.base import Column, Model, Rule, pattern_field
 from faultlab_operator.resources.quantity import Size
 

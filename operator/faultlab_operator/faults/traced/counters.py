@@ -11,7 +11,7 @@ from faultlab_chaos.contract.wire import InjectionState, PodRef
 from faultlab_operator.faults.contract import Proof, Scope
 from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.faults.resource import ContainerStatus, FaultResource, TargetedStatus
-from faultlab_operator.faults.traced.moments import extract_onsets
+from faultlab_operator.faults.traced.failpoints import extract_onsets
 from faultlab_operator.faults.traced.serving import recheck_serving, withdraw_if_missed
 from faultlab_operator.resources.base import Model, StatusName
 

@@ -6,16 +6,16 @@ from typing import Final
 
 import msgspec
 
-from faultlab.contract.lesson import Figure
 from faultlab.contract.run import CheckRecord
+from faultlab.contract.summary import Figure
 from faultlab_operator.common.formatting import format_duration
-from faultlab_operator.judge.causality.account import (
+from faultlab_operator.judge.causality.order import CausalOrder
+from faultlab_operator.judge.causality.section import (
     build_section,
     describe_inversion,
     find_widest_inversion,
     format_clock_time,
 )
-from faultlab_operator.judge.causality.order import CausalOrder
 from faultlab_operator.systems.contract import ReportSection, SystemRun
 from faultlab_operator.systems.damage import counted_damage
 

@@ -9,13 +9,13 @@ import msgspec
 
 from faultlab.checker.consistency import ConsistencyResult, check_consistency
 from faultlab.checker.consistency.steps import describe_operation
-from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import CheckRecord
+from faultlab.contract.summary import Damage, Figure
 from faultlab.history.events import HistoryError
 from faultlab.history.operations import Operation
 from faultlab_operator.common.formatting import format_count
-from faultlab_operator.judge.checks.of_systems import INCOMPLETE_HISTORY
 from faultlab_operator.judge.checks.sessions import find_non_monotonic_reads, find_reads_missing_own_writes
+from faultlab_operator.judge.checks.system_checks import INCOMPLETE_HISTORY
 from faultlab_operator.judge.linearizability import serialize_operation
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.windows import to_history_ns

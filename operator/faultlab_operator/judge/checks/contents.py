@@ -11,8 +11,8 @@ from faultlab.contract.run import CheckRecord
 from faultlab_operator.common.formatting import join_names
 from faultlab_operator.judge.checks.isolation import ISOLATION_CHECKS
 from faultlab_operator.judge.checks.levels import LEVEL_CHECKS
-from faultlab_operator.judge.checks.of_systems import INCOMPLETE_HISTORY
 from faultlab_operator.judge.checks.outcomes import outcome_to_record
+from faultlab_operator.judge.checks.system_checks import INCOMPLETE_HISTORY
 from faultlab_operator.judge.linearizability import serialize_operation
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.own_client.contents import DUPLICATES, LOG_ORDER, OFFSETS, UNEXPECTED

@@ -13,9 +13,9 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab.contract.run import CheckRecord
+from faultlab.contract.summary import Damage, Figure
 from faultlab.history.operations import Operation
 from faultlab.history.totals import compute_totals
 from faultlab_operator.common.formatting import format_count, format_duration, format_history_time, join_names

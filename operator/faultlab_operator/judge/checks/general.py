@@ -7,8 +7,8 @@ from typing import Final, NamedTuple
 import msgspec
 
 from faultlab.checker.consistency import CONSISTENCY_MODELS
-from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import CheckRecord
+from faultlab.contract.summary import Damage, Figure
 from faultlab_operator.common.formatting import format_duration, format_milliseconds, format_term_suffix
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.availability import MeasuredDuration, Window
@@ -17,7 +17,7 @@ from faultlab_operator.judge.checks.consistency import run_consistency_check
 from faultlab_operator.judge.checks.contents import CONTENT_CHECKS, run_content_check
 from faultlab_operator.judge.checks.isolation import ISOLATION_CHECKS, run_isolation_check
 from faultlab_operator.judge.checks.levels import LEVEL_CHECKS, run_level_check
-from faultlab_operator.judge.checks.of_systems import run_system_check
+from faultlab_operator.judge.checks.system_checks import run_system_check
 from faultlab_operator.judge.figures.bounds import FigureChecks
 from faultlab_operator.judge.figures.catalog import FIGURES
 from faultlab_operator.judge.invariants import check_invariants, iter_system_runs

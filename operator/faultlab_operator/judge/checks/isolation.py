@@ -11,13 +11,13 @@ from itertools import chain, combinations
 from typing import Any, Final, NamedTuple
 
 from faultlab.checker.consistency.steps import describe_operation
-from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.load import ABORTS, ENTRY_DOLLARS, LIST_APPEND, Pattern, is_long_fork
 from faultlab.contract.run import CheckRecord
+from faultlab.contract.summary import Damage, Figure
 from faultlab.history.operations import Operation
 from faultlab_operator.common.formatting import format_dollars, format_history_time
-from faultlab_operator.judge.checks.of_systems import INCOMPLETE_HISTORY
 from faultlab_operator.judge.checks.outcomes import outcome_to_record
+from faultlab_operator.judge.checks.system_checks import INCOMPLETE_HISTORY
 from faultlab_operator.judge.linearizability import serialize_operation
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.systems.checks import Check, CheckOutcome, Violation

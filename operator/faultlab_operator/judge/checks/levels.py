@@ -19,7 +19,7 @@ from faultlab_operator.judge.checks.isolation import (
     count_at_risk,
     group_transactions,
 )
-from faultlab_operator.judge.checks.of_systems import INCOMPLETE_HISTORY
+from faultlab_operator.judge.checks.system_checks import INCOMPLETE_HISTORY
 from faultlab_operator.judge.linearizability import serialize_operation
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.systems.checks import Check

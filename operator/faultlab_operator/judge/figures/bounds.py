@@ -10,7 +10,7 @@ from faultlab_operator.common.formatting import format_history_time
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import FIGURES, Period, Unmeasurable
-from faultlab_operator.judge.figures.stated import FigureValue, get_fault_suffix
+from faultlab_operator.judge.figures.values import FigureValue, get_fault_suffix
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.starvation import Starvation
 from faultlab_operator.judge.steady.catalog import PERIODS

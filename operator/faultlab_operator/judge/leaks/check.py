@@ -9,8 +9,8 @@ from itertools import pairwise
 from statistics import median_low
 from typing import Final
 
-from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import CheckRecord
+from faultlab.contract.summary import Damage, Figure
 from faultlab.history.table import select_started_between
 from faultlab_operator.common.formatting import format_count, format_duration, format_quantity, join_names
 from faultlab_operator.common.times import NS_PER_S, parse_wall_ns

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple
 
-from faultlab.contract.lesson import Damage, Figure
+from faultlab.contract.summary import Damage, Figure
 from faultlab.history.operations import Operation
 from faultlab_operator.common.formatting import format_count, join_names
 from faultlab_operator.judge.lost_writes.key_types import KINDS

@@ -5,9 +5,9 @@ from collections.abc import Sequence
 from itertools import islice
 from typing import Final
 
-from faultlab.contract.lesson import Damage
 from faultlab.contract.own_client import FailedAssertion
 from faultlab.contract.run import CheckRecord
+from faultlab.contract.summary import Damage
 from faultlab_operator.common.formatting import format_history_time, format_times
 from faultlab_operator.judge.linearizability import serialize_operation
 from faultlab_operator.judge.loaded_run import RecordedRun

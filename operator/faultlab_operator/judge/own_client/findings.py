@@ -2,8 +2,8 @@
 
 from collections.abc import Iterator
 
-from faultlab.contract.lesson import Figure
 from faultlab.contract.locustfile.left_behind import describe_miss
+from faultlab.contract.summary import Figure
 from faultlab.history.operations import CAS_MISMATCH
 from faultlab_operator.common.formatting import format_count, format_history_time
 from faultlab_operator.judge import doubts

@@ -6,8 +6,8 @@ from math import sqrt
 from typing import Final, Literal, NamedTuple
 
 from faultlab.contract.http_calls import CallsRecord
-from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import CheckRecord
+from faultlab.contract.summary import Damage, Figure
 from faultlab.history.table import select_started_between
 from faultlab_operator.common.formatting import format_count
 from faultlab_operator.common.times import parse_wall_ns

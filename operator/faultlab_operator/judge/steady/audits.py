@@ -9,8 +9,8 @@ from contextlib import suppress
 from typing import Final
 
 from faultlab.contract.audits import Audit
-from faultlab.contract.lesson import Damage
 from faultlab.contract.run import CheckRecord
+from faultlab.contract.summary import Damage
 from faultlab_operator.common.formatting import format_count, join_names
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge import doubts

@@ -11,14 +11,14 @@ from typing import ClassVar, Final, Literal
 
 from msgspec.structs import replace
 
-from faultlab.contract.lesson import Damage
 from faultlab.contract.load import LoadChange
 from faultlab.contract.run import CheckRecord
+from faultlab.contract.summary import Damage
 from faultlab_operator.common.formatting import format_count, format_duration, join_names
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable
-from faultlab_operator.judge.figures.stated import FigureValue
+from faultlab_operator.judge.figures.values import FigureValue
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.replaced_pods import check_successors
 from faultlab_operator.judge.starvation import Starvation

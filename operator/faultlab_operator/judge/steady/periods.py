@@ -7,7 +7,7 @@ from faultlab.contract.load import START_UP_NS, LoadChange
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable
-from faultlab_operator.judge.figures.stated import get_fault_suffix
+from faultlab_operator.judge.figures.values import get_fault_suffix
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.steady.catalog import get_recovery_allowance_s
 from faultlab_operator.judge.windows import FaultWindow, to_history_ns

@@ -4,8 +4,8 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
-from faultlab.contract.lesson import Damage
 from faultlab.contract.run import CheckRecord
+from faultlab.contract.summary import Damage
 from faultlab_operator.common.formatting import format_count, format_duration, format_times, join_names
 from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.availability import Window

@@ -3,8 +3,8 @@
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple, Protocol
 
-from faultlab.contract.lesson import Figure
 from faultlab.contract.run import ServiceRecord, TableRecord
+from faultlab.contract.summary import Figure
 from faultlab_operator.common.pod_problems import UnreadyContainer
 from faultlab_operator.judge.availability import MeasuredDuration
 from faultlab_operator.judge.doubts import Reason

@@ -5,13 +5,13 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from faultlab_operator.judge.doubts import Reason
-from faultlab_operator.judge.lesson.figures import measure_service_figures
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.measures import mark_all_unmeasurable
-from faultlab_operator.judge.steady.account import ServiceNarrator
+from faultlab_operator.judge.steady.narrator import ServiceNarrator
 from faultlab_operator.judge.steady.new_connections import build_connection_tables
 from faultlab_operator.judge.steady.service import ServiceState
 from faultlab_operator.judge.subjects.contract import Description
+from faultlab_operator.judge.summary.figures import measure_service_figures
 from faultlab_operator.judge.validity import find_load_stall_doubts, find_warm_up_doubts
 from faultlab_operator.systems.contract import ReportSection
 

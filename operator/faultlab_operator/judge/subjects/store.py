@@ -9,7 +9,6 @@ from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.availability import Window, find_low_load_doubts, select_invoked_within
 from faultlab_operator.judge.client_coverage import CoverageWindow, find_idle_client_doubts
 from faultlab_operator.judge.doubts import Reason
-from faultlab_operator.judge.lesson.figures import measure_store_figures
 from faultlab_operator.judge.load_calibration import build_calibration_notes, find_slow_machine_doubt
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.measures import MeasureInputs, measure_durations
@@ -22,6 +21,7 @@ from faultlab_operator.judge.served_ratio import compute_served_share
 from faultlab_operator.judge.steady.checks import SteadyState
 from faultlab_operator.judge.story.narrative import narrate
 from faultlab_operator.judge.subjects.contract import Description
+from faultlab_operator.judge.summary.figures import measure_store_figures
 from faultlab_operator.judge.unrecovered import describe_excused_members, find_recovery_doubts
 from faultlab_operator.judge.validity import find_warm_up_doubts
 from faultlab_operator.judge.windows import (

@@ -17,7 +17,7 @@ from faultlab_operator.scenario.collection.history_merge import (
     merge_statuses,
 )
 from faultlab_operator.scenario.collection.locust_files import save_locust_files
-from faultlab_operator.scenario.world import ObservedLoad
+from faultlab_operator.scenario.environment import ObservedLoad
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
 

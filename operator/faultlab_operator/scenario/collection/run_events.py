@@ -20,6 +20,7 @@ from faultlab_operator.judge.story.topology import describe_links
 from faultlab_operator.runs.record import ABORTED_PREFIX
 from faultlab_operator.runs.recorder import Recorder
 from faultlab_operator.scenario.collection.fault_effect import derive_effect
+from faultlab_operator.scenario.environment import Observation, ObservedFault, ObservedLoad, Progress
 from faultlab_operator.scenario.fault_length import (
     collect_extensions_s,
     describe_shortfall,
@@ -28,7 +29,6 @@ from faultlab_operator.scenario.fault_length import (
 from faultlab_operator.scenario.manifests import format_fault_name
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.spec_patches import group_changes
-from faultlab_operator.scenario.world import Observation, ObservedFault, ObservedLoad, Progress
 
 SLOW_TO_START: Final = timedelta(seconds=8)
 """After this long, the run reports why it is still waiting for a system."""

@@ -13,7 +13,7 @@ from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.traffic_sampler import TrafficSampler, make_sampled_pod
 from faultlab_operator.loads.dashboards import find_dashboards
 from faultlab_operator.loads.pod import get_load_pod_name
-from faultlab_operator.metering.survey import TrafficAnalysis
+from faultlab_operator.metering.analysis import TrafficAnalysis
 from faultlab_operator.metering.traces import Pod
 from faultlab_operator.scenario.manifests import format_fault_name, get_load_name
 from faultlab_operator.scenario.nemesis.plan import ScriptedFault, plan_faults

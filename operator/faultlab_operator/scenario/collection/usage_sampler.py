@@ -28,7 +28,7 @@ from faultlab_operator.runs.resource_usage import (
     read_usage_record,
 )
 from faultlab_operator.runs.scenario_spec import RecordedSpec
-from faultlab_operator.scenario.world import ObservedFault, Progress
+from faultlab_operator.scenario.environment import ObservedFault, Progress
 
 CHECK_INTERVAL_S: Final = 1.0
 CHART_INTERVAL_S: Final = 2.0

@@ -30,9 +30,9 @@ from faultlab_operator.scenario.diagnostics.scope import DiagnosticsScope
 from faultlab_operator.scenario.diagnostics.storage import save_containers, save_logs
 from faultlab_operator.scenario.diagnostics.terminations import TerminationLog, find_ended_instances
 from faultlab_operator.scenario.diagnostics.tracked_pod import TrackedPod
+from faultlab_operator.scenario.environment import ObservedFault
 from faultlab_operator.scenario.manifests import get_load_name
 from faultlab_operator.scenario.resource import Scenario
-from faultlab_operator.scenario.world import ObservedFault
 from faultlab_operator.services import Services
 
 log = logging.getLogger(__name__)

@@ -4,8 +4,8 @@ from typing import Final
 
 from faultlab.contract.audits import DEFAULT_TIMEOUT_S, GRACE_S
 from faultlab.contract.load import LoadStatus
+from faultlab_operator.scenario.environment import Observation
 from faultlab_operator.scenario.resource import ScenarioSpec
-from faultlab_operator.scenario.world import Observation
 
 MAX_ERROR_SHARE: Final = 0.05
 """The share of recent requests that may fail. The judge tolerates more, so that it agrees with this."""

@@ -5,7 +5,7 @@ from typing import Final
 from faultlab.contract.load import LoadStatus
 from faultlab_operator.common.formatting import format_milliseconds
 from faultlab_operator.common.times import NS_PER_S
-from faultlab_operator.judge.declared import SYSTEM_MEASURES
+from faultlab_operator.judge.check_registry import SYSTEM_MEASURES
 from faultlab_operator.judge.leaks.declaration import is_leak_check
 from faultlab_operator.judge.measures import MEASURES
 from faultlab_operator.judge.steady.catalog import (
@@ -19,10 +19,10 @@ from faultlab_operator.judge.steady.catalog import (
     resolve_check_name,
 )
 from faultlab_operator.runs.record import ABORTED_PREFIX
+from faultlab_operator.scenario.environment import Observation
 from faultlab_operator.scenario.resource import ScenarioSpec
 from faultlab_operator.scenario.steady.spec import AbortWhen
 from faultlab_operator.scenario.steady.timeouts import awaits_first_responses, get_timeouts
-from faultlab_operator.scenario.world import Observation
 
 MIN_MEASURED_S: Final = 2.5
 """A load that has just changed says too little."""

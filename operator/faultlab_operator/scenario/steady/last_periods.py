@@ -10,8 +10,8 @@ from faultlab_operator.judge.steady.catalog import (
     get_recovery_allowance_s,
     resolve_check_name,
 )
+from faultlab_operator.scenario.environment import Observation, Progress
 from faultlab_operator.scenario.resource import ScenarioSpec
-from faultlab_operator.scenario.world import Observation, Progress
 
 MAX_OVERTIME_S: Final = 30.0
 """How much longer than planned the load may go on."""

@@ -12,8 +12,8 @@ from faultlab.contract.run import FaultRecord
 from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.steady.catalog import expects_recovery
 from faultlab_operator.runs.record import MachineCpu
+from faultlab_operator.scenario.environment import Observation
 from faultlab_operator.scenario.resource import ScenarioSpec
-from faultlab_operator.scenario.world import Observation
 
 SPARE_S: Final = 2.0
 """The delay that an ordinary settle phase has room for."""

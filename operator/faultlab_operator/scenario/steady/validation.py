@@ -3,8 +3,8 @@
 from collections.abc import Iterator
 
 from faultlab_operator.faults import FAULTS
+from faultlab_operator.judge.check_registry import ANOMALIES, SYSTEM_MEASURES
 from faultlab_operator.judge.checks.general import CHECKS
-from faultlab_operator.judge.declared import ANOMALIES, SYSTEM_MEASURES
 from faultlab_operator.judge.leaks.declaration import is_leak_check
 from faultlab_operator.judge.steady.catalog import (
     AMPLIFICATION,

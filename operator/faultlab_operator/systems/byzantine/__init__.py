@@ -3,10 +3,13 @@
 from typing import Final
 
 from faultlab_operator.children.group import Plan
-from faultlab_operator.systems.byzantine.account import build_report_section, check_honest_members_agree
 from faultlab_operator.systems.byzantine.drawing import DRAWING
 from faultlab_operator.systems.byzantine.evidence import LIES
 from faultlab_operator.systems.byzantine.glossary import GLOSSARY
+from faultlab_operator.systems.byzantine.report_section import (
+    build_report_section,
+    check_honest_members_agree,
+)
 from faultlab_operator.systems.byzantine.resource import ByzantineGroup, ByzantineGroupSpec
 from faultlab_operator.systems.checks import Check, Invariant
 from faultlab_operator.systems.contract import Checks, Display, LoadProfile

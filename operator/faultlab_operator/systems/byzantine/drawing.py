@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from faultlab.contract.observatory.drawing import Drawing, Key, Titles
+from faultlab.contract.web_ui.drawing import Drawing, Key, Titles
 
 DRAWING: Final = Drawing(
     picture="byzantine",

@@ -6,10 +6,10 @@ from typing import Any, Final
 from faultlab_operator.children.group import Plan
 from faultlab_operator.systems.contract import Checks, Display, LoadProfile
 from faultlab_operator.systems.group import group_system
-from faultlab_operator.systems.leaderless.account import build_report_section
 from faultlab_operator.systems.leaderless.checks import CHECKS
 from faultlab_operator.systems.leaderless.drawing import DRAWING
 from faultlab_operator.systems.leaderless.overruled import find_overruled_writes
+from faultlab_operator.systems.leaderless.report_section import build_report_section
 from faultlab_operator.systems.leaderless.resource import QuorumStore, QuorumStoreSpec
 
 

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from faultlab.contract.lesson import Damage, Figure
+from faultlab.contract.summary import Damage, Figure
 from faultlab.history.operations import Operation
 from faultlab.history.table import map_keys
 from faultlab_operator.common.formatting import format_count, format_history_time

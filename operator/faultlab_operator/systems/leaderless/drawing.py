@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from faultlab.contract.observatory.drawing import Drawing, Key
+from faultlab.contract.web_ui.drawing import Drawing, Key
 
 DRAWING: Final = Drawing(
     picture="leaderless",

@@ -13,7 +13,6 @@ from faultlab_operator.systems.contract import (
     SystemReconciler,
     Topology,
 )
-from faultlab_operator.systems.locks.account import build_report_section, measure_losses_noticed_late
 from faultlab_operator.systems.locks.checks import (
     PROVES,
     check_exclusion_in_history,
@@ -34,6 +33,7 @@ from faultlab_operator.systems.locks.members import (
     get_dashboard_name,
     get_locker_names,
 )
+from faultlab_operator.systems.locks.report_section import build_report_section, measure_losses_noticed_late
 from faultlab_operator.systems.locks.resource import LockComparison, LockComparisonSpec
 from faultlab_operator.systems.locks.view import DRAWING, build_holder_views
 

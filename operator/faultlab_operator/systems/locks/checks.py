@@ -14,9 +14,9 @@ import msgspec
 
 from faultlab.contract.facts import facts_of, with_facts
 from faultlab.contract.facts.locks import GuardEvidence, LateWrite, TwoHolders
-from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.locks import OVERLAP, OVERLAP_ENDED, STALE_WRITE
 from faultlab.contract.run import CheckRecord, RunEvent
+from faultlab.contract.summary import Damage, Figure
 from faultlab.history.events import Event, HistoryError
 from faultlab.history.operations import Operation, pair_events
 from faultlab_operator.common.formatting import format_count, format_duration, format_times
@@ -29,8 +29,8 @@ from faultlab_operator.systems.locks.figures import (
     make_refused_figure,
     make_two_holders_figure,
 )
-from faultlab_operator.systems.locks.holds import Tenure, extract_tenures, find_first_overlap
 from faultlab_operator.systems.locks.incidents import index_evidence
+from faultlab_operator.systems.locks.tenures import Tenure, extract_tenures, find_first_overlap
 
 LOCK_OPERATIONS: Final = ("acquire", "release")
 GUARD_OPERATIONS: Final = ("enter", "guarded")

@@ -7,7 +7,7 @@ import msgspec
 from faultlab.contract.facts import HasFacts, facts_of
 from faultlab.contract.facts.locks import TwoHolders
 from faultlab.contract.locks import OVERLAP_ENDED, parse_tenure_owner
-from faultlab.contract.observatory import Clash, Hold, Mark
+from faultlab.contract.web_ui import Clash, Hold, Mark
 from faultlab.history.events import Event
 from faultlab_operator.common.times import NS_PER_MS
 

@@ -19,8 +19,8 @@ from faultlab_operator.systems.locks.course_pause import (
     find_write,
     is_accepted,
 )
-from faultlab_operator.systems.locks.holds import Tenure, extract_tenures, extract_waits
 from faultlab_operator.systems.locks.members import CLIENTS, GUARD, HOLDER
+from faultlab_operator.systems.locks.tenures import Tenure, extract_tenures, extract_waits
 
 
 def _compute_facts(run: FinishedRun) -> dict[str, Value]:

@@ -15,8 +15,8 @@ from faultlab_operator.systems.locks.course_pause import (
     find_write,
     is_accepted,
 )
-from faultlab_operator.systems.locks.holds import Tenure, extract_tenures
 from faultlab_operator.systems.locks.members import CLIENTS, GUARD, HOLDER
+from faultlab_operator.systems.locks.tenures import Tenure, extract_tenures
 
 _MARGIN_NS: Final = 200 * NS_PER_MS
 """How far the timeline extends after the late write."""

@@ -6,7 +6,7 @@ from faultlab.course.errors import CourseError
 from faultlab.history.operations import Operation
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.systems.course import FinishedRun, InjectedFault
-from faultlab_operator.systems.locks.holds import Tenure, extract_tenures
+from faultlab_operator.systems.locks.tenures import Tenure, extract_tenures
 
 CLOCK_MARGIN_NS: Final = 5 * NS_PER_MS
 """The recorded times of a pause are slightly off, so the holder's own steps are kept this far outside it."""

@@ -1,6 +1,6 @@
 """The figures that both a lock's checks and its report section use, one per lock: `twoHolders.redis`."""
 
-from faultlab.contract.lesson import Figure
+from faultlab.contract.summary import Figure
 
 
 def make_two_holders_figure(lock: str, count: int) -> Figure:

@@ -10,7 +10,7 @@ from faultlab.contract.facts.locks import GuardEvidence, LateWrite, TwoHolders
 from faultlab.contract.locks import OVERLAP
 from faultlab.contract.run import RunEvent
 from faultlab_operator.common.formatting import format_count, format_history_time
-from faultlab_operator.systems.locks.holds import UNUSUAL_NS, Tenure, Wait
+from faultlab_operator.systems.locks.tenures import UNUSUAL_NS, Tenure, Wait
 
 MAX_PER_KIND: Final = 2
 """The most sentences of each kind about one lock. The table has the totals."""

@@ -3,8 +3,8 @@
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
-from faultlab.contract.lesson import Figure
 from faultlab.contract.run import TableRecord
+from faultlab.contract.summary import Figure
 from faultlab.history.operations import Operation
 from faultlab_operator.common.formatting import format_count, format_milliseconds, join_names
 from faultlab_operator.common.times import NS_PER_S

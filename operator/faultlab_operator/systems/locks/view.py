@@ -4,9 +4,9 @@ from collections.abc import Mapping
 from typing import Final
 
 from faultlab.contract.locks import HOLDERS, LEASES, parse_tenure_owner
-from faultlab.contract.observatory import Hold, Holds
-from faultlab.contract.observatory.drawing import Drawing
 from faultlab.contract.run import MemberView
+from faultlab.contract.web_ui import Hold, Holds
+from faultlab.contract.web_ui.drawing import Drawing
 
 DRAWING: Final = Drawing(
     picture="locks",

@@ -6,7 +6,7 @@ from faultlab_operator.children.group import Plan
 from faultlab_operator.systems.checks import Check, OfHistory
 from faultlab_operator.systems.contract import Checks, Display, LoadProfile
 from faultlab_operator.systems.group import group_system
-from faultlab_operator.systems.multileader.account import build_report_section, check_no_conflicts
+from faultlab_operator.systems.multileader.report_section import build_report_section, check_no_conflicts
 from faultlab_operator.systems.multileader.resource import MultiLeaderStore, MultiLeaderStoreSpec
 
 

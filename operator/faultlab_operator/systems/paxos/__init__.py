@@ -5,8 +5,8 @@ from typing import Final
 
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.common import ChosenValue
-from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import RunEvent
+from faultlab.contract.summary import Damage, Figure
 from faultlab_operator.children.group import Plan
 from faultlab_operator.systems.checks import Check, CheckOutcome, Invariant, Violation
 from faultlab_operator.systems.contract import Checks, Display, ReportSection, SystemRun

@@ -7,10 +7,10 @@ from faultlab.contract.facts.stores import Fencing
 from faultlab.contract.run import RunEvent
 from faultlab_operator.systems.contract import Checks, Display, LoadProfile, SystemReconciler
 from faultlab_operator.systems.group import group_system
-from faultlab_operator.systems.postgres.account import build_report_section
 from faultlab_operator.systems.postgres.checks import CHECKS
 from faultlab_operator.systems.postgres.drawing import DRAWING
 from faultlab_operator.systems.postgres.plan import ROLE, build_plan
+from faultlab_operator.systems.postgres.report_section import build_report_section
 from faultlab_operator.systems.postgres.resource import ReplicatedStore
 
 if TYPE_CHECKING:

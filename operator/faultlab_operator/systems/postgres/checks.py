@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from itertools import chain
 from typing import Final, NamedTuple
 
-from faultlab.contract.lesson import Damage, Figure
+from faultlab.contract.summary import Damage, Figure
 from faultlab.history.operations import Operation
 from faultlab_operator.common.formatting import format_count, format_duration, format_history_time, join_names
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S

@@ -10,8 +10,8 @@
 from collections.abc import Collection, Sequence
 from typing import Final
 
-from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import RunEvent
+from faultlab.contract.summary import Damage, Figure
 from faultlab_operator.systems.checks import Check, CheckOutcome, Invariant, Violation
 from faultlab_operator.systems.damage import counted_damage, sample_onsets
 

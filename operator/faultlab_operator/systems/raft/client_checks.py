@@ -3,7 +3,7 @@
 from collections import Counter
 from typing import Final
 
-from faultlab.contract.lesson import Figure
+from faultlab.contract.summary import Figure
 from faultlab.history.operations import Operation
 from faultlab_operator.common.formatting import format_count
 from faultlab_operator.systems.checks import Check, CheckOutcome, OfHistory, Violation

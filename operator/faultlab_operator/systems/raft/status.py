@@ -10,18 +10,18 @@ from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.kube.conditions import has_condition, set_condition
 from faultlab_operator.resources.base import Condition
 from faultlab_operator.systems.raft.children import build_raft_selector
+from faultlab_operator.systems.raft.membership.conditions import (
+    BLOCKED,
+    SETTLED,
+    MembershipResult,
+    compute_membership_condition,
+)
 from faultlab_operator.systems.raft.membership.configuration import (
     get_names,
     map_names_to_ids,
     to_status_configuration,
 )
 from faultlab_operator.systems.raft.membership.plan import INITIALIZED
-from faultlab_operator.systems.raft.membership.words import (
-    BLOCKED,
-    SETTLED,
-    MembershipResult,
-    compute_membership_condition,
-)
 from faultlab_operator.systems.raft.resource import MemberStatus, RaftCluster, RaftClusterStatus
 from faultlab_operator.systems.raft.rollout import RolloutMember, find_awaited_member
 from faultlab_operator.systems.raft.summary import ClusterSummary

@@ -6,11 +6,11 @@ from typing import TYPE_CHECKING, Any, Final
 from faultlab.contract.facts.sharding import GroupLed
 from faultlab_operator.systems.checks import Check, Invariant, Measure
 from faultlab_operator.systems.contract import Checks, Clients, Display, System, SystemReconciler, Topology
-from faultlab_operator.systems.sharding.account import build_report_section
 from faultlab_operator.systems.sharding.checks import check_single_owner
 from faultlab_operator.systems.sharding.heat import measure_balance
 from faultlab_operator.systems.sharding.moved_keys import measure_keys_moved
 from faultlab_operator.systems.sharding.rejections import measure_refused_share
+from faultlab_operator.systems.sharding.report_section import build_report_section
 from faultlab_operator.systems.sharding.resource import ShardedStore
 from faultlab_operator.systems.sharding.settings import (
     find_weak_reads_setting,

@@ -13,8 +13,8 @@ from typing import Final, NamedTuple
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.sharding import LoadSample, Notice
 from faultlab.contract.heat import NODES
-from faultlab.contract.lesson import Damage
 from faultlab.contract.run import HeatMap, HeatMark, HeatRow, RunEvent
+from faultlab.contract.summary import Damage
 from faultlab.history.totals import compute_totals
 from faultlab_operator.systems.checks import Measurement
 from faultlab_operator.systems.contract import SystemRun

@@ -5,8 +5,8 @@ from typing import NamedTuple
 
 from faultlab.contract.facts import facts_of
 from faultlab.contract.facts.sharding import GroupLed, Handover
-from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import RunEvent
+from faultlab.contract.summary import Damage, Figure
 from faultlab_operator.common.formatting import format_count, format_percent
 from faultlab_operator.systems.checks import Measurement
 from faultlab_operator.systems.contract import SystemRun

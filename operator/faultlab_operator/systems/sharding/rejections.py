@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from faultlab.contract.lesson import Damage, Figure
+from faultlab.contract.summary import Damage, Figure
 from faultlab.history.table import (
     select_started_between,
 )

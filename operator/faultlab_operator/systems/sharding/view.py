@@ -5,10 +5,10 @@ from collections.abc import Mapping
 from typing import Final
 
 from faultlab.contract.facts import facts_of
-from faultlab.contract.observatory import HotKey, Move, NodeLoad, ShardLoad, Spread
-from faultlab.contract.observatory.drawing import Drawing, Key, Titles
 from faultlab.contract.run import MemberView, RunEvent, find_leader
 from faultlab.contract.sharding import LoadSample, ShardsStatus
+from faultlab.contract.web_ui import HotKey, Move, NodeLoad, ShardLoad, Spread
+from faultlab.contract.web_ui.drawing import Drawing, Key, Titles
 
 DRAWING: Final = Drawing(
     picture="sharding",

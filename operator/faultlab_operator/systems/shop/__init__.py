@@ -4,11 +4,11 @@ from typing import Final
 
 from faultlab_operator.systems.contract import Checks, Display, LoadProfile
 from faultlab_operator.systems.group import group_system
-from faultlab_operator.systems.shop.account import build_report_section
 from faultlab_operator.systems.shop.checks import CHECKS
 from faultlab_operator.systems.shop.drawing import DRAWING
 from faultlab_operator.systems.shop.glossary import GLOSSARY
 from faultlab_operator.systems.shop.plan import ROLES, build_plan
+from faultlab_operator.systems.shop.report_section import build_report_section
 from faultlab_operator.systems.shop.resource import OrderProcessing
 
 SYSTEM: Final = group_system(OrderProcessing, build_plan, endpoints="orders")._replace(

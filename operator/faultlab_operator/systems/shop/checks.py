@@ -4,13 +4,13 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Final
 
-from faultlab.checker.books import BOOKS, AuditProblem
+from faultlab.checker.shop_audit import BOOKS, AuditProblem
 from faultlab.contract.shop import strip_load_prefix
 from faultlab.history.operations import Operation
 from faultlab_operator.common.formatting import format_count, format_duration, format_history_time
 from faultlab_operator.systems.checks import Check, CheckOutcome, OfHistory, Violation
 from faultlab_operator.systems.contract import SystemRun
-from faultlab_operator.systems.shop import damage, sightings
+from faultlab_operator.systems.shop import damage, observations
 from faultlab_operator.systems.shop.damage import Cost
 from faultlab_operator.systems.shop.history import RULES, ShopRun
 from faultlab_operator.systems.shop.onsets import find_order_onsets
@@ -73,7 +73,7 @@ def _check_read_model_rule(rule: str, measure: Callable[[ShopRun], Cost], run: S
 
 def _check_orders_isolated(run: SystemRun) -> CheckOutcome:
     shop = ShopRun(run)
-    for read, order in sightings.find_half_done_reads(shop):
+    for read, order in observations.find_half_done_reads(shop):
         text = (
             f"at {format_history_time(read.start)} a customer saw {strip_load_prefix(order)} as only "
             f"{read.result[order]}"
@@ -86,7 +86,7 @@ def _check_progress_known(run: SystemRun) -> CheckOutcome:
     shop = ShopRun(run)
     cost = damage.measure_unknown_progress(shop)
     worst = max(
-        sightings.find_lagging_reads(shop), key=lambda read_order_delay: read_order_delay[2], default=None
+        observations.find_lagging_reads(shop), key=lambda read_order_delay: read_order_delay[2], default=None
     )
     if worst is None:
         return _make_pass(len(shop.reads), cost) if shop.is_audited else _make_undecided(shop)
@@ -100,7 +100,7 @@ def _check_progress_known(run: SystemRun) -> CheckOutcome:
 
 def _check_no_lock_timeouts(run: SystemRun) -> CheckOutcome:
     shop = ShopRun(run)
-    waited, count = sightings.find_blocked_requests(shop), len(shop.placements) + len(shop.cancellations)
+    waited, count = observations.find_blocked_requests(shop), len(shop.placements) + len(shop.cancellations)
     if not waited:
         return _make_pass(count, damage.measure_blocked_requests(shop))
     span = f"from {format_history_time(waited[0].start)} to {format_history_time(waited[-1].start)}"
@@ -111,7 +111,7 @@ def _check_no_lock_timeouts(run: SystemRun) -> CheckOutcome:
 def _check_own_orders_seen(run: SystemRun) -> CheckOutcome:
     shop = ShopRun(run)
     count, cost = sum(bool(read.value) for read in shop.reads), damage.measure_missing_own_orders(shop)
-    missing = sightings.find_reads_missing_own_order(shop)
+    missing = observations.find_reads_missing_own_order(shop)
     worst = max(missing, key=lambda pair: pair[0].start - (pair[1].end or 0), default=None)
     if worst is None:
         return _make_pass(count, cost)
@@ -126,7 +126,7 @@ def _check_own_orders_seen(run: SystemRun) -> CheckOutcome:
 
 def _check_replays_agree(run: SystemRun) -> CheckOutcome:
     shop = ShopRun(run)
-    pairs, cost = list(sightings.pair_replayed_checkpoints(shop)), damage.measure_differing_replays(shop)
+    pairs, cost = list(observations.pair_replayed_checkpoints(shop)), damage.measure_differing_replays(shop)
     for original, replay in pairs:
         if original.facts.digest != replay.facts.digest:
             text = (

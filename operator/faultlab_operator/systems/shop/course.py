@@ -7,7 +7,7 @@ from typing import Final
 
 import msgspec
 
-from faultlab.checker.books import Audit
+from faultlab.checker.shop_audit import Audit
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.shop import InDoubt, ModelCheckpoint, Resolution, SagaAction
 from faultlab.contract.shop import LOCKED, Books, strip_load_prefix

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from faultlab.checker.books import Audit, check_orders_finished, check_read_models_agree
+from faultlab.checker.shop_audit import Audit, check_orders_finished, check_read_models_agree
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.shop import OffsetJump, Work
 from faultlab.contract.shop import SERVICES

@@ -7,13 +7,13 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final, NamedTuple
 
-from faultlab.checker.books import BOOKS
-from faultlab.contract.lesson import Damage, Figure, Unit
+from faultlab.checker.shop_audit import BOOKS
 from faultlab.contract.shop import FINAL
+from faultlab.contract.summary import Damage, Figure, Unit
 from faultlab.history.operations import Operation
 from faultlab_operator.common.formatting import format_count, format_dollars, format_duration, join_names
 from faultlab_operator.common.times import NS_PER_MS
-from faultlab_operator.systems.shop import sightings
+from faultlab_operator.systems.shop import observations
 from faultlab_operator.systems.shop.history import ShopRun
 from faultlab_operator.systems.shop.losses import compute_balances
 from faultlab_operator.systems.shop.onsets import find_order_onsets
@@ -189,13 +189,13 @@ def _list_first_read_times(reads_and_orders: Iterable[tuple[Operation, str]]) ->
 
 
 def measure_half_done_reads(shop: ShopRun) -> Cost:
-    times = _list_first_read_times(sightings.find_half_done_reads(shop))
+    times = _list_first_read_times(observations.find_half_done_reads(shop))
     figure = _make_harm_figure("ordersSeenHalfDone", "Orders seen half done", len(times))
     return _make_cost_at_times(times, f"customers saw {format_count(len(times), 'order')} half done", figure)
 
 
 def measure_unknown_progress(shop: ShopRun) -> Cost:
-    lagging_reads = list(sightings.find_lagging_reads(shop))
+    lagging_reads = list(observations.find_lagging_reads(shop))
     times = _list_first_read_times((read, order) for read, order, _ in lagging_reads)
     longest = format_duration(max((delay_ns for _, _, delay_ns in lagging_reads), default=0))
     clause = (
@@ -207,7 +207,7 @@ def measure_unknown_progress(shop: ShopRun) -> Cost:
 
 
 def measure_blocked_requests(shop: ShopRun) -> Cost:
-    waited, doubts = sightings.find_blocked_requests(shop), sightings.find_in_doubt_transactions(shop)
+    waited, doubts = observations.find_blocked_requests(shop), observations.find_in_doubt_transactions(shop)
     # A blocked request is dated by when the holder of its lock got stuck, whatever other fault came later.
     times: list[int] = []
     for request in waited:
@@ -234,7 +234,7 @@ def _compute_covered_ns(operations: Sequence[Operation]) -> int:
 
 
 def measure_missing_own_orders(shop: ShopRun) -> Cost:
-    missing = list(sightings.find_reads_missing_own_order(shop))
+    missing = list(observations.find_reads_missing_own_order(shop))
     longest = format_duration(max((read.start - (placed.end or 0) for read, placed in missing), default=0))
     reads = format_count(len(missing), "read")
     clause = f"{reads} lacked the customer's own order, up to {longest} after it was accepted"
@@ -265,7 +265,7 @@ def measure_repeated_mails(shop: ShopRun) -> Cost:
 
 
 def measure_differing_replays(shop: ShopRun) -> Cost:
-    pairs = list(sightings.pair_replayed_checkpoints(shop))
+    pairs = list(observations.pair_replayed_checkpoints(shop))
     times = [replay.time_ns for original, replay in pairs if original.facts.digest != replay.facts.digest]
     positions = f"{len(times):,} of {format_count(len(pairs), 'position')}"
     figure = _make_harm_figure("replayDifferences", "Positions at which a replay differed", len(times))

@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from faultlab.contract.observatory.drawing import Drawing
+from faultlab.contract.web_ui.drawing import Drawing
 
 DRAWING: Final = Drawing(
     picture="shop",

@@ -7,7 +7,7 @@ from typing import Final, Generic, NamedTuple, TypeVar
 
 import msgspec
 
-from faultlab.checker.books import BOOKS, READ_MODELS, Audit, AuditProblem, ReportedState
+from faultlab.checker.shop_audit import BOOKS, READ_MODELS, Audit, AuditProblem, ReportedState
 from faultlab.contract.facts import Facts, with_facts
 from faultlab.contract.shop import Books, Entry, OrderRow, Settings
 from faultlab.history.operations import Operation

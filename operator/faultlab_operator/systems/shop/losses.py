@@ -6,7 +6,7 @@ its row stays pending.
 
 from typing import NamedTuple
 
-from faultlab.checker.books import Audit
+from faultlab.checker.shop_audit import Audit
 from faultlab_operator.systems.shop.history import ShopRun
 
 

@@ -6,11 +6,11 @@ They neither state the damage nor name the fault, which the summary does before 
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from faultlab.checker.books import BOOKS
+from faultlab.checker.shop_audit import BOOKS
 from faultlab.contract.facts.shop import OffsetJump, ResumedSagas, SagaAction
 from faultlab.contract.shop import FINAL, SERVICES, strip_load_prefix
 from faultlab_operator.common.formatting import format_count, format_duration, join_names
-from faultlab_operator.systems.shop import sightings, timeline
+from faultlab_operator.systems.shop import observations, timeline
 from faultlab_operator.systems.shop.history import ShopRun, has_role
 from faultlab_operator.systems.shop.onsets import find_order_onsets
 from faultlab_operator.systems.shop.speed import measure_speeds
@@ -71,7 +71,7 @@ def _describe_order(shop: ShopRun, order: str) -> str:
 
 
 def _explain_in_doubt(shop: ShopRun) -> Iterator[Remark]:
-    doubts = sightings.find_in_doubt_transactions(shop)
+    doubts = observations.find_in_doubt_transactions(shop)
     if not doubts:
         return
     longest, text = doubts[0], timeline.describe_doubt(shop, doubts[0])
@@ -99,7 +99,7 @@ def _explain_other_failures(shop: ShopRun) -> Iterator[Remark]:
     failed = [
         request for request in (*shop.placements.values(), *shop.cancellations) if request.outcome != "ok"
     ]
-    blocked = {request.index for request in sightings.find_blocked_requests(shop)}
+    blocked = {request.index for request in observations.find_blocked_requests(shop)}
     others = [request for request in failed if request.index not in blocked]
     if not blocked or len(others) <= len(blocked):
         return
@@ -118,14 +118,14 @@ def _explain_other_failures(shop: ShopRun) -> Iterator[Remark]:
 def _explain_isolation(shop: ShopRun) -> Iterator[Remark]:
     """Yields remarks on the read anomalies that the scenario asks about. Every saga shows them a little."""
     if shop.is_expected("ordersIsolated", "halfDoneSeen"):
-        half_done_orders = dict.fromkeys(order for _, order in sightings.find_half_done_reads(shop))
+        half_done_orders = dict.fromkeys(order for _, order in observations.find_half_done_reads(shop))
         if undone := [order for order in half_done_orders if shop.get_state(order) == "rejected"]:
             text = f"No lock hides the time between two steps: {len(undone):,} of the orders seen half done"
             yield Remark(f"{text} failed later and had to be compensated.", undone[0])
         if half_done_orders:
             yield from _describe_compensations(shop)
     worst = max(
-        sightings.find_lagging_reads(shop), key=lambda read_order_delay: read_order_delay[2], default=None
+        observations.find_lagging_reads(shop), key=lambda read_order_delay: read_order_delay[2], default=None
     )
     if worst and shop.is_expected("progressKnown", "progressUnknown") and not shop.settings.has_coordinator:
         text = "In a choreography nobody keeps an order's state: only the services' databases together could"
@@ -150,12 +150,12 @@ def _explain_read_models(shop: ShopRun) -> Iterator[Remark]:
             "After the fix, each new projector read the whole log again from its start."
         )
         yield Remark(text, cancelled)
-    pairs = list(sightings.pair_replayed_checkpoints(shop))
+    pairs = list(observations.pair_replayed_checkpoints(shop))
     if pairs and all(original.facts.digest == replay.facts.digest for original, replay in pairs):
         text = "A new projector read the log again from its start, and had the same read model as its"
         yield Remark(f"{text} predecessor at {format_count(len(pairs), 'earlier position')}.")
     if not wrong:
-        missing = next(sightings.find_reads_missing_own_order(shop), None)
+        missing = next(observations.find_reads_missing_own_order(shop), None)
         is_relevant = missing is not None and shop.is_expected("ownOrdersSeen", "ownOrderMissing")
         order = missing[1].value["order"] if missing and is_relevant else None
         yield Remark(

@@ -4,9 +4,9 @@ from collections.abc import Iterator, Sequence
 from statistics import median
 from typing import Final, NamedTuple
 
-from faultlab.contract.lesson import Figure
 from faultlab.contract.run import TableRecord
 from faultlab.contract.shop import FINAL
+from faultlab.contract.summary import Figure
 from faultlab_operator.common.formatting import format_duration
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.systems.shop.history import ShopRun

@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Iterator
 
-from faultlab.checker.books import BOOKS
+from faultlab.checker.shop_audit import BOOKS
 from faultlab.contract.run import TableRecord
 from faultlab.contract.shop import FINAL
 from faultlab_operator.common.formatting import format_count, format_dollars, format_number

@@ -15,7 +15,7 @@ from faultlab.contract.shop import SERVICES, strip_load_prefix
 from faultlab_operator.common.formatting import format_count, format_history_time, join_names
 from faultlab_operator.systems.contract import Sentence
 from faultlab_operator.systems.shop.history import MemberReport, ShopRun, has_role
-from faultlab_operator.systems.shop.sightings import InDoubtTransaction, find_in_doubt_transactions
+from faultlab_operator.systems.shop.observations import InDoubtTransaction, find_in_doubt_transactions
 
 _MAX_NAMED: Final = 3
 

@@ -24,7 +24,7 @@ from faultlab_chaos.injectors.process.injector import ProcessInjector
 from faultlab_chaos.injectors.subject import TIMEOUT_S
 from faultlab_chaos.tracing import memory
 from faultlab_chaos.tracing.architectures import NATIVE, UNSUPPORTED
-from faultlab_chaos.tracing.holds import Attacher, read_process_state
+from faultlab_chaos.tracing.attachments import Attacher, read_process_state
 from faultlab_chaos.tracing.processes import read_start_ticks
 from faultlab_chaos.tracing.vdso import is_writable, read_vdso
 

@@ -19,7 +19,7 @@ from faultlab_chaos.contract.wire import InjectionState, PodRef, ProcessInjectio
 from faultlab_chaos.errors import ContainerNotFound
 from faultlab_chaos.injectors.process.injector import ProcessInjector
 from faultlab_chaos.injectors.subject import TIMEOUT_S
-from faultlab_chaos.tracing.holds import read_process_state
+from faultlab_chaos.tracing.attachments import read_process_state
 from faultlab_chaos.tracing.processes import list_threads, read_start_ticks
 
 from tests.support.concurrently import concurrently
@@ -137,7 +137,7 @@ def test_what_is_not_wanted_any_more_and_what_a_killed_agent_held_runs_again(pod
     agents = f"""
 import sys, time
 from faultlab_chaos.agent.containers import Container
-from faultlab_chaos.tracing.holds import Attacher
+from faultlab_chaos.tracing.attachments import Attacher
 Attacher({TIMEOUT_S}).hold(Container("demo-0", {process}, {read_start_ticks(process)}), 60_000)
 print("held", flush=True)
 time.sleep(60)

@@ -18,7 +18,7 @@ from faultlab_chaos.agent.containers import ContainerFinder
 from faultlab_chaos.contract.wire import PodRef, ProcessInjection, Trigger
 from faultlab_chaos.injectors.process.injector import ProcessInjector
 from faultlab_chaos.injectors.subject import TIMEOUT_S
-from faultlab_chaos.tracing.holds import read_process_state
+from faultlab_chaos.tracing.attachments import read_process_state
 from faultlab_chaos.tracing.processes import awaits_exec, read_status
 
 from tests.support.polling import wait_until

@@ -13,7 +13,7 @@ from faultlab_chaos.contract.wire import Injection, InjectionState, PodRef
 from faultlab_chaos.errors import ContainerNotFound
 from faultlab_chaos.injectors import INJECTORS
 from faultlab_chaos.injectors.subject import TIMEOUT_S
-from faultlab_chaos.tracing.holds import read_process_state
+from faultlab_chaos.tracing.attachments import read_process_state
 from faultlab_chaos.tracing.processes import read_start_ticks, read_status
 
 from tests.support.polling import wait_until

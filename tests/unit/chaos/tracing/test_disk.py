@@ -14,7 +14,7 @@ from faultlab_chaos.contract.wire import (
 from faultlab_chaos.errors import RequestRefused
 from faultlab_chaos.injectors.disk.injector import DiskInjector
 from faultlab_chaos.injectors.subject import TIMEOUT_S
-from faultlab_chaos.tracing.holds import Attacher
+from faultlab_chaos.tracing.attachments import Attacher
 
 from tests.support.polling import wait_until
 from tests.unit.chaos.tracing.nodes import LEASE_MS, LOAD_IO_CALLS, Node, Program

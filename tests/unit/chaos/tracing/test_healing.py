@@ -22,7 +22,7 @@ from faultlab_chaos.injectors.clock import placement
 from faultlab_chaos.injectors.process.injector import ProcessInjector
 from faultlab_chaos.injectors.subject import TIMEOUT_S
 from faultlab_chaos.linux_calls import pidfd_open, pidfd_send_signal
-from faultlab_chaos.tracing import holds
+from faultlab_chaos.tracing import attachments
 from faultlab_chaos.tracing.architectures import NATIVE
 from faultlab_chaos.tracing.processes import read_process_tree
 
@@ -33,9 +33,9 @@ from tests.unit.chaos.tracing.nodes import LEASE_MS, Node, Program
 AGENT = """
 import sys
 from faultlab_chaos.agent.containers import Container
-from faultlab_chaos.tracing.holds import Attacher
+from faultlab_chaos.tracing.attachments import Attacher
 settings = dict(path="/", calls=["fsync"], delay_s=3600, error=0, share=1, seed=0)
-Attacher(15).hold({container}, 60_000, "fileCalls", settings)
+Attacher(15).attach({container}, 60_000, "fileCalls", settings)
 print(flush=True)
 sys.stdin.read()
 """
@@ -157,15 +157,15 @@ def test_random_overlaps_act_exactly_and_leak_nothing(node: Node, program: Progr
 
 
 def test_a_worker_that_is_slow_to_start_is_kept_for_the_next_attempt(program, monkeypatch):
-    start_worker, workers = holds._start_worker, []
+    start_worker, workers = attachments._start_worker, []
 
     def record_start():
         workers.append(start_worker())
         return workers[-1]
 
-    monkeypatch.setattr(holds, "_start_worker", record_start)
-    monkeypatch.setattr(holds, "_WORKER_PROGRAM", "import signal; signal.pause()")
-    with closing(holds.Attacher(0.01)) as holder:
+    monkeypatch.setattr(attachments, "_start_worker", record_start)
+    monkeypatch.setattr(attachments, "_WORKER_PROGRAM", "import signal; signal.pause()")
+    with closing(attachments.Attacher(0.01)) as holder:
         for _ in range(2):
             with pytest.raises(KernelRefused):
                 holder.attach(program.container, LEASE_MS)
@@ -173,8 +173,8 @@ def test_a_worker_that_is_slow_to_start_is_kept_for_the_next_attempt(program, mo
 
 
 def test_only_the_first_fault_waits_for_a_worker_that_is_slow_to_start(monkeypatch):
-    monkeypatch.setattr(holds, "_WORKER_PROGRAM", "import signal; signal.pause()")
-    holder = holds.Attacher(timeout_s=3600)
+    monkeypatch.setattr(attachments, "_WORKER_PROGRAM", "import signal; signal.pause()")
+    holder = attachments.Attacher(timeout_s=3600)
     would_wait = []
     monkeypatch.setattr(
         holder, "wait_until_ready", lambda deadline: would_wait.append(deadline > time.monotonic())
@@ -182,7 +182,7 @@ def test_only_the_first_fault_waits_for_a_worker_that_is_slow_to_start(monkeypat
     try:
         for _ in range(3):
             with pytest.raises(KernelRefused):
-                holder.attach(holds.Container("unused", 0, 0), 1000)
+                holder.attach(attachments.Container("unused", 0, 0), 1000)
     finally:
         holder.close()
     assert would_wait == [True, False, False]

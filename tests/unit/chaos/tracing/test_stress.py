@@ -19,9 +19,9 @@ from faultlab_chaos.errors import KernelRefused
 from faultlab_chaos.injectors.stress.cgroups import Cgroups
 from faultlab_chaos.injectors.stress.injector import StressInjector
 from faultlab_chaos.injectors.subject import TIMEOUT_S
+from faultlab_chaos.tracing.attachments import read_process_state
 from faultlab_chaos.tracing.effects.oom_kills import OomKills
 from faultlab_chaos.tracing.effects.process import Throttle
-from faultlab_chaos.tracing.holds import read_process_state
 from faultlab_chaos.tracing.processes import read_cpu_seconds
 
 from tests.support.platforms import UNSHARE, require_namespaces

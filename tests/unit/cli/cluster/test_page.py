@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from faultlab.contract.observatory import derive_page_token
+from faultlab.contract.web_ui import derive_page_token
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.cluster.page import get_page_url
 from faultlab_operator.kube.shared_key import extract_key_text, new_secret

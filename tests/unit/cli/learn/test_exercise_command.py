@@ -10,7 +10,7 @@ from typer.testing import CliRunner, Result
 from faultlab.course.exercises import catalogue
 from faultlab.course.exercises.checking import check
 from faultlab_cli.errors import CliError
-from faultlab_cli.learn import answer, exercising, progress
+from faultlab_cli.learn import exercising, progress, submission
 from faultlab_cli.main import app
 
 LAMPORT = catalogue()[0]
@@ -26,7 +26,7 @@ def _own_folders(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.fixture
 def in_this_process(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(answer, "check_in_subprocess", check)
+    monkeypatch.setattr(submission, "check_in_subprocess", check)
 
 
 def exercise(*arguments: str) -> Result:
@@ -60,8 +60,8 @@ def test_a_right_answer_passes_in_another_process_and_counts_as_done() -> None:
 
 
 def test_what_the_check_cannot_stop_by_itself_is_ended_from_outside() -> None:
-    assert "exit code 3" in answer.check_in_subprocess("lamport-clock", "import os\nos._exit(3)").message
-    asleep = answer.check_in_subprocess("lamport-clock", "import time\ntime.sleep(3600)", timeout_s=0.1)
+    assert "exit code 3" in submission.check_in_subprocess("lamport-clock", "import os\nos._exit(3)").message
+    asleep = submission.check_in_subprocess("lamport-clock", "import time\ntime.sleep(3600)", timeout_s=0.1)
     assert (asleep.outcome, "stopped after 0.1 s" in asleep.message) == ("error", True)
 
 

@@ -18,7 +18,7 @@ from faultlab.course.documents import Contents, Entry, Section
 from faultlab.course.run import Series
 from faultlab_cli import lab
 from faultlab_cli.errors import CliError
-from faultlab_cli.learn import listing, pictures, progress, runs, sitting, stepper
+from faultlab_cli.learn import diagrams, lesson_flow, listing, progress, runs, stepper
 from faultlab_cli.learn.dialogue import Dialogue, StudentQuit
 from faultlab_cli.main import app
 from faultlab_embedded.world.home import WorldHome
@@ -163,7 +163,7 @@ def test_a_person_is_asked_again_looks_again_and_chooses_the_other_value(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     dialogue = person(monkeypatch, "", "x", "a", "e", "", "b", "r", "e", "", "", "b", "", "")
-    sitting.take_lesson(catalogue.load("example"), {}, run_with, dialogue)
+    lesson_flow.take_lesson(catalogue.load("example"), {}, run_with, dialogue)
     text = capsys.readouterr().out
     assert "Type a, b or c" in text
     assert moments(text) == "1313"
@@ -172,14 +172,14 @@ def test_a_person_is_asked_again_looks_again_and_chooses_the_other_value(
 
 def test_a_partition_is_one_line_and_a_link_cut_one_way_says_so() -> None:
     both = [("a", "b"), ("b", "a"), ("a", "c"), ("c", "a")]
-    assert list(pictures._describe_cuts(both)) == ["cut: a <-/-> b, c"]
-    assert list(pictures._describe_cuts([("a", "b")])) == ["cut one way: a -/-> b"]
+    assert list(diagrams._describe_cuts(both)) == ["cut: a <-/-> b, c"]
+    assert list(diagrams._describe_cuts([("a", "b")])) == ["cut one way: a -/-> b"]
 
 
 def test_only_zero_is_drawn_as_nothing() -> None:
     series = Series(title="", points=((0, 100), (1, 0), (2, 1)))
-    assert pictures.draw_bars(series, 80, top=100, ascii_only=False) == "█ ▁"
-    assert pictures.draw_bars(series, 1, top=100, ascii_only=True) == "-"
+    assert diagrams.draw_bars(series, 80, top=100, ascii_only=False) == "█ ▁"
+    assert diagrams.draw_bars(series, 1, top=100, ascii_only=True) == "-"
 
 
 def test_the_next_lesson_is_on_the_path_that_the_student_is_on() -> None:
@@ -198,7 +198,8 @@ import sys
 from faultlab_cli.main import app
 for arguments in (["learn"], ["learn", "leader-cut-off"]):
     app(arguments, standalone_mode=False)
-print("imported", *({"aiohttp", "kopf", "pydantic", "uvloop", "faultlab.sim.world"} & sys.modules.keys()))
+heavy = {"aiohttp", "kopf", "pydantic", "uvloop", "faultlab.sim.simulation"}
+print("imported", *(heavy & sys.modules.keys()))
 """
     ended = subprocess.run(
         [sys.executable, "-c", program], input="", env=os.environ, capture_output=True, text=True, check=True

@@ -5,7 +5,7 @@ from pathlib import Path
 import httpx
 import pytest
 
-from faultlab.contract.observatory import TOKEN_HEADER, derive_page_token
+from faultlab.contract.web_ui import TOKEN_HEADER, derive_page_token
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.runs.artifacts import fetch
 from faultlab_operator.kube.shared_key import extract_key_text, new_secret

@@ -11,7 +11,7 @@ from faultlab.contract.run import CheckRecord, FaultRecord, OperationCounts, Ver
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs import job_summary, junit
 from faultlab_cli.runs.ci import JOB_SUMMARY_VARIABLE, CiReports
-from faultlab_operator.judge.lesson.stored import get_summary
+from faultlab_operator.judge.summary.stored import get_summary
 
 HELD = CheckRecord("leaderChanged", "pass", 2, 1500.0, "demo-1 took over")
 BROKEN = CheckRecord("linearizable", "fail", 9, 20.0, "no order | <for> x", evidence={"key": "\x00x"})

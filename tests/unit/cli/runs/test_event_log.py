@@ -15,7 +15,7 @@ from faultlab_cli.runs.event_log import REORDER_DELAY_S, EventLog
 from faultlab_operator.runs.record import read_run_events
 from faultlab_operator.runs.recorder import Recorder
 from faultlab_operator.scenario.collection.run_events import record_fault
-from faultlab_operator.scenario.world import ObservedFault
+from faultlab_operator.scenario.environment import ObservedFault
 
 MESSAGE_COLUMN = 14
 

@@ -5,7 +5,6 @@ from typing import Any
 
 import msgspec
 
-from faultlab.contract.lesson import Figure
 from faultlab.contract.run import (
     CheckRecord,
     CutEdge,
@@ -14,6 +13,7 @@ from faultlab.contract.run import (
     RunEvent,
     VerdictDocument,
 )
+from faultlab.contract.summary import Figure
 from faultlab.course import catalogue
 from faultlab.history.events import Event, write_events
 from faultlab_cli.library import SCENARIOS

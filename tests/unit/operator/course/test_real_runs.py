@@ -12,8 +12,8 @@ import msgspec
 import pytest
 
 from faultlab.contract.facts.common import StatusSample
-from faultlab.contract.lesson import Figure
 from faultlab.contract.run import CheckRecord, CutEdge, RunEvent
+from faultlab.contract.summary import Figure
 from faultlab.course import catalogue, play, recordings
 from faultlab.course.errors import CourseError
 from faultlab.course.run import Message, Run, Step

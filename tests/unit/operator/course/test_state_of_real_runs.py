@@ -8,7 +8,7 @@ from typing import Any, cast
 import msgspec
 import pytest
 
-from faultlab.checker.books import Audit
+from faultlab.checker.shop_audit import Audit
 from faultlab.contract.facts import Facts
 from faultlab.contract.facts.common import ReplicaState
 from faultlab.contract.facts.shop import OffsetJump, Work
@@ -17,7 +17,7 @@ from faultlab.contract.member import PeerAddress
 from faultlab.contract.run import CutEdge, FaultRecord, RunEvent
 from faultlab.course.mechanism import Cycle, Logs, Panel, Schedule, Span, Table, Timeline
 from faultlab.history.operations import Operation
-from faultlab.load.dialects.postgres import PostgresConnection
+from faultlab.load.drivers.postgres import PostgresConnection
 from faultlab.load.workloads.contract import Invocation
 from faultlab.load.workloads.list_transactions import ListTransactions
 from faultlab_operator.course.schedule import FollowedTransactions

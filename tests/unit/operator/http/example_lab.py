@@ -10,11 +10,11 @@ from typing import Any
 
 from aiohttp import web
 
-from faultlab_operator.http import observatory
-from faultlab_operator.http.observatory.files import POLICY
+from faultlab_operator.http import web_ui
+from faultlab_operator.http.web_ui.files import POLICY
 
-PAGE = Path(observatory.__file__).parent / "page"
-EXAMPLE = Path(__file__).parent / "observatory-example.json"
+PAGE = Path(web_ui.__file__).parent / "page"
+EXAMPLE = Path(__file__).parent / "web-ui-example.json"
 PREFIX = "/a/longer/path"
 
 

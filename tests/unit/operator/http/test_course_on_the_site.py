@@ -10,8 +10,8 @@ from faultlab.course.experiments import run_experiment
 from faultlab.course.run import Run, Value
 
 from tests.unit.operator.http.browser import CHROMIUM, Browser
-from tests.unit.operator.http.observatory.test_accessibility import AXE, VIOLATIONS, wide
 from tests.unit.operator.http.student import LEARN, Site, Student, serving_site
+from tests.unit.operator.http.web_ui.test_accessibility import AXE, VIOLATIONS, wide
 
 LESSON = "leader-cut-off"
 COUNT_CALLS = """

@@ -13,9 +13,9 @@ import pytest
 import pytest_asyncio
 
 from faultlab.contract.load_timeline import LabUpdate
-from faultlab.contract.observatory import Lab as LabDocument
-from faultlab.contract.observatory import Mark, Member, System
 from faultlab.contract.ports import LOCUST_PORT
+from faultlab.contract.web_ui import Lab as LabDocument
+from faultlab.contract.web_ui import Mark, Member, System
 from faultlab_operator.http.server import HttpServers, start
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge_run import judge_directory

@@ -6,12 +6,12 @@ from typing import Any
 import msgspec
 import pytest
 
-from faultlab.contract.observatory import Lab as LabState
-from faultlab.contract.observatory import Load, System
+from faultlab.contract.web_ui import Lab as LabState
+from faultlab.contract.web_ui import Load, System
 from faultlab_operator.core import Key
-from faultlab_operator.http.load_news import LoadEventPublisher
-from faultlab_operator.http.observatory.journal import Journal
-from faultlab_operator.http.observatory.lab_snapshot import LabSnapshots
+from faultlab_operator.http.load_events import LoadEventPublisher
+from faultlab_operator.http.web_ui.journal import Journal
+from faultlab_operator.http.web_ui.lab_snapshot import LabSnapshots
 from faultlab_operator.loads.dashboards import find_dashboard
 
 from tests.unit.operator.http.pages_lab import Lab, make_lab, serving

@@ -7,14 +7,14 @@ import aiohttp
 import msgspec
 
 from faultlab.contract.labels import SCENARIO
-from faultlab.contract.observatory import Fault, Gone, Run
+from faultlab.contract.web_ui import Fault, Gone, Run
 from faultlab.masking import PLACEHOLDER
 from faultlab_operator.http.server import build_pages
 
 from tests.support.markers import markers_in
 from tests.support.polling import SLOWDOWN
-from tests.unit.operator.http.observatory.test_stream import changes, partition
 from tests.unit.operator.http.pages_lab import Lab, scenario
+from tests.unit.operator.http.web_ui.test_stream import changes, partition
 
 ENDPOINTS = ("GET /?access_token=Mk7Query", "GET /?access_token=Mk7Other", "GET /hook/Mk7Variable")
 

@@ -4,7 +4,7 @@ import aiohttp
 from prometheus_client.parser import text_string_to_metric_families
 
 from faultlab.contract.member import MemberEvent
-from faultlab.contract.observatory import Fault, Hold, Holds, NodeLoad, Spread, System
+from faultlab.contract.web_ui import Fault, Hold, Holds, NodeLoad, Spread, System
 from faultlab_operator.common.times import format_time
 from faultlab_operator.http.metrics import FAMILIES, iter_samples
 

@@ -11,7 +11,7 @@ from faultlab.contract.clocks import Stamp
 from faultlab.contract.run import RunEvent
 from faultlab.sim.diagram import Headline, render
 from faultlab.sim.trace import TraceEvent
-from faultlab.systems.raft.simulation.words import FORMATTER
+from faultlab.systems.raft.simulation.trace_format import FORMATTER
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.report.page import render_report

@@ -3,8 +3,8 @@
 import pytest
 
 from faultlab.contract.group import GroupStatus
-from faultlab.contract.observatory import LogEnds
-from faultlab_operator.http.observatory.watcher import get_log_ends
+from faultlab.contract.web_ui import LogEnds
+from faultlab_operator.http.web_ui.watcher import get_log_ends
 from faultlab_operator.resources.group import LeaderlessGroup
 
 from tests.unit.operator.http.browser import CHROMIUM, Browser

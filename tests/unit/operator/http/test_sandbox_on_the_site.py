@@ -11,9 +11,9 @@ from faultlab.course.sandbox.challenges import load_challenges
 from faultlab.course.sandbox.engine import commands
 
 from tests.unit.operator.http.browser import CHROMIUM, Browser
-from tests.unit.operator.http.observatory.test_accessibility import AXE, VIOLATIONS, wide
 from tests.unit.operator.http.sandbox_student import POSITION, SandboxStudent
 from tests.unit.operator.http.student import LEARN, Site, serving_site
+from tests.unit.operator.http.web_ui.test_accessibility import AXE, VIOLATIONS, wide
 
 VERDICT_IS_IN_VIEW = """(() => {
   scrollTo({ top: document.body.scrollHeight / 2, behavior: 'instant' });

@@ -5,8 +5,8 @@ from pathlib import Path
 import aiohttp
 import pytest
 
-from faultlab.contract.observatory import TOKEN_HEADER, derive_page_token
 from faultlab.contract.run_files import PUBLIC_REPORT_FILE, TOKEN_ONLY_FILES
+from faultlab.contract.web_ui import TOKEN_HEADER, derive_page_token
 from faultlab_operator.http import tokens
 
 from tests.support.polling import until

@@ -14,7 +14,7 @@ from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.runs.recorder import Recorder
 from faultlab_operator.scenario.collection.run_events import record_fault
-from faultlab_operator.scenario.world import ObservedFault
+from faultlab_operator.scenario.environment import ObservedFault
 
 from tests.e2e.recount import discrepancies
 from tests.unit.operator.judge.sample import MEMBERS, MS, START, S, Sample, at, sample

@@ -1,9 +1,9 @@
 """The fault that is named is the one in whose time the damage began, or none."""
 
-from faultlab.contract.lesson import Damage
 from faultlab.contract.run import FaultRecord
+from faultlab.contract.summary import Damage
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.lesson.blame import (
+from faultlab_operator.judge.summary.blame import (
     Suspect,
     assign_blame,
     describe_nemesis,

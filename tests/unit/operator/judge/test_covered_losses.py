@@ -9,9 +9,9 @@ from msgspec.structs import replace
 
 from faultlab.contract.run import VerdictDocument
 from faultlab.history.events import Event
-from faultlab_operator.judge.lesson.happened import describe_outcome
 from faultlab_operator.judge.linearizability import run_faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
+from faultlab_operator.judge.summary.outcome import describe_outcome
 from faultlab_operator.judge.verdict import judge
 
 from tests.e2e.recount.files import Run

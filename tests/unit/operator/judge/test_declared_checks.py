@@ -6,13 +6,13 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import CheckRecord, VerdictDocument
+from faultlab.contract.summary import Damage, Figure
+from faultlab_operator.judge.check_registry import SYSTEM_MEASURES, get_declaration
 from faultlab_operator.judge.checks import general
-from faultlab_operator.judge.declared import SYSTEM_MEASURES, get_declaration
 from faultlab_operator.judge.expectations import list_anomaly_names, list_check_names
 from faultlab_operator.judge.invariants import INVARIANTS, InvariantResult, Scope
-from faultlab_operator.judge.released import upgrade_verdict
+from faultlab_operator.judge.legacy_verdicts import upgrade_verdict
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import Check, CheckOutcome, OfHistory, Violation
 from faultlab_operator.systems.contract import (

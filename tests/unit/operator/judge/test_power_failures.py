@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from faultlab.contract.lesson import Damage
 from faultlab.contract.power_failure import FileLeftAlone, PowerFailure
 from faultlab.contract.run import CheckRecord
+from faultlab.contract.summary import Damage
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.power_failures import find_unfollowed_write_doubts
 from faultlab_operator.report.page import render_report

@@ -7,11 +7,11 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from faultlab.contract.lesson import Damage
 from faultlab.contract.run import FaultRecord
+from faultlab.contract.summary import Damage
 from faultlab.history.events import Event
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.lesson.blame import Suspect, assign_blame
+from faultlab_operator.judge.summary.blame import Suspect, assign_blame
 
 from tests.e2e.recount import discrepancies
 from tests.e2e.recount.blame import blame_problems, suspects

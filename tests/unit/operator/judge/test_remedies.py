@@ -3,8 +3,8 @@
 import shlex
 from typing import Any
 
-from faultlab.contract.lesson import Remedy
-from faultlab_operator.judge.lesson.remedies import AS_WRITTEN, find_remedies
+from faultlab.contract.summary import Remedy
+from faultlab_operator.judge.summary.remedies import AS_WRITTEN, find_remedies
 from faultlab_operator.runs.scenario_spec import read_spec
 
 LOST, STALE, SPLIT = "acknowledgedWritesLost", "staleRead", "splitBrain"

@@ -15,8 +15,8 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from faultlab.contract.observatory import Mark, Run
 from faultlab.contract.run import RunEvent
+from faultlab.contract.web_ui import Mark, Run
 from faultlab_operator.judge.linearizability import run_faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge

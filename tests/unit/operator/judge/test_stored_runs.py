@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from faultlab_operator.judge.check_registry import find_check_for_anomaly
 from faultlab_operator.judge.checks.general import CHECKS
-from faultlab_operator.judge.declared import find_check_for_anomaly
 from faultlab_operator.judge.invariants import INVARIANTS
 
 from tests.unit.operator.judge.test_rewording import RUNS, unpack, verdict_of

@@ -2,7 +2,7 @@
 
 import pytest
 
-from faultlab.contract.lesson import Unit
+from faultlab.contract.summary import Unit
 from faultlab_operator.common.formatting import format_milliseconds, format_quantity
 
 

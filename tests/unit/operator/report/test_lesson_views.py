@@ -13,9 +13,9 @@ import pytest
 from msgspec.structs import replace
 from rich.console import Console
 
-from faultlab.contract.lesson import Figure, Remedy, Summary
-from faultlab.contract.observatory import Run
 from faultlab.contract.run import CheckRecord, VerdictDocument
+from faultlab.contract.summary import Figure, Remedy, Summary
+from faultlab.contract.web_ui import Run
 from faultlab_cli.runs import job_summary, junit
 from faultlab_cli.runs.summary import print_verdict
 from faultlab_operator.judge.linearizability import run_faultlab_checker

@@ -6,9 +6,9 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from faultlab.contract.observatory import Change, Fault, System
 from faultlab.contract.replacement import RemovedPod, Replacement, SuccessorPod
 from faultlab.contract.run import CutEdge, FaultRecord
+from faultlab.contract.web_ui import Change, Fault, System
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.replay.playback import build_replay
 from faultlab_operator.report import pods

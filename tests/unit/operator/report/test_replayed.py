@@ -11,13 +11,13 @@ import msgspec
 import pytest
 import yaml
 
-from faultlab.contract.observatory import Change, Mark, Slice, Tick
 from faultlab.contract.run import CheckRecord, VerdictDocument
+from faultlab.contract.web_ui import Change, Mark, Slice, Tick
 from faultlab.history.events import Event
 from faultlab_operator.api import Scenario
-from faultlab_operator.judge.lesson.stored import get_summary
 from faultlab_operator.judge.linearizability import run_faultlab_checker
 from faultlab_operator.judge.loaded_run import RecordedRun, load_run
+from faultlab_operator.judge.summary.stored import get_summary
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.replay.playback import build_replay
 from faultlab_operator.report.embedded_replay import EmbeddedReplay, Recording, embed_replay

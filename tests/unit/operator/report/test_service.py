@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-from faultlab.contract.observatory import System, Tick
 from faultlab.contract.run import VerdictDocument
+from faultlab.contract.web_ui import System, Tick
 from faultlab_cli.runs import junit
 from faultlab_cli.runs.summary import print_verdict
 from faultlab_operator.judge.loaded_run import load_run

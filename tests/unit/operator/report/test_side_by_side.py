@@ -12,7 +12,7 @@ import pytest
 from msgspec.structs import replace
 from rich.console import Console
 
-from faultlab.contract.lesson import Figure, Summary
+from faultlab.contract.summary import Figure, Summary
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.comparison import compare, compare_summaries
 from faultlab_cli.terminal.documents import Output

@@ -10,8 +10,8 @@ from faultlab.contract.facts import Facts, byzantine, common, facts_of, locks, s
 from faultlab.contract.facts.earlier import with_earlier_facts
 from faultlab.contract.run import RunEvent
 from faultlab.runtime.clock import SystemClock
+from faultlab.runtime.hosted.event_recorder import EventRecorder
 from faultlab.runtime.hosted.protocol import Event
-from faultlab.runtime.hosted.watch import EventRecorder
 from faultlab_operator.runs.record import EVENTS_FILE, read_run_events
 from faultlab_operator.runs.recorder import Recorder
 

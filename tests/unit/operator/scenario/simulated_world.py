@@ -12,8 +12,7 @@ from faultlab.contract.run import FaultRecord
 from faultlab_operator.api import ScenarioSpec
 from faultlab_operator.common.times import format_time
 from faultlab_operator.core import Key
-from faultlab_operator.scenario.phases import plan
-from faultlab_operator.scenario.world import (
+from faultlab_operator.scenario.environment import (
     Action,
     ApplyLoad,
     ApplySystem,
@@ -33,6 +32,7 @@ from faultlab_operator.scenario.world import (
     OfferAtMost,
     Progress,
 )
+from faultlab_operator.scenario.phases import plan
 
 DEMO = Key("RaftCluster", "lab", "demo")
 EPOCH = datetime(2026, 1, 31, tzinfo=UTC)

@@ -16,11 +16,17 @@ from faultlab_operator.common.times import format_time
 from faultlab_operator.runs.record import EVENTS_FILE
 from faultlab_operator.runs.recorder import Recorder
 from faultlab_operator.scenario.collection.run_events import record_warnings
+from faultlab_operator.scenario.environment import (
+    CreateFault,
+    Observation,
+    ObservedFault,
+    ObservedLoad,
+    Progress,
+)
 from faultlab_operator.scenario.fault_length import describe_shortfall
 from faultlab_operator.scenario.phases import Step, plan
 from faultlab_operator.scenario.steady.last_periods import MAX_OVERTIME_S, LastPeriods
 from faultlab_operator.scenario.steady.validation import find_steady_state_errors
-from faultlab_operator.scenario.world import CreateFault, Observation, ObservedFault, ObservedLoad, Progress
 from faultlab_operator.systems import SYSTEMS
 
 from tests.support import ROOT

@@ -14,6 +14,13 @@ from faultlab_operator.common.times import format_time
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.contract import NemesisFault
 from faultlab_operator.judge_run import judge_directory
+from faultlab_operator.scenario.environment import (
+    CheckRecovery,
+    CreateFault,
+    Observation,
+    ObservedFault,
+    Progress,
+)
 from faultlab_operator.scenario.manifests import build_fault_manifest, fill_defaults
 from faultlab_operator.scenario.nemesis.plan import find_plan_errors, plan_faults
 from faultlab_operator.scenario.nemesis.recovery import CatchUpCheck
@@ -21,7 +28,6 @@ from faultlab_operator.scenario.nemesis.spec import list_nemesis_faults
 from faultlab_operator.scenario.nemesis.targets import draw_spec, find_target_errors
 from faultlab_operator.scenario.phases import Step, plan
 from faultlab_operator.scenario.resource import Scenario, ScenarioSpec
-from faultlab_operator.scenario.world import CheckRecovery, CreateFault, Observation, ObservedFault, Progress
 
 from tests.unit.operator.judge.sample import SPEC, S, at, sample
 

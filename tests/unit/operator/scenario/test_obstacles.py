@@ -8,11 +8,11 @@ import pytest
 
 from faultlab_operator.common.times import format_time
 from faultlab_operator.core import Cache, Key
+from faultlab_operator.scenario.environment import ApplyLoad, Observation, ObservedSystem
 from faultlab_operator.scenario.observation import PlainObject
 from faultlab_operator.scenario.obstacles import add_obstacles
 from faultlab_operator.scenario.resource import ScenarioSpec
 from faultlab_operator.scenario.wait_reasons import explain_timeout
-from faultlab_operator.scenario.world import ApplyLoad, Observation, ObservedSystem
 
 from tests.unit.operator.scenario.simulated_world import DEMO, EPOCH, SimulatedWorld
 

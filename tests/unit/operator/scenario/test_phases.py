@@ -11,9 +11,7 @@ from faultlab.contract.load import LoadChange, LoadOffer, LoadPace, LoadWindow
 from faultlab.contract.replacement import Replacement
 from faultlab_operator.api import NetworkPartition
 from faultlab_operator.common.times import format_time, parse_time
-from faultlab_operator.scenario.observation import observe_fault
-from faultlab_operator.scenario.phases import WARM_UP_TIMEOUT_S
-from faultlab_operator.scenario.world import (
+from faultlab_operator.scenario.environment import (
     BeginPlan,
     ChangeSystem,
     Cleanup,
@@ -24,6 +22,8 @@ from faultlab_operator.scenario.world import (
     OfferAtMost,
     Progress,
 )
+from faultlab_operator.scenario.observation import observe_fault
+from faultlab_operator.scenario.phases import WARM_UP_TIMEOUT_S
 
 from tests.unit.operator.scenario.simulated_world import DEMO, EPOCH, WAYS, SimulatedWorld, load_status, spec
 

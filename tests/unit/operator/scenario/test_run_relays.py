@@ -12,8 +12,8 @@ from faultlab_operator.http.fault_audit import FaultAudit
 from faultlab_operator.scenario.collection import run_relays
 from faultlab_operator.scenario.collection.run_relays import RunRelays
 from faultlab_operator.scenario.dry_run import find_unsupported_expectations
+from faultlab_operator.scenario.environment import ApplyLoad
 from faultlab_operator.scenario.resource import Scenario
-from faultlab_operator.scenario.world import ApplyLoad
 
 from tests.support.fake_clocks import ManualClock
 from tests.support.polling import until

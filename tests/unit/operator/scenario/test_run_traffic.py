@@ -9,11 +9,11 @@ from faultlab_chaos.contract.metering import Flow, MeterReading, MeterReadings
 from faultlab_operator.common.times import format_time
 from faultlab_operator.core import Key
 from faultlab_operator.faults import traffic_sampler
-from faultlab_operator.metering.survey import TrafficAnalysis
+from faultlab_operator.metering.analysis import TrafficAnalysis
 from faultlab_operator.metering.traces import NODE
 from faultlab_operator.scenario.collection.run_traffic import HEAD_START_S, MAX_WAIT_S, RunTraffic
+from faultlab_operator.scenario.environment import ApplyLoad
 from faultlab_operator.scenario.resource import Scenario
-from faultlab_operator.scenario.world import ApplyLoad
 
 from tests.support.fake_clocks import ManualClock
 from tests.support.polling import until

@@ -11,8 +11,8 @@ import yaml
 from faultlab.contract.load import LoadPace
 from faultlab_operator.api import ScenarioSpec
 from faultlab_operator.common.times import format_time
+from faultlab_operator.scenario.environment import CreateFault, HealFault, OfferAtMost
 from faultlab_operator.scenario.steady.validation import find_steady_state_errors
-from faultlab_operator.scenario.world import CreateFault, HealFault, OfferAtMost
 
 from tests.unit.operator.scenario.simulated_world import SimulatedWorld, spec
 

@@ -17,9 +17,9 @@ from faultlab_cli.simulated.world import get_simulated_cluster
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.runs.scenario_spec import read_spec
 from faultlab_operator.scenario.collection import usage_sampler
+from faultlab_operator.scenario.environment import Progress
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.steady.validation import find_steady_state_errors
-from faultlab_operator.scenario.world import Progress
 
 from tests.unit.operator.judge.sample import START, S, at
 from tests.unit.operator.scenario.simulated_world import SimulatedWorld, spec

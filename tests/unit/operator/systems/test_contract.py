@@ -7,14 +7,14 @@ from typing import Any
 import msgspec
 import pytest
 
-from faultlab.contract.observatory import REPLICA_STATE, LogEnds, Tick
+from faultlab.contract.web_ui import REPLICA_STATE, LogEnds, Tick
 from faultlab.history import Event
 from faultlab_operator.judge import expectations
 from faultlab_operator.replay.members import MemberTracker
 from faultlab_operator.replay.proofs import extract_proofs
 from faultlab_operator.runs.scenario_spec import ExpectEntry
+from faultlab_operator.scenario.environment import CreateFault
 from faultlab_operator.scenario.load_calibration import choose_reduced_rate
-from faultlab_operator.scenario.world import CreateFault
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import HistoryCheck, LoadProfile, SystemRun
 

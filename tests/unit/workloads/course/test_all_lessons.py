@@ -16,7 +16,7 @@ from faultlab.course.documents import LessonOutcome
 from faultlab.course.lesson import Lesson
 from faultlab.course.run import Run, Value
 from faultlab_cli.alternatives.variants import RunRequest, apply_request
-from faultlab_cli.learn import sitting
+from faultlab_cli.learn import lesson_flow
 from faultlab_cli.learn.dialogue import Dialogue
 from faultlab_cli.learn.mechanism import to_table
 from faultlab_cli.learn.runs import run_lesson
@@ -87,7 +87,7 @@ class Transcript(Dialogue):
 
 def take(lesson: Lesson, runs: list[Run], dialogue: Dialogue) -> None:
     remaining = iter(runs)
-    sitting.take_lesson(lesson, runs[0].settings, lambda _settings: next(remaining), dialogue)
+    lesson_flow.take_lesson(lesson, runs[0].settings, lambda _settings: next(remaining), dialogue)
 
 
 def on_a_terminal(lesson: Lesson, runs: list[Run], typed: str, monkeypatch: pytest.MonkeyPatch) -> str:

@@ -9,7 +9,7 @@ from typer.testing import CliRunner
 from faultlab.course import catalogue, play
 from faultlab.course.errors import CourseError
 from faultlab.course.sandbox.engine import commands
-from faultlab_cli.learn import runs, sitting
+from faultlab_cli.learn import lesson_flow, runs
 from faultlab_cli.learn.dialogue import Dialogue
 from faultlab_cli.library import SCENARIOS
 from faultlab_cli.main import app
@@ -71,7 +71,9 @@ def test_a_person_sees_the_answer_only_on_request_and_has_finished_either_way(
     file = tmp_path / "mine.toml"
     file.write_text(RELEASED.read_text() + ENDING)
     lesson = catalogue.read(file)
-    sitting.take_lesson(lesson, {}, lambda settings: runs.run_lesson(lesson, settings, lesson.seed), Person())
+    lesson_flow.take_lesson(
+        lesson, {}, lambda settings: runs.run_lesson(lesson, settings, lesson.seed), Person()
+    )
     before, prompt, after = capsys.readouterr().out.partition("a: show the answer")
     assert prompt
     assert "Two [/b] of them." not in before

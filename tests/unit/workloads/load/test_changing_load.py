@@ -10,7 +10,7 @@ from faultlab.contract.load import Arrival, LoadConfig, Mix
 from faultlab.contract.member import PeerAddress
 from faultlab.history.reading import read_events
 from faultlab.load.client import LoadClient, MemberConnection
-from faultlab.load.dialects.contract import Reply
+from faultlab.load.drivers.contract import Reply
 from faultlab.load.worker import StoreWorker, history_path
 
 MEMBERS = tuple(PeerAddress(f"m-{index}", f"h{index}", 6379, 7000) for index in range(3))

@@ -13,8 +13,8 @@ from faultlab.contract.member import PeerAddress
 from faultlab.history.events import Event
 from faultlab.history.reading import read_events
 from faultlab.load.client import LoadClient
-from faultlab.load.dialects.contract import Connect, Reply
-from faultlab.load.dialects.faultlab import connect_over_tcp
+from faultlab.load.drivers.contract import Connect, Reply
+from faultlab.load.drivers.faultlab import connect_over_tcp
 from faultlab.load.mixture import WorkloadMix
 from faultlab.load.recorder import HistoryRecorder
 from faultlab.load.workloads.contract import Invocation

@@ -7,9 +7,9 @@ import pytest
 
 from faultlab.contract.load import LoadConfig
 from faultlab.contract.member import PeerAddress
-from faultlab.load.dialects import find_config_problem
-from faultlab.load.dialects.contract import NotSent, Reply
-from faultlab.load.dialects.fixed_map import FixedSlotMap
+from faultlab.load.drivers import find_config_problem
+from faultlab.load.drivers.contract import NotSent, Reply
+from faultlab.load.drivers.fixed_map import FixedSlotMap
 from faultlab.load.workloads.contract import Keyspace
 from faultlab.load.workloads.registers import Registers
 

@@ -3,7 +3,7 @@
 from contextlib import suppress
 
 from faultlab.contract.member import PeerAddress
-from faultlab.load.dialects.contract import MemberConnection, Misconfigured, NotSent, Unanswered
+from faultlab.load.drivers.contract import MemberConnection, Misconfigured, NotSent, Unanswered
 from faultlab.load.protocol_check import MAX_SILENCE_NS, ProtocolCheck
 
 MEMBER = PeerAddress("m-0", "h")

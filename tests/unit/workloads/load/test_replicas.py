@@ -9,8 +9,8 @@ import pytest
 from faultlab.contract.load import Keys, LoadConfig, Mix
 from faultlab.contract.member import PeerAddress
 from faultlab.history import Operation, pair_events, read_events
-from faultlab.load.dialects import find_config_problem
-from faultlab.load.dialects.contract import Connect, NotSent
+from faultlab.load.drivers import find_config_problem
+from faultlab.load.drivers.contract import Connect, NotSent
 from faultlab.load.reports import build_report
 from faultlab.load.worker import StoreWorker, history_path
 from faultlab_operator.judge.lost_writes import check_durability, find_stale_reads

@@ -10,8 +10,8 @@ import pytest
 from faultlab.checker import check
 from faultlab.history.reading import read_events
 from faultlab.load.client import LoadClient
-from faultlab.load.dialects.contract import Indefinite, Reply
-from faultlab.load.dialects.faultlab import connect_over_tcp
+from faultlab.load.drivers.contract import Indefinite, Reply
+from faultlab.load.drivers.faultlab import connect_over_tcp
 
 from tests.unit.workloads.load.fake_member import Answer, FakeMember, meta, serving, store
 from tests.unit.workloads.load.test_client import APPEND, INCR, READ, READ_LIST, TIMEOUT_S, WRITE, Lab

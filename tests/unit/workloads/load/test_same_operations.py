@@ -13,7 +13,7 @@ import hiredis
 from faultlab.contract.load import Keys, LoadConfig, Mix
 from faultlab.contract.member import PeerAddress
 from faultlab.history.reading import read_events
-from faultlab.load.dialects.contract import Reply
+from faultlab.load.drivers.contract import Reply
 from faultlab.load.worker import StoreWorker, history_path
 
 from tests.unit.workloads.load.fake_member import store

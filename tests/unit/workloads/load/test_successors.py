@@ -9,7 +9,7 @@ from faultlab.contract.load import Keys, LoadConfig
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.run import MemberView
 from faultlab.history.reading import read_events
-from faultlab.load.dialects import addresses
+from faultlab.load.drivers import addresses
 from faultlab.load.worker import StoreWorker, history_path
 from faultlab_operator.loads.reconciler import update_addresses
 

@@ -4,8 +4,8 @@ import msgspec
 
 from faultlab.contract.load import LoadChange
 from faultlab.contract.load_timeline import LOAD_ID, ErrorCount, LabUpdate, TimelineUpdate
-from faultlab.contract.observatory import Change, Fault, Gone, Lab, Load, Mark, Slice, System
-from faultlab.contract.observatory import Tick as TickChange
+from faultlab.contract.web_ui import Change, Fault, Gone, Lab, Load, Mark, Slice, System
+from faultlab.contract.web_ui import Tick as TickChange
 from faultlab.history.operations import CAS_MISMATCH
 from faultlab.load.recorder import HistoryRecorder
 from faultlab.load.stats.errors import MAX_ERRORS, OTHERS, ErrorCounter, merge_errors

@@ -9,7 +9,7 @@ from faultlab.checker import check
 from faultlab.contract.load import Keys, LoadConfig, Mix
 from faultlab.history.events import Event
 from faultlab.history.reading import read_events
-from faultlab.load.dialects.contract import Reply
+from faultlab.load.drivers.contract import Reply
 from faultlab.load.mixture import WorkloadMix
 from faultlab.load.worker import StoreWorker, history_path
 from faultlab.load.workloads import WORKLOADS

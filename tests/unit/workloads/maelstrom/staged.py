@@ -6,6 +6,7 @@ from typing import Any
 
 from faultlab.history import Operation
 from faultlab.maelstrom.findings import Finding
+from faultlab.maelstrom.formatting import SECOND
 from faultlab.maelstrom.judge.verdict import Judgement
 from faultlab.maelstrom.options import Options, numbered_nodes
 from faultlab.maelstrom.record import Lateness, Record
@@ -13,7 +14,6 @@ from faultlab.maelstrom.router.clients import History
 from faultlab.maelstrom.router.journal import Journal
 from faultlab.maelstrom.router.network import Network, Traffic
 from faultlab.maelstrom.router.services import Services
-from faultlab.maelstrom.words import SECOND
 from faultlab.sim.loop import Loop
 
 FINAL = 100

@@ -10,9 +10,9 @@ from g_counter import NoCas, StaleRead
 from g_set import GSet
 from node import Node, read, update, write
 
+from faultlab.maelstrom.formatting import SECOND
 from faultlab.maelstrom.judge.scene import build_scene
 from faultlab.maelstrom.judge.verdict import judge
-from faultlab.maelstrom.words import SECOND
 from faultlab.maelstrom.workloads import WORKLOADS
 
 from tests.unit.workloads.maelstrom.staged import FINAL, decided, did, short, written

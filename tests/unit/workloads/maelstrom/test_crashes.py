@@ -5,9 +5,9 @@ import signal
 import pytest
 
 from faultlab.maelstrom.exits import diagnose_script, explain_exit
+from faultlab.maelstrom.formatting import SECOND
 from faultlab.maelstrom.router.journal import Log
 from faultlab.maelstrom.tracebacks import find_logged_errors
-from faultlab.maelstrom.words import SECOND
 
 PYTHON = """Traceback (most recent call last):
   File "node.py", line 9, in handle

@@ -6,9 +6,9 @@ from statistics import mean
 import pytest
 
 from faultlab.maelstrom.errors import NodeError
+from faultlab.maelstrom.formatting import SECOND
 from faultlab.maelstrom.router import journal, network
 from faultlab.maelstrom.router.nemesis import Fault, Nemesis, plan_faults
-from faultlab.maelstrom.words import SECOND
 from faultlab.sim.loop import MS
 
 from tests.unit.workloads.maelstrom.staged import Wires, short

@@ -18,8 +18,8 @@ from typer.testing import CliRunner
 from faultlab.history import read_events
 from faultlab.maelstrom import processes, run
 from faultlab.maelstrom.errors import NodeError
+from faultlab.maelstrom.formatting import SECOND
 from faultlab.maelstrom.processes import ProcessHost
-from faultlab.maelstrom.words import SECOND
 from faultlab.maelstrom.workloads.base import Workload
 from faultlab_cli.errors import CliError
 from faultlab_cli.main import app

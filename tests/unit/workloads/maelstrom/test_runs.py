@@ -9,12 +9,12 @@ from echo import Echo, FixedText
 from node import Node
 
 from faultlab.maelstrom import run
+from faultlab.maelstrom.formatting import SECOND
 from faultlab.maelstrom.judge.verdict import judge
 from faultlab.maelstrom.options import NEMESES
 from faultlab.maelstrom.record import Lateness
 from faultlab.maelstrom.router.nemesis import plan_faults
 from faultlab.maelstrom.shrinking import shrink_faults
-from faultlab.maelstrom.words import SECOND
 
 from tests.unit.workloads.maelstrom.staged import decided, finding, short
 from tests.unit.workloads.maelstrom.virtual import judged, recorded

@@ -9,12 +9,12 @@ from broadcast import Broadcast, Flood, GivesUp, NoGossip, OneHop
 from g_counter import QueuedStaleRead
 from g_set import GSet
 
+from faultlab.maelstrom.formatting import SECOND
 from faultlab.maelstrom.judge.scene import build_scene
 from faultlab.maelstrom.judge.verdict import judge
 from faultlab.maelstrom.options import Bounds, numbered_nodes
 from faultlab.maelstrom.record import Lateness
 from faultlab.maelstrom.router import journal
-from faultlab.maelstrom.words import SECOND
 from faultlab.maelstrom.workloads import WORKLOADS
 from faultlab.maelstrom.workloads.broadcast import build_topology
 from faultlab.maelstrom.workloads.sets import GrowingSet

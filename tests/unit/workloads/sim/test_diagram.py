@@ -4,11 +4,11 @@ import itertools
 import json
 
 from faultlab.sim.diagram import Headline, build_diagram_data, render
+from faultlab.sim.formatting import format_lines
 from faultlab.sim.loop import MS
 from faultlab.sim.trace import TraceEvent
-from faultlab.sim.words import format_lines
 from faultlab.systems.raft.core.messages import Append, Entry, Heartbeat, encode
-from faultlab.systems.raft.simulation.words import FORMATTER
+from faultlab.systems.raft.simulation.trace_format import FORMATTER
 
 APPEND = encode([Append("m0", "m1", 3, 4, 2, 4, [Entry(5, 3, b"x")])])
 HEARTBEAT = encode([Heartbeat("m0", "m1", 3, 4, 7)])

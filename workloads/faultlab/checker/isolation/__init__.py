@@ -6,9 +6,9 @@ versions stays open, `search` tries the possibilities. `descriptions` explains a
 """
 
 from faultlab.checker.isolation.check import check_isolation
+from faultlab.checker.isolation.descriptions import as_dependencies, draw, explain, explain_edge
 from faultlab.checker.isolation.levels import LEVELS, get_level
 from faultlab.checker.isolation.result import Anomaly, Edge, IsolationResult
-from faultlab.checker.isolation.words import as_dependencies, draw, explain, explain_edge
 
 __all__ = [
     "LEVELS",

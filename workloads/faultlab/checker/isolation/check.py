@@ -18,6 +18,7 @@ from faultlab.checker.isolation.anomalies import (
     weakest_forbidding_level,
 )
 from faultlab.checker.isolation.cycles import find_shortest_cycles
+from faultlab.checker.isolation.descriptions import explain
 from faultlab.checker.isolation.graph import IsolationGraph, Timeline, has_equal_times, has_times
 from faultlab.checker.isolation.levels import LEVELS, Level, Order, Rule, find_weakest_level, get_level
 from faultlab.checker.isolation.resolve import Resolver
@@ -25,7 +26,6 @@ from faultlab.checker.isolation.result import Anomaly, IsolationResult
 from faultlab.checker.isolation.search import refute
 from faultlab.checker.isolation.transactions import Transactions, from_operations
 from faultlab.checker.isolation.versions import Resolved
-from faultlab.checker.isolation.words import explain
 from faultlab.checker.result import Verdict
 from faultlab.checker.values import format_json, thaw
 from faultlab.history.operations import Operation

@@ -16,13 +16,13 @@ from faultlab.checker.consistency.check import (
 )
 from faultlab.checker.errors import CheckerError
 from faultlab.checker.isolation.check import check_transactions
+from faultlab.checker.isolation.descriptions import draw
 from faultlab.checker.isolation.levels import LEVELS, SPELLINGS
 from faultlab.checker.isolation.names import ALL
 from faultlab.checker.isolation.reading import is_too_long, read_regular_file
 from faultlab.checker.isolation.related import NEXT_WEAKER_LEVEL, RELATED, add_related_levels
 from faultlab.checker.isolation.result import IsolationResult
 from faultlab.checker.isolation.transactions import from_operations
-from faultlab.checker.isolation.words import draw
 from faultlab.history.events import Event
 from faultlab.history.keyed import extract_keys
 from faultlab.history.operations import NEMESIS, pair_events

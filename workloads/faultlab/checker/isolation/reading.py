@@ -14,7 +14,7 @@ import msgspec
 from faultlab.checker.isolation.transactions import Transactions
 from faultlab.history import limits
 from faultlab.history.events import Event, EventType, HistoryError
-from faultlab.history.forms import numbered_lines
+from faultlab.history.formats import numbered_lines
 from faultlab.history.operations import NEMESIS, Operation, pair_events
 from faultlab.history.source import DECOMPRESSION_ERRORS, open_plain
 

@@ -19,7 +19,7 @@ from faultlab.checker.models.base import (
     build_operation_error,
     has_possible_predecessor,
 )
-from faultlab.checker.models.kv_kinds import (
+from faultlab.checker.models.kv_commands import (
     ANY,
     GETS,
     KNOWN,

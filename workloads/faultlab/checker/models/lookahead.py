@@ -9,7 +9,7 @@ from collections.abc import Hashable, Iterable, Mapping, Sequence
 from itertools import accumulate
 from typing import cast
 
-from faultlab.checker.models.kv_kinds import ANY, UNSEEN_NUMBER, parse_number
+from faultlab.checker.models.kv_commands import ANY, UNSEEN_NUMBER, parse_number
 from faultlab.checker.search.timeline import Timeline
 
 Prefix = tuple[int, int]

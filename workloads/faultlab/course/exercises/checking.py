@@ -12,8 +12,8 @@ from faultlab.course.run import Run
 from faultlab.sim.shrink import shrink_list
 
 from .exercise import definitions
+from .harnesses.harness import Disaster, Harness, Move
 from .student import CodeError, Student
-from .worlds.world import Disaster, Harness, Move
 
 _DISASTERS_SHRUNK: Final = 3
 """Several disasters are shrunk, because shrinking only finds a local minimum."""
@@ -67,7 +67,7 @@ def _load_harness_type(name: str) -> type[Harness]:
     """Imports a harness that is named as `MODULE.CLASS`."""
     module, _, class_name = name.partition(".")
     harness_type: type[Harness] = getattr(
-        importlib.import_module(f"{__package__}.worlds.{module}"), class_name
+        importlib.import_module(f"{__package__}.harnesses.{module}"), class_name
     )
     return harness_type
 

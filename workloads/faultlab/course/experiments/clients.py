@@ -9,8 +9,8 @@ from typing import Any, NamedTuple, Protocol
 from faultlab.history.events import Event, EventType
 from faultlab.runtime.resp.encoder import Result, Versioned
 from faultlab.runtime.resp.handler import Slot
+from faultlab.sim.simulation import Simulation
 from faultlab.sim.trace import EventKind
-from faultlab.sim.world import Simulation
 
 from .experiment import ALL, ANY, Client, ms_to_ns
 

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any, NamedTuple
 
 from faultlab.sim.hardware.network import Channel
-from faultlab.sim.world import Simulation
+from faultlab.sim.simulation import Simulation
 
 from .experiment import ExperimentError, Fault, ms_to_ns
 from .storyboard import format_list

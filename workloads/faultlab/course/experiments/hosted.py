@@ -12,7 +12,7 @@ from faultlab.runtime.resp.handler import Kind, Slot
 from faultlab.sim.hardware.network import NetworkOptions
 from faultlab.sim.hosted.options import Options
 from faultlab.sim.hosted.run import Simulated
-from faultlab.sim.hosted.world import HostedSimulation
+from faultlab.sim.hosted.simulation import HostedSimulation
 from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace, TraceEvent
 

@@ -16,9 +16,9 @@ from faultlab.history.operations import Operation, pair_events
 from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Slot
 from faultlab.sim.hardware.network import NetworkOptions
+from faultlab.sim.simulation import Simulation
 from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace, TraceEvent
-from faultlab.sim.world import Simulation
 
 from .clients import Call, Clients, HistoryOperation
 from .experiment import ALL, ANY, LEADER, Experiment, ExperimentError, Fault, decode, ms_to_ns

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 from statistics import median
 from typing import Final, NamedTuple
 
-from faultlab.checker.books import BOOKS, Audit, check_mails_once
+from faultlab.checker.shop_audit import BOOKS, Audit, check_mails_once
 from faultlab.contract.facts import Facts
 from faultlab.contract.facts.shop import InDoubt, Resolution
 from faultlab.contract.shop import LOCKED, UNDONE_BY, OrderRow

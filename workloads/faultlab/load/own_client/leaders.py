@@ -11,8 +11,8 @@ from typing import Final
 
 from faultlab.contract.addresses import bare_host, format_host_port
 from faultlab.contract.member import PeerAddress
-from faultlab.load.dialects import addresses
-from faultlab.load.dialects.contract import ClientError, Connect
+from faultlab.load.drivers import addresses
+from faultlab.load.drivers.contract import ClientError, Connect
 
 INTERVAL_S: Final = 0.2
 AFTER_ERROR_S: Final = 0.5

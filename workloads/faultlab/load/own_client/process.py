@@ -20,9 +20,9 @@ from faultlab.contract.addresses import format_host_port
 from faultlab.contract.locustfile.left_behind import Miss
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.own_client import CLIENT_WORKLOADS, OPTIONAL_METHODS, ClientProblem, FailedAssertion
-from faultlab.load.dialects import addresses
-from faultlab.load.dialects.contract import ClientError, Indefinite, NotSent, Reply
-from faultlab.load.dialects.wires import wrap_socket
+from faultlab.load.drivers import addresses
+from faultlab.load.drivers.contract import ClientError, Indefinite, NotSent, Reply
+from faultlab.load.drivers.wires import wrap_socket
 from faultlab.load.own_client.results import ClientContractError
 from faultlab.load.service.masking import SECRETS
 

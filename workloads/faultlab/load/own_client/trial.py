@@ -17,8 +17,8 @@ from typing import Any, Final
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.own_client import ClientProblem
 from faultlab.intervals import Intervals
-from faultlab.load.dialects.addresses import pod_name
-from faultlab.load.dialects.contract import ClientError
+from faultlab.load.drivers.addresses import pod_name
+from faultlab.load.drivers.contract import ClientError
 from faultlab.load.own_client.leaders import resolve_pod_name
 from faultlab.load.own_client.process import ClientProcess, sanitize_text
 from faultlab.load.own_client.results import ClientContractError

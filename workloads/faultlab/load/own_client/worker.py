@@ -27,8 +27,8 @@ from faultlab.contract.own_client import (
 from faultlab.history.events import Event
 from faultlab.history.operations import NEMESIS, stream_operations
 from faultlab.load.client import LoadClient
-from faultlab.load.dialects import addresses
-from faultlab.load.dialects.contract import Driver, Gone
+from faultlab.load.drivers import addresses
+from faultlab.load.drivers.contract import Driver, Gone
 from faultlab.load.final_read import TaskRunner
 from faultlab.load.mixture import WorkloadMix
 from faultlab.load.own_client.final_reads import TIME_SLICES, TRACKERS, FinalReadRounds

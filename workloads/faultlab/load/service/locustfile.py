@@ -25,11 +25,11 @@ from faultlab.load.service import (
     default_users,
     exceptions,
     hooks,
+    optimizations,
     own_file,
     own_settings,
     pytest_style,
     reconnecting,
-    savings,
     secret_arguments,
     tls,
 )
@@ -123,7 +123,7 @@ def _on_init(environment: Environment, **_: Any) -> None:
     exceptions.watch_runner(environment.runner, SOURCE, coordinator.fail)
     if coordinator.worker is not None:
         hooks.install(coordinator.worker, environment)
-        savings.apply()
+        optimizations.apply()
         if CONFIG.reconnect_every_ms is not msgspec.UNSET:
             reconnecting.install(CONFIG.reconnect_every_ms, CONFIG.workers)
     if not isinstance(environment.runner, WorkerRunner):

@@ -10,7 +10,7 @@ from typing import Final
 import msgspec
 
 from faultlab.contract.load import percentile
-from faultlab.contract.observatory import TICK_MS
+from faultlab.contract.web_ui import TICK_MS
 from faultlab.load.recorder import Completion, HistoryRecorder
 
 TIMEOUT_MS: Final = 1500

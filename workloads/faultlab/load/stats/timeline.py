@@ -12,8 +12,8 @@ import msgspec
 
 from faultlab.contract.load import LoadChange
 from faultlab.contract.load_timeline import LOAD_ID, ErrorCount, LabUpdate, TimelineUpdate
-from faultlab.contract.observatory import Change, Fault, Gone, Lab, Load, Mark, Run, Slice, System
-from faultlab.contract.observatory import Tick as TickChange
+from faultlab.contract.web_ui import Change, Fault, Gone, Lab, Load, Mark, Run, Slice, System
+from faultlab.contract.web_ui import Tick as TickChange
 from faultlab.load.stats.ticks import Tick
 
 MAX_BYTES: Final = 16 * 1024**2

@@ -8,17 +8,17 @@ import msgspec
 
 from faultlab.contract.clocks import Stamp
 from faultlab.maelstrom.findings import Finding
+from faultlab.maelstrom.formatting import excerpt, format_value
 from faultlab.maelstrom.judge.general import ANSWERS, AVAILABLE, PROTOCOL
 from faultlab.maelstrom.protocol import read_body
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.journal import ARRIVED, LogLine, Message
 from faultlab.maelstrom.tracebacks import LoggedError, find_logged_errors
-from faultlab.maelstrom.words import excerpt, format_value
 from faultlab.runtime.logical_clocks import CarriedClocks, LogicalClocks
 from faultlab.sim import diagram
+from faultlab.sim.formatting import TraceFormatter
 from faultlab.sim.loop import MS
 from faultlab.sim.trace import EventKind, TraceEvent
-from faultlab.sim.words import TraceFormatter
 
 MAX_MESSAGES: Final = 40
 MAX_OPERATIONS: Final = 12

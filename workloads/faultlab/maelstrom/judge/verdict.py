@@ -4,8 +4,8 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from faultlab.checker.consistency.check import pause_garbage_collector
-from faultlab.contract.lesson import Figure
 from faultlab.contract.run import Verdict
+from faultlab.contract.summary import Figure
 from faultlab.maelstrom.findings import Finding
 from faultlab.maelstrom.judge import general
 from faultlab.maelstrom.record import Record

@@ -7,10 +7,10 @@ import msgspec
 
 from faultlab.history import Event
 from faultlab.maelstrom.errors import NodeError
+from faultlab.maelstrom.formatting import SECOND, excerpt, format_seconds, format_value
 from faultlab.maelstrom.protocol import Reply, Rpc, read_body, read_reply
 from faultlab.maelstrom.router.journal import Message
 from faultlab.maelstrom.router.network import Network
-from faultlab.maelstrom.words import SECOND, excerpt, format_seconds, format_value
 from faultlab.sim.loop import Loop
 
 GRACE_NS: Final = SECOND

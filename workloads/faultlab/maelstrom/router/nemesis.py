@@ -8,10 +8,10 @@ from collections.abc import Callable, Sequence
 from random import Random
 from typing import Final, NamedTuple
 
+from faultlab.maelstrom.formatting import SECOND, format_list
 from faultlab.maelstrom.options import Options
 from faultlab.maelstrom.router.host import Host
 from faultlab.maelstrom.router.network import Injection, Network
-from faultlab.maelstrom.words import SECOND, format_list
 from faultlab.sim.topologies import Cut, build_cut
 
 NODE_FAULTS: Final = ("pause", "kill")

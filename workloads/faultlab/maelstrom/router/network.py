@@ -10,11 +10,11 @@ from random import Random
 from typing import Final, NamedTuple
 
 from faultlab.maelstrom.errors import NodeError
+from faultlab.maelstrom.formatting import excerpt, format_value
 from faultlab.maelstrom.options import SERVICES, Options
 from faultlab.maelstrom.protocol import decode_envelope, explain_bad_line
 from faultlab.maelstrom.router.host import Host
 from faultlab.maelstrom.router.journal import ARRIVED, Journal, Message
-from faultlab.maelstrom.words import excerpt, format_value
 from faultlab.sim.loop import MS
 from faultlab.sim.topologies import Cut
 

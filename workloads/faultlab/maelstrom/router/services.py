@@ -8,10 +8,10 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from faultlab.maelstrom.errors import NodeError
+from faultlab.maelstrom.formatting import excerpt, format_seconds
 from faultlab.maelstrom.protocol import MALFORMED, NO_SUCH_KEY, NOT_SUPPORTED, PRECONDITION_FAILED, read_body
 from faultlab.maelstrom.router.journal import Message
 from faultlab.maelstrom.router.network import Network
-from faultlab.maelstrom.words import excerpt, format_seconds
 from faultlab.sim.loop import MS, Loop
 
 STATES_KEPT: Final = 32

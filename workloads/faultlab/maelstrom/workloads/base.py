@@ -5,11 +5,11 @@ from random import Random
 from typing import ClassVar, Final
 
 from faultlab.maelstrom.findings import Check, Finding
+from faultlab.maelstrom.formatting import SECOND
 from faultlab.maelstrom.options import Options
 from faultlab.maelstrom.protocol import Reply, Rpc
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.clients import Client, ClientScript, Request, Wait
-from faultlab.maelstrom.words import SECOND
 
 FINAL_ATTEMPTS: Final = 3
 

@@ -6,7 +6,7 @@ from itertools import count
 from random import Random
 from typing import Final
 
-from faultlab.contract.lesson import Figure
+from faultlab.contract.summary import Figure
 from faultlab.maelstrom.findings import Check, Finding
 from faultlab.maelstrom.options import Bounds, Options
 from faultlab.maelstrom.protocol import ReplyField, Rpc

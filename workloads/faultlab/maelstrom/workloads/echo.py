@@ -4,10 +4,10 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from faultlab.maelstrom.findings import Check, Finding
+from faultlab.maelstrom.formatting import format_count, format_seconds, format_value
 from faultlab.maelstrom.protocol import ReplyField, Rpc
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.clients import Client, ClientScript, Request
-from faultlab.maelstrom.words import format_count, format_seconds, format_value
 from faultlab.maelstrom.workloads.base import Workload
 
 ECHO: Final = Rpc(

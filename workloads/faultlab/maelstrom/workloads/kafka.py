@@ -6,11 +6,11 @@ from random import Random
 from typing import Final
 
 from faultlab.maelstrom.findings import Finding
+from faultlab.maelstrom.formatting import SECOND, format_value
 from faultlab.maelstrom.options import Options
 from faultlab.maelstrom.protocol import Reply, ReplyField, Rpc
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.clients import Client, ClientScript, ReplyMismatch, Request, Wait
-from faultlab.maelstrom.words import SECOND, format_value
 from faultlab.maelstrom.workloads import logs, offsets
 from faultlab.maelstrom.workloads.base import Workload
 from faultlab.maelstrom.workloads.keys import KeyChooser

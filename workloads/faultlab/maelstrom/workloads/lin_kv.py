@@ -8,11 +8,11 @@ from typing import Final
 from faultlab.checker import check
 from faultlab.checker.cli import render
 from faultlab.maelstrom.findings import Check, Finding
+from faultlab.maelstrom.formatting import SECOND
 from faultlab.maelstrom.options import Options
 from faultlab.maelstrom.protocol import NO_SUCH_KEY, Reply, ReplyField, Rpc
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.clients import Client, ClientScript, Request
-from faultlab.maelstrom.words import SECOND
 from faultlab.maelstrom.workloads.base import Workload
 from faultlab.sim.loop import MS
 

@@ -6,10 +6,10 @@ from typing import ClassVar, Final
 
 from faultlab.history import Operation
 from faultlab.maelstrom.findings import Check, Finding
+from faultlab.maelstrom.formatting import format_count, format_list, format_seconds
 from faultlab.maelstrom.protocol import ReplyField, Rpc
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.clients import Client, ClientScript, Request
-from faultlab.maelstrom.words import format_count, format_list, format_seconds
 from faultlab.maelstrom.workloads.base import Workload, retry_until_ok, treat_error_as_unknown
 from faultlab.maelstrom.workloads.stored_counter import find_lost_update, find_stale_final_readers
 

@@ -5,13 +5,13 @@ from itertools import pairwise
 from typing import Final
 
 from faultlab.checker.sets import find_unexpected_values
-from faultlab.contract.lesson import Figure
+from faultlab.contract.summary import Figure
 from faultlab.history import Operation
 from faultlab.intervals import Intervals
 from faultlab.maelstrom.findings import Check, Finding
+from faultlab.maelstrom.formatting import format_count, format_list, format_seconds, format_times
 from faultlab.maelstrom.protocol import Reply
 from faultlab.maelstrom.record import Record
-from faultlab.maelstrom.words import format_count, format_list, format_seconds, format_times
 from faultlab.maelstrom.workloads.carriers import CarrierSearch, CarryingMessages, sample_evenly
 from faultlab.maelstrom.workloads.tracing import ValueTrace
 from faultlab.sim.loop import MS

@@ -6,10 +6,10 @@ from collections.abc import Iterator, Sequence
 from typing import Any, Final, NamedTuple
 
 from faultlab.history import Operation
+from faultlab.maelstrom.formatting import format_seconds, format_value
 from faultlab.maelstrom.protocol import NO_SUCH_KEY, read_body
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.journal import ARRIVED, Message
-from faultlab.maelstrom.words import format_seconds, format_value
 from faultlab.sim.loop import MS
 
 _READS_KEPT: Final = 32

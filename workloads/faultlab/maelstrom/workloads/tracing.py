@@ -8,9 +8,9 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from faultlab.history import Operation
+from faultlab.maelstrom.formatting import format_list, format_seconds, format_times
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.journal import ARRIVED, Message
-from faultlab.maelstrom.words import format_list, format_seconds, format_times
 from faultlab.maelstrom.workloads.carriers import CarryingMessages
 from faultlab.sim.loop import MS
 

@@ -7,10 +7,10 @@ import msgspec
 
 from faultlab.history import Operation
 from faultlab.maelstrom.findings import Check, Finding
+from faultlab.maelstrom.formatting import format_count, format_seconds, format_value
 from faultlab.maelstrom.protocol import ReplyField, Rpc
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.clients import Client, ClientScript, Request
-from faultlab.maelstrom.words import format_count, format_seconds, format_value
 from faultlab.maelstrom.workloads.base import Workload
 
 GENERATE: Final = Rpc(

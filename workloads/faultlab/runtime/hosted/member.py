@@ -14,7 +14,7 @@ import msgspec
 from faultlab import __version__
 from faultlab.contract.facts.common import ReplicaState
 from faultlab.contract.group import GroupConfig, GroupStatus
-from faultlab.contract.observatory import REPLICA_FIELDS, REPLICA_STATE
+from faultlab.contract.web_ui import REPLICA_FIELDS, REPLICA_STATE
 
 from ..clock import SystemClock
 from ..disk import DiskThread
@@ -33,6 +33,7 @@ from ..resp.server import RespServer
 from ..shell import Components, MemberShell
 from ..ticker import Ticker
 from .calls import DriverCalls
+from .event_recorder import EventRecorder
 from .node import Host, HostedNode, encode_request
 from .protocol import Event, MemberContext
 from .settings import check_config, members_by_role
@@ -40,7 +41,6 @@ from .signing import Signer
 from .storage import Storage
 from .system import HostedSystem
 from .table import Table
-from .watch import EventRecorder
 
 if TYPE_CHECKING:
     from ..admin import Action

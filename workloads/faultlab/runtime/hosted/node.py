@@ -16,10 +16,10 @@ from ..host import Link, Peers, Scheduler
 from ..peers.frames import FIRST_CHANNEL, MAX_FRAME_BYTES
 from ..resp.encoder import Versioned
 from ..resp.handler import Kind, Slot
+from .event_recorder import EventRecorder
 from .protocol import Answer, Call, CallResult, Event, MemberContext, Message, Moment, Protocol, Request
 from .storage import Storage
 from .system import HostedSystem
-from .watch import EventRecorder
 
 MAX_CLIENTS = 1000
 """The limit on requests that the protocol has not answered, including those that have timed out."""

@@ -10,7 +10,7 @@ from faultlab.runtime.resp.encoder import Result, Versioned
 from faultlab.runtime.resp.handler import Kind
 
 from .observer import Reply
-from .world import HostedSimulation
+from .simulation import HostedSimulation
 
 Draw = Callable[[Random, int], list[bytes]]
 """Returns the next request, the command's name first. The number is unique to the request."""

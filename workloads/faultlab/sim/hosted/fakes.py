@@ -6,7 +6,7 @@ from typing import Any
 from faultlab.runtime.hosted.protocol import Call, CallResult
 
 from ..hardware.machine import Process
-from ..world import Simulation
+from ..simulation import Simulation
 
 
 class Fake:

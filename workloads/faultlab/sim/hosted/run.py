@@ -15,17 +15,17 @@ from faultlab.runtime.hosted.system import HostedSystem
 from ..action import Action
 from ..case import Case
 from ..faults import Faults, Undo
+from ..formatting import TraceFormatter
 from ..outcome import SimulationOutcome
 from ..runner import collect_garbage_afterwards, run_phases
-from ..simulation import SimulationSpec
+from ..spec import SimulationSpec
 from ..streams import RandomStreams
 from ..trace import Trace, TraceEvent
-from ..words import TraceFormatter
 from .clients import Client, ClientPool, Draw, StatelessClient
 from .fakes import Fake
 from .observer import Observer, format_message
 from .options import CRASH_AT, Options, draw_options, draw_plan
-from .world import HostedSimulation, expand_rule
+from .simulation import HostedSimulation, expand_rule
 
 _HOST_MARKS = {"power lost by all": "No member had power, at the same moment."}
 _MAX_DRAWS = 1000

@@ -10,7 +10,7 @@ from faultlab.runtime.resp.encoder import Result
 from faultlab.sim.hosted.observer import Observer
 from faultlab.sim.hosted.run import HostedCase, Simulated, formatter_of
 from faultlab.sim.outcome import SimulationOutcome
-from faultlab.sim.simulation import SimulationSpec
+from faultlab.sim.spec import SimulationSpec
 
 from .protocol import Accept, Ask, Ballot, DurableState, Promise, Refused
 from .system import SYSTEM

@@ -10,8 +10,8 @@ from faultlab.contract.facts import Facts
 from faultlab.contract.facts.common import ReplicaState
 from faultlab.contract.facts.stores import DataReplaced, Fencing
 from faultlab.contract.member import MemberEvent, Weight
-from faultlab.contract.observatory import REPLICA_STATE
 from faultlab.contract.postgres import FailoverAgentSettings, Fence, Progress
+from faultlab.contract.web_ui import REPLICA_STATE
 from faultlab.runtime.clock import SystemClock
 from faultlab.runtime.events import EventRing
 from faultlab.systems.postgres.messages import Action, Clone, Role, Server

@@ -21,8 +21,8 @@ from .mitigator.meter import Meter
 from .placement.shard_map import GroupId, ShardMap
 from .router.covering import COVERED, CoveredSlot, decode_covered_read
 from .router.keys import first_key
-from .router.names import to_client_key
 from .router.rule_book import IF_RULE_KNOWN, RuleBook, strip_rule_prefix
+from .router.stored_names import to_client_key
 from .store import steps
 from .store.shard_store import ELSEWHERE, OLD_MAP, ShardStore
 

@@ -1,7 +1,7 @@
 """The shop in the simulator: the real services and protocols, on fake servers.
 
-The invariants are the rules of `checker/books.py`, applied once the run is calm, and two more: no transaction
-stays prepared, and with `waitForPosition` a customer sees her own orders.
+The invariants are the rules of `checker/shop_audit.py`, applied once the run is calm, and two more: no
+transaction stays prepared, and with `waitForPosition` a customer sees her own orders.
 
 A log can lose confirmed messages in a crash. An order that lost one before anybody had handled it may stay
 half done; no other order may.
@@ -16,7 +16,7 @@ from typing import Any, Final
 import msgspec
 from msgspec.structs import replace
 
-from faultlab.checker.books import BOOKS, Audit, ReportedState, check_mails_once
+from faultlab.checker.shop_audit import BOOKS, Audit, ReportedState, check_mails_once
 from faultlab.contract.facts.shop import Resolution
 from faultlab.contract.shop import PRICES, SERVICES, Books, Settings
 from faultlab.runtime.hosted.protocol import Call, Message, Moment, Ready

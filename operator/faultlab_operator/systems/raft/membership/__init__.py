@@ -5,13 +5,13 @@ creates or deletes pods and volumes to match the leader's configuration. Each st
 server and the members' statuses, so a restarted operator resumes it.
 """
 
-from faultlab_operator.systems.raft.membership.keeper import MembershipReconciler
-from faultlab_operator.systems.raft.membership.words import (
+from faultlab_operator.systems.raft.membership.conditions import (
     SETTLED,
     MembershipResult,
     compute_membership_condition,
     derive_membership_events,
 )
+from faultlab_operator.systems.raft.membership.reconciler import MembershipReconciler
 
 __all__ = [
     "SETTLED",

@@ -5,7 +5,10 @@ from faultlab_operator.replay.members import MemberTracker
 from faultlab_operator.report.glossary import render_glossary
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems import SYSTEMS
-from faultlab_operator.systems.byzantine.account import build_report_section, check_honest_members_agree
+from faultlab_operator.systems.byzantine.report_section import (
+    build_report_section,
+    check_honest_members_agree,
+)
 from faultlab_operator.systems.contract import SystemRun
 
 AT = "2026-01-01T00:00:00.000000Z"

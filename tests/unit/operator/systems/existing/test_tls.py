@@ -12,8 +12,8 @@ import pytest
 
 from faultlab.contract.load import LoadConfig
 from faultlab.contract.member import PeerAddress
-from faultlab.load.dialects import DRIVERS
-from faultlab.load.dialects.contract import Misconfigured, Unanswered
+from faultlab.load.drivers import DRIVERS
+from faultlab.load.drivers.contract import Misconfigured, Unanswered
 from faultlab_embedded.world.credentials import Certificates, make_certificates
 from faultlab_operator.systems.existing.poller import StatusPoller
 from faultlab_operator.systems.existing.problem import Unsuitable

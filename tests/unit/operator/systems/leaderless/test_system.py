@@ -11,8 +11,8 @@ from faultlab.systems.leaderless.system import SYSTEM
 from faultlab_operator.judge.lost_writes import find_stale_reads
 from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.leaderless import build_plan
-from faultlab_operator.systems.leaderless.account import build_report_section
 from faultlab_operator.systems.leaderless.checks import check_deletes_kept, check_reads_never_go_back
+from faultlab_operator.systems.leaderless.report_section import build_report_section
 from faultlab_operator.systems.leaderless.resource import QuorumStoreSpec
 
 MS = 1_000_000

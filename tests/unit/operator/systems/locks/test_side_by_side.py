@@ -6,8 +6,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from faultlab.contract.observatory import Mark
 from faultlab.contract.run import PhaseRecord, VerdictDocument
+from faultlab.contract.web_ui import Mark
 from faultlab.history.events import Event
 from faultlab_operator.api import Scenario
 from faultlab_operator.judge.expectations import find_expectation_errors

@@ -15,7 +15,7 @@ from faultlab.contract.run import MemberView, RunEvent
 from faultlab.history.operations import Operation
 from faultlab.locks import locker
 from faultlab_operator.core import Key
-from faultlab_operator.judge.declared import get_declaration
+from faultlab_operator.judge.check_registry import get_declaration
 from faultlab_operator.kube.conditions import has_condition
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import SystemRun

@@ -24,7 +24,6 @@ from faultlab_operator.core import Key
 from faultlab_operator.replay.view_model import pick_replica_fields
 from faultlab_operator.resources.group import GroupStatus, Member
 from faultlab_operator.systems.contract import SystemRun
-from faultlab_operator.systems.postgres.account import build_report_section
 from faultlab_operator.systems.postgres.checks import (
     check_observed_writes_kept,
     check_single_leader,
@@ -32,6 +31,7 @@ from faultlab_operator.systems.postgres.checks import (
 )
 from faultlab_operator.systems.postgres.plan import build_plan, build_server_settings
 from faultlab_operator.systems.postgres.reconciler import ReplicatedStoreReconciler
+from faultlab_operator.systems.postgres.report_section import build_report_section
 from faultlab_operator.systems.postgres.resource import ReplicatedStore
 
 S = 1_000_000_000

@@ -12,6 +12,11 @@ from faultlab.contract.member import EXIT_DATA, ConfigurationStatus, PeerProgres
 from faultlab.contract.run import MemberView
 from faultlab_operator.api import Condition, RaftCluster, RaftClusterStatus
 from faultlab_operator.systems.raft.children import build_initial_membership, list_member_names
+from faultlab_operator.systems.raft.membership.conditions import (
+    MembershipResult,
+    compute_membership_condition,
+    derive_membership_events,
+)
 from faultlab_operator.systems.raft.membership.configuration import (
     find_current_leader,
     is_confirmed,
@@ -20,11 +25,6 @@ from faultlab_operator.systems.raft.membership.configuration import (
 )
 from faultlab_operator.systems.raft.membership.plan import get_ordinal, plan_membership, plan_request
 from faultlab_operator.systems.raft.membership.refusals import find_replaced_pods, pick_member_to_replace
-from faultlab_operator.systems.raft.membership.words import (
-    MembershipResult,
-    compute_membership_condition,
-    derive_membership_events,
-)
 
 from tests.unit.operator.fake_members import configured
 

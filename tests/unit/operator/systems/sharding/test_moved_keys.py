@@ -9,8 +9,8 @@ from faultlab.contract.facts.sharding import GroupLed, Handover
 from faultlab.contract.run import RunEvent
 from faultlab.history.operations import Operation
 from faultlab_operator.systems.contract import SystemRun
-from faultlab_operator.systems.sharding.account import build_report_section
 from faultlab_operator.systems.sharding.moved_keys import measure_keys_moved
+from faultlab_operator.systems.sharding.report_section import build_report_section
 
 KEYS = ("foo", "bar", "hello", "a")
 """Their slots are 12182, 5061, 866 and 15495. The first and third have the same remainder by 3 and by 4."""

@@ -11,7 +11,7 @@ from faultlab.contract.facts.earlier import with_earlier_facts
 from faultlab.contract.run import RunEvent
 from faultlab.contract.sharding import Handover, LoadSample
 from faultlab.history.operations import Operation
-from faultlab_operator.judge.declared import SYSTEM_MEASURES, get_declaration
+from faultlab_operator.judge.check_registry import SYSTEM_MEASURES, get_declaration
 from faultlab_operator.judge.expectations import _check_measure_limit
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems import SYSTEMS

@@ -10,9 +10,9 @@ from faultlab.contract.run import RunEvent
 from faultlab.contract.shop import PRICES, UNDONE_BY, Books, Entry, OrderRow
 from faultlab.history.operations import Operation
 from faultlab_operator.systems.contract import SystemRun
-from faultlab_operator.systems.shop.account import build_report_section
 from faultlab_operator.systems.shop.checks import CHECKS
 from faultlab_operator.systems.shop.history import ShopRun
+from faultlab_operator.systems.shop.report_section import build_report_section
 from faultlab_operator.systems.shop.speed import measure_speeds
 
 WHOLE = "reserved charged shipped"

@@ -5,7 +5,7 @@ from unittest.mock import Mock
 import pytest
 
 from faultlab.contract.member import PeerAddress
-from faultlab.load.dialects.contract import Indefinite, Reply
+from faultlab.load.drivers.contract import Indefinite, Reply
 from faultlab.load.own_client.leaders import LeaderViews
 
 MEMBER = PeerAddress("store-0", "127.0.0.1", client_port=4222)

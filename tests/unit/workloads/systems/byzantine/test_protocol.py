@@ -15,7 +15,7 @@ from faultlab.runtime.hosted.signing import Signer
 from faultlab.runtime.lies import Lie, LieSwitch
 from faultlab.systems.byzantine.lies import Member
 from faultlab.systems.byzantine.messages import DurableState, Says, Settings, Signed
-from faultlab_operator.judge.declared import get_declaration
+from faultlab_operator.judge.check_registry import get_declaration
 from faultlab_operator.systems.byzantine import SYSTEM
 from faultlab_operator.systems.contract import SystemRun
 

@@ -5,7 +5,7 @@ from random import Random
 
 import msgspec
 
-from faultlab.checker.books import BOOKS, Audit
+from faultlab.checker.shop_audit import BOOKS, Audit
 from faultlab.contract.shop import SERVICES, Books, Settings
 from faultlab.runtime.hosted.protocol import Answer, Call, MemberContext, Moment, Request
 from faultlab.runtime.hosted.table import Table

@@ -1,7 +1,7 @@
 """Panels that show what each honest member of a Byzantine group received, and the quorum that it has."""
 
 from faultlab.course.mechanism import Cell, Panel, Quorum, Quorums, Row, Table, Vote, make_row
-from faultlab.sim.hosted.world import HostedSimulation
+from faultlab.sim.hosted.simulation import HostedSimulation
 from faultlab.systems.byzantine.messages import Kind
 from faultlab.systems.byzantine.protocol import Replica
 

@@ -5,7 +5,7 @@ from typing import Any, Literal, NamedTuple
 
 from faultlab.contract.clocks import Stamp
 from faultlab.course.mechanism import Cell, Panel, Table, make_row
-from faultlab.sim.world import Simulation
+from faultlab.sim.simulation import Simulation
 
 from .values import format_time_of_day
 

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 from itertools import chain
 
 from faultlab.course.mechanism import Cell, Panel, Row, Table, make_row
-from faultlab.sim.hosted.world import HostedSimulation
+from faultlab.sim.hosted.simulation import HostedSimulation
 from faultlab.systems.multileader.datatypes import Item
 from faultlab.systems.multileader.messages import Write
 from faultlab.systems.multileader.protocol import Site

@@ -1,7 +1,7 @@
 """Panels that show the promised and accepted ballots of Paxos, and the proposers' majorities."""
 
 from faultlab.course.mechanism import Cell, Panel, Quorum, Quorums, Row, Table, Vote, make_row
-from faultlab.sim.hosted.world import HostedSimulation
+from faultlab.sim.hosted.simulation import HostedSimulation
 from faultlab.systems.paxos.protocol import Ballot, DurableState, Proposer
 
 _NONE = "none"

@@ -7,7 +7,7 @@ from functools import reduce
 
 from faultlab.course.mechanism import Cell, Panel, Quorum, Quorums, Table, Vote, make_row
 from faultlab.runtime.hosted.protocol import MemberContext
-from faultlab.sim.hosted.world import HostedSimulation
+from faultlab.sim.hosted.simulation import HostedSimulation
 from faultlab.systems.leaderless import messages
 from faultlab.systems.leaderless.commands import Command
 from faultlab.systems.leaderless.merkle import ROOT, MerkleTree

@@ -27,7 +27,7 @@ from faultlab.systems.raft.core.configuration import Configuration, name_of
 from faultlab.systems.raft.core.quorum import majority
 from faultlab.systems.raft.kv.commands import Op
 from faultlab.systems.raft.node.raft_node import RaftNode
-from faultlab.systems.raft.simulation.world import RaftSimulation
+from faultlab.systems.raft.simulation.cluster import RaftSimulation
 
 ROLE_TONES: dict[str, Tone] = {"leader": "main", "candidate": "warn", "pre-candidate": "warn"}
 _MAX_ENTRY_CHARACTERS = 10

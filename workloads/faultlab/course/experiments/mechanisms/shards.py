@@ -11,7 +11,7 @@ from faultlab.course.mechanism import Arc, Cell, Panel, Ring, Table, make_row
 from faultlab.systems.sharding.node import ShardNode
 from faultlab.systems.sharding.placement.shard_map import DIRECTORY, Cached, GroupId, ShardId, ShardMap
 from faultlab.systems.sharding.placement.space import SLOTS
-from faultlab.systems.sharding.simulation.world import ShardsSimulation
+from faultlab.systems.sharding.simulation.cluster import ShardsSimulation
 from faultlab.systems.sharding.store.shard_store import ShardStore
 
 _MAX_ROWS = 6

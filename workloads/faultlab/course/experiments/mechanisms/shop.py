@@ -21,7 +21,7 @@ from faultlab.course.mechanism import (
     align_logs,
     make_row,
 )
-from faultlab.sim.hosted.world import HostedSimulation
+from faultlab.sim.hosted.simulation import HostedSimulation
 from faultlab.systems.shop.servers.commands import LOCKED, Envelope, Sql, Transaction
 from faultlab.systems.shop.servers.fakes import FakePostgres, FakeRabbitMQ
 from faultlab.systems.shop.services.contract import REFUSALS, STEPS

@@ -16,7 +16,7 @@ from faultlab.runtime.hosted.system import HostedSystem
 from faultlab.runtime.resp.handler import Kind, Slot
 from faultlab.sim.hosted.observer import Observer
 from faultlab.sim.hosted.options import Options
-from faultlab.sim.hosted.world import HostedSimulation
+from faultlab.sim.hosted.simulation import HostedSimulation
 from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace, TraceEvent
 from faultlab.systems.leaderless import messages as quorum

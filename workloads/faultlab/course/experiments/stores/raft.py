@@ -15,8 +15,8 @@ from faultlab.sim.trace import Trace, TraceEvent
 from faultlab.systems.raft.core import messages
 from faultlab.systems.raft.kv.commands import COMMANDS, prepare
 from faultlab.systems.raft.node.raft_node import RAFT_CHANNEL
+from faultlab.systems.raft.simulation.cluster import RaftSimulation
 from faultlab.systems.raft.simulation.options import Options
-from faultlab.systems.raft.simulation.world import RaftSimulation
 
 from .script import Experiment
 from .store import NETWORK, MessageContent, Store, format_caption

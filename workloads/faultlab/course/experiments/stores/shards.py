@@ -22,9 +22,9 @@ from faultlab.systems.sharding.placement.partition import PlacementError, make_i
 from faultlab.systems.sharding.placement.shard_map import DIRECTORY, Cached, ShardMap
 from faultlab.systems.sharding.router.endpoints import ClientEndpoint
 from faultlab.systems.sharding.router.scatter_gather import ScatterGather
+from faultlab.systems.sharding.simulation.cluster import ShardsSimulation
 from faultlab.systems.sharding.simulation.options import Options
 from faultlab.systems.sharding.simulation.run import describe_unfinished_work
-from faultlab.systems.sharding.simulation.world import ShardsSimulation
 
 from .script import Experiment
 from .store import NETWORK, Store, format_count

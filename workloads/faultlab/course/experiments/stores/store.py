@@ -9,8 +9,8 @@ from faultlab.course.run import Member, Value
 from faultlab.runtime.resp.handler import Slot
 from faultlab.sim.hardware.network import NetworkOptions
 from faultlab.sim.loop import MS
+from faultlab.sim.simulation import Simulation
 from faultlab.sim.trace import TraceEvent
-from faultlab.sim.world import Simulation
 
 NETWORK = NetworkOptions(delay_ns=MS // 2, asymmetry=1.0)
 """One data centre. Scripts add the distance."""

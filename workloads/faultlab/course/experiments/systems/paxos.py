@@ -20,7 +20,7 @@ from faultlab.history.operations import Operation
 from faultlab.runtime.hosted.protocol import MemberContext, Protocol
 from faultlab.sim.hardware.transport import SimLink, Transport
 from faultlab.sim.hosted.options import TICK_NS
-from faultlab.sim.hosted.world import HostedSimulation
+from faultlab.sim.hosted.simulation import HostedSimulation
 from faultlab.systems.paxos.protocol import Accept, Accepted, Ballot, Prepare, Promise, Proposer, Refused
 from faultlab.systems.paxos.simulation import SIMULATED
 

@@ -37,8 +37,8 @@ from faultlab.systems.raft.core.messages import decode as decode_messages
 from faultlab.systems.raft.kv.commands import COMMANDS, prepare
 from faultlab.systems.raft.node.raft_node import RAFT_CHANNEL, RaftNode
 from faultlab.systems.raft.rules import parse_rule
+from faultlab.systems.raft.simulation.cluster import RaftSimulation
 from faultlab.systems.raft.simulation.options import DiskOptions, Options
-from faultlab.systems.raft.simulation.world import RaftSimulation
 
 from ..clients import Call, HistoryOperation, decode_reply
 from ..experiment import ExperimentError, Table, decode, ms_to_ns

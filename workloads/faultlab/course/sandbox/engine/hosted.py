@@ -13,7 +13,7 @@ from faultlab.runtime.resp.handler import Kind, Slot
 from faultlab.sim.hosted.observer import Reply
 from faultlab.sim.hosted.options import Options
 from faultlab.sim.hosted.run import Simulated
-from faultlab.sim.hosted.world import HostedSimulation
+from faultlab.sim.hosted.simulation import HostedSimulation
 from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace
 

@@ -12,7 +12,7 @@ from faultlab.runtime.logical_clocks import CarriedClocks
 from faultlab.sim.hardware.network import NetworkOptions
 from faultlab.sim.hardware.transport import SimLink, Transport
 from faultlab.sim.loop import MS
-from faultlab.sim.world import Simulation
+from faultlab.sim.simulation import Simulation
 
 HOP_MS: Final = 20
 DELAY_MS: Final = 200

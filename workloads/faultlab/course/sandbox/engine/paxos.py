@@ -10,7 +10,7 @@ from faultlab.course.run import Member
 from faultlab.course.sandbox.actions import Action
 from faultlab.course.sandbox.systems import PROPOSERS
 from faultlab.runtime.hosted.protocol import Message
-from faultlab.sim.hosted.world import HostedSimulation
+from faultlab.sim.hosted.simulation import HostedSimulation
 from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace, TraceEvent
 from faultlab.systems.paxos.protocol import Accept, Accepted, Prepare, Promise, Refused

@@ -16,13 +16,13 @@ from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Slot
 from faultlab.sim.case import get_invariant_name
 from faultlab.sim.loop import MS
+from faultlab.sim.simulation import Simulation
 from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace, TraceEvent
-from faultlab.sim.world import Simulation
 
 from .history import Call, History
 from .network import DELAY_MS, Fate, Frame, FrameContent, HeldTransport, Links
-from .news import NoteCollector
+from .note_collector import NoteCollector
 
 MAX_STEP_MS: Final = 500
 _SEED: Final = 1

@@ -9,7 +9,7 @@ from faultlab.course.run import Member
 from faultlab.course.sandbox.actions import Action
 from faultlab.runtime.hosted.protocol import Message
 from faultlab.runtime.resp.encoder import Result
-from faultlab.sim.hosted.world import HostedSimulation
+from faultlab.sim.hosted.simulation import HostedSimulation
 from faultlab.sim.loop import MS
 from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace, TraceEvent

@@ -26,9 +26,9 @@ from faultlab.systems.raft.kv.commands import COMMANDS, prepare
 from faultlab.systems.raft.node.forwarding import REQUEST_CHANNEL
 from faultlab.systems.raft.node.raft_node import RAFT_CHANNEL
 from faultlab.systems.raft.rules import parse_rule
+from faultlab.systems.raft.simulation.cluster import RaftSimulation
 from faultlab.systems.raft.simulation.options import DiskOptions, Options
 from faultlab.systems.raft.simulation.supervisor import Supervisor
-from faultlab.systems.raft.simulation.world import RaftSimulation
 
 from .history import KEY, Call
 from .network import NO_LATENCY, Frame, FrameContent

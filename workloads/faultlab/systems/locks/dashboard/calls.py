@@ -6,7 +6,7 @@ from typing import Final
 from faultlab.contract.load import percentile
 from faultlab.contract.load_timeline import ErrorCount
 from faultlab.contract.lock_reports import REPORT_INTERVAL_S, Call, CallOutcome
-from faultlab.contract.observatory import TICK_MS
+from faultlab.contract.web_ui import TICK_MS
 from faultlab.load.stats import errors
 from faultlab.load.stats.ticks import NS_PER_MS, Tick
 

@@ -2,7 +2,7 @@
 
 from faultlab.sim.action import Action
 from faultlab.sim.outcome import SimulationOutcome
-from faultlab.sim.simulation import SimulationSpec
+from faultlab.sim.spec import SimulationSpec
 from faultlab.sim.trace import Trace, TraceEvent
 from faultlab.systems.raft.rules import RULES
 from faultlab.systems.raft.simulation.checks.marks import MARKS

@@ -8,7 +8,7 @@ from faultlab.systems.raft.rules import Rule, parse_rule
 
 from .options import Options
 from .run import draw_options_and_plan, simulate
-from .words import FORMATTER
+from .trace_format import FORMATTER
 
 
 class RaftCase(Case, frozen=True, kw_only=True, rename="camel", forbid_unknown_fields=True):

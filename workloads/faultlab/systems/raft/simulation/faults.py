@@ -10,9 +10,9 @@ from faultlab.systems.raft.errors import RaftError
 from faultlab.systems.raft.simulation.supervisor import Supervisor
 
 from .clients import ClientPool
+from .cluster import DATA_DIR, RaftSimulation
 from .damage import damage as damage_disk
 from .process import Process
-from .world import DATA_DIR, RaftSimulation
 
 
 class RaftFaults(Faults):

@@ -10,9 +10,9 @@ applied everything that was committed before.
 from faultlab.systems.raft.simulation.supervisor import Supervisor
 
 from .clients import ClientPool
+from .cluster import RaftSimulation
+from .lasting_faults import LastingFaults
 from .process import Process
-from .trouble import LastingFaults
-from .world import RaftSimulation
 
 PROGRESS_OPERATIONS = 10
 """New operations that must succeed before a cluster counts as recovered."""

@@ -17,18 +17,18 @@ from faultlab.checker import check
 from faultlab.sim.action import Action
 from faultlab.sim.outcome import SimulationOutcome
 from faultlab.sim.runner import collect_garbage_afterwards, run_phases
+from faultlab.sim.simulation import Simulation
 from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace
-from faultlab.sim.world import Simulation
 from faultlab.systems.raft.rules import Rule, parse_rule
 from faultlab.systems.raft.simulation.supervisor import Supervisor
 
 from .clients import ClientPool
+from .cluster import RaftSimulation
 from .faults import RaftFaults
 from .options import Options, draw_options
 from .plan import draw_plan
 from .recovery import Recovery
-from .world import RaftSimulation
 
 
 def simulate(

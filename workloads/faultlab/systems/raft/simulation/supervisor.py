@@ -10,8 +10,8 @@ from faultlab.contract.member import MembershipRequest, PeerAddress
 from faultlab.systems.raft.core.configuration import Configuration, name_of
 from faultlab.systems.raft.core.quorum import majority
 from faultlab.systems.raft.node.membership import Goal, Reached
+from faultlab.systems.raft.simulation.cluster import RaftSimulation
 from faultlab.systems.raft.simulation.process import Process
-from faultlab.systems.raft.simulation.world import RaftSimulation
 
 
 class Supervisor:

@@ -20,8 +20,8 @@ from faultlab.runtime.files import File, FileSystem
 from faultlab.systems.raft.core.messages import HardState, NodeId
 
 from ..rules import Rule
+from .batching import BatchingLog
 from .directories import UNFINISHED_SUFFIX, WAL, segment_name
-from .gathering import BatchingLog
 from .groups import (
     HEADER_BYTES,
     GroupBody,

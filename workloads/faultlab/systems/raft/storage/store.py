@@ -21,8 +21,8 @@ from faultlab.systems.raft.core.messages import Entry, HardState, NodeId, Snapsh
 
 from ..rules import Rule
 from . import snapshots
+from .batching import BatchingLog
 from .directories import SNAPSHOTS, snapshot_name
-from .gathering import BatchingLog
 from .groups import Reset
 from .log_writer import LogWriter, StorageSettings
 from .opening import lock_directory, open_log

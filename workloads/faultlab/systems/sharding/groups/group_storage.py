@@ -7,7 +7,7 @@ from typing import TypeAlias
 from faultlab.runtime.disk import DiskQueue
 from faultlab.runtime.files import FileSystem
 from faultlab.systems.raft.core.messages import SnapshotMeta
-from faultlab.systems.raft.storage.gathering import BatchingLog
+from faultlab.systems.raft.storage.batching import BatchingLog
 from faultlab.systems.raft.storage.groups import Reset
 from faultlab.systems.raft.storage.store import Storage
 

@@ -8,10 +8,10 @@ from msgspec.structs import replace
 
 from faultlab.contract.sharding import Mitigation, MitigationKind
 
-from . import words
+from . import formatting
 from .contract import HotSpot
-from .cures import MITIGATIONS_BY_CAUSE, STRATEGIES, Proposal
-from .picture import LoadSnapshot
+from .load_snapshot import LoadSnapshot
+from .strategies import MITIGATIONS_BY_CAUSE, STRATEGIES, Proposal
 
 MAX_COST_PER_RELIEF = 50.0
 """The highest acceptable cost per mean load of relief.
@@ -111,7 +111,7 @@ def _explain_rejection(rejected: _Candidate, best: _Candidate) -> str:
 
 def describe_heat(spot: HotSpot) -> str:
     """Returns a clause such as "demo-1 gets 2.4 times the mean"."""
-    return f"{spot.node} gets {words.format_heat(spot.heat)}"
+    return f"{spot.node} gets {formatting.format_heat(spot.heat)}"
 
 
 def _find_candidates(

@@ -7,9 +7,9 @@ strategies apply (strategies/).
 from typing import NamedTuple
 
 from ..placement.shard_map import ShardId
-from . import words
+from . import formatting
 from .contract import HotSpot
-from .picture import LoadSnapshot
+from .load_snapshot import LoadSnapshot
 
 MIN_CAUSE_SHARE = 0.4
 """The share of a node's load that a key, a series of keys or a shard must carry to count as the cause."""
@@ -40,13 +40,15 @@ def diagnose(snapshot: LoadSnapshot, node: str) -> HotSpot:
         ]
     busiest = max(key_loads, key=lambda key_load: key_load.load, default=None)
     if busiest is not None and busiest.load >= min_load:
-        return HotSpot("key", f"key {words.format_key(busiest.key)}", heat, node, busiest.shard, busiest.key)
+        return HotSpot(
+            "key", f"key {formatting.format_key(busiest.key)}", heat, node, busiest.shard, busiest.key
+        )
     if snapshot.map.space.kind == "keys":
         for shard in shards:
             if shard.frontier and shard.writes * shard.ahead >= min_load:
                 return HotSpot(
-                    "frontier", words.format_shard(shard.shard), heat, node, shard.shard, shard.frontier
+                    "frontier", formatting.format_shard(shard.shard), heat, node, shard.shard, shard.frontier
                 )
     if shards and snapshot.get_leader_load(shards[0]) >= min_load:
-        return HotSpot("range", words.format_shard(shards[0].shard), heat, node, shards[0].shard)
+        return HotSpot("range", formatting.format_shard(shards[0].shard), heat, node, shards[0].shard)
     return HotSpot("node", node, heat, node)

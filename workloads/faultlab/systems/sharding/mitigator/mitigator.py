@@ -27,12 +27,12 @@ from faultlab.contract.sharding import Mitigation, MitigationKind
 from ..placement.shard_map import ShardMap
 from .choice import choose_mitigation, explain_no_action
 from .contract import Action, Decision, HotSpot, MoveShard, NodeSample, SetReaders, TransferLeadership
-from .cures import Proposal
 from .detect import diagnose, find_hot_spots
-from .normal import Reverter
-from .orders import ACTION_TIMEOUT_S, OBSERVED_ACTION_TIMEOUT_S, PendingActions
-from .picture import LoadSnapshot
-from .restraint import RateLimiter
+from .load_snapshot import LoadSnapshot
+from .pending_actions import ACTION_TIMEOUT_S, OBSERVED_ACTION_TIMEOUT_S, PendingActions
+from .rate_limiter import RateLimiter
+from .reverter import Reverter
+from .strategies import Proposal
 
 MIN_HOT_DURATION_S = 1.0
 """How long a node must be hot before it counts as a hot spot."""

@@ -17,8 +17,8 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import product
 from typing import TypeAlias
 
-from .leads import choose_leaders
-from .scale import LoadWeights
+from .leaders import choose_leaders
+from .load_weights import LoadWeights
 from .shard_map import Node, ShardId
 
 Placement: TypeAlias = dict[ShardId, tuple[str, ...]]

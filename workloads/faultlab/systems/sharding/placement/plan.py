@@ -19,9 +19,9 @@ from ..mitigator.contract import MoveShard, TransferLeadership
 from .assign import Placement, assign
 from .guess import common_prefix, guess_split_points
 from .intervals import Intervals
-from .leads import plan_leader_changes
+from .leaders import plan_leader_changes
+from .load_weights import LoadWeights
 from .regions import RangeTransfer, find_transfers
-from .scale import LoadWeights
 from .shard_map import ShardId, ShardMap
 from .space import SLOT_TOKENS
 

@@ -13,8 +13,8 @@ from faultlab.systems.sharding.directory.maps import MapCache
 from faultlab.systems.sharding.placement.intervals import EVERYTHING, Interval
 from faultlab.systems.sharding.placement.space import SLOT_TOKENS, SLOTS, TokenSpace
 from faultlab.systems.sharding.router import cluster
-from faultlab.systems.sharding.router.by_keys import KeyArgs, MultiKeyRequest, RoutingContext
 from faultlab.systems.sharding.router.cross_shard import CrossShardCommand
+from faultlab.systems.sharding.router.multi_key import KeyArgs, MultiKeyRequest, RoutingContext
 from faultlab.systems.sharding.router.router import Router
 from faultlab.systems.sharding.router.scans import listing
 from faultlab.systems.sharding.router.scans.node_keys import NodeKeyLister

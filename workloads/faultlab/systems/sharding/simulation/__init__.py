@@ -1,6 +1,6 @@
 """Deterministic simulation of a sharded store that moves ranges under faults."""
 
-from faultlab.sim.simulation import SimulationSpec
+from faultlab.sim.spec import SimulationSpec
 from faultlab.systems.sharding.store.rules import RULES
 
 from .case import ShardsCase, draw_case, run_seed

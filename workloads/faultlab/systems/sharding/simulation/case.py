@@ -10,7 +10,7 @@ from faultlab.systems.sharding.store.rules import parse_rule
 from .options import Options, draw_options
 from .plan import draw_plan
 from .run import simulate
-from .words import FORMATTER
+from .trace_format import FORMATTER
 
 
 class ShardsCase(Case, frozen=True, kw_only=True, rename="camel", forbid_unknown_fields=True):

@@ -17,8 +17,8 @@ from faultlab.systems.sharding.directory import changes
 from faultlab.systems.sharding.node import ShardNode
 from faultlab.systems.sharding.placement.shard_map import DIRECTORY, Move, ShardMap
 
+from .cluster import ShardsSimulation
 from .plan import TARGETED_FAULT_WEIGHTS
-from .world import ShardsSimulation
 
 _MAX_ORDER_RETRIES = 5
 _ORDER_RETRY_NS = 10 * MS

@@ -79,7 +79,7 @@ class Observer:
             found = self.groups[number] = ObservedGroup(SafetyChecker(self._make_group_reporter(number)))
         return found
 
-    # Callbacks for a node's log operations (watching.py).
+    # Callbacks for a node's log operations (instrumentation.py).
 
     def on_started(self, node: str, groups: list[GroupId]) -> None:
         """Checks that a starting node has recovered every group that it was a member of."""

@@ -20,9 +20,9 @@ from faultlab.systems.raft.simulation.clients import ClientPool, ClientRequest
 from faultlab.systems.raft.simulation.run import check_linearizability
 from faultlab.systems.sharding.placement.shard_map import DIRECTORY
 
+from .cluster import ShardsSimulation
 from .faults import ShardsFaults
 from .options import Options
-from .world import ShardsSimulation
 
 _READS_BY_KEY_PREFIX = {"r": ("GET", ()), "c": ("GET", ()), "l": ("LRANGE", (b"0", b"-1"))}
 _POLL_NS = 50 * MS

@@ -6,10 +6,10 @@ import msgspec
 import pytest
 
 from faultlab.sim.trace import Trace, TraceEvent
+from faultlab.systems.raft.simulation.lasting_faults import KINDS, LastingFaultKind, LastingFaults
 from faultlab.systems.raft.simulation.options import Options
 from faultlab.systems.raft.simulation.recovery import Recovery
 from faultlab.systems.raft.simulation.run import RaftRun, SimulationOutcome, draw_options_and_plan
-from faultlab.systems.raft.simulation.trouble import KINDS, LastingFaultKind, LastingFaults
 
 pytestmark = pytest.mark.slow
 

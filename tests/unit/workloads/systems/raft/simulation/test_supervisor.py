@@ -6,11 +6,11 @@ import pytest
 from faultlab.sim.streams import RandomStreams
 from faultlab.systems.raft.core.configuration import Configuration
 from faultlab.systems.raft.core.quorum import majority
+from faultlab.systems.raft.simulation.cluster import RaftSimulation
 from faultlab.systems.raft.simulation.options import Options
 from faultlab.systems.raft.simulation.plan import draw_plan
 from faultlab.systems.raft.simulation.run import RaftRun, draw_options_and_plan
 from faultlab.systems.raft.simulation.supervisor import Supervisor
-from faultlab.systems.raft.simulation.world import RaftSimulation
 
 
 def _supervisor(configuration: Configuration, members: int = 5) -> Supervisor:

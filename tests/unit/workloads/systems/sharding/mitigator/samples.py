@@ -3,7 +3,7 @@
 from msgspec.structs import replace
 
 from faultlab.systems.sharding.mitigator.contract import KeySample, NodeSample, ShardSample
-from faultlab.systems.sharding.mitigator.picture import LoadSnapshot
+from faultlab.systems.sharding.mitigator.load_snapshot import LoadSnapshot
 
 from tests.unit.workloads.systems.sharding.mitigator.simulated_store import make_map
 

@@ -2,7 +2,7 @@ import pytest
 from msgspec.structs import replace
 
 from faultlab.systems.sharding.mitigator.detect import find_hot_spots
-from faultlab.systems.sharding.mitigator.picture import LoadSnapshot
+from faultlab.systems.sharding.mitigator.load_snapshot import LoadSnapshot
 
 from tests.unit.workloads.systems.sharding.mitigator.samples import EVEN, NODES, picture, samples, shard_map
 

@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from faultlab.contract.sharding import Mitigation
-from faultlab.systems.sharding.mitigator.restraint import REVERSAL_WINDOW_S
+from faultlab.systems.sharding.mitigator.rate_limiter import REVERSAL_WINDOW_S
 from faultlab.systems.sharding.placement.shard_map import Cached, SubSharded
 
 from tests.unit.workloads.systems.sharding.mitigator.simulated_store import (

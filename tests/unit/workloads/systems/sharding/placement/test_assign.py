@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from faultlab.systems.sharding.placement.assign import assign
-from faultlab.systems.sharding.placement.scale import BALANCED_HEAT
+from faultlab.systems.sharding.placement.load_weights import BALANCED_HEAT
 
 from tests.support.budget import budget
 from tests.unit.workloads.systems.sharding.placement.samples import held, nodes, spread

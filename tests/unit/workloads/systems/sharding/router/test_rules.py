@@ -7,7 +7,11 @@ import pytest
 from faultlab.contract.sharding import Partitioning
 from faultlab.systems.sharding.directory import changes
 from faultlab.systems.sharding.placement.shard_map import Cached, Scattered, SubSharded
-from faultlab.systems.sharding.router.names import list_sub_shard_names, make_scattered_name, to_client_key
+from faultlab.systems.sharding.router.stored_names import (
+    list_sub_shard_names,
+    make_scattered_name,
+    to_client_key,
+)
 
 from tests.unit.workloads.systems.sharding.router.shard_world import World
 

@@ -13,9 +13,9 @@ from faultlab.systems.sharding.directory import changes
 from faultlab.systems.sharding.directory.maps import MapCache, encode_map
 from faultlab.systems.sharding.replacement import disks
 from faultlab.systems.sharding.replacement.admission import admit
+from faultlab.systems.sharding.simulation.cluster import ShardsSimulation
 from faultlab.systems.sharding.simulation.options import Options
 from faultlab.systems.sharding.simulation.run import describe_unfinished_work
-from faultlab.systems.sharding.simulation.world import ShardsSimulation
 from faultlab.systems.sharding.status import explain_not_ready
 
 

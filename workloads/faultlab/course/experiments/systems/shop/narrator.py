@@ -15,7 +15,7 @@ from faultlab.systems.shop.transactions.two_phase_commit import Decision, Prepar
 
 from ...mechanisms.shop import ShopTracker
 from ...storyboard import Storyboard
-from . import words
+from . import sentences
 
 _BROKER = "broker-0"
 _LATE_NS = 20 * MS
@@ -77,7 +77,7 @@ class Narrator:
     def on_step(self, member: str, order: Order, result: str) -> None:
         """Called when a service has committed or refused a local transaction of a saga."""
         self._tracker.on_step(member, order.id, result)
-        self._add_reaction(member, order.id, words.describe_action(order, result))
+        self._add_reaction(member, order.id, sentences.describe_action(order, result))
 
     def on_message(self, message: Any, arrow: Message) -> None:
         """Shows each phase of two-phase commit as one step."""
@@ -96,7 +96,7 @@ class Narrator:
             verb = "commit" if message.refusal is None else "abort"
 
         def describe(arrows: Sequence[Message]) -> str:
-            recipients = words.format_services(sent.target for sent in arrows)
+            recipients = sentences.format_services(sent.target for sent in arrows)
             return f"{message.sender} tells {recipients} to {verb} {order}."
 
         self._story.add_to_round((verb, order), _with_label(arrow, verb), describe)
@@ -110,7 +110,7 @@ class Narrator:
             refusals[vote.sender] = vote.refusal
         labelled = _with_label(arrow, "yes" if vote.refusal is None else "no")
         self._story.add_to_round(
-            round_, labelled, lambda arrows: words.describe_votes(order, arrows, refusals)
+            round_, labelled, lambda arrows: sentences.describe_votes(order, arrows, refusals)
         )
 
     def _on_event(self, member: str, event: Event) -> None:
@@ -119,7 +119,7 @@ class Narrator:
             coordinator = self._coordinators[facts.order]
             inquiry = Message(source=member, target=coordinator, label="decision?", lost=True)
             self._story.add_to_round(
-                (InDoubt, facts.order), inquiry, partial(words.describe_inquiries, facts.order)
+                (InDoubt, facts.order), inquiry, partial(sentences.describe_inquiries, facts.order)
             )
         elif isinstance(facts, SagaAction) and event.type == "DuplicateIgnored":
             self._add_reaction(member, facts.order, "does nothing")

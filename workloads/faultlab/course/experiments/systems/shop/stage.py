@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from faultlab.checker.books import Audit
+from faultlab.checker.shop_audit import Audit
 from faultlab.contract.shop import SERVICES, Order
 from faultlab.course.facts import shop as shop_facts
 from faultlab.course.mechanism import Panel
@@ -28,7 +28,7 @@ from ...experiment import Experiment
 from ...hosted import HostedStage
 from ...mechanisms.shop import ShopTracker
 from ...storyboard import Snapshot, format_list
-from . import words
+from . import sentences
 from .narrator import Narrator
 
 
@@ -141,9 +141,9 @@ class ShopStage(HostedStage):
         )
 
     def describe_closing(self) -> str:
-        rows = {row.id: row.state for row in words.order_rows(self._read_audits())}
+        rows = {row.id: row.state for row in sentences.order_rows(self._read_audits())}
         scripted = {order: state for order, state in sorted(rows.items()) if order in self.narrator.scripted}
-        return f"The run ends. The orders service has {words.format_states(scripted)}."
+        return f"The run ends. The orders service has {sentences.format_states(scripted)}."
 
     def on_send(self, member: str, ready: protocol.Ready) -> None:
         """Called with each output of a member."""
@@ -166,7 +166,7 @@ class ShopStage(HostedStage):
         if "model" in self.experiment.show:
             order, kind = delivery.envelope.order, delivery.envelope.kind
             event = f"the event at offset {delivery.number}" if is_log else f"an event about {order.id}"
-            text = f"{name} applies {event}. Its read model now has {words.format_states(model)}."
+            text = f"{name} applies {event}. Its read model now has {sentences.format_states(model)}."
             if mailed:
                 text += f" It mails a confirmation to {order.customer}."
             self.story.add(text, [Message(source="broker-0", target=name, label=kind)])
@@ -197,13 +197,13 @@ class ShopStage(HostedStage):
             self._tracker.on_order(arguments[0])
         label = "my orders?" if command == "ORDERS" else " ".join((command.lower(), *arguments[:2]))
         arrow = Message(source=call.client, target=call.targets[0], label=label)
-        self.story.add(words.describe_request(call.client, call.words), [arrow])
+        self.story.add(sentences.describe_request(call.client, call.words), [arrow])
 
     def on_answer(self, call: Call) -> None:
         operation = self._to_operation(call)
         self._operations.append(operation)
         if isinstance(operation.result, dict):
-            call.result = words.format_states(operation.result)  # The client's caption shows it.
+            call.result = sentences.format_states(operation.result)  # The client's caption shows it.
         if not call.scripted:
             return
         if not call.member:
@@ -211,7 +211,7 @@ class ShopStage(HostedStage):
             return
         if call.outcome != "ok":
             arrow = Message(source=call.member, target=call.client, label="error")
-            self.story.add(words.describe_failure(call.client, call.result), [arrow])
+            self.story.add(sentences.describe_failure(call.client, call.result), [arrow])
             return
         about = f" about {call.words[2]}" if operation.f != "read" and len(call.words) > 2 else ""
         arrow = Message(source=call.member, target=call.client, label=call.result.partition(",")[0])
@@ -224,13 +224,13 @@ class ShopStage(HostedStage):
                 caption = f"{', '.join(map(order_of, prepared))} prepared"
                 return Member(name=name, role="service", caption=caption, tone="warn")
             return Member(
-                name=name, role="service", caption=words.describe_holdings(role, self._read_audits())
+                name=name, role="service", caption=sentences.describe_holdings(role, self._read_audits())
             )
         if role == "coordinator":
             return Member(name=name, role=role, caption=self._describe_log(name), tone="main")
         if role == "projector":
             latest = dict(list(self._get_read_model(name).items())[-1:])
-            return Member(name=name, role=role, caption=words.format_states(latest))
+            return Member(name=name, role=role, caption=sentences.format_states(latest))
         return Member(name=name, role=role if role == "broker" else "database")
 
     def build_panels(self) -> tuple[Panel, ...]:
@@ -242,7 +242,7 @@ class ShopStage(HostedStage):
         facts |= shop_facts.book_facts(self._read_audits(), self._operations, self.fault_ns)
         facts |= shop_facts.report_facts(self._reports) | shop_facts.replay_facts(self._models)
         if self._projectors:
-            rows = words.order_rows(self._read_audits())
+            rows = sentences.order_rows(self._read_audits())
             models = [self._get_read_model(name) for name in self._projectors]
             misread = 0
             for row in rows:

@@ -23,10 +23,10 @@ from faultlab.runtime.resp.handler import Kind, Slot
 from faultlab.systems.raft.kv.data.instruction import Op
 from faultlab.systems.sharding.placement.shard_map import SubSharded
 from faultlab.systems.sharding.placement.space import TokenSpace
-from faultlab.systems.sharding.router.by_keys import MultiKeyRequest, RoutingContext
 from faultlab.systems.sharding.router.continuation import CallbackSlot, is_error
-from faultlab.systems.sharding.router.names import list_sub_shard_names
+from faultlab.systems.sharding.router.multi_key import MultiKeyRequest, RoutingContext
 from faultlab.systems.sharding.router.rule_book import IF_RULE_KNOWN, RULE_APPLIED
+from faultlab.systems.sharding.router.stored_names import list_sub_shard_names
 
 CONFIRMATION_TTL_S = 1.0
 MAX_TRACKED_RULES = 256

@@ -5,10 +5,10 @@ from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Kind, Slot
 from faultlab.systems.sharding.directory.maps import MapCache
 from faultlab.systems.sharding.placement.shard_map import SubSharded
-from faultlab.systems.sharding.router.by_keys import RoutingContext
 from faultlab.systems.sharding.router.hot_keys import scattering
 from faultlab.systems.sharding.router.hot_keys.cache import HotKeyCache
 from faultlab.systems.sharding.router.hot_keys.counters import SubShardedCounters
+from faultlab.systems.sharding.router.multi_key import RoutingContext
 from faultlab.systems.sharding.router.router import RoutedRequest, Router
 from faultlab.systems.sharding.router.rule_book import RULE_APPLIED
 from faultlab.systems.sharding.service import AdmissionControl

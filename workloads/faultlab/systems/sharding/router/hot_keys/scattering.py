@@ -17,9 +17,9 @@ from faultlab.systems.raft.kv.data.instruction import KEY_TOO_LONG, MAX_KEY_BYTE
 from faultlab.systems.sharding.placement.shard_map import Scattered
 from faultlab.systems.sharding.placement.space import TokenSpace
 from faultlab.systems.sharding.router.continuation import CallbackSlot
-from faultlab.systems.sharding.router.names import make_scattered_name
 from faultlab.systems.sharding.router.router import Router
 from faultlab.systems.sharding.router.rule_book import RULE_APPLIED
+from faultlab.systems.sharding.router.stored_names import make_scattered_name
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(list).decode

@@ -16,8 +16,8 @@ from faultlab.runtime.resp.encoder import Result
 from faultlab.systems.raft.kv.data.glob import compile_glob
 from faultlab.systems.raft.kv.data.instruction import MAX_REPLY_BYTES, REPLY_TOO_LONG, Op
 from faultlab.systems.raft.kv.data.key_index import BUCKETS
-from faultlab.systems.sharding.router.names import to_client_key
 from faultlab.systems.sharding.router.scans.shard_scan import ShardReplies
+from faultlab.systems.sharding.router.stored_names import to_client_key
 
 MIN_SCAN_COUNT = 10
 """The minimum number of keys that a scan examines per shard."""

@@ -13,12 +13,12 @@ from faultlab.runtime.resp.handler import Kind, Slot
 from faultlab.systems.raft.kv.data.instruction import Op
 from faultlab.systems.sharding.directory.maps import MapCache
 from faultlab.systems.sharding.placement.intervals import EVERYTHING
-from faultlab.systems.sharding.router.by_keys import MultiKeyRequest, RoutingContext
 from faultlab.systems.sharding.router.continuation import CallbackSlot, is_error
-from faultlab.systems.sharding.router.names import list_sub_shard_names, to_client_key
+from faultlab.systems.sharding.router.multi_key import MultiKeyRequest, RoutingContext
 from faultlab.systems.sharding.router.router import Router
 from faultlab.systems.sharding.router.scans import listing
 from faultlab.systems.sharding.router.scans.shard_scan import OwnedRanges, ShardReplies, ShardScan
+from faultlab.systems.sharding.router.stored_names import list_sub_shard_names, to_client_key
 from faultlab.systems.sharding.router.topology import Topology
 
 

@@ -12,14 +12,14 @@ from faultlab.systems.sharding.availability import make_unavailable_error
 from faultlab.systems.sharding.placement.intervals import EVERYTHING, Interval
 from faultlab.systems.sharding.placement.shard_map import GroupId
 from faultlab.systems.sharding.placement.space import TokenSpace, prefix_end
-from faultlab.systems.sharding.router.by_keys import MultiKeyRequest, RoutingContext
 from faultlab.systems.sharding.router.continuation import CallbackSlot, is_error
 from faultlab.systems.sharding.router.covering import TOO_LARGE
-from faultlab.systems.sharding.router.names import is_derived_name, to_client_key
-from faultlab.systems.sharding.router.scans.pieces import CounterCorrections, find_stored_ranges
+from faultlab.systems.sharding.router.multi_key import MultiKeyRequest, RoutingContext
 from faultlab.systems.sharding.router.scans.range_read import QueryShards, RangeRead, RangeResult
 from faultlab.systems.sharding.router.scans.ranges import END_CURSOR, add_stats, make_cursor, merge_into_page
 from faultlab.systems.sharding.router.scans.shard_scan import ShardReplies
+from faultlab.systems.sharding.router.scans.stored_ranges import CounterCorrections, find_stored_ranges
+from faultlab.systems.sharding.router.stored_names import is_derived_name, to_client_key
 from faultlab.systems.sharding.store import steps
 
 NOT_CONFINED: Final = error_line(

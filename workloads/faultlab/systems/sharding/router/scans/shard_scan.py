@@ -16,9 +16,9 @@ from faultlab.systems.sharding.availability import explain_unavailable
 from faultlab.systems.sharding.directory.maps import MapCache
 from faultlab.systems.sharding.placement.intervals import EVERYTHING, Interval, Intervals, intersection
 from faultlab.systems.sharding.placement.shard_map import GroupId, ShardMap
-from faultlab.systems.sharding.router.by_keys import describe_group
 from faultlab.systems.sharding.router.covering import encode_covered_read
 from faultlab.systems.sharding.router.failures import Failure, format_read_failure
+from faultlab.systems.sharding.router.multi_key import describe_group
 from faultlab.systems.sharding.router.router import TIMEOUT_S, Router
 from faultlab.systems.sharding.store.shard_store import ELSEWHERE
 

@@ -1,0 +1,301 @@
+"""Decides where the load goes and which pods belong to the system, and explains what is left out."""
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from itertools import chain
+from typing import Final
+
+from faultlab.contract.labels import CHAOS
+from faultlab.contract.replacement import CONSENT_LABEL, POLICY_NAME
+from faultlab_cli.discovery import vocabulary
+from faultlab_cli.discovery.documents import Document, build_scenario, number_duplicates
+from faultlab_cli.discovery.inventory import Inventory
+from faultlab_cli.discovery.replicas import derive_store_name, group_stores
+from faultlab_cli.discovery.selectors import build_service_selector
+from faultlab_cli.discovery.service_experiments import ServiceExperiments
+from faultlab_cli.discovery.service_ports import ServicePort
+from faultlab_cli.discovery.settings import get_labels
+from faultlab_cli.discovery.store_experiments import build_store_scenario, explain_untestable
+from faultlab_cli.discovery.workloads import Workload, selector_matches
+from faultlab_cli.errors import CliError
+from faultlab_operator.common.formatting import join_names
+from faultlab_operator.common.workloads import abbreviate_names
+from faultlab_operator.systems.existing.resource import MAX_MEMBERS
+
+_LOGIN: Final = re.compile(r"([^=]+)=([a-z0-9](?:[-a-z0-9.]{0,251}[a-z0-9])?)")
+_RECONNECT_EVERY: Final = "2s"
+"""How often the load's users reconnect: several times within a fault."""
+_TOO_MANY_PODS: Final = f"does not fit: a system has at most {MAX_MEMBERS} pods"
+_NOT_UNDER_TEST: Final = {
+    "load generator": "makes load itself, and serves no users",
+    "tool": "monitors or administers the others, and serves no users",
+}
+
+
+@dataclass
+class Plan:
+    """The scenarios proposed for a namespace, with notes for the user."""
+
+    service_port: ServicePort | None = None
+    """The port that gets the load; None if the scenarios load stores directly."""
+    scenarios: list[Document] = field(default_factory=list)
+    members: list[Workload] = field(default_factory=list)
+    remarks: list[str] = field(default_factory=list)
+    """What is not tested, and why."""
+    prerequisites: list[str] = field(default_factory=list)
+    """What the user has to do before the scenarios can run."""
+
+
+def build_plan(inventory: Inventory, service: str | None = None, logins: Sequence[str] = ()) -> Plan:
+    """Proposes scenarios for the inventory. Raises CliError if there is nothing to test.
+
+    `service` is NAME or NAME:PORT, and each of `logins` is STORE=SECRET.
+    """
+    secrets = _parse_logins(inventory, logins)
+    plan = Plan(remarks=list(inventory.left_out))
+    port = _find_named_port(inventory, service) if service else _choose_best_port(inventory)
+    if port is None:
+        _add_stores(plan, inventory, group_stores(inventory), secrets)
+    elif stores := _stores_behind(port, inventory):
+        _add_stores(plan, inventory, stores, secrets)
+    else:
+        _add_service(plan, inventory, port)
+    if not plan.scenarios:
+        raise CliError(
+            f"found nothing to test in namespace {inventory.namespace}: expected pods behind a Service for "
+            "HTTP, or a Redis, etcd or PostgreSQL" + "".join(f"\n  {remark}" for remark in plan.remarks)
+        )
+    number_duplicates(plan.scenarios)
+    plan.prerequisites[:0] = _describe_consents(plan, inventory)
+    if policies := _policies_on(plan.members, inventory):
+        plan.prerequisites.append(
+            f"NetworkPolicies select these pods ({join_names(abbreviate_names(policies))}). "
+            f"Make sure that they admit the "
+            "load's pod, and UDP ports 32768-60999 in both directions among these pods and the load. "
+            "Otherwise partitions and network faults are refused, because their probes cannot pass."
+        )
+    if unready := [member.name for member in plan.members if member.ready < member.replicas]:
+        plan.prerequisites.append(
+            f"A scenario begins when all pods are ready; those of {join_names(unready)} are not yet."
+        )
+    return plan
+
+
+def _policies_on(workloads: Sequence[Workload], inventory: Inventory) -> list[str]:
+    """Returns the names of the NetworkPolicies that select a pod of these workloads."""
+    pods = list(chain.from_iterable(workload.pods for workload in workloads))
+    policies = []
+    for policy in inventory.network_policies:
+        selector = (policy.get("spec") or {}).get("podSelector") or {}
+        if any(selector_matches(selector, get_labels(pod)) for pod in pods):
+            policies.append(policy["metadata"]["name"])
+    return sorted(policies)
+
+
+def _parse_logins(inventory: Inventory, logins: Sequence[str]) -> dict[str, str]:
+    """Parses `STORE=SECRET` options into the Secret's name by the store's name. Raises CliError."""
+    stores, secrets = [derive_store_name(group, inventory) for group in group_stores(inventory)], {}
+    for login in logins:
+        match = _LOGIN.fullmatch(login)
+        if match is None or match[1] not in stores:
+            known = ", ".join(stores) or "there is none"
+            raise CliError(
+                f"--login {login[:100]}: expected STORE=SECRET, the names of a store ({known}) and a Secret"
+            )
+        secrets[match[1]] = match[2]
+    return secrets
+
+
+def _describe_consents(plan: Plan, inventory: Inventory) -> Iterator[str]:
+    """Yields the instructions for the labels that the namespace still needs for these scenarios."""
+    label = f"kubectl label namespace {inventory.namespace}"
+    if not inventory.allows_faults:
+        yield f"Allow faults there: {label} {CHAOS}=enabled"
+    removes_pods = any(
+        manifest["spec"]["timeline"][0]["fault"]["kind"] == "PodFault" for manifest in plan.scenarios
+    )
+    if removes_pods and not inventory.checks_authors and inventory.labels.get(CONSENT_LABEL) != "enabled":
+        known = inventory.checks_authors is not None
+        prefix = "Allow" if known else f"Unless the cluster has the admission policy {POLICY_NAME}, allow"
+        yield f"{prefix} the lab to replace pods there: {label} {CONSENT_LABEL}=enabled"
+
+
+def _choose_best_port(inventory: Inventory) -> ServicePort | None:
+    """Returns the HTTP port at which users most likely arrive, or None if the default load can use none."""
+    usable = [
+        port
+        for port in inventory.service_ports
+        if port.protocol == "HTTP"
+        and port.workload.purpose == "service"
+        and port.workload.replicas <= MAX_MEMBERS
+    ]
+    fronts = {port.workload for port in usable}
+
+    def evidence(port: ServicePort) -> tuple[int, ...]:
+        workload = port.workload
+        return (
+            port.route is not None,
+            port.route is not None and port.route.is_root,
+            port.type == "LoadBalancer",
+            # A backend is often given a NodePort for debugging, so its callers count for more.
+            not fronts.intersection(inventory.callers(workload)),
+            port.type == "NodePort",
+            any(vocabulary.FRONT.search(name) for name in (port.service, workload.name)),
+            len(inventory.distances(workload)),
+            port.type != "Headless",
+        )
+
+    return max(usable, key=evidence, default=None)
+
+
+def _find_named_port(inventory: Inventory, name: str) -> ServicePort:
+    ranked = sorted(
+        inventory.service_ports, key=lambda port: (port.protocol != "HTTP", port.protocol == "metrics")
+    )
+    for port in ranked:
+        if name in (port.service, f"{port.service}:{port.port}"):
+            return port
+    known = ", ".join(f"{port.service}:{port.port}" for port in ranked) or "there is none"
+    raise CliError(f"--service {name}: expected a Service in front of a workload ({known})")
+
+
+def _stores_behind(port: ServicePort, inventory: Inventory) -> list[list[Workload]]:
+    """Returns the stores that the lab can load directly, if the port leads to a store or to its pooler."""
+    if port.workload.purpose not in ("store", "pooler"):
+        return []
+    stores = [group for group in group_stores(inventory) if group[0].store and group[0].store.speaks]
+    reached = inventory.distances(port.workload).keys()
+    is_unknown = port.workload.purpose == "pooler" and len(reached) == 1
+    return [group for group in stores if is_unknown or reached & set(group)]
+
+
+def _add_stores(
+    plan: Plan, inventory: Inventory, stores: Sequence[Sequence[Workload]], secrets: Mapping[str, str]
+) -> None:
+    """Adds a scenario for each testable store to the plan, and a remark for every other workload."""
+    for group in stores:
+        if reason := explain_untestable(group, inventory, secrets):
+            plan.remarks.append(f"the store of {', '.join(workload.name for workload in group)} {reason}")
+            continue
+        name = derive_store_name(group, inventory)
+        plan.members += group
+        plan.scenarios.append(build_store_scenario(group, inventory, secrets))
+        if not (group[0].login.secret or name in secrets):
+            plan.prerequisites.append(
+                f"No login for {name} shows in its settings; if it has one, add --login {name}=SECRET."
+            )
+    if plan.scenarios:
+        plan.prerequisites.append("The load writes its own keys into the store, and leaves them there.")
+    for workload in inventory.workloads:
+        if not any(workload in group for group in stores):
+            plan.remarks.append(f"{workload.title} {_explain_not_loaded(workload, inventory)}")
+
+
+def _explain_not_loaded(workload: Workload, inventory: Inventory) -> str:
+    if workload.purpose in _NOT_UNDER_TEST:
+        return _NOT_UNDER_TEST[workload.purpose]
+    if workload.purpose == "pooler":
+        return "is a pooler: the load connects to the store's own pods"
+    if workload.replicas > MAX_MEMBERS:
+        return _TOO_MANY_PODS
+    ports = [
+        port for port in inventory.service_ports if port.workload is workload and port.protocol != "metrics"
+    ]
+    if not ports:
+        return "has no Service for its clients, so no load can reach it"
+    if workload.store or any(port.protocol == "HTTP" for port in ports):
+        return "is not behind the Service that you chose"
+    option = f"--service {ports[0].service}:{ports[0].port}"
+    if ports[0].protocol == "unknown":
+        return f"has no port that looks like HTTP. If it has one, write {option}"
+    return (
+        f"speaks {ports[0].protocol}, and the default load does not. With a client in a Locust file: {option}"
+    )
+
+
+def _add_service(plan: Plan, inventory: Inventory, port: ServicePort) -> None:
+    """Adds the experiments for the service behind the port to the plan."""
+    front = port.workload
+    if front.replicas > MAX_MEMBERS:
+        plan.remarks.append(f"{front.title} {_TOO_MANY_PODS}")
+        return
+    members = _keep_selectable(plan, inventory, _choose_members(plan, inventory, front))
+    if not members:
+        return
+    system = {
+        "selector": build_service_selector(members, inventory),
+        "speaks": "http" if port.takes_http else "tcp",
+        "service": {"name": port.service, "port": port.port},
+    }
+    experiments = ServiceExperiments(inventory, port, members)
+    plan.service_port, plan.members = port, members
+    for proposal in experiments.propose_all():
+        load = {"reconnectEvery": _RECONNECT_EVERY} if proposal.reconnects else {}
+        plan.scenarios.append(build_scenario(inventory.namespace, proposal, port.service, system, load))
+    plan.remarks += experiments.remarks
+    spared = [member for member in members if member not in experiments.hit]
+    if served := [member.name for member in spared if member.store or inventory.is_served(member)]:
+        plan.remarks.append(
+            f"{join_names(served)}, to keep the list short: copy a scenario and change its target"
+        )
+    if workers := [member.name for member in spared if not member.store and not inventory.is_served(member)]:
+        plan.remarks.append(
+            f"{join_names(workers)}: behind no Service, so a fault there would not show in requests"
+        )
+    if port.protocol == "unknown":
+        plan.prerequisites.append(f"If port {port.port} is not HTTP, write `speaks: tcp`.")
+    elif not port.takes_http:
+        plan.prerequisites.append(
+            f"Port {port.port} speaks {port.protocol}, so the Locust file needs a client for it."
+        )
+
+
+def _choose_members(plan: Plan, inventory: Inventory, front: Workload) -> list[Workload]:
+    """Returns the system's workloads: the front, then the stores and what the front calls, while they fit."""
+    members, reached = [front], inventory.distances(front)
+    for workload in sorted(
+        inventory.workloads, key=lambda workload: (workload.store is None, workload not in reached)
+    ):
+        if workload is front:
+            continue
+        if reason := _explain_not_member(workload, front, inventory):
+            plan.remarks.append(f"{workload.title} {reason}")
+        elif sum(member.replicas for member in (*members, workload)) > MAX_MEMBERS:
+            plan.remarks.append(f"{workload.title} {_TOO_MANY_PODS}")
+        else:
+            members.append(workload)
+    return members
+
+
+def _explain_not_member(workload: Workload, front: Workload, inventory: Inventory) -> str:
+    """Returns why the workload is left out of the system, as the end of a sentence; empty if it belongs."""
+    if workload.purpose in _NOT_UNDER_TEST:
+        return _NOT_UNDER_TEST[workload.purpose]
+    if workload.store or inventory.is_served(workload):
+        return ""
+    called = inventory.calls.get(workload, ())
+    if front in called:
+        return f"calls {front.name} and has no Service, like a load generator"
+    # A worker shares its stores with the service, so it is cut off from them too.
+    return "" if called else "has no Service, so a fault there would not show in requests"
+
+
+def _keep_selectable(plan: Plan, inventory: Inventory, candidates: Sequence[Workload]) -> list[Workload]:
+    """Returns as many of the workloads as one selector can tell from all other pods, the first included.
+
+    Adds a remark to the plan for each workload that is dropped.
+    """
+    front = candidates[0]
+    sharing: list[list[Workload]] = []  # For each label of the front, the workloads that have it too.
+    for key in sorted(front.labels):
+        with_label = [workload for workload in candidates if key in workload.labels]
+        sharing.append(with_label)
+    choices = [list(candidates), *sorted(sharing, key=len, reverse=True), [front]]
+    members = next((choice for choice in choices if build_service_selector(choice, inventory)), [])
+    for workload in candidates:
+        if workload not in members:
+            plan.remarks.append(
+                f"{workload.title} has no label that tells its pods from those that are left out"
+            )
+    return members

@@ -1,0 +1,509 @@
+"""Chooses the few experiments that reveal most about a service and its dependencies. Does no I/O.
+
+Each asks a different question, so that the list does not grow with the number of workloads. The mildest come
+first: a fault that leaves the service broken spoils the runs after it.
+"""
+
+import math
+from collections.abc import Iterator, Sequence
+from typing import Final, NamedTuple
+
+from faultlab_cli.discovery import vocabulary
+from faultlab_cli.discovery.documents import Document, Proposal, build_container_field, build_fault
+from faultlab_cli.discovery.inventory import Inventory
+from faultlab_cli.discovery.replicas import derive_store_name, group_stores
+from faultlab_cli.discovery.selectors import build_target
+from faultlab_cli.discovery.service_ports import ServicePort
+from faultlab_cli.discovery.workloads import Workload
+from faultlab_operator.common.containers import MESH_SIDECARS
+from faultlab_operator.common.formatting import join_names
+from faultlab_operator.faults.roles import MAX_TARGETS
+from faultlab_operator.systems.existing.resource import MAX_MEMBERS
+
+_NO_ERRORS: Final = {"check": "errorRate", "atMost": "0", "during": "fault"}
+_FEW_ERRORS: Final = {"check": "errorRate", "atMost": "0.05", "during": "fault"}
+_CONTAINED: Final = {"check": "errorRate", "atMost": "0.5", "during": "fault"}
+_STAYS_FAST: Final = {"check": "p99", "atMost": "1s", "during": "fault"}
+_SOME_READY: Final = {"check": "readyEndpoints", "atLeast": "1", "during": "fault"}
+_RECOVERY_S: Final = 10
+_FAILOVER_S: Final = 30
+_UNPROBED_START_S: Final = 30
+"""The time allowed for a container to start, if no readiness probe says how long that takes."""
+_POD_START_S: Final = 60
+"""The time allowed for a new pod to be scheduled, and to pull its image."""
+_MAX_PER_CATEGORY: Final = 2
+"""How many caches, databases, brokers or optional features get the same experiment."""
+
+
+class Component(NamedTuple):
+    """What an experiment hits: one workload, or all workloads of a store with the primary first."""
+
+    name: str
+    workloads: Sequence[Workload]
+    target: Document
+    """A fault's target for all the component's pods."""
+
+    @property
+    def first(self) -> Workload:
+        return self.workloads[0]
+
+    @property
+    def pods(self) -> int:
+        return sum(workload.replicas for workload in self.workloads)
+
+    def target_at_most(self, limit: int) -> tuple[Document, str]:
+        """Returns a target for all pods, or for `limit` of them if there are more, and a phrase that names
+        it.
+        """
+        if self.pods <= limit:
+            return self.target, self.name
+        return {**self.target, "mode": "fixed", "value": str(limit)}, f"{limit} of the pods of {self.name}"
+
+    @property
+    def one_pod_target(self) -> Document:
+        """A target for one pod, the busiest. Users keep their connections, so another pod may be idle."""
+        return {**self.target, "mode": "busiest" if self.pods > 1 else "one"}
+
+
+class ServiceExperiments:
+    """Proposes the experiments for one service.
+
+    `members` are the workloads of the system. The front is the workload behind the Service's `port`.
+    """
+
+    def __init__(self, inventory: Inventory, port: ServicePort, members: Sequence[Workload]) -> None:
+        front, self._endpoints = port.workload, port.endpoints
+        self._inventory, self._members = inventory, members
+        self._distances = inventory.distances(front)
+        self._pods = sum(member.replicas for member in members)
+        self.remarks: list[str] = []
+        self.hit: set[Workload] = set()
+        """The workloads that a proposed experiment hits."""
+        components = sorted(self._find_components(), key=self._importance)
+        # If no target tells the front from another member, such as its canary, either may be hit.
+        loose_target = {"labels": dict(list((front.selector or front.labels).items())[:8])}
+        front_only = Component(front.name, [front], build_target([front], members) or loose_target)
+        self._front = next(
+            (component for component in components if front in component.workloads), front_only
+        )
+        self._others = [component for component in components if component is not self._front]
+
+    def propose_all(self) -> list[Proposal]:
+        """Returns the experiments in the order in which they should run. Also fills `hit` and `remarks`."""
+        optional, needed = self._optional_and_needed_services()
+        core = self._find_core_service(needed)
+        caches, stateful_caches = self._plain_and_stateful_caches()
+        engines = self._group_by_engine(self._stores("database"))
+        remote = self._find_remote_service([service for service in needed if service not in core])
+        silenced = [*self._stores("broker")[:_MAX_PER_CATEGORY], *remote]
+
+        proposals = [self._propose_slowdown(component) for component in self._choose_to_slow(core, engines)]
+        proposals += self._propose_failed_calls([*needed, *optional])
+        proposals.append(self._propose_starvation(needed))
+        proposals += map(self._propose_cut_of_optional, caches[:_MAX_PER_CATEGORY])
+        proposals += map(self._propose_cut_of_optional, optional[:_MAX_PER_CATEGORY])
+        proposals += map(self._propose_cut_of_needed, silenced)
+        proposals += self._propose_zone_cut(needs_stand_in=not silenced)
+        proposals += self._propose_replacements()
+        for component in self._choose_to_kill(core, stateful_caches, engines):
+            proposals += self._propose_kill(component)
+        return proposals
+
+    def _optional_and_needed_services(self) -> tuple[list[Component], list[Component]]:
+        """Returns the services that users can do without, judging by their names, and the others."""
+        services = [other for other in self._others if other.first.purpose == "service"]
+        optional = [service for service in services if vocabulary.OPTIONAL.search(service.name)]
+        return optional, [service for service in services if service not in optional]
+
+    def _plain_and_stateful_caches(self) -> tuple[list[Component], list[Component]]:
+        """Returns the caches that requests can do without, and those that have the only copy of some data."""
+        caches = self._stores("cache")
+        stateful = [cache for cache in caches if _is_stateful(cache)]
+        return [cache for cache in caches if cache not in stateful], stateful
+
+    def _find_core_service(self, services: Sequence[Component]) -> list[Component]:
+        """Returns the most important service that calls or is called by another, if there is one.
+
+        Nearly every request crosses its links, or those of its store.
+        """
+        return [
+            service for service in services if self._callers(service) or self._inventory.calls[service.first]
+        ][:1]
+
+    def _choose_to_slow(
+        self, core: Sequence[Component], engines: Sequence[Sequence[Component]]
+    ) -> list[Component]:
+        components = [self._front] if self._front.first.store else []
+        components += [databases[0] for databases in engines]
+        return components + [service for service in core if self._callers(service)]
+
+    def _choose_to_kill(
+        self,
+        core: Sequence[Component],
+        stateful_caches: Sequence[Component],
+        engines: Sequence[Sequence[Component]],
+    ) -> list[Component]:
+        poolers = [other for other in self._others if other.first.purpose == "pooler"]
+        # The first database of an engine is slowed. Killing the second one covers two of them.
+        databases = [of_engine[1] if len(of_engine) > 1 else of_engine[0] for of_engine in engines]
+        return [self._front, *core, *poolers[:1], *stateful_caches[:_MAX_PER_CATEGORY], *databases]
+
+    def _find_components(self) -> Iterator[Component]:
+        stores: list[list[Workload]] = []
+        for store in group_stores(self._inventory):
+            store_members = [workload for workload in store if workload in self._members]
+            stores.append(store_members)
+        served = [
+            [member] for member in self._members if not member.store and self._inventory.is_served(member)
+        ]
+        for group in filter(None, (*stores, *served)):
+            if target := build_target(group, self._members):
+                yield Component(derive_store_name(group, self._inventory), group, target)
+            elif target := build_target(group[:1], self._members):
+                yield Component(group[0].name, group[:1], target)
+
+    def _callers(self, component: Component) -> list[Workload]:
+        callers: list[Workload] = []
+        for workload in component.workloads:
+            callers += self._inventory.callers(workload)
+        return [caller for caller in dict.fromkeys(callers) if caller in self._members]
+
+    def _importance(self, component: Component) -> tuple[float, ...]:
+        """Returns a sort key: most called first, then nearest to the front, then least protected."""
+        distance = min(self._distances.get(workload, math.inf) for workload in component.workloads)
+        callers = (
+            len(self._callers(component)) if distance < math.inf else min(1, len(self._callers(component)))
+        )
+        return (
+            distance == math.inf,
+            -callers,
+            distance,
+            component.pods,
+            component.first.ready_after_s is not None,
+        )
+
+    def _stores(self, use: str) -> list[Component]:
+        return [other for other in self._others if other.first.store and other.first.store.use == use]
+
+    @staticmethod
+    def _group_by_engine(databases: Sequence[Component]) -> list[list[Component]]:
+        """Returns the databases of the first few engines, a list for each engine.
+
+        Databases of one engine have the same client library, and tend to fail alike.
+        """
+        by_engine: dict[object, list[Component]] = {}
+        for database in databases:
+            by_engine.setdefault(database.first.store, []).append(database)
+        return list(by_engine.values())[:_MAX_PER_CATEGORY]
+
+    def _find_remote_service(self, services: Sequence[Component]) -> list[Component]:
+        """Returns at most one service that only some requests need: payment, or else the furthest from the
+        front.
+        """
+        payment = [service for service in services if vocabulary.PAYMENT.search(service.name)]
+        deep = [service for service in services if self._distances.get(service.first, 0) > 1]
+        return payment[:1] or sorted(deep, key=lambda service: -self._distances[service.first])[:1]
+
+    def _propose(
+        self,
+        verb: str,
+        component: Component,
+        title: str,
+        why: str,
+        fault_manifest: Document,
+        *expect: Document,
+        after_s: int = 0,
+    ) -> Proposal:
+        """Builds a proposal.
+
+        Each also expects recovery: within `after_s`, if that is more than the usual time.
+        """
+        self.hit.update(component.workloads)
+        seconds = max(_RECOVERY_S, after_s)
+        recovers = {"check": "recovered", "atMost": f"{seconds}s"}
+        return Proposal(f"{verb}-{component.name}", title, why, fault_manifest, (*expect, recovers), seconds)
+
+    def _expect_ready(self, *, may_lose: int = 0) -> list[Document]:
+        """Returns the expectation on the Service's endpoints, if a fault may take `may_lose` of them.
+
+        The list is empty if that leaves none. Among many pods some come and go anyway, so a further tenth may
+        be missing.
+        """
+        minimum = self._endpoints - may_lose - self._endpoints // 10
+        return (
+            [{"check": "readyEndpoints", "atLeast": str(minimum), "during": "fault"}] if minimum > 0 else []
+        )
+
+    def _describe_callers(self, component: Component) -> str:
+        callers = [caller.name for caller in self._callers(component)]
+        subject = join_names(callers) if 0 < len(callers) <= 3 else f"{len(callers)} workloads"
+        return f"It is called by {subject}. " if callers else ""
+
+    def _propose_slowdown(self, component: Component) -> Proposal:
+        peers = (
+            {"peers": "clients"} if component is self._front else {}
+        )  # Its links to other members may be idle.
+        calls = "queries" if component.first.store else "calls"
+        why = (
+            f"{self._describe_callers(component)}Latency adds up over the {calls} of a request, "
+            f"and fills connection pools."
+        )
+        fault_manifest = build_fault("NetworkFault", of=component.target, **peers, delay={"time": "50ms"})
+        expect = (_FEW_ERRORS, _STAYS_FAST, *self._expect_ready(), _expect_restarts(0))
+        return self._propose(
+            "slow", component, f"Slow {component.name} by 50 ms each way", why, fault_manifest, *expect
+        )
+
+    def _propose_failed_calls(self, services: Sequence[Component]) -> Iterator[Proposal]:
+        """Yields one HTTP fault, on the nearest service that the front is known to reach by HTTP or gRPC.
+
+        An HttpFault that affects no request proves nothing, so a service without such evidence gets none.
+        """
+        reached = [
+            service for service in services if service.first in self._distances and self._callers(service)
+        ]
+        reached.sort(key=lambda service: self._distances[service.first])
+        for service in reached:
+            if not self._explain_no_http_fault(service.first):
+                (port,) = self._caller_ports(service.first)
+                is_grpc = port.protocol == "gRPC"
+                status = {"grpcStatus": "UNAVAILABLE"} if is_grpc else {"statusCode": 503}
+                target, victim = service.target_at_most(MAX_TARGETS)
+                fault_manifest = build_fault(
+                    "HttpFault", target=target, port=port.pod_port, percent=30, **status
+                )
+                title = f"Answer 30 % of the calls to {victim} with {'UNAVAILABLE' if is_grpc else 503}"
+                why = self._describe_callers(service)
+                why += "It never sees these calls, so a retry or a fallback can hide them."
+                expect = (_FEW_ERRORS, *self._expect_ready(), _expect_restarts(0))
+                yield self._propose("fail", service, title, why, fault_manifest, *expect)
+                return
+        if reached:
+            nearest = reached[0]
+            self.remarks.append(
+                f"failing calls to {nearest.name}: {self._explain_no_http_fault(nearest.first)}"
+            )
+
+    def _caller_ports(self, workload: Workload) -> list[ServicePort]:
+        """Returns the workload's ports that callers may use, without those for metrics."""
+        ports = (port for port in self._inventory.service_ports if port.workload is workload)
+        return list({port.pod_port: port for port in ports if port.protocol != "metrics"}.values())
+
+    def _explain_no_http_fault(self, workload: Workload) -> str:
+        """Returns why the workload gets no HttpFault; empty if its only port has plain HTTP or gRPC."""
+        if MESH_SIDECARS.intersection(workload.containers):
+            return "it has a mesh's sidecar, which may encrypt them"
+        ports = self._caller_ports(workload)
+        if len(ports) > 1:
+            return (
+                "it has several ports, and its callers may use any: write an HttpFault with the right `port`"
+            )
+        if not ports or not ports[0].pod_port or ports[0].protocol not in ("HTTP", "gRPC"):
+            return "it has no port that is known to speak HTTP or gRPC without TLS"
+        return ""
+
+    def _propose_starvation(self, services: Sequence[Component]) -> Proposal:
+        component, why = self._front, "Every request passes through it"
+        largest = max(services, key=lambda service: service.first.cores, default=component)
+        if largest.first.cores > 2 * component.first.cores:
+            component, why = largest, "It requests by far the most CPU"
+        fault_manifest = build_fault(
+            "StressFault",
+            target=component.one_pod_target,
+            **build_container_field(component.workloads),
+            cpu={"percent": 70},
+        )
+        title = f"Take 70 % of the CPU time from one pod of {component.name}"
+        # The starved pod may fail its own probes.
+        expect = (
+            _FEW_ERRORS,
+            *self._expect_ready(may_lose=1 if component is self._front else 0),
+            _expect_restarts(1),
+        )
+        return self._propose(
+            "starve", component, title, f"{why}; a busy node does this.", fault_manifest, *expect
+        )
+
+    def _propose_cut(self, component: Component, why: str, *expect: Document) -> Proposal:
+        fault_manifest = build_fault(
+            "NetworkPartition", topology={"type": "isolate", "with": component.target}
+        )
+        # A service that is cut off may fail its own liveness probe. A store needs nobody else for that.
+        expect = (
+            *expect,
+            *self._expect_ready(),
+            _expect_restarts(0 if component.first.store else component.pods),
+        )
+        return self._propose("cut", component, f"Cut {component.name} off", why, fault_manifest, *expect)
+
+    def _propose_cut_of_optional(self, component: Component) -> Proposal:
+        reason = (
+            "A cache should be optional" if component.first.store else "By its name, users can do without it"
+        )
+        why = f"{reason}. Without a timeout, requests hang when it falls silent."
+        return self._propose_cut(component, why, _FEW_ERRORS, _STAYS_FAST)
+
+    def _propose_cut_of_needed(self, component: Component) -> Proposal:
+        why = (
+            f"{self._describe_callers(component)}Requests that need it may fail, "
+            f"but must not hang or take the rest along."
+        )
+        return self._propose_cut(component, why, _CONTAINED)
+
+    def _propose_zone_cut(self, *, needs_stand_in: bool) -> Iterator[Proposal]:
+        """Yields the cut of one zone. Without zones, one pod stands in for a zone if `needs_stand_in`.
+
+        That only shows recovery from a cut that fails requests, which other experiments may show already.
+        """
+        front = self._front
+        has_zones = len(frozenset().union(*(member.zones for member in self._members))) > 1
+        if self._pods < 2 or not (has_zones or needs_stand_in):
+            return
+        why = "" if has_zones else "No second zone is known, so one pod stands in for a zone. "
+        why += "Requests may fail meanwhile, but must succeed again afterwards."
+        title = f"Cut {'the zone of ' if has_zones else ''}one pod of {front.name} off"
+        fault_manifest = build_fault(
+            "NetworkPartition",
+            topology={"type": "zones" if has_zones else "isolate", "with": front.one_pod_target},
+        )
+        # A zone may have any number of the pods.
+        expect = () if has_zones else (*self._expect_ready(may_lose=1), _expect_restarts(1))
+        yield self._propose("cut", front, title, why, fault_manifest, *expect)._replace(name="cut-zone")
+
+    def _propose_replacements(self) -> Iterator[Proposal]:
+        """Yields the experiments that replace the front's pods, as a deployment and a node's drain do."""
+        component, front = self._front, self._front.first
+        if front.store:
+            return
+        if front.kind == "Pod":
+            self.remarks.append(f"replacing pod {front.name}: it has no controller that would make another")
+            return
+        unprobed = " It has no readiness probe." if front.ready_after_s is None else ""
+        why = f"New pods must get requests only once they are ready, and old ones finish theirs.{unprobed}"
+        has_room = self._pods + math.ceil(front.replicas / 4) <= MAX_MEMBERS  # for the pods of the surge
+        if front.rolls and has_room:
+            # A Deployment replaces a quarter of its pods at a time, and the others one.
+            steps = min(front.replicas, 8) if front.kind == "Deployment" else front.replicas
+            workload_target = {**component.target, "mode": "one"}  # Any one pod stands for its workload.
+            yield self._propose_replacement(
+                "restart", workload_target, f"Restart {component.name} as a deployment does", why, steps
+            )
+        elif front.replicas > 1:
+            yield self._propose_replacement(
+                "delete", component.one_pod_target, f"Delete one pod of {component.name}", why, 1
+            )
+        else:
+            self.remarks.append(
+                f"restarting {front.title}: `kubectl rollout restart` would not replace its pod"
+            )
+        if front.kind == "DaemonSet":
+            return  # A drain leaves its pods alone.
+        if front.replicas == 1 and not front.has_budget:
+            self.remarks.append(
+                f"evicting {component.name}: with one replica and no PodDisruptionBudget, "
+                "every drain is an outage"
+            )
+            return
+        target, victim = component.target_at_most(MAX_TARGETS)
+        why = (
+            "Its PodDisruptionBudget must keep enough pods serving."
+            if front.has_budget
+            else "It has no PodDisruptionBudget, so nothing makes a drain wait for their successors."
+        )
+        title = f"Evict {victim} as a drain of its nodes does"
+        yield self._propose_replacement(
+            "evict", target, title, why, min(front.replicas, MAX_TARGETS) if front.has_budget else 1
+        )
+
+    def _propose_replacement(
+        self, action: str, target: Document, title: str, why: str, steps: int
+    ) -> Proposal:
+        front = self._front.first
+        ready_s = front.ready_after_s or 0
+        fault_manifest = build_fault(
+            "PodFault", min(3600, _POD_START_S + 10 * (ready_s // 10)), target=target, action=action
+        )
+        bound = _FEW_ERRORS if action == "evict" else _NO_ERRORS
+        if action == "delete":
+            ready = self._expect_ready(may_lose=1)
+        elif action == "evict" and not front.has_budget:
+            ready = self._expect_ready(may_lose=MAX_TARGETS)
+        else:  # The strategy or the budget says how many may go at a time.
+            ready = [_SOME_READY] if self._endpoints > 1 else []
+        proposal = self._propose(
+            action, self._front, title, why, fault_manifest, bound, *ready, _expect_restarts(0)
+        )
+        # Users keep their connections, so too few of them may all miss the pods that go.
+        users = (
+            max(proposal.users, math.ceil(front.replicas / MAX_TARGETS))
+            if action == "evict"
+            else proposal.users
+        )
+        extra_s = _POD_START_S + steps * (ready_s + front.grace_s)
+        return proposal._replace(extra_s=extra_s, users=users, reconnects=False)
+
+    def _propose_kill(self, component: Component) -> Iterator[Proposal]:
+        first = component.first
+        if not first.restarts_containers:
+            self.remarks.append(f"killing {first.title}: its restartPolicy would not start it again")
+            return
+        target, victim = component.one_pod_target, f"one pod of {component.name}"
+        probed_s = first.ready_after_s
+        after_s = _UNPROBED_START_S if probed_s is None else 5 * math.ceil(probed_s / 5) + 5
+        expect: Sequence[Document] = (_FEW_ERRORS,)
+        if first.store and component.pods > 1:
+            target, victim = self._find_primary_target(component) or (target, victim)
+            why = "Requests may fail until a primary serves again, but its clients must find it."
+            expect, after_s = (), max(after_s, _FAILOVER_S)
+        elif first.store:
+            why, expect = "Requests may fail while it is down, but its clients must reconnect.", ()
+        elif component.pods > 1:
+            why = f"It has {component.pods} replicas, so the loss of one should hardly be noticed."
+        elif component is self._front:
+            why = "It has a single replica. If requests need it, every crash is an outage."
+        else:
+            why, expect = "It has a single replica, so requests may fail, but its callers must reconnect.", ()
+        if probed_s is None and not first.store:
+            why += " It has no readiness probe, so it gets requests while it starts."
+        if first.store and not first.has_volume:
+            why += " It has no persistent volume, so it may come back empty."
+        fault_manifest = build_fault(
+            "ProcessFault", target=target, **build_container_field([first]), action="kill"
+        )
+        is_front = component is self._front
+        # Where all requests may fail, the front may as well say that it is not ready.
+        ready = self._expect_ready(may_lose=1 if is_front else 0) if expect else []
+        proposal = self._propose(
+            "kill",
+            component,
+            f"Kill {victim}",
+            why,
+            fault_manifest,
+            *expect,
+            *ready,
+            _expect_restarts(0),
+            after_s=after_s,
+        )
+        # More new connections would only reach the dead pod, in the moment before it leaves the Service.
+        yield proposal._replace(reconnects=not is_front)
+
+    def _find_primary_target(self, store: Component) -> tuple[Document, str] | None:
+        """Returns a target for the store's primary and a phrase that names it; None if no label shows it."""
+        labels = next((workload.primary for workload in store.workloads if workload.primary), None)
+        if labels and "labels" in store.target:
+            target = {"labels": {**store.target["labels"], **labels}, "mode": "one"}
+            return target, f"the primary of {store.name}"
+        if len(store.workloads) > 1 and (first_target := build_target([store.first], self._members)):
+            mode = "busiest" if store.first.replicas > 1 else "one"
+            return {**first_target, "mode": mode}, f"one pod of {store.first.name}"
+        return None
+
+
+def _expect_restarts(limit: int) -> Document:
+    """Returns a bound on restarts for the whole run, since a liveness probe may outlast the fault."""
+    return {"check": "restarts", "atMost": str(limit)}
+
+
+def _is_stateful(store: Component) -> bool:
+    """Returns whether, by its name, a Redis has the only copy of its data, so that requests need it."""
+    return not vocabulary.CACHE.search(store.name) and vocabulary.STATE.search(store.name) is not None

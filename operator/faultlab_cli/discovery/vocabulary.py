@@ -1,0 +1,57 @@
+"""What the usual names of images and workloads say about them. Pure.
+
+Names are weak evidence: they decide only what ports and settings cannot show.
+"""
+
+import re
+from collections.abc import Mapping
+from typing import Any, Final
+
+from faultlab_cli.discovery.settings import WEB_PORTS, declared_ports, get_variables, image_base_name
+
+
+def _compile_words(pattern: str) -> re.Pattern[str]:
+    """Compiles a regex for whole words of a name, which may have `service` or `svc` appended."""
+    return re.compile(rf"(?:^|[-_.])(?:{pattern})(?:service|svc)?(?:$|[-_.])")
+
+
+LOAD_GENERATOR: Final = _compile_words(
+    "load-?(gen|generator|test|tester)|traffic-?gen(erator)?|locust|k6|jmeter|gatling|vegeta|fortio|wrk2?"
+)
+TOOL: Final = re.compile(
+    r"(exporter|-operator|-sentinel)$|^(prometheus|alertmanager|grafana|loki|jaeger|all-in-one|zipkin|kibana"
+    r"|opentelemetry-collector(-contrib)?|pgadmin4?|adminer|phpmyadmin|mongo-express|redis-commander"
+    r"|redisinsight|kafka-ui|kafdrop|akhq|mailhog|mailpit)$"
+)
+"""Monitoring and administration, by the image or the container: they have a Service, and yet no users."""
+FRONT: Final = _compile_words("front(end)?|web(app|site)?|www|ui|gateway|edge|nginx")
+OPTIONAL: Final = _compile_words(
+    "ads?|recommend(er|ations?)|suggestions?|reviews?|ratings?|analytics|e?mail(er)?|notif(ier|ications?)"
+)
+"""Features without which a product still does its work."""
+PAYMENT: Final = _compile_words("payments?|billing")
+CACHE: Final = _compile_words("caches?|memcached")
+STATE: Final = _compile_words("sessions?|carts?|baskets?|queues?|jobs?|locks?|broker|db|store|state")
+"""Matches the names of a Redis that has the only copy of its data."""
+
+_POOLER: Final = _compile_words(
+    "pgbouncer|pgpool2?|pgcat|odyssey|pooler|proxysql|maxscale|mysql-router|mongos|twemproxy|nutcracker"
+)
+_PROXY: Final = _compile_words("haproxy|envoy|proxy|toxiproxy|cloudsql|socat|stunnel")
+
+
+def matches_name(pattern: re.Pattern[str], container: Mapping[str, Any]) -> bool:
+    """Returns whether the pattern matches the container's name or that of its image."""
+    return any(pattern.search(name) for name in (container.get("name", ""), image_base_name(container)))
+
+
+def is_pooler(container: Mapping[str, Any]) -> bool:
+    has_a_pool = any(name in ("POOL_MODE", "PGBOUNCER_POOL_MODE") for name in get_variables(container))
+    return matches_name(_POOLER, container) or (
+        has_a_pool and WEB_PORTS.isdisjoint(declared_ports(container))
+    )
+
+
+def is_proxy(container: Mapping[str, Any]) -> bool:
+    """Returns whether the container forwards connections, so that a store's port says nothing about it."""
+    return is_pooler(container) or matches_name(_PROXY, container)

@@ -1,0 +1,286 @@
+"""Describes the pods of one controller of any kind. Does no I/O."""
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from itertools import chain
+from typing import Any, Final, Literal, NamedTuple
+
+from faultlab_cli.discovery import vocabulary
+from faultlab_cli.discovery.logins import CNPG_CLUSTER, Login, detect_cloudnativepg_login, detect_login
+from faultlab_cli.discovery.settings import (
+    ConfigMaps,
+    find_named_hosts,
+    get_labels,
+    read_mounted_text,
+    resolve_config_maps,
+)
+from faultlab_cli.discovery.stores import Server, Store, find_server, is_store_helper
+from faultlab_embedded.schema import quantity
+from faultlab_operator.common.containers import (
+    find_serving_container,
+    find_unambiguous_container,
+    get_container_spec,
+    list_container_names,
+)
+from faultlab_operator.systems.existing.resource import PodSelector
+from faultlab_operator.systems.existing.selection import find_workload, is_serving, matches_selector
+
+Object = Mapping[str, Any]
+Purpose = Literal["service", "store", "pooler", "tool", "load generator"]
+
+BUILT_IN_CONTROLLERS: Final = ("Deployment", "StatefulSet", "DaemonSet")
+"""The controllers whose templates are read. All others are known by their pods."""
+_ROLE: Final = re.compile(r"(^|[-/.])role$|instanceRole$")
+_PRIMARY_ROLES: Final = ("primary", "master", "leader")
+_REPLICA_ROLES: Final = ("replica", "slave", "standby")
+_PER_POD_LABEL: Final = re.compile(r"hash$|revision|generation$|pod-?(name|index)$|instanceName$")
+_PER_RELEASE_LABEL: Final = re.compile(r"(version|chart)$")
+
+
+@dataclass(frozen=True, eq=False)
+class Workload:
+    """The pods of one controller, and what their settings show about them."""
+
+    kind: str
+    """The kind of the controller, or Pod for a pod without one."""
+    name: str
+    replicas: int
+    ready: int
+    labels: Mapping[str, str]
+    """The labels that all pods have, and that their successors will have."""
+    selector: Mapping[str, str]
+    primary: Mapping[str, str]
+    """The label that an operator has put on the pod that leads; empty if there is none."""
+    pods: tuple[Object, ...] = field(repr=False)
+    """The pod template, followed by the pods that exist."""
+    containers: tuple[str, ...]
+    """The containers' names, including native sidecars and containers injected into the pods."""
+    container: str | None
+    """The container that serves; None if nothing shows which. `image` and `cores` describe the likeliest."""
+    image: str
+    purpose: Purpose
+    server: Server | None
+    login: Login
+    hosts: frozenset[str]
+    """The hosts that the workload's settings name."""
+    cores: float
+    """The CPU that the serving container requests, summed over all pods."""
+    zones: frozenset[str]
+    ready_after_s: int | None
+    """How long its probes may take to find a new container ready; None without a readiness probe."""
+    grace_s: int
+    rolls: bool
+    """Whether `kubectl rollout restart` would replace all its pods."""
+    has_volume: bool
+    """Whether it has storage that outlasts a pod."""
+    has_budget: bool
+    """Whether a PodDisruptionBudget covers its pods."""
+
+    @property
+    def store(self) -> Store | None:
+        return self.server.store if self.server else None
+
+    @property
+    def title(self) -> str:
+        return f"{self.kind} {self.name}"
+
+    @property
+    def restarts_containers(self) -> bool:
+        return bool(self.pods[0]["spec"].get("restartPolicy", "Always") == "Always")
+
+
+class Controller(NamedTuple):
+    """A controller and its pods, as the API server has them."""
+
+    kind: str
+    name: str
+    template: Object
+    """The pod template. For a controller that is not built in, it is one of its pods."""
+    labels: Mapping[str, str]
+    selector: Mapping[str, str]
+    replicas: int
+    ready: int
+    pods: Sequence[Object]
+    spec: Object
+    """The controller's spec if it is built in, otherwise empty."""
+
+
+class RelatedObjects(NamedTuple):
+    """The other objects that say something about a workload."""
+
+    services: Sequence[Object]
+    config_maps: ConfigMaps
+    budgets: Sequence[Object]
+    clusters: Mapping[str, Object]
+    """CloudNativePG's Clusters, by name."""
+    zones: Mapping[str, str | None]
+    """The zone of each node, by the node's name."""
+
+
+def find_controllers(built_in: Sequence[Object], pods: Sequence[Object]) -> Iterator[Controller]:
+    """Yields each of the built-in controllers, and then each other controller that owns one of the pods."""
+    owned: dict[tuple[str, str], list[Object]] = {}
+    for pod in pods:
+        has_ended = (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
+        if not has_ended and not pod["metadata"].get("deletionTimestamp"):
+            owner = find_workload(pod)
+            owned.setdefault((owner.kind, owner.name), []).append(pod)
+    for manifest in built_in:
+        kind, name, spec = manifest["kind"], manifest["metadata"]["name"], manifest["spec"]
+        status, own_pods = manifest.get("status") or {}, owned.pop((kind, name), [])
+        replicas, ready = spec.get("replicas", 1), status.get("readyReplicas", 0)
+        if kind == "DaemonSet":
+            replicas, ready = (
+                status.get("desiredNumberScheduled", len(own_pods)),
+                status.get("numberReady", 0),
+            )
+        selector = spec["selector"].get("matchLabels") or {}
+        template = spec["template"]
+        yield Controller(
+            kind, name, template, get_labels(template), selector, replicas, ready, own_pods, spec
+        )
+    for (kind, name), own_pods in owned.items():
+        labels = _lasting_labels(own_pods)
+        selector = {key: value for key, value in labels.items() if not _PER_RELEASE_LABEL.search(key)}
+        yield Controller(
+            kind,
+            name,
+            own_pods[0],
+            labels,
+            selector,
+            len(own_pods),
+            sum(map(is_serving, own_pods)),
+            own_pods,
+            {},
+        )
+
+
+def build_workload(controller: Controller, related: RelatedObjects) -> Workload:
+    pod, services = resolve_config_maps(controller.template, related.config_maps), related.services
+    files = read_mounted_text(pod, related.config_maps)
+    server = find_server(pod, services, files)
+    container = get_container_spec(pod, server.container if server else find_serving_container(pod, services))
+    evident = (
+        server.container if server and not server.is_guess else find_unambiguous_container(pod, services)
+    )
+    pods = (pod, *controller.pods)
+    return Workload(
+        kind=controller.kind,
+        name=controller.name,
+        replicas=controller.replicas,
+        ready=controller.ready,
+        labels=controller.labels,
+        selector=controller.selector,
+        primary=_primary_label(controller),
+        pods=pods,
+        containers=tuple(dict.fromkeys(chain.from_iterable(map(list_container_names, pods)))),
+        container=evident if evident == container["name"] else None,
+        image=container.get("image", ""),
+        purpose="store" if server else _guess_purpose(controller.name, container),
+        server=server,
+        login=_detect_login(controller, related, server, container, files),
+        hosts=find_named_hosts(pod, files),
+        cores=controller.replicas * _requested_cores(container),
+        zones=_zones(controller.pods, related),
+        ready_after_s=_ready_after_s(container),
+        grace_s=pod["spec"].get("terminationGracePeriodSeconds", 30),
+        rolls=_supports_rolling_restart(controller.spec),
+        has_volume=_has_volume(controller.spec, pods),
+        has_budget=any(
+            selector_matches(budget["spec"].get("selector"), get_labels(pod)) for budget in related.budgets
+        ),
+    )
+
+
+def _detect_login(
+    controller: Controller, related: RelatedObjects, server: Server | None, container: Object, files: str
+) -> Login:
+    if server is None:
+        return Login()
+    if cluster := controller.labels.get(CNPG_CLUSTER):
+        return detect_cloudnativepg_login(cluster, related.clusters.get(cluster, {}))
+    return detect_login(server.store.speaks, container, files)
+
+
+def _requested_cores(container: Object) -> float:
+    resources = container.get("resources") or {}
+    # A container with a limit and no request asks for its limit.
+    requests = {**(resources.get("limits") or {}), **(resources.get("requests") or {})}
+    return float(quantity.parse(requests.get("cpu", 0)))
+
+
+def _zones(pods: Sequence[Object], related: RelatedObjects) -> frozenset[str]:
+    zones = (related.zones.get(pod["spec"].get("nodeName")) for pod in pods)
+    return frozenset(filter(None, zones))
+
+
+def _has_volume(controller_spec: Object, pods: Sequence[Object]) -> bool:
+    if controller_spec.get("volumeClaimTemplates"):
+        return True
+    for pod in pods:
+        for volume in pod["spec"].get("volumes") or ():
+            if "persistentVolumeClaim" in volume or "hostPath" in volume:
+                return True
+    return False
+
+
+def _guess_purpose(name: str, container: Object) -> Purpose:
+    if vocabulary.LOAD_GENERATOR.search(name) or vocabulary.matches_name(
+        vocabulary.LOAD_GENERATOR, container
+    ):
+        return "load generator"
+    if is_store_helper(container) or vocabulary.matches_name(vocabulary.TOOL, container):
+        return "tool"
+    return "pooler" if vocabulary.is_pooler(container) else "service"
+
+
+def _lasting_labels(pods: Sequence[Object]) -> dict[str, str]:
+    """Returns the labels that all pods have, except those that change at a failover or with a new pod."""
+    labels = {}
+    for key, value in get_labels(pods[0]).items():
+        changes_at_failover = _ROLE.search(key) and value in (*_PRIMARY_ROLES, *_REPLICA_ROLES)
+        if (
+            not changes_at_failover
+            and not _PER_POD_LABEL.search(key)
+            and all(get_labels(pod).get(key) == value for pod in pods)
+        ):
+            labels[key] = value
+    return labels
+
+
+def _primary_label(controller: Controller) -> dict[str, str]:
+    """Returns the label that marks the primary among the pods, or an empty dict."""
+    for pod in controller.pods:
+        for key, value in get_labels(pod).items():
+            if _ROLE.search(key) and value in _PRIMARY_ROLES and key not in controller.labels:
+                return {key: value}
+    return {}
+
+
+def _ready_after_s(container: Object) -> int | None:
+    """Returns how long the probes may take to find a new container ready; None without a readiness probe."""
+    if not container.get("readinessProbe"):
+        return None
+    probes = [container[kind] for kind in ("startupProbe", "readinessProbe") if container.get(kind)]
+    delay: int = max(probe.get("initialDelaySeconds", 0) for probe in probes)
+    periods: int = sum(probe.get("periodSeconds", 10) for probe in probes)
+    return delay + periods
+
+
+def _supports_rolling_restart(spec: Object) -> bool:
+    strategy = spec.get("updateStrategy") or {}
+    is_held_back = strategy.get("type") == "OnDelete" or (strategy.get("rollingUpdate") or {}).get(
+        "partition"
+    )
+    return bool(spec) and not spec.get("paused") and not is_held_back
+
+
+def selector_matches(selector: Object | None, labels: Mapping[str, str]) -> bool:
+    """Returns whether a selector matches the labels. An empty selector matches all, a missing one none."""
+    if selector is None:
+        return False
+    try:
+        return not any(selector.values()) or matches_selector(PodSelector.model_validate(selector), labels)
+    except ValueError:
+        return False  # It has more conditions than a system's selector may.

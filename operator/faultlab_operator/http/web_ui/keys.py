@@ -1,0 +1,199 @@
+"""Reads or writes one key at one member, as a client would."""
+
+import asyncio
+import base64
+import contextlib
+import shlex
+import time
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Any, Final, NamedTuple
+
+import aiohttp
+import hiredis
+import msgspec
+
+from faultlab.contract.addresses import url_host
+from faultlab.contract.web_ui import Answer
+
+TIMEOUT_S: Final = 5.0
+"""The request timeout. A member that is cut off usually reports that itself, sooner than this."""
+MAX_REPLY_BYTES: Final = 64 * 1024
+"""The size limit in bytes; a longer reply is rejected."""
+
+
+class NoReply(Exception):
+    """No usable reply arrived. A write may still have happened."""
+
+
+class MemberAddress(NamedTuple):
+    """The identity and address of one member."""
+
+    namespace: str
+    system: str
+    member: str
+    host: str
+    port: int
+
+
+class KeyRequest(NamedTuple):
+    """A write, or a read if `value` is None."""
+
+    key: str
+    value: str | None = None
+
+    @property
+    def redis_command(self) -> tuple[str, ...]:
+        """The request as a Redis command."""
+        return ("GET", self.key) if self.value is None else ("SET", self.key, self.value)
+
+
+class KeyClient(NamedTuple):
+    """Sends requests in one protocol."""
+
+    send: Callable[[aiohttp.ClientSession, MemberAddress, KeyRequest], Awaitable[Answer]]
+    """Sends a request and returns the reply. Raises OSError, NoReply or aiohttp.ClientError."""
+    command: Callable[[MemberAddress, KeyRequest], tuple[str, ...]]
+    """Builds the equivalent shell command."""
+
+
+async def send_key_request(
+    http: aiohttp.ClientSession, protocol: str, member: MemberAddress, request: KeyRequest
+) -> Answer:
+    """Returns the member's reply, or the reason why there was none."""
+    began = time.monotonic()
+    write_note = "nothing was written" if request.value is None else "it may have been written all the same"
+    try:
+        async with asyncio.timeout(TIMEOUT_S):
+            reply = await KEY_CLIENTS[protocol].send(http, member, request)
+    except TimeoutError:
+        reply = Answer(error=f"no answer within {TIMEOUT_S:.0f} s: {write_note}")
+    except ConnectionRefusedError:
+        reply = Answer(error="connection refused; nothing was sent")
+    except (OSError, NoReply, aiohttp.ClientError) as error:
+        reply = Answer(error=f"no answer ({error or type(error).__name__}): {write_note}")
+    took_ms = round((time.monotonic() - began) * 1000, 1)
+    return msgspec.structs.replace(reply, member=reply.member or member.member, took_ms=took_ms)
+
+
+def format_command(protocol: str, member: MemberAddress, request: KeyRequest) -> str:
+    """Returns the shell command that is equivalent to the request."""
+    return shlex.join(KEY_CLIENTS[protocol].command(member, request))
+
+
+async def _send_resp(member: MemberAddress, *commands: tuple[str, ...]) -> list[Any]:
+    """Sends pipelined RESP commands, and returns their replies. Raises NoReply or OSError."""
+    reader, writer = await asyncio.open_connection(member.host, member.port)
+    try:
+        parser = hiredis.Reader(replyError=hiredis.ReplyError)
+        writer.write(b"".join(hiredis.pack_command(command) for command in commands))
+        replies: list[Any] = []
+        size = 0
+        while len(replies) < len(commands):
+            received = await reader.read(MAX_REPLY_BYTES)
+            size += len(received)
+            if not received or size > MAX_REPLY_BYTES:
+                raise NoReply("the connection was closed" if not received else "the answer is too long")
+            parser.feed(received)
+            while len(replies) < len(commands) and (reply := parser.gets()) is not False:
+                replies.append(reply)
+        return replies
+    except hiredis.ProtocolError as error:
+        raise NoReply("it does not speak the Redis protocol") from error
+    finally:
+        writer.close()
+        with contextlib.suppress(OSError):
+            await writer.wait_closed()
+
+
+async def _send_to_redis(_http: aiohttp.ClientSession, member: MemberAddress, request: KeyRequest) -> Answer:
+    (reply,) = await _send_resp(member, request.redis_command)
+    return _parse_resp_reply(reply)
+
+
+async def _send_to_lab_store(
+    _http: aiohttp.ClientSession, member: MemberAddress, request: KeyRequest
+) -> Answer:
+    """Sends a request to one of the lab's own stores, which also report who replied and in which term."""
+    _, reply = await _send_resp(member, ("CLIENT", "META", "ON"), request.redis_command)
+    if not (isinstance(reply, list) and len(reply) == 2 and isinstance(reply[1], list)):
+        return _parse_resp_reply(reply)
+    value, (responder, term, *_) = reply
+    result = _parse_resp_reply(value)
+    return msgspec.structs.replace(result, member=_to_text(responder) if responder else None, term=term)
+
+
+def _parse_resp_reply(reply: Any) -> Answer:
+    if isinstance(reply, hiredis.ReplyError):
+        return Answer(error=str(reply))
+    return Answer(value=None if reply is None else _to_text(reply))
+
+
+def _to_text(value: Any) -> str:
+    return value.decode("utf-8", "backslashreplace") if isinstance(value, bytes) else str(value)
+
+
+async def _send_to_etcd(http: aiohttp.ClientSession, member: MemberAddress, request: KeyRequest) -> Answer:
+    body = {"key": _encode_base64(request.key)}
+    if request.value is not None:
+        body["value"] = _encode_base64(request.value)
+    url = f"http://{url_host(member.host)}:{member.port}/v3/kv/{'range' if request.value is None else 'put'}"
+    async with http.post(url, json=body, allow_redirects=False) as response:
+        raw = b""
+        while len(raw) <= MAX_REPLY_BYTES and (more := await response.content.read(MAX_REPLY_BYTES)):
+            raw += more
+        try:
+            document = msgspec.json.decode(raw[: MAX_REPLY_BYTES + 1])
+        except msgspec.DecodeError as error:
+            raise NoReply("it does not speak etcd's protocol, or its answer is too long") from error
+    if not isinstance(document, dict):
+        raise NoReply("it does not speak etcd's protocol")
+    if response.status != 200:
+        return Answer(error=str(document.get("message") or document.get("error") or response.status))
+    header = document.get("header") or {}
+    term = int(header["raft_term"]) if str(header.get("raft_term", "")).isdecimal() else None
+    if request.value is not None:
+        return Answer(value="OK", term=term)
+    kvs = document.get("kvs") or []
+    value = base64.b64decode(kvs[0].get("value", "")).decode("utf-8", "backslashreplace") if kvs else None
+    return Answer(value=value, term=term)
+
+
+def _encode_base64(text: str) -> str:
+    return base64.b64encode(text.encode()).decode()
+
+
+def _build_connect_command(member: MemberAddress, request: KeyRequest) -> tuple[str, ...]:
+    return (
+        "faultlab",
+        "connect",
+        member.system,
+        "--member",
+        member.member,
+        "-n",
+        member.namespace,
+        *request.redis_command,
+    )
+
+
+def _build_exec_command(member: MemberAddress, *command: str) -> tuple[str, ...]:
+    return ("faultlab", "exec", member.member, "-n", member.namespace, "--", *command)
+
+
+def _build_redis_cli_command(member: MemberAddress, request: KeyRequest) -> tuple[str, ...]:
+    return _build_exec_command(member, "redis-cli", "-p", str(member.port), *request.redis_command)
+
+
+def _build_etcdctl_command(member: MemberAddress, request: KeyRequest) -> tuple[str, ...]:
+    words = ("get", request.key) if request.value is None else ("put", request.key, request.value)
+    return _build_exec_command(member, "etcdctl", "--endpoints", f"127.0.0.1:{member.port}", *words)
+
+
+KEY_CLIENTS: Final[Mapping[str, KeyClient]] = {
+    "faultlab": KeyClient(_send_to_lab_store, _build_connect_command),
+    "sharded": KeyClient(_send_to_lab_store, _build_connect_command),
+    "hosted": KeyClient(_send_to_lab_store, _build_connect_command),
+    "redis": KeyClient(_send_to_redis, _build_redis_cli_command),
+    "redis-cluster": KeyClient(_send_to_redis, _build_redis_cli_command),
+    "etcd": KeyClient(_send_to_etcd, _build_etcdctl_command),
+}
+"""The clients by the protocol in `System.protocol`. Systems with other protocols store no keys."""

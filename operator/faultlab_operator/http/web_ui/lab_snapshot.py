@@ -1,0 +1,326 @@
+"""Builds documents of the lab's current state from the operator's caches, without any request."""
+
+import logging
+from collections.abc import Callable, Hashable, Iterator, Mapping
+from typing import Any, Final, TypeAlias, TypeVar
+
+from pydantic import ValidationError
+
+from faultlab.contract.load import LoadStatus
+from faultlab.contract.web_ui import (
+    CheckResult,
+    Fault,
+    FaultPhase,
+    Holds,
+    Load,
+    Onset,
+    PhaseSpan,
+    Run,
+    Spread,
+    System,
+)
+from faultlab_operator.core import Key
+from faultlab_operator.core.cache import Object
+from faultlab_operator.core.keys import key_of
+from faultlab_operator.faults import FAULTS
+from faultlab_operator.faults.resource import FaultResource
+from faultlab_operator.faults.state import (
+    FaultIndex,
+    is_finished,
+    is_healing,
+    is_wanted,
+)
+from faultlab_operator.http.masked_scenarios import MaskedScenario, MaskedScenarios
+from faultlab_operator.http.web_ui import all_members
+from faultlab_operator.loads.dashboards import find_dashboard
+from faultlab_operator.loads.pod import get_load_pod_name
+from faultlab_operator.loads.reconciler import build_page_url
+from faultlab_operator.replay.view_model import (
+    build_bundle_documents,
+    build_edge_documents,
+    build_system_document,
+    describe_expectations,
+    describe_intended_anomalies,
+    format_expectation,
+    format_id,
+    get_drawing,
+    get_fault_effect,
+    get_key_value_protocol,
+    get_placements,
+    get_workload_names,
+    parse_unix_ms,
+)
+from faultlab_operator.scenario.collection.external_histories import get_writer_statuses
+from faultlab_operator.scenario.collection.history_merge import merge_statuses
+from faultlab_operator.scenario.manifests import get_all_systems
+from faultlab_operator.scenario.phases import estimate_duration_ms
+from faultlab_operator.scenario.resource import Scenario
+from faultlab_operator.services import Services
+from faultlab_operator.systems import SYSTEMS
+
+log = logging.getLogger(__name__)
+
+RECENT_MS: Final = 10 * 60 * 1000
+"""How long an ended fault or run stays in the lab's snapshot."""
+_NO_SCENARIO: Final = MaskedScenario()
+
+LabDocument: TypeAlias = System | Load | Fault | Run | Spread | Holds
+T = TypeVar("T")
+
+
+class LabSnapshots:
+    """Builds snapshots of the lab, caching the documents of unchanged objects.
+
+    A run's title, expectations and descriptions of faults are empty until `masked_scenarios` has masked its
+    Scenario. Without `masked_scenarios`, they stay empty.
+    """
+
+    def __init__(self, services: Services, masked_scenarios: MaskedScenarios | None = None) -> None:
+        self._masked_scenarios = masked_scenarios
+        self._services = services
+        self._fault_index = FaultIndex(services.cache)
+        self._cache: dict[Hashable, tuple[object, Any]] = {}
+        self._used_cache_keys: set[Hashable] = set()
+        self._broken: set[Key] = set()
+
+    def take(self) -> list[LabDocument]:
+        """Returns the state of every object. `atMs` is 0, so that snapshots can be compared."""
+        self._used_cache_keys.clear()
+        states = [*self._iter_systems(), *self._iter_loads(), *self._iter_faults(), *self._iter_runs()]
+        self._cache = {
+            cache_key: entry for cache_key, entry in self._cache.items() if cache_key in self._used_cache_keys
+        }
+        if self._masked_scenarios is not None:
+            uids = {state.id for state in states if isinstance(state, Run)}
+            uids |= {state.run for state in states if isinstance(state, Fault) and state.run}
+            self._masked_scenarios.keep_only(uids)
+        return states
+
+    def get_load_statuses(self) -> dict[str, LoadStatus]:
+        """Returns each load's latest status, by id."""
+        cache, hub = self._services.cache, self._services.loads
+        statuses: dict[str, LoadStatus] = {}
+        for obj in cache.list("LoadTest"):
+            key = key_of(obj)
+            status = hub.get_status(key.namespace, key.name)
+            if status is not None:
+                statuses[format_id(key)] = status
+        for key, pods in self._iter_history_writers():
+            merged = merge_statuses(get_writer_statuses(hub, key.namespace, pods))
+            if merged is not None:
+                statuses[_make_clients_load_id(key)] = merged
+        return statuses
+
+    def iter_system_keys(self) -> Iterator[Key]:
+        for kind in SYSTEMS:
+            for obj in self._services.cache.list(kind):
+                yield key_of(obj)
+
+    def _iter_systems(self) -> Iterator[LabDocument]:
+        """Yields the systems' documents, skipping a system whose documents cannot be built."""
+        system_keys = list(self.iter_system_keys())
+        self._broken.intersection_update(system_keys)
+        for key in system_keys:
+            try:
+                yield from self._build_system_documents(key)
+                self._broken.discard(key)
+            except Exception:
+                if key not in self._broken:
+                    log.exception("%s cannot be shown", key)
+                self._broken.add(key)
+
+    def _build_system_documents(self, key: Key) -> tuple[LabDocument, ...]:
+        obj = self._services.cache.get(*key)
+        assert obj is not None  # nothing was awaited since it was listed
+        views = all_members.get_member_views(self._services, key, obj)
+        version = obj["metadata"].get("generation")
+        roles = self._get_cached(("places", key), version, get_placements, obj)
+        drawing = self._get_cached(("drawing", key), version, get_drawing, obj)
+        # These depend on the resourceVersion, because the system's status may list the serving members.
+        latest = obj["metadata"].get("resourceVersion")
+        has_keys = self._get_cached(("keys", key), latest, get_key_value_protocol, obj) is not None
+        workloads = self._get_cached(("workloads", key), latest, get_workload_names, obj)
+        ready = _get_condition(obj, "Ready")
+        is_ready, message = ready.get("status") == "True", ready.get("message") or ""
+        return (
+            build_system_document(
+                key,
+                0,
+                views,
+                roles,
+                ready=is_ready,
+                message=message,
+                keys=has_keys,
+                drawing=drawing,
+                workloads=workloads,
+            ),
+            *SYSTEMS[key.kind].display.live_views(format_id(key), 0, views),
+        )
+
+    def _iter_history_writers(self) -> Iterator[tuple[Key, tuple[str, ...]]]:
+        """Yields (system, pods) for each system whose own pods write histories."""
+        for kind, system in SYSTEMS.items():
+            if system.clients.histories is None:
+                continue
+            for obj in self._services.cache.list(kind):
+                key, version = key_of(obj), obj["metadata"].get("generation")
+                yield key, self._get_cached(("writers", key), version, system.clients.histories, obj)
+
+    def _iter_loads(self) -> Iterator[Load]:
+        statuses = self.get_load_statuses()
+        for obj in self._services.cache.list("LoadTest"):
+            key = key_of(obj)
+            system_ref = obj["spec"]["system"]
+            system = format_id(Key(system_ref["kind"], key.namespace, system_ref["name"]))
+            pod = get_load_pod_name(key.name)
+            page = build_page_url(self._services.settings.locust_url, key.namespace, pod)
+            yield _build_load(format_id(key), system, (pod,), statuses.get(format_id(key)), page)
+        for key, pods in self._iter_history_writers():
+            status, clients_page = statuses.get(_make_clients_load_id(key)), None
+            dashboard = find_dashboard(self._services.cache, key)
+            if dashboard and (reported := self._services.loads.get_status(key.namespace, dashboard.hub_name)):
+                # Outside a run, only the dashboard is followed.
+                status = status or reported
+                clients_page = build_page_url(
+                    self._services.settings.locust_url, key.namespace, dashboard.pod_name
+                )
+            if status is not None:
+                yield _build_load(_make_clients_load_id(key), format_id(key), pods, status, clients_page)
+
+    def _iter_faults(self) -> Iterator[Fault]:
+        now = self._services.clock.now()
+        recent_ms = now.timestamp() * 1000 - RECENT_MS
+        for fault in self._fault_index.all():
+            status = fault.status
+            ended_ms = parse_unix_ms(status.heal_verified_at or status.healed_at)
+            if fault.spec.dry_run or (ended_ms is not None and ended_ms < recent_ms):
+                continue
+            phase: FaultPhase = "waiting"
+            if status.injected_at:
+                if is_wanted(fault, now):
+                    phase = "waiting" if status.lifted else "standing"
+                elif is_healing(fault, now):
+                    phase = "healing"
+                else:
+                    phase = "over"
+            elif is_finished(fault):
+                phase = "refused"
+            masked = self._get_masked(fault.scenario.uid) if fault.scenario else _NO_SCENARIO
+            version = fault.metadata.resource_version, phase, masked
+            yield self._get_cached((fault.kind_name, fault.id), version, _build_fault, fault, phase, masked)
+
+    def _iter_runs(self) -> Iterator[Run]:
+        recent_ms = self._services.clock.now().timestamp() * 1000 - RECENT_MS
+        for obj in self._services.cache.list("Scenario"):
+            version = obj["metadata"].get("resourceVersion")
+            ended_ms = parse_unix_ms((obj.get("status") or {}).get("endedAt"))
+            if ended_ms is not None and ended_ms <= recent_ms:
+                continue
+            scenario = self._get_cached(("scenario", key_of(obj)), version, _parse_scenario, obj)
+            if scenario is None:
+                continue
+            if self._masked_scenarios is not None:
+                self._masked_scenarios.start(scenario)
+            masked = self._get_masked(scenario.metadata.uid) or _NO_SCENARIO
+            yield self._get_cached(("run", key_of(obj)), (scenario, masked), _build_run, scenario, masked)
+
+    def _get_masked(self, uid: str) -> MaskedScenario | None:
+        return None if self._masked_scenarios is None else self._masked_scenarios.get(uid)
+
+    def _get_cached(self, cache_key: Hashable, version: object, make: Callable[..., T], *args: Any) -> T:
+        """Returns `make(*args)`, cached under `cache_key` until `version` changes or is None."""
+        self._used_cache_keys.add(cache_key)
+        entry = self._cache.get(cache_key)
+        if entry is None or entry[0] != version or version is None:
+            entry = self._cache[cache_key] = version, make(*args)
+        value: T = entry[1]
+        return value
+
+
+def _make_clients_load_id(system: Key) -> str:
+    """Returns the load id that represents a system's own clients."""
+    return format_id(Key("Clients", system.namespace, system.name))
+
+
+def _get_condition(obj: Object, kind: str) -> Mapping[str, Any]:
+    conditions = (obj.get("status") or {}).get("conditions") or ()
+    return next((condition for condition in conditions if condition["type"] == kind), {})
+
+
+def _build_load(
+    id_: str, system: str, pods: tuple[str, ...], status: LoadStatus | None, page: str | None
+) -> Load:
+    if status is None:
+        return Load(0, id_, system, pods)
+    return Load(0, id_, system, pods, status.phase, status.users, status.offered_per_second, page)
+
+
+def _build_fault(fault: FaultResource, phase: FaultPhase, masked: MaskedScenario | None) -> Fault:
+    status, kind = fault.status, fault.kind_name
+    description = status.condition("Selected").message if status.is_true("Selected") else ""
+    system_ref = fault.spec.selector.system if fault.spec.selector else None
+    onsets = tuple(Onset(onset.name, parse_unix_ms(onset.began_at) or 0) for onset in status.onsets)
+    # A triggered fault begins when it reaches its first member. An earlier time would be drawn as a second
+    # band.
+    armed = fault.spec.triggered and phase == "standing" and not onsets
+    return Fault(
+        at_ms=0,
+        id=format_id(Key(kind, fault.metadata.namespace, fault.metadata.name)),
+        kind=kind,
+        phase=phase,
+        does=masked.masker.mask(description, "prose") if masked else "",
+        system=format_id(Key(system_ref.kind, fault.target_namespace, system_ref.name))
+        if system_ref
+        else None,
+        members=status.separated or tuple(sorted(FAULTS[kind].touches(fault) if status.conditions else ())),
+        makes=get_fault_effect(fault),
+        edges=build_edge_documents(status.severed, status.degraded),
+        bundles=build_bundle_documents(status.severed, status.degraded),
+        began_ms=parse_unix_ms(
+            None if armed else status.injected_at and (status.began_at or status.injected_at)
+        ),
+        observed_ms=parse_unix_ms(status.observed_at),
+        ends_ms=parse_unix_ms(status.heals_at),
+        ended_ms=parse_unix_ms(status.healed_at),
+        verified_ms=parse_unix_ms(status.heal_verified_at),
+        run=fault.scenario.uid if fault.scenario else None,
+        message=masked.masker.mask(status.message or "", "prose") if masked else "",
+        onsets=onsets if fault.spec.triggered else None,
+        timing=getattr(fault.spec, "timing", ""),
+    )
+
+
+def _parse_scenario(obj: Object) -> Scenario | None:
+    """Parses a Scenario. Returns None for an invalid one, which the reconciler logs."""
+    try:
+        return Scenario.parse(obj)
+    except ValidationError:
+        return None
+
+
+def _build_run(scenario: Scenario, masked: MaskedScenario) -> Run:
+    status, metadata = scenario.status, scenario.metadata
+    expect = masked.expectations
+    return Run(
+        at_ms=0,
+        id=metadata.uid,
+        namespace=metadata.namespace,
+        name=metadata.name,
+        title=masked.title,
+        phase=status.phase or "Pending",
+        phases=tuple(
+            PhaseSpan(phase.name, parse_unix_ms(phase.started_at) or 0, parse_unix_ms(phase.ended_at))
+            for phase in status.phases
+        ),
+        began_ms=parse_unix_ms(status.started_at),
+        ended_ms=parse_unix_ms(status.ended_at),
+        expected_ms=estimate_duration_ms(scenario.spec),
+        expects=tuple(map(format_expectation, expect)),
+        intended=describe_intended_anomalies(expect),
+        meanings=describe_expectations(expect, (check.name for check in status.checks)),
+        verdict=status.verdict,
+        reasons=tuple(status.reasons),
+        checks=tuple(CheckResult(check.name, check.result, check.message) for check in status.checks),
+        systems=tuple(format_id(key) for key in get_all_systems(scenario)),
+        files=dict.fromkeys(status.artifacts, 0),
+    )

@@ -1,0 +1,106 @@
+"""Serves the journal to browsers, as one snapshot or as server-sent events.
+
+A reader that is too slow gets a fresh snapshot instead of the events that it missed. A reader that stops
+reading is disconnected; its browser reconnects and resumes.
+"""
+
+import asyncio
+import contextlib
+import time
+from typing import Final
+
+from aiohttp import web
+
+from faultlab_operator.http.web_ui.journal import RETENTION_MS, Journal
+from faultlab_operator.http.web_ui.watcher import LabWatcher
+
+MAX_VIEWERS: Final = 200
+KEEP_ALIVE_S: Final = 10.0
+"""The idle time before a keep-alive comment."""
+WRITE_TIMEOUT_S: Final = 20.0
+"""A connection that reads nothing for this long is closed."""
+MAX_LAG_MS: Final = 10_000
+"""A reader that had caught up and falls this far behind restarts from a snapshot."""
+RETRY: Final = b"retry: 1000\n\n"
+
+
+class LabStream:
+    """Serves the lab's state and its event stream."""
+
+    def __init__(self, journal: Journal, watcher: LabWatcher) -> None:
+        self._journal = journal
+        self._watcher = watcher
+        self._viewers = 0
+
+    def routes(self) -> list[web.RouteDef]:
+        return [web.get("/v1/lab", self.get_snapshot), web.get("/v1/lab/stream", self.stream)]
+
+    async def get_snapshot(self, _request: web.Request) -> web.Response:
+        data, _ = self._journal.encode_lab(_now_ms())
+        return web.Response(body=data, content_type="application/json")
+
+    async def stream(self, request: web.Request) -> web.StreamResponse:
+        back = request.query.get("back", "0")
+        if not back.isdecimal() or len(back) > 6 or int(back) * 1000 > RETENTION_MS:
+            raise web.HTTPBadRequest(
+                text=(
+                    f"back is how many seconds ago to begin: "
+                    f"write a number from 0 to {RETENTION_MS // 1000}\n"
+                )
+            )
+        if self._viewers >= MAX_VIEWERS:
+            raise web.HTTPServiceUnavailable(
+                text=f"{MAX_VIEWERS} browsers are already watching: close a page and try again\n",
+                headers={"Retry-After": "10"},
+            )
+        response = web.StreamResponse(
+            headers={"Content-Type": "text/event-stream; charset=utf-8", "X-Accel-Buffering": "no"}
+        )
+        self._viewers += 1
+        try:
+            with self._watcher.track_viewer():
+                await response.prepare(request)
+                await self._serve(request, response, int(back) * 1000)
+        except (ConnectionError, TimeoutError):
+            if request.transport is not None:
+                request.transport.abort()
+        finally:
+            self._viewers -= 1
+        return response
+
+    async def _serve(self, request: web.Request, response: web.StreamResponse, back_ms: int) -> None:
+        journal = self._journal
+        last_event_id = request.headers.get("Last-Event-ID", "")
+        first = journal.find_entry_after(last_event_id)
+        await _write(response, RETRY)
+        if first is None:
+            # A viewer from before an operator restart already has more history than this operator.
+            event, first = journal.encode_lab_event(_now_ms(), 0 if last_event_id else back_ms)
+            await _write(response, event)
+        caught_up = False
+        while not journal.closed:
+            batch = journal.read(first)
+            if batch is None or (caught_up and journal.age_ms(first, _now_ms()) > MAX_LAG_MS):
+                event, first = journal.encode_lab_event(_now_ms())
+                await _write(response, event)
+                continue
+            events, first = batch
+            if events:
+                await _write(response, events)
+                continue
+            caught_up = True
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(KEEP_ALIVE_S):
+                    await journal.wait(first)
+                    continue
+            await _write(response, b": still here\n\n")
+
+
+async def _write(response: web.StreamResponse, data: bytes) -> None:
+    """Writes to the stream. Raises TimeoutError if the client stops reading."""
+    async with asyncio.timeout(WRITE_TIMEOUT_S):
+        await response.write(data)
+
+
+def _now_ms() -> int:
+    return time.time_ns() // 1_000_000

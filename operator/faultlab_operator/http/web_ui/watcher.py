@@ -1,0 +1,235 @@
+"""Updates the journal at every tick, and immediately when a member or an object changes."""
+
+import asyncio
+import contextlib
+import functools
+import logging
+from collections import Counter
+from collections.abc import Callable, Iterator
+from typing import Final
+
+import msgspec
+
+from faultlab.contract.member import MemberEvent, MemberStatus
+from faultlab.contract.web_ui import TICK_MS, Gone, LogEnds, Mark, Run, Tick
+from faultlab_operator.core import Key
+from faultlab_operator.core.cache import Object
+from faultlab_operator.faults import FAULTS
+from faultlab_operator.http.masked_scenarios import MaskedScenarios
+from faultlab_operator.http.web_ui.journal import RETENTION_MS, Journal
+from faultlab_operator.http.web_ui.lab_snapshot import LabDocument, LabSnapshots
+from faultlab_operator.http.web_ui.verdicts import VerdictCache
+from faultlab_operator.replay.throughput import Throughput, get_last_tick_end
+from faultlab_operator.replay.view_model import format_id, parse_unix_ms, pick_replica_fields
+from faultlab_operator.runs.store import RunStore
+from faultlab_operator.services import Services
+from faultlab_operator.systems import SYSTEMS
+
+log = logging.getLogger(__name__)
+
+BATCH_DELAY_S: Final = 0.02
+"""The delay for batching changes, since an election causes many."""
+TICK_TIMEOUT_MS: Final = 1500
+"""How long a tick waits for the loads' counts."""
+_RUNNING_PHASES: Final = ("running", "finishing")
+_NO_LOG: Final = LogEnds()
+_WATCHED_KINDS: Final = frozenset((*SYSTEMS, *FAULTS, "LoadTest", "Scenario"))
+
+
+def _get_warnings(scenario: Object) -> list[str]:
+    return list((scenario.get("status") or {}).get("warnings") or ())
+
+
+class LabWatcher:
+    """Feeds the journal until `run` is cancelled. There is one per process."""
+
+    def __init__(
+        self, services: Services, journal: Journal, store: RunStore, masked_scenarios: MaskedScenarios
+    ) -> None:
+        self._services = services
+        self._journal = journal
+        self._snapshots = LabSnapshots(services, masked_scenarios)
+        self._journaled: dict[tuple[type, str], LabDocument] = {}
+        self._throughputs: dict[str, Throughput] = {}
+        self._logs: dict[tuple[str, str], LogEnds] = {}
+        self._ticked_ms = get_last_tick_end(self._now_ms())
+        self._logs_checked_ms = 0
+        self._listening: dict[Key, Callable[[], None]] = {}
+        self.alarms: Counter[str] = Counter()
+        """The number of invariant violations that members reported, by system id."""
+        self._viewers = 0
+        self._fast_polling = contextlib.ExitStack()
+        self._fast_polled: frozenset[Key] = frozenset()
+        self._changed = asyncio.Event()
+        self._verdicts = VerdictCache(store, self._changed.set)
+        self._failed = False
+        services.members.listen(lambda _: self._changed.set())
+        masked_scenarios.listen(self._changed.set)
+        services.cache.listen(self._on_object_changed)
+
+    async def run(self) -> None:
+        try:
+            while True:
+                self._changed.clear()
+                self._try_refresh()
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout((TICK_MS - self._now_ms() % TICK_MS) / 1000):
+                        await self._changed.wait()
+                        await asyncio.sleep(BATCH_DELAY_S)
+        finally:
+            self._fast_polling.close()
+            for unsubscribe in self._listening.values():
+                unsubscribe()
+
+    @contextlib.contextmanager
+    def track_viewer(self) -> Iterator[None]:
+        """Registers a viewer for the duration of the block. Viewers make the operator poll more often."""
+        self._viewers += 1
+        self._changed.set()
+        try:
+            yield
+        finally:
+            self._viewers -= 1
+
+    def refresh(self) -> None:
+        """Takes a snapshot and journals what changed."""
+        now_ms = self._now_ms()
+        current: dict[tuple[type, str], LabDocument] = {}
+        for document in self._snapshots.take():
+            key = type(document), document.id
+            current[key] = self._verdicts.add_summary(document) if isinstance(document, Run) else document
+        self._verdicts.keep_only({id_ for _, id_ in current})
+        for state_key, state in current.items():
+            if self._journaled.get(state_key) != state:
+                self._journal.add(msgspec.structs.replace(state, at_ms=now_ms), now_ms)
+        for gone in sorted({id_ for _, id_ in self._journaled} - {id_ for _, id_ in current}):
+            self._journal.add(Gone(now_ms, gone), now_ms)
+        self._journaled = current
+        systems = frozenset(self._snapshots.iter_system_keys())
+        self._update_subscriptions(systems)
+        self._tick(now_ms)
+        self._set_fast_polling(systems if self._viewers else frozenset())
+
+    def _try_refresh(self) -> None:
+        """Refreshes and logs any error, so that one failure does not stop the watcher."""
+        try:
+            self.refresh()
+            self._failed = False
+        except Exception:
+            if not self._failed:
+                log.exception("could not take a snapshot of the lab")
+            self._failed = True
+
+    def _on_object_changed(self, key: Key, before: Object | None, after: Object | None) -> None:
+        if key.kind in _WATCHED_KINDS:
+            self._changed.set()
+        if key.kind == "Scenario" and before is not None and after is not None:
+            now_ms, old_warnings = self._now_ms(), _get_warnings(before)
+            for warning in _get_warnings(after):
+                if warning not in old_warnings:
+                    self._journal.add(Mark(now_ms, "Warning", warning, of=after["metadata"]["uid"]), now_ms)
+
+    def _update_subscriptions(self, systems: frozenset[Key]) -> None:
+        """Subscribes to the member events of exactly these systems."""
+        for key in systems - self._listening.keys():
+            handler = functools.partial(self._on_member_event, format_id(key))
+            self._listening[key] = self._services.members.subscribe(key, handler)
+        for key in self._listening.keys() - systems:
+            self._listening.pop(key)()
+            self.alarms.pop(format_id(key), None)
+
+    def _on_member_event(self, system: str, event: MemberEvent) -> None:
+        now_ms, at_ms = self._now_ms(), parse_unix_ms(event.wall_time) or 0
+        if event.weight == "checkpoint" or at_ms < now_ms - RETENTION_MS:
+            return
+        self.alarms[system] += event.weight == "alarm"
+        declared = SYSTEMS.get(system.partition("/")[0])
+        mark = Mark(
+            at_ms,
+            event.type,
+            event.message,
+            event.weight,
+            system,
+            event.member,
+            event.term,
+            event.leader,
+            None if declared is None else declared.display.clash(event),
+            clocks=event.clocks,
+            facts=event.facts,
+        )
+        self._journal.add(mark, now_ms)
+
+    def _tick(self, now_ms: int) -> None:
+        """Journals the completed ticks in order, once all running loads have reported them or timed out."""
+        statuses = self._snapshots.get_load_statuses()
+        for load in self._throughputs.keys() - statuses.keys():
+            del self._throughputs[load]
+        for load, status in statuses.items():
+            self._throughputs.setdefault(load, Throughput()).add_status(status, now_ms)
+        running = {
+            load: self._throughputs[load]
+            for load, status in statuses.items()
+            if status.phase in _RUNNING_PHASES
+        }
+        last_tick_ms = get_last_tick_end(now_ms)
+        self._ticked_ms = max(self._ticked_ms, last_tick_ms - 2 * TICK_TIMEOUT_MS)
+        while self._ticked_ms < last_tick_ms:
+            end_ms = self._ticked_ms + TICK_MS
+            if end_ms > now_ms - TICK_TIMEOUT_MS and not all(
+                throughput.has_data_until(end_ms) for throughput in running.values()
+            ):
+                break
+            self._ticked_ms = end_ms
+            loads = {load: throughput.take_slice(end_ms) for load, throughput in running.items()}
+            if loads:
+                self._journal.add(Tick(end_ms, loads=loads), now_ms)
+        if last_tick_ms > self._logs_checked_ms:
+            self._logs_checked_ms = last_tick_ms
+            logs = self._find_changed_logs()
+            if logs:
+                self._journal.add(Tick(last_tick_ms, logs=logs), now_ms)
+
+    def _find_changed_logs(self) -> dict[str, dict[str, LogEnds]]:
+        """Returns, by system, the members whose logs changed since the last tick."""
+        moved: dict[str, dict[str, LogEnds]] = {}
+        current: dict[tuple[str, str], LogEnds] = {}
+        for key in self._snapshots.iter_system_keys():
+            for name, view in self._services.members.get_views(key).items():
+                ends = get_log_ends(view.status)
+                if ends != _NO_LOG:
+                    current[format_id(key), name] = ends
+                    if self._logs.get((format_id(key), name)) != ends:
+                        moved.setdefault(format_id(key), {})[name] = ends
+        self._logs = current
+        return moved
+
+    def _set_fast_polling(self, systems: frozenset[Key]) -> None:
+        """Polls exactly these systems and their loads more often."""
+        loads = [Key(*id_.split("/")) for id_ in self._throughputs] if systems else []
+        targets = systems | {key for key in loads if key.kind == "LoadTest"}
+        if targets == self._fast_polled:
+            return
+        self._fast_polled = targets
+        with self._fast_polling:
+            self._fast_polling = contextlib.ExitStack()
+            for key in targets:
+                hub = self._services
+                self._fast_polling.enter_context(
+                    hub.loads.fast_polling(key.namespace, key.name)
+                    if key.kind == "LoadTest"
+                    else hub.members.fast_polling(key)
+                )
+
+    def _now_ms(self) -> int:
+        return int(self._services.clock.now().timestamp() * 1000)
+
+
+def get_log_ends(status: MemberStatus | None) -> LogEnds:
+    """Extracts the log indexes that the member's status has."""
+    return LogEnds(
+        last=getattr(status, "last_index", None),
+        committed=getattr(status, "commit_index", None),
+        applied=getattr(status, "applied_index", None),
+        snapshot=getattr(status, "snapshot_index", None) or None,
+        **pick_replica_fields(getattr(status, "shows", {})),
+    )

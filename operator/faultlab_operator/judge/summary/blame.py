@@ -1,0 +1,139 @@
+"""Names the fault that caused a run's damage, or says that this cannot be determined. Pure.
+
+Each instance of damage, such as a lost write or a broken order, has a time at which it began. Its suspects
+are the faults in effect at that time. The suspects of the largest share of the damage are named.
+"""
+
+import math
+import re
+from collections import Counter, defaultdict
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+from faultlab.contract.run import FaultRecord
+from faultlab.contract.summary import Damage
+from faultlab_operator.common.formatting import format_count, join_names
+from faultlab_operator.common.times import NS_PER_MS
+from faultlab_operator.judge.availability import Window
+
+IN_FLIGHT_NS: Final = 500 * NS_PER_MS
+"""An operation that began this shortly before a fault may still have been under way when it hit."""
+AFTERMATH_NS: Final = 2000 * NS_PER_MS
+"""A fault stays a suspect for this long after its heal: a killed server does its harm when it returns."""
+MAX_DESCRIBED: Final = 3
+
+
+class Suspect(NamedTuple):
+    """A fault that took effect."""
+
+    name: str
+    window: Window
+    sentence: str
+    """What the fault did to whom, and when. Several sentences if it hit its targets at different times."""
+
+
+class Blame(NamedTuple):
+    """The sentences on the cause of a run's result, and the names of the faults that they blame."""
+
+    text: str
+    faults: tuple[str, ...] = ()
+
+
+def assign_blame(damages: Sequence[Damage], faults: Sequence[Suspect]) -> Blame:
+    """Names the faults that caused the largest share of the damage. `faults` are ordered by start."""
+    if not faults:
+        return Blame("No fault was injected.")
+    shares = _compute_shares(damages, faults)
+    if not shares:
+        return _blame_undated_damage(faults)
+    share = max(shares.values())
+    # A tie singles nobody out.
+    tied: set[Suspect] = set()
+    for group, group_share in shares.items():
+        if math.isclose(group_share, share):
+            tied.update(group)
+    suspects = [fault for fault in faults if fault in tied]
+    if len(shares) == 1:
+        how_much = ""
+    elif share > 0.5 and not math.isclose(share, 0.5):
+        how_much = "most of "
+    else:
+        how_much = "the largest part of "
+    if not suspects:
+        return Blame(f"No fault was needed: {how_much}the damage began before the first one.")
+    without_fault = " Some damage began even before any fault." if () in shares else ""
+    if len(suspects) > 1:
+        which = f"which of {len(suspects)} faults did {how_much}the damage"
+        return Blame(f"It cannot be told {which}.{_describe(suspects)}{without_fault}", _get_names(suspects))
+    text = suspects[0].sentence
+    if len(faults) > 1:
+        text += (
+            f" Of the run's {len(faults)} faults, this is the one in whose time {how_much}the damage began."
+        )
+    return Blame(text + without_fault, _get_names(suspects))
+
+
+def describe_withstood_fault(faults: Sequence[Suspect], hardest: str) -> Blame:
+    """Describes the cause for a run without damage: `hardest`, the fault that clients noticed most."""
+    if not faults:
+        return Blame("No fault was injected.")
+    sentence = next((fault for fault in faults if fault.name == hardest), faults[-1]).sentence
+    return Blame(
+        sentence if len(faults) == 1 else f"{sentence} It was one of the run's {len(faults)} faults."
+    )
+
+
+def describe_nemesis(faults: Sequence[FaultRecord]) -> str:
+    """Returns a sentence such as `The nemesis drew 3 faults: 2 kills and 1 network partition.`"""
+    kinds = Counter(fault.action or re.sub("(?<=.)([A-Z])", r" \1", fault.kind).lower() for fault in faults)
+    counts = [format_count(count, kind) for kind, count in kinds.most_common()]
+    return f"The nemesis drew {format_count(len(faults), 'fault')}: {join_names(counts)}."
+
+
+def _compute_shares(damages: Sequence[Damage], faults: Sequence[Suspect]) -> dict[tuple[Suspect, ...], float]:
+    """Returns the share of the damage for each set of suspects.
+
+    Every kind of damage weighs the same, so that many stale reads do not outweigh one lost write.
+    """
+    dated = [damage for damage in damages if damage.onsets_ns]
+    shares: dict[tuple[Suspect, ...], float] = defaultdict(float)
+    for damage in dated:
+        counts = Counter(
+            _find_suspects(onset, faults, damage.may_precede_fault) for onset in damage.onsets_ns
+        )
+        for suspects, count in counts.items():
+            shares[suspects] += count / len(damage.onsets_ns) / len(dated)
+    return shares
+
+
+def _find_suspects(onset_ns: int, faults: Sequence[Suspect], may_precede_fault: bool) -> tuple[Suspect, ...]:
+    """Returns the faults that may have caused damage which began at `onset_ns`."""
+    recent = tuple(
+        fault for fault in faults if fault.window.start_ns <= onset_ns < fault.window.end_ns + AFTERMATH_NS
+    )
+    if any(fault.window.contains(onset_ns) for fault in recent):
+        if len(recent) == 1:
+            return recent
+        # Faults that overlap usually work together, and one that came and went meanwhile is part of that.
+        return tuple(
+            fault for fault in faults if recent[0].window.start_ns <= fault.window.start_ns <= onset_ns
+        )
+    imminent = tuple(fault for fault in faults if 0 < fault.window.start_ns - onset_ns <= IN_FLIGHT_NS)
+    if recent or imminent:
+        return recent + imminent
+    return tuple(fault for fault in faults if may_precede_fault or fault.window.start_ns < onset_ns)
+
+
+def _blame_undated_damage(faults: Sequence[Suspect]) -> Blame:
+    if len(faults) == 1:
+        return Blame(faults[0].sentence, _get_names(faults))
+    return Blame(f"It cannot be told which of {len(faults)} faults did the damage.{_describe(faults)}")
+
+
+def _describe(faults: Sequence[Suspect]) -> str:
+    """Joins the faults' sentences. Returns an empty string if there are too many for a summary."""
+    return "".join(f" {fault.sentence}" for fault in faults) if len(faults) <= MAX_DESCRIBED else ""
+
+
+def _get_names(faults: Sequence[Suspect]) -> tuple[str, ...]:
+    return tuple(fault.name for fault in faults)

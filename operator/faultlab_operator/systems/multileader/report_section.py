@@ -1,0 +1,169 @@
+"""A MultiLeaderStore's section of a report: the conflicting writes, and what became of each."""
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Final
+
+from faultlab.checker.consistency.steps import abbreviate_value
+from faultlab.contract.facts import with_facts
+from faultlab.contract.facts.common import ReplicaState
+from faultlab.contract.run import TableRecord
+from faultlab.contract.summary import Damage, Figure
+from faultlab.history.operations import Operation
+from faultlab_operator.common.formatting import format_count, format_history_time, join_names
+from faultlab_operator.systems.checks import CheckOutcome, Violation
+from faultlab_operator.systems.contract import ReportSection, SystemRun
+from faultlab_operator.systems.multileader.conflicts import ConflictOutcome, Resolution, resolve_conflicts
+from faultlab_operator.systems.multileader.counters import CounterTotals, compute_counter_totals
+from faultlab_operator.systems.replicas import count_sibling_reads, describe_partition_writes, is_expected
+
+MAX_ROWS: Final = 3000
+_OUTCOMES: Final[Mapping[Resolution, str]] = {
+    "won": "won",
+    "lost": "lost to a later one",
+    "kept": "kept as siblings",
+    "merged": "merged",
+}
+
+
+def build_report_section(run: SystemRun) -> ReportSection:
+    """Builds the sentences, a table by site, and a table of all conflicting writes."""
+    conflicting, counters, concurrent = (
+        _resolve_run_conflicts(run),
+        compute_counter_totals(run.operations),
+        count_sibling_reads(run),
+    )
+    counts = [] if counters is None else [_describe_counters(counters)]
+    sides, delivery = list(describe_partition_writes(run)), list(_describe_delivery(run))
+    figures = list(concurrent.figures)
+    if counters is not None:
+        label = "Counter at the end" if counters.keys == 1 else "Sum of the counters at the end"
+        figures.append(Figure("counterTotal", label, counters.total))
+        figures.append(Figure("incrementsAcknowledged", "Increments acknowledged", counters.acknowledged))
+    conflicts, resolved, tables = "No site reported a conflicting write.", [], []
+    if conflicting:
+        resolved.append(_describe_resolutions(conflicting))
+        conflicts = f"{_describe_conflict_count(conflicting)}."
+        tables += [_build_site_table(conflicting), _build_writes_table(run, conflicting)]
+    # Every run on slow links has conflicts. If the scenario is about something else, only the story mentions
+    # them.
+    if is_expected(run, "noConflicts", "writesConflicted"):
+        remarks = [*sides, *counts, *(concurrent.remarks or resolved)]
+    else:
+        remarks = [*sides, *counts, *delivery]
+    return ReportSection(
+        story=(*sides, conflicts, *resolved, *concurrent.remarks, *counts, *delivery),
+        headline=tuple(remarks[:2]),
+        tables=tuple(tables),
+        figures=tuple(figures),
+    )
+
+
+def check_no_conflicts(run: SystemRun) -> CheckOutcome:
+    """Reports a violation if any writes conflicted. The proof is the first conflicting writes to one key."""
+    conflicting, writes = (
+        _resolve_run_conflicts(run),
+        sum(op.is_write and op.outcome == "ok" for op in run.operations),
+    )
+    figures = (Figure("writesConflicted", "Conflicting writes", len(conflicting), harm=True),)
+    if not conflicting:
+        return CheckOutcome(writes, figures=figures)
+    operations = _find_write_operations(run, conflicting)
+    first = [fate for fate in conflicting if fate.write.key == conflicting[0].write.key][:4]
+    proof = list(_find_write_operations(run, first).values())
+    onsets = sorted(op.start for fate in conflicting if (op := operations.get(fate.write.timestamp)))
+    damage = Damage(len(conflicting), "count", _describe_conflict_count(conflicting), tuple(onsets))
+    message = f"{damage.clause}; the first was to {conflicting[0].write.key} at {conflicting[0].write.site}"
+    return CheckOutcome(writes, Violation(message, proof, damage), figures)
+
+
+def _resolve_run_conflicts(run: SystemRun) -> list[ConflictOutcome]:
+    return resolve_conflicts(run.events, run.settings.get("conflicts", "lastWriterWins"))
+
+
+def _find_write_operations(run: SystemRun, conflicting: Sequence[ConflictOutcome]) -> dict[int, Operation]:
+    """Returns the operations of these writes and of their winners, by timestamp.
+
+    Unanswered ones are missing.
+    """
+    timestamps: set[int] = set()
+    for fate in conflicting:
+        timestamps.update(write.timestamp for write in (fate.write, fate.winner) if write)
+    return {
+        op.version: op for op in run.operations if op.is_write and op.version and op.version in timestamps
+    }
+
+
+def _describe_conflict_count(conflicting: Sequence[ConflictOutcome]) -> str:
+    return f"{format_count(len(conflicting), 'write')} conflicted with a write at another site"
+
+
+def _describe_resolutions(conflicting: Sequence[ConflictOutcome]) -> str:
+    counts = Counter(fate.outcome for fate in conflicting)
+    if counts["merged"] == len(conflicting):
+        return "The sites merged all conflicting writes, so each of them counts."
+    if counts["kept"] == len(conflicting):
+        return "The sites kept all conflicting writes as siblings."
+    clauses: list[str] = []
+    for outcome, text in _OUTCOMES.items():
+        if count := counts[outcome]:
+            verb = "was " if count == 1 else "were "
+            if outcome in ("won", "lost"):
+                verb = ""
+            clauses.append(f"{count:,} {verb}{text}")
+    return f"Of the conflicting writes, {join_names(clauses)}."
+
+
+def _describe_counters(counters: CounterTotals) -> str:
+    ended = "The counter ended at" if counters.keys == 1 else f"The {counters.keys:,} counters added up to"
+    unknown = f" and {counters.unknown:,} with an unknown outcome" if counters.unknown else ""
+    increments = format_count(counters.acknowledged, "acknowledged increment")
+    return f"{ended} {counters.total:,} after {increments}{unknown}."
+
+
+def _describe_delivery(run: SystemRun) -> Iterator[str]:
+    if run.settings.get("delivery") == "asItComes":
+        yield "Each site applies a write as soon as it arrives, even ahead of the writes that led to it."
+    elif any(state.behind for _, state in with_facts(run.events, ReplicaState)):
+        yield "Sites held writes back until the writes that led to them had arrived."
+
+
+def _build_site_table(conflicting: Sequence[ConflictOutcome]) -> TableRecord:
+    counts = Counter((fate.write.site, fate.outcome) for fate in conflicting)
+    rows: list[tuple[str, ...]] = []
+    for site in sorted({site for site, _ in counts}):
+        cells = [f"{counts[site, outcome]:,}" for outcome in _OUTCOMES]
+        rows.append((site, *cells))
+    return TableRecord("Conflicting writes by site", ("conflicting writes of", *_OUTCOMES), tuple(rows))
+
+
+def _build_writes_table(run: SystemRun, conflicting: Sequence[ConflictOutcome]) -> TableRecord:
+    shown = conflicting[:MAX_ROWS]
+    operations = _find_write_operations(run, shown)
+    rows = []
+    for fate in shown:
+        op = operations.get(fate.write.timestamp)
+        when = (f"#{op.index}", format_history_time(op.start)) if op else ("-", "-")
+        rows.append(
+            (*when, fate.write.site, fate.write.key, _describe_request(op), _describe_fate(fate, operations))
+        )
+    scope = "each conflicting write" if shown == conflicting else f"the first {MAX_ROWS:,} conflicting writes"
+    heads = ("operation", "at", "site", "key", "write", "outcome")
+    return TableRecord(f"What became of {scope}", heads, tuple(rows), folded=True)
+
+
+def _describe_request(op: Operation | None) -> str:
+    if op is None:
+        return "no reply in the history"
+    if op.f == "incr":
+        return f"incr to {op.result}"
+    value = op.value.get("value") if isinstance(op.value, dict) else op.value
+    return op.f if value is None else f"{op.f} {abbreviate_value(value)}"
+
+
+def _describe_fate(fate: ConflictOutcome, operations: Mapping[int, Operation]) -> str:
+    if fate.winner is not None:
+        op = operations.get(fate.winner.timestamp)
+        return f"lost to {f'#{op.index}' if op else 'a write'} of {fate.winner.site}"
+    verb = {"won": "won against", "kept": "kept beside", "merged": "merged with"}[fate.outcome]
+    return f"{verb} what {join_names(fate.rivals)} wrote"

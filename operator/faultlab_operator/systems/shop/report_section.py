@@ -1,0 +1,115 @@
+"""Reports what became of a shop's orders, from the history and the books. Pure."""
+
+from collections import Counter
+from collections.abc import Iterator
+from typing import Final
+
+from faultlab_operator.common.formatting import (
+    format_count,
+    format_dollars,
+    format_duration,
+    format_history_time,
+)
+from faultlab_operator.systems.contract import ReportSection, SystemRun
+from faultlab_operator.systems.shop import damage, observations, tables
+from faultlab_operator.systems.shop.history import ShopRun
+from faultlab_operator.systems.shop.order_trace import build_order_trace
+from faultlab_operator.systems.shop.remarks import build_remarks, describe_correct_read_models
+from faultlab_operator.systems.shop.speed import build_speed_table, iter_speed_figures, measure_speeds
+from faultlab_operator.systems.shop.timeline import narrate_events
+from faultlab_operator.systems.shop.weaknesses import find_culprit
+
+_NO_ORDERS: Final = "No customer ordered anything: write for example mix: {read: 40, write: 0, order: 60}."
+_MAX_REMARKS: Final = 2
+
+
+def build_report_section(run: SystemRun) -> ReportSection:
+    """Returns the report's section. One of its tables traces the order that the headline is about."""
+    shop = ShopRun(run)
+    if not shop.placements:
+        return ReportSection(story=(_NO_ORDERS,))
+    timed, observed = (
+        narrate_events(shop),
+        (*_describe_blocked_requests(shop), *_describe_read_anomalies(shop), *_describe_read_models(shop)),
+    )
+    if not shop.is_audited:
+        explanation = (
+            f"{_to_sentence(shop.explain_missing_audit())} A longer settle gives the shop more time."
+        )
+        return ReportSection(story=(*observed, explanation), timed=timed, headline=(explanation,))
+    all_remarks, periods = build_remarks(shop), measure_speeds(shop)
+    known = shop.placements.keys() | shop.orders.keys() | shop.ledger.keys()
+    example = [
+        build_order_trace(shop, remark.order)
+        for remark in all_remarks
+        if remark.order and remark.order in known
+    ][:1]
+    candidate_tables = (
+        tables.build_books_table(shop),
+        tables.build_damage_table(shop),
+        *example,
+        build_speed_table(periods),
+    )
+    weakness = find_culprit(shop)
+    return ReportSection(
+        story=(*observed, *([weakness.explanation] if weakness else []), _describe_result(shop)),
+        timed=timed,
+        headline=tuple(dict.fromkeys(remark.text for remark in all_remarks))[:_MAX_REMARKS],
+        tables=tuple(table for table in candidate_tables if table.rows),
+        figures=(
+            damage.compute_overcharged_figure(shop),
+            damage.compute_gone_wrong_figure(shop),
+            *iter_speed_figures(periods),
+        ),
+    )
+
+
+def _to_sentence(clause: str) -> str:
+    return f"{clause[0].upper()}{clause[1:]}."
+
+
+def _describe_result(shop: ShopRun) -> str:
+    if not shop.books_balance:
+        return f"The books do not balance: {damage.measure_books(shop).damage.clause}."
+    states = Counter(row.state for row in shop.orders.values())
+    paid = format_dollars(sum(audit.books.spent for audit in shop.audits))
+    placed = format_count(len(shop.placements), "order")
+    return (
+        f"The books balance: {states['confirmed']:,} of {placed} were shipped and paid ({paid}); "
+        "the others were refused or cancelled, and cost nobody anything."
+    )
+
+
+def _describe_blocked_requests(shop: ShopRun) -> Iterator[str]:
+    if waited := observations.find_blocked_requests(shop):
+        longest = format_duration(max((request.completed or 0) - request.start for request in waited))
+        span = f"Between {format_history_time(waited[0].start)} and {format_history_time(waited[-1].start)}"
+        count = format_count(len(waited), "request")
+        yield f"{span}, {count} needed a locked row, waited up to {longest} and failed."
+
+
+def _describe_read_anomalies(shop: ShopRun) -> Iterator[str]:
+    """Yields a sentence for each read anomaly that the scenario asks about.
+
+    Every saga shows them a little.
+    """
+    for check, anomaly, cost in (
+        ("ownOrdersSeen", "ownOrderMissing", damage.measure_missing_own_orders),
+        ("progressKnown", "progressUnknown", damage.measure_unknown_progress),
+        ("ordersIsolated", "halfDoneSeen", damage.measure_half_done_reads),
+    ):
+        if shop.is_expected(check, anomaly) and (cost_damage := cost(shop).damage).size:
+            yield _to_sentence(cost_damage.clause)
+
+
+def _describe_read_models(shop: ShopRun) -> Iterator[str]:
+    if shop.problems["readModelsAgree"]:
+        yield _to_sentence(damage.measure_wrong_read_model(shop).damage.clause)
+    elif shop.is_audited and shop.audits[0].books.read_models:
+        yield describe_correct_read_models(shop)
+    if pairs := list(observations.pair_replayed_checkpoints(shop)):
+        same = sum(original.facts.digest == replay.facts.digest for original, replay in pairs)
+        positions = format_count(len(pairs), "earlier position")
+        yield f"The rebuilt read model was the same as the original at {same:,} of {positions}."
+    if shop.problems["mailsOnce"]:
+        yield _to_sentence(damage.measure_repeated_mails(shop).damage.clause)

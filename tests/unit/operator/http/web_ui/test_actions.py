@@ -1,0 +1,286 @@
+"""What is done from the page: by whom it is taken, and which resources come of it."""
+
+from collections.abc import AsyncIterator
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import aiohttp
+import msgspec
+import pytest
+import pytest_asyncio
+import yaml
+
+from faultlab.contract.labels import CHAOS
+from faultlab.contract.web_ui import TOKEN_HEADER, ActionList, Done, derive_page_token
+from faultlab.contract.web_ui import Lab as Observed
+from faultlab_operator.errors import LeadershipLost, Refused
+from faultlab_operator.faults import FAULTS
+from faultlab_operator.http.server import start
+
+from tests.support.polling import until
+from tests.unit.operator.http.pages_lab import Lab, make_lab
+
+KEY = "the agents' key, long enough"
+PATH = "/v1/lab/deeds"
+
+
+class FakeKube:
+    """Remembers what it was told."""
+
+    def __init__(self) -> None:
+        self.created: list[dict[str, Any]] = []
+        self.patched: list[tuple[Any, ...]] = []
+        self.deleted: list[tuple[str, ...]] = []
+        self.refuses = False
+        self.loses_the_lock = 0
+
+    async def create(self, obj: dict[str, Any]) -> dict[str, Any]:
+        if self.loses_the_lock:
+            self.loses_the_lock -= 1
+            raise LeadershipLost(f"POST {obj['kind']}")
+        if self.refuses:
+            raise Refused(422, "Invalid", "the spec is wrong")
+        self.created.append(obj)
+        return {**obj, "metadata": {**obj["metadata"], "uid": "new"}}
+
+    async def patch(self, *given: Any) -> None:
+        self.patched.append(given)
+
+    async def delete(self, *key: str) -> bool:
+        self.deleted.append(key)
+        return True
+
+
+@pytest.fixture
+def kube() -> FakeKube:
+    return FakeKube()
+
+
+@pytest.fixture
+def lab(tmp_path: Path, kube: FakeKube) -> Lab:
+    library = tmp_path / "library"
+    library.mkdir()
+    manifest = {"kind": "Scenario", "metadata": {"name": "short"}, "spec": {}}
+    (library / "short.yaml").write_text(
+        "# A comment, and\n# more of it. Then this.\n" + yaml.safe_dump(manifest)
+    )
+    lab = make_lab(tmp_path, scenarios_dir=library)
+    lab.services = replace(lab.services, kube=kube)  # type: ignore[arg-type]
+    metadata = {"name": "demo", "namespace": "lab", "uid": "u", "resourceVersion": "1"}
+    lab.cache.put({"kind": "RaftCluster", "metadata": metadata, "spec": {}})
+    lab.cache.put({"kind": "Namespace", "metadata": {"name": "chaos", "labels": {CHAOS: "enabled"}}})
+    for term, member in enumerate(("demo-0", "demo-1"), 1):
+        lab.hub.lead(member, term=term)
+    return lab
+
+
+@pytest_asyncio.fixture
+async def page(lab: Lab) -> AsyncIterator[aiohttp.ClientSession]:
+    pages = await start(lab.services, lab.store, lambda: None, lambda: KEY)
+    async with aiohttp.ClientSession(
+        f"http://127.0.0.1:{pages.port}", headers={TOKEN_HEADER: derive_page_token(KEY)}
+    ) as session:
+        yield session
+    await pages.close()
+
+
+async def done(page: aiohttp.ClientSession, **order: Any) -> Done:
+    answer = await page.post(PATH, json=order)
+    assert answer.status in (200, 201), await answer.text()
+    return msgspec.json.decode(await answer.read(), type=Done)
+
+
+async def refusal(page: aiohttp.ClientSession, order: Any, **headers: str) -> tuple[int, str]:
+    answer = await page.post(PATH, json=order, headers=headers)
+    return answer.status, await answer.text()
+
+
+PAUSE = {"deed": "pause", "system": "RaftCluster/lab/demo", "member": "demo-1"}
+
+
+async def test_each_fault_that_is_offered_is_one_that_its_kind_takes(
+    page: aiohttp.ClientSession, kube: FakeKube
+) -> None:
+    offered = msgspec.json.decode(await (await page.get(PATH)).read(), type=ActionList).deeds
+    faults = [deed for deed in offered if deed.on in ("member", "edge")]
+    assert offered[0].about == {"short": "A comment, and more of it."}
+    assert len(faults) == sum(len(kind.gestures) for kind in FAULTS.values()) > 0
+    for deed in faults:
+        aim = {"member": "demo-0"} if deed.on == "member" else {"source": "demo-0", "target": "demo-1"}
+        reply = await done(page, deed=deed.name, system="RaftCluster/lab/demo", seconds=7, **aim)
+        made = kube.created[-1]
+        parsed = FAULTS[made["kind"]].resource.parse(made)
+        assert parsed.spec.duration.ms == 7000
+        assert yaml.safe_load(reply.yaml) == made
+        assert reply.ids == (f"{made['kind']}/lab/{made['metadata']['name']}",)
+
+
+async def test_an_edge_is_cut_in_its_direction(page: aiohttp.ClientSession, kube: FakeKube) -> None:
+    await done(page, deed="cutEdge", system="RaftCluster/lab/demo", source="demo-1", target="demo-0")
+    assert kube.created[0]["spec"]["topology"] == {
+        "type": "oneWay", "with": {"members": ["demo-1"]}, "towards": {"members": ["demo-0"]},
+    }  # fmt: skip
+
+
+@pytest.mark.parametrize(
+    "token", ["", "x", derive_page_token("another key"), derive_page_token(KEY)[:-1], "é"]
+)
+async def test_nothing_is_done_without_the_token(
+    page: aiohttp.ClientSession, kube: FakeKube, token: str
+) -> None:
+    status, reply = await refusal(page, PAUSE, **{TOKEN_HEADER: token})
+    assert (status, "faultlab status" in reply) == (403, True)
+    assert not kube.created
+
+
+async def test_nothing_is_done_for_other_sites_even_with_it(
+    page: aiohttp.ClientSession, kube: FakeKube
+) -> None:
+    for headers in ({"Origin": "http://evil.example"}, {"Origin": "null"}, {"Sec-Fetch-Site": "cross-site"}):
+        assert (await refusal(page, PAUSE, **headers))[0] == 403
+    answer = await page.options(PATH, headers={"Origin": "http://evil.example"})
+    assert "Access-Control-Allow-Origin" not in answer.headers
+    assert not kube.created
+
+
+async def test_before_the_key_is_known_nothing_can_be_done(lab: Lab) -> None:
+    pages = await start(lab.services, lab.store, lambda: None)
+    async with aiohttp.ClientSession(f"http://127.0.0.1:{pages.port}") as page:
+        for token in ("", derive_page_token("")):
+            assert (await refusal(page, PAUSE, **{TOKEN_HEADER: token}))[0] == 503
+    await pages.close()
+
+
+@pytest.mark.parametrize(
+    ("order", "status", "reply"),
+    [
+        ([], 400, "no order"),
+        ({"deed": "pause", "shell": "x"}, 400, "shell"),
+        ({"deed": "explode"}, 422, "write one of run"),
+        ({**PAUSE, "system": "RaftCluster/lab/other"}, 422, "no system"),
+        ({**PAUSE, "system": "Secret/lab/demo"}, 422, "no system"),
+        ({**PAUSE, "member": "demo-9"}, 422, "member of demo-0, demo-1"),
+        ({**PAUSE, "seconds": 0}, 422, "from 1 to 3600"),
+        ({**PAUSE, "deed": "cutEdge", "source": "demo-0", "target": "demo-0"}, 422, "source and target"),
+        ({"deed": "run", "scenario": "../library/short"}, 422, "no scenario"),
+        ({**PAUSE, "deed": "read", "key": "k", "member": "demo-9"}, 422, "member of demo-0"),
+        ({**PAUSE, "deed": "read"}, 422, "needs a key"),
+        ({**PAUSE, "deed": "write", "key": "k"}, 422, "and a value"),
+    ],
+)
+async def test_what_cannot_be_done_is_refused_with_what_to_write(
+    page: aiohttp.ClientSession, kube: FakeKube, order: Any, status: int, reply: str
+) -> None:
+    found = await refusal(page, order)
+    assert found[0] == status
+    assert reply in found[1]
+    assert not kube.created
+
+
+async def test_what_the_api_server_refuses_is_reported_in_its_words(
+    page: aiohttp.ClientSession, kube: FakeKube
+) -> None:
+    kube.refuses = True
+    assert await refusal(page, PAUSE) == (422, "the spec is wrong\n")
+
+
+@pytest.mark.slow
+async def test_an_operator_that_has_just_lost_its_lock_is_waited_for(
+    page: aiohttp.ClientSession, kube: FakeKube
+) -> None:
+    kube.loses_the_lock = 2
+    await done(page, **PAUSE)
+    assert len(kube.created) == 1
+
+
+async def test_a_preview_does_nothing(page: aiohttp.ClientSession, kube: FakeKube) -> None:
+    assert "kind: ProcessFault" in (await done(page, **PAUSE, preview=True)).yaml
+    assert (await done(page, deed="run", scenario="short", preview=True)).yaml.startswith("# A comment")
+    read = await done(page, **{**PAUSE, "deed": "read"}, key="k", preview=True)
+    assert read.command == "faultlab connect demo --member demo-1 -n lab GET k"
+    assert read.answer is None
+    assert not kube.created
+
+
+async def test_a_scenario_of_the_library_takes_the_place_of_its_last_run(
+    page: aiohttp.ClientSession, kube: FakeKube, lab: Lab
+) -> None:
+    assert (await done(page, deed="run", scenario="short")).ids == ("new",)
+    assert kube.created[0]["metadata"] == {"name": "short", "namespace": "chaos"}
+    run = {"kind": "Scenario", "metadata": {"name": "short", "namespace": "chaos", "resourceVersion": "1"}}
+    lab.cache.put({**run, "status": {"phase": "Fault"}})
+    assert (await refusal(page, {"deed": "run", "scenario": "short"}))[0] == 409
+    run["metadata"] = {**run["metadata"], "resourceVersion": "2"}  # type: ignore[dict-item]
+    lab.cache.put({**run, "spec": {}, "status": {"phase": "Done"}})
+    await done(page, deed="run", scenario="short")
+    assert kube.deleted == [("Scenario", "chaos", "short")]
+
+
+async def test_a_scenario_goes_where_the_operator_serves(lab: Lab) -> None:
+    settings = replace(lab.services.settings, watch_namespaces=("served",))
+    lab.services = replace(lab.services, settings=settings)
+    lab.cache.put({"kind": "Namespace", "metadata": {"name": "served", "labels": {CHAOS: "enabled"}}})
+    pages = await start(lab.services, lab.store, lambda: None, lambda: KEY)
+    headers = {TOKEN_HEADER: derive_page_token(KEY)}
+    async with aiohttp.ClientSession(f"http://127.0.0.1:{pages.port}", headers=headers) as page:
+        await done(page, deed="run", scenario="short")
+    await pages.close()
+    assert lab.services.kube.created[0]["metadata"]["namespace"] == "served"  # type: ignore[attr-defined]
+
+
+async def test_only_stores_are_asked_for_keys(page: aiohttp.ClientSession, lab: Lab) -> None:
+    metadata = {"name": "locks", "namespace": "lab", "uid": "l", "resourceVersion": "1"}
+    lab.cache.put({"kind": "LockComparison", "metadata": metadata, "spec": {}})
+
+    async def shown() -> dict[str, bool]:
+        lab_now = msgspec.json.decode(await (await page.get("/v1/lab")).read(), type=Observed)
+        found = {system.name: system.keys for system in lab_now.systems}
+        return found if "locks" in found else {}
+
+    assert await until(shown) == {"demo": True, "locks": False}
+    order = {"deed": "read", "system": "LockComparison/lab/locks", "member": "locks-guard-0", "key": "k"}
+    assert (await refusal(page, order))[1] == "locks keeps no keys that can be read here\n"
+
+
+async def test_keys_of_a_store_with_tls_are_refused_with_another_way(
+    page: aiohttp.ClientSession, lab: Lab
+) -> None:
+    metadata = {"name": "mine", "namespace": "lab", "uid": "m", "resourceVersion": "1"}
+    spec = {"selector": {"matchLabels": {"a": "b"}}, "speaks": "redis", "tls": {"caSecret": {"name": "ca"}}}
+    status = {"members": [{"name": "redis-0", "address": "127.0.0.1", "reachable": True}]}
+    lab.cache.put({"kind": "ExistingSystem", "metadata": metadata, "spec": spec, "status": status})
+    order = {"deed": "read", "system": "ExistingSystem/lab/mine", "member": "redis-0", "key": "k"}
+    assert "only without it: run the store's own client" in (await refusal(page, order))[1]
+
+
+async def test_heal_all_asks_it_of_each_fault_that_is_active(
+    page: aiohttp.ClientSession, kube: FakeKube, lab: Lab
+) -> None:
+    for name, healed in (("stands", None), ("over", "2026-06-01T00:00:00Z")):
+        metadata = {"name": name, "namespace": "lab", "uid": name, "resourceVersion": "1"}
+        lab.cache.put(
+            {
+                "kind": "ClockFault",
+                "metadata": metadata,
+                "spec": {"mode": "one", "jump": "1h", "duration": "5s"},
+                "status": {"healedAt": healed},
+            }
+        )
+    reply = await done(page, deed="heal")
+    assert [each[:3] for each in kube.patched] == [("ClockFault", "lab", "stands")]
+    assert reply.yaml == "# kubectl annotate clockfault stands -n lab faultlab.dev/heal=now\n"
+
+
+@pytest.mark.parametrize(
+    ("scope", "healed"),
+    [({"namespace": "a"}, ["a"]), ({"faults": ["ClockFault/b/jump"]}, ["b"]), ({"faults": []}, [])],
+)
+async def test_healing_leaves_other_faults_alone(
+    page: aiohttp.ClientSession, kube: FakeKube, lab: Lab, scope: dict[str, Any], healed: list[str]
+) -> None:
+    for namespace in ("a", "b"):
+        metadata = {"name": "jump", "namespace": namespace, "uid": namespace, "resourceVersion": "1"}
+        lab.cache.put({"kind": "ClockFault", "metadata": metadata, "spec": {}})
+    await done(page, deed="heal", **scope)
+    assert [each[1] for each in kube.patched] == healed

@@ -1,0 +1,154 @@
+"""The top of a verdict says what the scenario exists to show, with its size, its cause and its remedy."""
+
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from faultlab.contract.run import CheckRecord, FaultRecord
+from faultlab.contract.summary import Damage, Figure
+from faultlab_operator.judge.summary.figures import rank_figures
+from faultlab_operator.judge.summary.outcome import choose_tone, describe_outcome
+from faultlab_operator.judge.summary.stored import get_summary
+
+from tests.unit.operator.judge.sample import SPEC, S, at, sample
+from tests.unit.operator.judge.short_run import recounted, short_run
+from tests.unit.operator.judge.split_brain import split_brain
+from tests.unit.operator.judge.test_story import judged
+
+LOST = Damage(68, "count", "68 acknowledged writes were lost")
+
+
+def check(name: str, result: str = "pass", **fields: object) -> CheckRecord:
+    return CheckRecord(name, result, 1, 0.0, check=name, **fields)
+
+
+def anomaly(result: str = "pass", **fields: object) -> CheckRecord:
+    return check("acknowledgedWritesKept", result, anomaly="acknowledgedWritesLost", **fields)
+
+
+def test_an_intended_anomaly_comes_first_and_what_went_well_is_left_out():
+    checks = [check("leaderChanged"), anomaly(damage=LOST)]
+    assert describe_outcome("Pass", checks) == "Shown, as intended: 68 acknowledged writes were lost."
+    assert choose_tone("Pass", checks) == "shown"
+
+
+def test_an_anomaly_that_a_setting_prevented_is_green():
+    checks = [anomaly(prevented_by="replication=quorum")]
+    assert describe_outcome("Pass", checks) == "Prevented by replication=quorum: nothing was lost."
+    assert choose_tone("Pass", checks) == "prevented"
+
+
+def test_a_fail_begins_with_what_failed_and_still_states_the_anomaly():
+    checks = [anomaly(damage=LOST), check("leaderChanged", "fail")]
+    assert describe_outcome("Fail", checks) == (
+        "Not as expected: no other member took over. Shown, as intended: 68 acknowledged writes were lost."
+    )
+
+
+def test_an_anomaly_that_did_not_occur_is_not_reported_as_damage():
+    assert describe_outcome("Fail", [anomaly("fail")]) == (
+        "Not as expected: nothing was lost, although the scenario is meant to show the opposite."
+    )
+
+
+def test_an_inconclusive_run_holds_no_unmet_expectation_against_the_system():
+    assert (
+        describe_outcome("Inconclusive", [check("leaderChanged", "fail")])
+        == "This run proves nothing either way."
+    )
+
+
+def test_figures_of_real_damage_come_before_zeros_and_each_name_once():
+    lost, stale = Figure("lost", "Lost", 0, harm=True), Figure("stale", "Stale", 5, harm=True)
+    checks = [anomaly(figures=(lost,)), check("freshReads", figures=(stale,))]
+    served = Figure("served", "Served", 9)
+    assert rank_figures(checks, [served], [Figure("served", "Served", 1)]) == (stale, lost, served)
+
+
+def test_a_run_in_which_all_held_shows_the_figures_of_its_expectations_before_general_ones():
+    lost, terms, served = (Figure(name, name, 0) for name in ("lost", "terms", "served"))
+    checks = [check("electionSafety", figures=(terms,)), check("acknowledgedWritesKept", figures=(lost,))]
+    assert rank_figures(checks, [], [served]) == (lost, served, terms)
+    assert rank_figures([check("causal", "fail", damage=LOST), *checks], [], [served]) == (
+        served,
+        terms,
+        lost,
+    )
+
+
+def test_a_split_brain_opens_with_its_lost_writes_their_fault_and_a_command(tmp_path: Path):
+    made = split_brain()
+    alternative = {"title": "Wait for a replica", "set": ["a=b c"], "prevents": ["acknowledgedWritesLost"]}
+    made.change(spec={**made.record.spec, "alternatives": [alternative]})
+    verdict = judged(made, tmp_path)
+    lesson = verdict.lesson
+    assert (verdict.verdict, lesson.tone) == ("Pass", "shown")
+    assert lesson.title == "The primary of a Redis with Sentinel is cut off"
+    assert lesson.happened.startswith("Shown, as intended: 1,400 acknowledged writes were lost")
+    assert lesson.cause == "At 10.0 s redis-0 was cut off from redis-1 and redis-2 for 10.0 s."
+    assert lesson.blamed == ("redis-fault-1",)
+    assert [each.command for each in lesson.remedies] == [
+        "faultlab run redis-sentinel-split-brain --set 'a=b c'"
+    ]
+    assert (lesson.figures[0].label, lesson.figures[0].value) == ("Writes lost", 1400)
+    assert verdict.headline == (lesson.cause, lesson.happened)
+    assert not any(each.damage.onsets_ns for each in verdict.checks if each.damage)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("invocation", "why"),
+    [({}, "Redis answers first."), ({"set": ["a=b"]}, ""), ({"alternative": "Wait"}, "")],
+)
+def test_the_description_explains_only_the_scenario_as_written(tmp_path: Path, invocation: dict, why: str):
+    made = split_brain()
+    made.change(spec={**made.record.spec, "description": "Redis answers\nfirst.\n", "invocation": invocation})
+    assert judged(made, tmp_path).lesson.why == why
+
+
+def test_who_was_served_is_no_remark_on_damage(tmp_path: Path):
+    made = sample()
+    assert any("failed or got no answer" in each for each in judged(made, tmp_path).lesson.remarks)
+    made.change(spec={**made.record.spec, "expect": [{"check": "failover", "atMost": "1ms"}]})
+    lesson = judged(made, tmp_path).lesson
+    assert lesson.tone == "broken"
+    assert not any("failed or got no answer" in each for each in lesson.remarks)
+
+
+def test_a_run_without_damage_opens_with_what_held_and_has_only_figures_that_were_measured(tmp_path: Path):
+    lesson = judged(sample(), tmp_path).lesson
+    assert (lesson.tone, lesson.why) == ("held", "")
+    assert lesson.happened.startswith("As expected: every successful operation was correct")
+    assert lesson.remarks[0].startswith("demo-2 took over from demo-0 as leader 640 ms after")
+    assert lesson.remarks_in_checks == lesson.remarks[:1], "the check `failover` states the same gap"
+    figures = {figure.name: figure.value for figure in lesson.figures}
+    assert round(figures["longestOutage"]) == 704
+    assert figures["operationsRefused"] == 92
+
+
+def test_the_cause_names_every_target_of_a_fault_that_hit_them_at_different_moments(tmp_path: Path):
+    made = short_run(action="pause", does="pauses two", onsets={"demo-3": at(S), "demo-4": at(2 * S)})
+    assert recounted(made, tmp_path).lesson.cause == (
+        "At 1.0 s demo-3 was paused for 2.0 s. At 2.0 s demo-4 was paused for 1.0 s."
+    )
+
+
+def test_the_faults_of_the_timeline_are_not_among_those_that_the_nemesis_drew(tmp_path: Path):
+    made = short_run()
+    faults = [
+        FaultRecord(f"run-fault-{number}", kind, *(at(number * S + n * S // 10) for n in range(4)), does="is")
+        for number, kind in enumerate(["DiskFault", "DiskFault", "ClockFault"], 1)
+    ]
+    timeline = [{"at": "0s", "fault": {"kind": "DiskFault", "spec": {"repeat": {"times": 2}}}}]
+    made.change(faults=tuple(faults), spec={**SPEC, "timeline": timeline, "nemesis": {"duration": "1s"}})
+    assert recounted(made, tmp_path).lesson.cause.startswith("The nemesis drew 1 fault: 1 clock fault. At ")
+
+
+def test_a_verdict_of_an_earlier_release_is_amber_too(tmp_path: Path):
+    verdict = judged(split_brain(), tmp_path)
+    bare = [
+        CheckRecord(each.name, each.result, each.operations, 0.0, each.message) for each in verdict.checks
+    ]
+    lesson = get_summary(msgspec.structs.replace(verdict, lesson=None, checks=tuple(bare)))
+    assert (lesson.tone, lesson.happened) == ("shown", "Shown, as intended: acknowledged writes were lost.")

@@ -1,0 +1,194 @@
+"""The sentences and the table about locks, from a scripted history and the events of a real guard."""
+
+from random import Random
+from typing import Any
+
+import pytest
+
+from faultlab.contract.locks import Holding
+from faultlab.contract.run import MemberView, RunEvent
+from faultlab.contract.summary import Damage
+from faultlab.contract.web_ui import Hold
+from faultlab.history.events import Event, EventType
+from faultlab.history.operations import pair_events
+from faultlab.runtime.hosted.protocol import Place, Request
+from faultlab.systems.locks.critical_section.protocol import Guard, NoState
+from faultlab_operator.systems.contract import ReportSection, SystemRun
+from faultlab_operator.systems.locks.checks import check_mutual_exclusion, check_stale_writes_refused
+from faultlab_operator.systems.locks.report_section import build_report_section
+from faultlab_operator.systems.locks.status import LocksStatus
+from faultlab_operator.systems.locks.view import build_holder_views
+
+MS = 1_000_000
+
+
+class Script:
+    """What the clients of one lock did. Times are in ms; a process is named after its pod."""
+
+    def __init__(self) -> None:
+        self.history: list[Event] = []
+        self.commands: list[tuple[int, str, tuple[str, ...]]] = []
+        self.now_ms = 0
+
+    def call(
+        self, process: str, f: str, value: Any, span: tuple[int, int], outcome: EventType = "ok"
+    ) -> None:
+        pod, asked = process.partition(" ")[0], value if f == "release" else None
+        self.history += [
+            Event(process, "invoke", f, "redlock", asked, span[0] * MS, member=pod, uncertainty_ns=1000),
+            Event(process, outcome, f, "redlock", value, span[1] * MS, member=pod, uncertainty_ns=1000),
+        ]
+
+    def hold(
+        self, name: str, got: int, left: int, *, asked: int = 0, lease: int = 6000, token: int | None = None
+    ) -> None:
+        """The client writes just before it leaves."""
+        pod, ends = name.partition("/")[0], got + lease
+        self.call(pod, "acquire", [name, token], (asked or got, got))
+        self.call(pod, "release", [name, token], (min(left, ends), min(left + 1, ends)))
+        self.commands += [
+            (got, "ENTER", (name, str(token or ""), str(ends))),
+            (left, "WRITE", (name, name)),
+            (left, "LEAVE", (name,)),
+        ]
+
+    def events(self, without: str = "") -> list[RunEvent]:
+        guard = Guard(Place("g", {"guard": ("g",)}, Random(1)), NoState(), lambda: self.now_ms / 1000)
+        events = []
+        for at_ms, command, args in sorted(self.commands, key=lambda each: each[0]):
+            self.now_ms = at_ms
+            guard.step(Request("client", "g", command, tuple(each.encode() for each in ("redlock", *args))))
+            events += [
+                RunEvent(
+                    0,
+                    "",
+                    "member",
+                    each.type,
+                    each.message,
+                    at_ms * MS,
+                    facts=each.facts and each.facts.as_json(),
+                )
+                for each in guard.ready().events
+                if each.type != without
+            ]
+        return events
+
+    def account(self, *expect: dict[str, str], without: str = "") -> ReportSection:
+        events = self.events(without)
+        operations = pair_events(sorted(self.history, key=lambda event: event.time))
+        return build_report_section(
+            SystemRun({}, ("redlock",), expect, [(0, 60_000 * MS)], events, operations)
+        )
+
+
+def given_away() -> Script:
+    script = Script()
+    script.hold("holder/0-1", 8500, 13_100)
+    script.hold("clients/0-1", 11_800, 11_900)
+    script.hold("clients/0-2", 12_100, 12_200)
+    return script
+
+
+def test_a_lock_given_away_under_a_valid_lease_is_reported_with_the_end_of_the_lease() -> None:
+    summary = given_away().account()
+    assert summary.headline == (
+        "redlock: at 11.8 s clients got the lock although holder had held it since 8.5 s and its lease was "
+        "valid until 14.5 s. That happened 1 more time during this hold.",
+        'redlock: at 13.1 s a late write from holder was accepted and changed the value from "clients/0-2" '
+        'to "holder/0-1". The writer got the lock at 8.5 s; clients got it at 11.8 s, while the '
+        "writer's lease was still valid (until 14.5 s).",
+    )
+    assert [each.time_ns for each in summary.timed] == [11_800 * MS, 13_100 * MS]
+    assert summary.parts[0].happened.startswith("3 holds, 2 while somebody else still held it, 1 late write")
+
+
+def test_the_damage_of_two_holders_says_how_often_and_for_how_long() -> None:
+    script = given_away()
+    script.hold("clients/0-3", 12_300, 12_700)
+    outcome = check_mutual_exclusion(script.events())
+    assert outcome.violation.damage == Damage(
+        3,
+        "count",
+        "redlock had two holders at once 3 times, for up to 400 ms",
+        (11_800 * MS, 12_100 * MS, 12_300 * MS),
+    )
+    assert {each.name: each.value for each in outcome.figures} == {
+        "twoHolders.redlock": 3,
+        "longestOverlap.redlock": 400,
+    }
+    older = check_mutual_exclusion(script.events(without="OverlapEnded"))
+    assert older.violation.damage.clause == "redlock had two holders at once 3 times"
+
+
+def test_a_late_write_is_dated_by_the_end_of_its_lease_and_not_by_its_arrival() -> None:
+    script = Script()
+    script.hold("holder/0-1", 1000, 7000, lease=2000)
+    script.hold("clients/0-1", 3100, 3200)
+    assert check_stale_writes_refused(script.events()).violation.damage == Damage(
+        1, "count", "redlock accepted 1 write from a holder that had lost the lock", (3000 * MS,)
+    )
+
+
+def test_a_run_that_prevents_an_anomaly_states_its_figure_as_zero() -> None:
+    script = Script()
+    script.hold("holder/0-1", 1000, 1100)
+    first, *_ = script.account({"anomaly": "mutualExclusionViolated", "preventedBy": "lease=8s"}).figures
+    assert (first.name, first.value) == ("twoHolders.redlock", 0)
+
+
+def test_an_older_run_does_not_mistake_the_release_for_the_end_of_the_lease() -> None:
+    for sentence in given_away().account(without="Evidence").timed:
+        assert "lease was still valid." in sentence.text
+
+
+def test_a_refused_write_names_both_tokens_and_the_value_that_survived() -> None:
+    script = Script()
+    script.hold("holder/0-1", 1000, 7000, lease=2000, token=33)
+    script.hold("clients/0-1", 3100, 3200, token=34)
+    assert script.account().headline == (
+        "redlock: at 7.0 s a late write from holder was refused (token 33 is lower than 34), so the value "
+        'stayed "clients/0-1". The writer got the lock at 1.0 s; its lease ran out at 3.0 s, and clients '
+        "got it at 3.1 s.",
+    )
+
+
+@pytest.mark.parametrize("outcome", ["fail", "info"])
+def test_waiting_counts_through_retries_even_behind_a_valid_lease(outcome: EventType) -> None:
+    script = Script()
+    script.hold("holder/0-1", 0, 6700, lease=8000)
+    for turn in range(6):
+        process = "clients" if outcome == "fail" else f"clients {turn}"
+        script.call(process, "acquire", None, (200 + 1000 * turn, 1150 + 1000 * turn), outcome)
+    script.hold("clients/0-1", 6800, 6900, asked=6200)
+    script.hold("clients/0-2", 10_000, 10_100)  # nobody wanted it in between
+    summary = script.account({"anomaly": "staleWriteAccepted", "preventedBy": "lease=8s"})
+    assert summary.parts[0].happened == "3 holds, available 34 % of the time; others waited up to 6.6 s"
+    assert summary.parts[0].why == "prevented by lease=8s"
+    assert summary.headline == (
+        "redlock: at 6.8 s a client of clients got the lock after waiting 6.6 s; meanwhile holder held it "
+        "from 0.0 s to 6.7 s.",
+    )
+
+
+def test_a_client_that_is_cut_off_waits_although_the_lock_is_available() -> None:
+    script = Script()
+    for turn in range(10):
+        script.hold(f"holder/0-{turn}", 500 * turn, 500 * turn + 20)
+    script.call("clients", "acquire", None, (100, 4600), "fail")
+    summary = script.account()
+    assert summary.parts[0].happened == "10 holds, available 100 % of the time; others waited up to 4.5 s"
+    assert summary.headline[0].endswith(
+        "without the lock after waiting 4.5 s; meanwhile holder got it 9 times."
+    )
+
+
+def test_the_page_shows_the_holders_that_the_guard_sees() -> None:
+    seen = {"holders": {"clients/2-9": 4}, "leasesLeftMs": {"clients/2-9": 1200}}
+    statuses = (
+        LocksStatus(system="locks", member="paused", backend="etcd", holding=(Holding(0, "x", 3),)),
+        LocksStatus(system="guard", member="guard", shows={"etcd": seen}),
+    )
+    (shown,) = build_holder_views(
+        "id", 0, {each.member: MemberView(each.member, True, each) for each in statuses}
+    )
+    assert shown.holds == (Hold("etcd", "clients", 2, 4, lease_left_ms=1200),)

@@ -1,0 +1,51 @@
+"""What a MultiLeaderStore's report says about counters and delivery."""
+
+import pytest
+
+from faultlab.contract.facts.common import ReplicaState
+from faultlab.contract.facts.stores import ConflictingWrite, Conflicts
+from faultlab.contract.run import RunEvent
+from faultlab.history.operations import Operation
+from faultlab_operator.systems.contract import SystemRun
+from faultlab_operator.systems.multileader.report_section import build_report_section
+
+
+def op(f, at, result=None, member="a", outcome="ok"):
+    end = at + 1 if outcome == "ok" else None
+    return Operation(at, 0, f, "n", None, result, outcome, at, end, last_member=member)
+
+
+def event(facts):
+    return RunEvent(0, "", "member", facts.EVENTS[0], "x", subject="a", facts=facts.as_json())
+
+
+def told(*operations, events=(), expect=(), **settings):
+    return build_report_section(SystemRun(settings, (), expect, (), events, operations))
+
+
+def test_the_final_counter_stands_beside_the_increments():
+    increments = op("incr", 1), op("incr", 2), op("incr", 3), op("incr", 4, outcome="info")
+    found = told(op("read", 0, 0), *increments, op("read", 10, 2), op("read", 11, 2, "b"))
+    assert found.headline == (
+        "The counter ended at 2 after 3 acknowledged increments and 1 with an unknown outcome.",
+    )
+    assert {each.name: each.value for each in found.figures} == {
+        "counterTotal": 2,
+        "incrementsAcknowledged": 3,
+    }
+
+
+@pytest.mark.parametrize("final", [(), (op("read", 10, 1), op("read", 11, 2, "b"))])
+def test_a_counter_has_no_final_value_if_it_was_not_read_or_the_sites_disagree(final):
+    found = told(op("incr", 1), op("incr", 2), *final)
+    assert (found.headline, found.figures) == ((), ())
+
+
+def test_conflicts_are_a_remark_only_if_the_scenario_is_about_them():
+    events = [event(Conflicts((ConflictingWrite("n", "counter", 1, "b", 0),))), event(ReplicaState(behind=2))]
+    assert told(events=events, expect=[{"anomaly": "writesConflicted"}]).headline == (
+        "The sites merged all conflicting writes, so each of them counts.",
+    )
+    assert told(events=events).headline == (
+        "Sites held writes back until the writes that led to them had arrived.",
+    )

@@ -1,0 +1,110 @@
+from msgspec.structs import replace
+
+from faultlab.contract.sharding import Mitigation
+from faultlab.systems.sharding.mitigator.contract import (
+    MoveShard,
+    SetReaders,
+    SetRule,
+    SplitShard,
+    TransferLeadership,
+)
+from faultlab.systems.sharding.mitigator.detect import diagnose
+from faultlab.systems.sharding.mitigator.strategies import STRATEGIES
+from faultlab.systems.sharding.mitigator.strategies.contract import MAX_RULES
+from faultlab.systems.sharding.placement.shard_map import MAX_GROUPS, Cached, Scattered, Shard, SubSharded
+
+from tests.unit.workloads.systems.sharding.mitigator.samples import picture, shard_map
+
+CELEBRITY = {1: {"reads": 600, "writes": 100, "hot": {b"user:7": (500, 50), b"hits": (0, 40)}}}
+NEW_KEYS = {8: {"writes": 500, "ahead": 0.9, "frontier": b"order:00998"}}
+
+
+def proposals(cure, loads, settings=None, node="demo-0", **changes):
+    view = picture(loads, **changes)
+    return list(STRATEGIES[cure](diagnose(view, node), view, settings or Mitigation()))
+
+
+def test_a_hot_key_is_cached_and_its_reads_go_to_all_nodes():
+    (proposal,) = proposals("cache", CELEBRITY, Mitigation(stale_reads_ms=200))
+    assert proposal.action == SetRule(Cached(b"user:7", 200))
+    assert proposal.shift == {"demo-0": -375, "demo-1": 125, "demo-2": 125, "demo-3": 125}
+
+
+def test_keys_that_must_be_linearizable_are_neither_cached_nor_read_from_followers():
+    strict = Mitigation(linearizable_keys=("user:",))
+    assert proposals("cache", CELEBRITY, strict) == []
+    freely, strictly = (proposals("readReplicas", CELEBRITY, each)[0] for each in (None, strict))
+    assert freely.shift["demo-0"] == -300
+    assert strictly.shift["demo-0"] == -50
+
+
+def test_a_key_is_cached_once():
+    assert proposals("cache", CELEBRITY, rules=(Cached(b"user:7", 500),)) == []
+
+
+def test_only_counters_that_the_settings_name_are_counted_in_parts():
+    assert proposals("subShard", CELEBRITY) == []
+    (proposal,) = proposals("subShard", CELEBRITY, Mitigation(sub_shardable_keys=("hit", "view")))
+    assert proposal.action == SetRule(SubSharded(b"hits", 16))
+
+
+def test_a_counter_that_was_in_parts_gets_the_same_parts_again():
+    earlier = SubSharded(b"hits", 4, written=False)
+    settings = Mitigation(sub_shardable_keys=("hits",))
+    (proposal,) = proposals("subShard", CELEBRITY, settings, rules=(earlier,))
+    assert proposal.action == SetRule(SubSharded(b"hits", 4))
+
+
+def test_rules_are_bounded():
+    rules = tuple(Cached(b"%d" % number, 500) for number in range(MAX_RULES))
+    assert proposals("cache", CELEBRITY, rules=rules) == []
+    assert proposals("subShard", CELEBRITY, Mitigation(sub_shardable_keys=("",)), rules=rules) == []
+    assert proposals("scatter", NEW_KEYS, node="demo-3", by_key=True, rules=rules) == []
+
+
+def test_new_keys_are_scattered_from_a_key_on_that_nobody_has_written():
+    (proposal,) = proposals(
+        "scatter", {8: {**NEW_KEYS[8], "frontier": b"order:01000"}}, node="demo-3", by_key=True
+    )
+    assert proposal.action == SetRule(Scattered(b"order:", b"order:06000", 16))
+
+
+def test_new_keys_without_a_number_of_fixed_length_are_left_alone():
+    for frontier in (b"order:00x", b"order:998"):
+        loads = {8: {**NEW_KEYS[8], "frontier": frontier}}
+        assert proposals("scatter", loads, node="demo-3", by_key=True) == []
+
+
+def test_a_shard_is_led_by_a_cooler_member_or_copied_to_a_cooler_node():
+    shards = shard_map().shards | {1: Shard(1, ("demo-0", "demo-1"))}
+    changes = {"shards": shards, "nodes": shard_map().nodes}
+    loads = {1: {"reads": 300}, 2: {"reads": 150}}
+    actions = [proposal.action for proposal in proposals("move", loads, **changes)]
+    assert actions[:2] == [TransferLeadership(1, "demo-1"), MoveShard(1, ("demo-2", "demo-1"))]
+
+
+def test_nodes_that_leave_get_nothing():
+    nodes = shard_map().nodes
+    nodes = {name: replace(node, leaving=name != "demo-0") for name, node in nodes.items()}
+    assert proposals("move", CELEBRITY, nodes=nodes) == []
+    assert proposals("split", {1: {"reads": 500, "balance": b"\x04\x00"}}, nodes=nodes) == []
+
+
+def test_a_range_is_cut_at_its_balance_point_where_that_is_its_own():
+    (proposal,) = proposals("split", {1: {"reads": 500, "balance": b"\x04\x00"}, 6: {"reads": 50}})
+    assert isinstance(proposal.action, SplitShard)
+    assert (proposal.action.at, proposal.action.nodes[0]) == (b"\x04\x00", "demo-1")
+    assert len({*proposal.action.nodes}) == 4
+    assert proposal.shift == {"demo-0": -250, "demo-1": 250}
+    assert proposals("split", {1: {"reads": 500, "balance": b"\x20\x00"}}) == []
+
+
+def test_no_more_shards_than_a_store_may_have():
+    a_map = shard_map()
+    many = a_map.shards | {100 + number: a_map.shards[1] for number in range(MAX_GROUPS - 8)}
+    assert proposals("split", {1: {"reads": 500, "balance": b"\x04\x00"}}, shards=many) == []
+
+
+def test_followers_read_as_well_as_many_as_there_are():
+    actions = [proposal.action for proposal in proposals("readReplicas", {1: {"reads": 500}})]
+    assert actions == [SetReaders(1, 1), SetReaders(1, 2), SetReaders(1, 3)]

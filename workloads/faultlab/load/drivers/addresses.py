@@ -1,0 +1,118 @@
+"""The current pods of members that the load knows by IP address.
+
+A pod that is created again gets another address, and its old one may go to a pod that is no member. A member
+keeps its first address as its `host`, and every connection looks that up here, as it would a name in DNS.
+A pod with a new name replaces a pod that has left, and inherits its clients.
+"""
+
+from collections.abc import Mapping
+from ipaddress import ip_address
+
+from faultlab.contract.member import PeerAddress
+from faultlab.load.drivers.contract import Connect, Gone, MemberConnection, NotSent, Reply
+
+Addresses = Mapping[str, str | None]
+"""Maps pod names to addresses, one for each member of `first_addresses` and in that order.
+
+None means no pod.
+"""
+
+_current: dict[str, str | None] = {}
+_names: dict[str, str] = {}
+
+
+def first_addresses(members: tuple[PeerAddress, ...]) -> dict[str, str | None]:
+    """Returns the members' initial IP addresses by name. Members that have a host name are left out."""
+    return {member.name: member.host for member in members if is_ip_address(member.host)}
+
+
+def is_ip_address(host: str) -> bool:
+    try:
+        ip_address(host)
+    except ValueError:
+        return False
+    return True
+
+
+def merge_addresses(before: Addresses, reported: Mapping[str, str | None]) -> dict[str, str | None]:
+    """Returns `before` updated with the reported addresses.
+
+    A new name replaces a name that is no longer reported, at the same position. Other entries stay as they
+    are.
+    """
+    newcomers = (name for name in reported if name not in before)
+    after: dict[str, str | None] = {}
+    for name, address in before.items():
+        pod = name if name in reported else next(newcomers, name)
+        after[pod] = reported.get(pod, address)
+    return after
+
+
+def update(members: tuple[PeerAddress, ...], addresses: Addresses) -> None:
+    """Replaces this process's table of the members' current pods and addresses."""
+    _current.clear()
+    _names.clear()
+    by_address = [member for member in members if is_ip_address(member.host)]
+    for member, (name, address) in zip(by_address, addresses.items(), strict=True):
+        _current[member.host] = address
+        _names[member.name] = name
+
+
+def current_address(host: str) -> str | None:
+    """Returns the current address of the member whose first address was `host`; None if it has no pod."""
+    return _current.get(host, host)
+
+
+def pod_name(member: PeerAddress) -> str:
+    """Returns the name of the pod that currently serves as this member."""
+    return _names.get(member.name, member.name)
+
+
+def resolve_host(host: str) -> str:
+    """Returns the address to connect to for a member's `host`. Raises Gone if the member has no pod."""
+    address = current_address(host)
+    if address is None:
+        raise Gone(f"the pod that was at {host} is gone, and no other has taken its place")
+    return address
+
+
+def follow_pod_changes(connect: Connect) -> Connect:
+    """Wraps a `Connect`, so that its connections end when another pod replaces the member's."""
+
+    def connect_following(member: PeerAddress, timeout_s: float) -> MemberConnection:
+        if is_ip_address(member.host):
+            return _PodConnection(connect, member, timeout_s)
+        return connect(member, timeout_s)
+
+    return connect_following
+
+
+def is_outdated(connection: MemberConnection) -> bool:
+    """Returns whether another pod has replaced the member's, so that the next request would raise NotSent."""
+    return isinstance(connection, _PodConnection) and connection.outdated
+
+
+class _PodConnection:
+    """A connection to the pod that served as a member when it was opened.
+
+    A terminating pod may answer for a long time, and the history would credit that to its successor. So the
+    connection ends then. It does not reconnect, because the rest of an open transaction would run outside it.
+    """
+
+    def __init__(self, connect: Connect, member: PeerAddress, timeout_s: float) -> None:
+        self._member = member
+        self._pod = pod_name(member)
+        self._connection = connect(member, timeout_s)
+
+    @property
+    def outdated(self) -> bool:
+        return pod_name(self._member) != self._pod
+
+    def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:
+        if self.outdated:
+            self.close()
+            raise NotSent(f"{self._pod} was replaced by {pod_name(self._member)}")
+        return self._connection.request(command, timeout_s)
+
+    def close(self) -> None:
+        self._connection.close()

@@ -1,0 +1,67 @@
+"""Moves a shard's leadership to another node, copying the shard there first if it has no replica."""
+
+from collections.abc import Iterator
+
+from faultlab.contract.sharding import Mitigation
+
+from .. import formatting
+from ..contract import HotSpot, MoveShard, ShardSample, TransferLeadership
+from ..load_snapshot import LoadSnapshot
+from .contract import KEYS_COPIED_PER_COST_UNIT, Proposal
+
+NEW_GROUP_COST = 3
+"""The cost of starting a Raft group on other nodes, without the cost of copying the keys."""
+
+
+def propose_moves(spot: HotSpot, snapshot: LoadSnapshot, _settings: Mitigation) -> Iterator[Proposal]:
+    """Proposes two new leaders for each shard that the hot node leads.
+
+    One is the coolest node that already has a replica, and the other is the coolest node that has none.
+    """
+    for shard in snapshot.get_available_shards(spot.node):
+        placement = snapshot.map.shards[shard.shard]
+        load = snapshot.get_leader_load(shard)
+        if load <= 0:
+            continue
+        share = formatting.format_share(load / snapshot.measured[spot.node])
+        followers = [node for node in placement.nodes if node != spot.node]
+        if 0 < len(followers) <= placement.readers:
+            load = shard.writes  # All replicas serve reads already, so only the writes would move.
+        for node in snapshot.sort_coolest_first(followers)[:1]:
+            yield Proposal(
+                mitigation="move",
+                action=TransferLeadership(shard.shard, node),
+                shift={spot.node: -load, node: load},
+                cost=1,
+                reason=f"{share} of it is {formatting.format_shard(shard.shard)}, "
+                f"so {_describe_node(snapshot, node)} leads it"
+                " from now on",
+            )
+        yield from _propose_copy(spot, snapshot, shard, share)
+
+
+def _propose_copy(
+    spot: HotSpot, snapshot: LoadSnapshot, shard: ShardSample, share: str
+) -> Iterator[Proposal]:
+    """Proposes moving the shard to the coolest node without a replica.
+
+    `share` is its formatted load share.
+    """
+    members = snapshot.map.shards[shard.shard].nodes
+    outside = snapshot.sort_coolest_first(snapshot.measured.keys() - set(members))
+    if not outside:
+        return
+    node, load = outside[0], snapshot.get_leader_load(shard)
+    yield Proposal(
+        mitigation="move",
+        action=MoveShard(shard.shard, (node, *(member for member in members if member != spot.node))),
+        shift={spot.node: -load, node: load},
+        cost=NEW_GROUP_COST + shard.keys / KEYS_COPIED_PER_COST_UNIT,
+        reason=f"{share} of it is {formatting.format_shard(shard.shard)}, "
+        f"so it moves to {_describe_node(snapshot, node)}, with its"
+        f" {shard.keys} keys",
+    )
+
+
+def _describe_node(snapshot: LoadSnapshot, node: str) -> str:
+    return f"{node} (at {formatting.format_heat(snapshot.expected_heat(node))})"
