@@ -7,12 +7,12 @@ from typing import Any
 
 import yaml
 
+from faultlab.text import format_count
 from faultlab_cli.discovery.documents import Document
 from faultlab_cli.discovery.inventory import Inventory
 from faultlab_cli.discovery.proposals import Plan
 from faultlab_cli.discovery.service_ports import ServicePort
 from faultlab_cli.errors import CliError
-from faultlab_operator.common.formatting import format_count
 
 
 class _Dumper(yaml.SafeDumper):

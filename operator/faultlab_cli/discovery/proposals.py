@@ -8,6 +8,7 @@ from typing import Final
 
 from faultlab.contract.labels import CHAOS
 from faultlab.contract.replacement import CONSENT_LABEL, POLICY_NAME
+from faultlab.text import join_names
 from faultlab_cli.discovery import vocabulary
 from faultlab_cli.discovery.documents import Document, build_scenario, number_duplicates
 from faultlab_cli.discovery.inventory import Inventory
@@ -19,7 +20,6 @@ from faultlab_cli.discovery.settings import get_labels
 from faultlab_cli.discovery.store_experiments import build_store_scenario, explain_untestable
 from faultlab_cli.discovery.workloads import Workload, selector_matches
 from faultlab_cli.errors import CliError
-from faultlab_operator.common.formatting import join_names
 from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.systems.existing.resource import MAX_MEMBERS
 

@@ -8,6 +8,7 @@ import math
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
+from faultlab.text import join_names
 from faultlab_cli.discovery import vocabulary
 from faultlab_cli.discovery.documents import Document, Proposal, build_container_field, build_fault
 from faultlab_cli.discovery.inventory import Inventory
@@ -16,7 +17,6 @@ from faultlab_cli.discovery.selectors import build_target
 from faultlab_cli.discovery.service_ports import ServicePort
 from faultlab_cli.discovery.workloads import Workload
 from faultlab_operator.common.containers import MESH_SIDECARS
-from faultlab_operator.common.formatting import join_names
 from faultlab_operator.faults.roles import MAX_TARGETS
 from faultlab_operator.systems.existing.resource import MAX_MEMBERS
 

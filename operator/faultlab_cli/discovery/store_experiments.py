@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from faultlab.contract.load import MAX_SEQUENTIAL_KEYS
+from faultlab.text import join_names
 from faultlab_cli.discovery.documents import (
     Document,
     Proposal,
@@ -15,7 +16,6 @@ from faultlab_cli.discovery.inventory import Inventory
 from faultlab_cli.discovery.replicas import derive_store_name, find_external_primary
 from faultlab_cli.discovery.selectors import build_store_selector
 from faultlab_cli.discovery.workloads import Workload
-from faultlab_operator.common.formatting import join_names
 from faultlab_operator.systems.existing.resource import MAX_MEMBERS
 
 _APPENDS: Final = {"mix": {"read": 20, "write": 0, "append": 80}, "keys": {"count": 20}}

@@ -11,13 +11,13 @@ from rich.console import Console
 from rich.padding import Padding
 from rich.text import Text
 
+from faultlab.text import format_count
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.artifacts import REPORT_FILE, VERDICT_FILE, read_verdict
 from faultlab_cli.runs.summary import HARM_STYLES, render_badge
 from faultlab_cli.terminal.browser import can_open_browser
 from faultlab_cli.terminal.documents import Output, print_document
 from faultlab_cli.terminal.fitted_table import Cells, build_fitted_table
-from faultlab_operator.common.formatting import format_count
 
 if TYPE_CHECKING:
     from faultlab_operator.report.comparison import JudgedRun

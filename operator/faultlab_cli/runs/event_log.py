@@ -17,10 +17,11 @@ from faultlab.contract.facts import facts_of
 from faultlab.contract.facts.common import FaultEffect, LoadAdjustment
 from faultlab.contract.run import RunEvent
 from faultlab.contract.wording import add_missing_weight
+from faultlab.text import join_names
 from faultlab_cli.runs.live import ALARM_STYLE, EVENT_STYLES
 from faultlab_cli.terminal.escaping import single_line
 from faultlab_cli.terminal.reorder_buffer import ReorderBuffer
-from faultlab_operator.common.formatting import format_duration, format_number, join_names
+from faultlab_operator.common.formatting import format_duration, format_number
 from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.common.workloads import MAX_NAMED
 

@@ -16,13 +16,13 @@ from rich.text import Text
 
 from faultlab.contract.run import CheckRecord, VerdictDocument
 from faultlab.contract.summary import Summary
+from faultlab.text import format_count, join_names
 from faultlab_cli.runs.artifacts import REPORT_FILE
 from faultlab_cli.runs.outcome import NextStep, Outcome
 from faultlab_cli.runs.summary import MARKS, print_verdict
 from faultlab_cli.runs.verdict_line import format_verdict_line
 from faultlab_cli.terminal.escaping import single_line
 from faultlab_cli.terminal.line_budget import Paragraph, fit_paragraphs
-from faultlab_operator.common.formatting import format_count, join_names
 from faultlab_operator.common.presentation import CheckState, get_check_state
 from faultlab_operator.judge.check_registry import get_declaration
 from faultlab_operator.judge.doubts import (

@@ -17,8 +17,9 @@ from faultlab.contract.load import LoadStatus
 from faultlab.contract.member import MemberStatus
 from faultlab.contract.run import CutEdge, LiveView
 from faultlab.masking import mask_text
+from faultlab.text import format_count
 from faultlab_cli.terminal.escaping import escape_controls, single_line
-from faultlab_operator.common.formatting import format_count, format_milliseconds, format_progress
+from faultlab_operator.common.formatting import format_milliseconds, format_progress
 
 PHASES = ("Deploy", "Healthy", "WarmUp", "Fault", "Heal", "Settle", "FinalRead", "Check")
 HANGING_MS = 1000

@@ -11,12 +11,13 @@ from faultlab.contract.locustfile.files import LIMITS, MAX_UNPACKED_BYTES
 from faultlab.contract.locustfile.left_behind import REASON_PHRASES
 from faultlab.contract.locustfile.settings import describe_ignored_settings
 from faultlab.contract.own_client import CLIENT_WORKLOADS, DEFAULT_FILE
+from faultlab.text import format_count
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.load_files.bundle import Bundle
 from faultlab_cli.runs.load_files.inventory import encode_left_behind
 from faultlab_cli.runs.load_files.search import FileSearch, SearchResult
 from faultlab_cli.runs.load_files.settings import LocustSettings, collect_settings
-from faultlab_operator.common.formatting import format_bytes, format_count
+from faultlab_operator.common.formatting import format_bytes
 from faultlab_operator.loads.locustfile import DEFAULT_KEY, MAX_INLINE_LENGTH
 
 MAX_LISTED: Final = 20

@@ -4,10 +4,10 @@ from collections import Counter
 from collections.abc import Callable, Collection
 from pathlib import Path
 
+from faultlab.text import format_count, join_names
 from faultlab_cli.runs.artifacts import EXIT_CODES
 from faultlab_cli.runs.ci import SeriesCiReports
 from faultlab_cli.terminal.plain import Printer
-from faultlab_operator.common.formatting import format_count, join_names
 
 _VERBS = {"Pass": "passed", "Fail": "failed", "Inconclusive": "proved nothing"}
 

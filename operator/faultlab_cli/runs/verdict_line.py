@@ -4,9 +4,9 @@ from rich.text import Text
 
 from faultlab.contract.run import CheckRecord, VerdictDocument
 from faultlab.contract.summary import Summary
+from faultlab.text import format_count, join_names
 from faultlab_cli.runs.summary import render_badge
 from faultlab_cli.terminal.escaping import single_line
-from faultlab_operator.common.formatting import format_count, join_names
 from faultlab_operator.judge.check_registry import get_declaration
 from faultlab_operator.judge.steady.catalog import AUDIT
 from faultlab_operator.judge.summary.outcome import is_shown_anomaly, select_failures

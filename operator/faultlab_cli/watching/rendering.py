@@ -7,9 +7,10 @@ from typing import Final, NamedTuple
 from rich.text import Text
 
 from faultlab.contract.web_ui import Fault, Load, Member, Run, Slice, System
+from faultlab.text import format_count
 from faultlab_cli.terminal.escaping import single_line
 from faultlab_cli.watching.state import Condition, LabState
-from faultlab_operator.common.formatting import format_count, format_progress
+from faultlab_operator.common.formatting import format_progress
 
 SLOT_MS: Final = 1000
 """The time covered by one column of a lane."""

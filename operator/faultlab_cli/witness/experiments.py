@@ -11,6 +11,7 @@ from contextlib import nullcontext
 from datetime import UTC, datetime, timedelta
 from typing import Final
 
+from faultlab.text import format_count
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.witness.cluster import WitnessCluster, locate
 from faultlab_cli.witness.containers import KINDS, Target
@@ -21,7 +22,6 @@ from faultlab_cli.witness.kills import LOOK_BACK, ExperimentStart, drop_replaced
 from faultlab_cli.witness.links import witness_link
 from faultlab_cli.witness.manifests import Experiment, Selection, Selector
 from faultlab_operator.common.containers import list_container_names
-from faultlab_operator.common.formatting import format_count
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.pods import PodLocation, explain_protection, locate_network
 

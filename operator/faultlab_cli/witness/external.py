@@ -6,13 +6,13 @@ from contextlib import suppress
 from ipaddress import ip_address
 from typing import Final
 
+from faultlab.text import format_count
 from faultlab_chaos.contract import traffic
 from faultlab_chaos.contract.address_set import NEVER_EXTERNAL, AddressSet
 from faultlab_chaos.contract.traffic import SeenConnection
 from faultlab_cli.witness.claims import LinkClaim
 from faultlab_cli.witness.findings import Result
 from faultlab_cli.witness.manifests import Spec, split_host_and_port
-from faultlab_operator.common.formatting import format_count
 from faultlab_operator.faults.contract import AgentClient
 from faultlab_operator.faults.network.figures import TOLERANCE
 from faultlab_operator.faults.pods import PodLocation

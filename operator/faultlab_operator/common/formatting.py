@@ -4,12 +4,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import assert_never
 
 from faultlab.contract.summary import Unit
+from faultlab.text import join_names
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
-
-
-def join_names(words: Sequence[str]) -> str:
-    """Joins one or more names: `demo-0, demo-1 and demo-2`."""
-    return words[0] if len(words) == 1 else f"{', '.join(words[:-1])} and {words[-1]}"
 
 
 def join_names_with_was(subjects: Sequence[str]) -> str:
@@ -105,14 +101,6 @@ def format_quantity(value: float, unit: Unit) -> str:
             return format_bytes(value)
         case _:
             assert_never(unit)
-
-
-def format_count(count: int, singular: str, plural: str = "") -> str:
-    """Formats a count with its noun: `1 write`, `1,200 writes`.
-
-    The plural defaults to the singular with an s.
-    """
-    return f"{count:,} {singular if count == 1 else plural or f'{singular}s'}"
 
 
 def format_term_suffix(term: int | None, prefix: str = " in ") -> str:

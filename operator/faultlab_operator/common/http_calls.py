@@ -4,8 +4,8 @@ import re
 from typing import Final
 
 from faultlab.contract.http_calls import HttpCounts
+from faultlab.text import format_count, join_names
 from faultlab_chaos.contract.http import SKIPPED
-from faultlab_operator.common.formatting import format_count, join_names
 
 _PATH_SYNTAXES: Final = {
     "a regular expression": re.compile(r"/\(?\.[*+]|\\[dw]|\][*+{]|\$$"),

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
-from faultlab_operator.common.formatting import join_names
+from faultlab.text import join_names
 
 MAX_NAMED: Final = 12
 """More pods than this are counted instead of named."""

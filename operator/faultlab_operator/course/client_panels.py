@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 
 from faultlab.course.mechanism import Cell, Lane, Panel, Table, Timeline, Tone, make_row
 from faultlab.history.operations import CAS_MISMATCH
-from faultlab_operator.common.formatting import format_count
+from faultlab.text import format_count
 from faultlab_operator.course.followed_key import has_store_history
 from faultlab_operator.judge.lost_writes import check_durability
 from faultlab_operator.systems.course import HEAL_LAG_NS, FinishedRun

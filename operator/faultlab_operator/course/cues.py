@@ -9,7 +9,7 @@ from faultlab.contract.run import FaultRecord, RunEvent
 from faultlab.course.run import Message
 from faultlab.course.texts import format_duration
 from faultlab.history.operations import CAS_MISMATCH, Operation
-from faultlab_operator.common.formatting import format_count, join_names
+from faultlab.text import format_count, join_names
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.course.step_builder import StepBuilder
 from faultlab_operator.judge.causality.order import CausalOrder

@@ -11,7 +11,8 @@ from faultlab.contract import sql
 from faultlab.contract.load import ENTRY_DOLLARS, TransactionSettings
 from faultlab.course.mechanism import Statement, Tone
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import format_dollars, join_names
+from faultlab.text import join_names
+from faultlab_operator.common.formatting import format_dollars
 
 _MAX_SHOWN_ENTRIES: Final = 3
 

@@ -13,9 +13,9 @@ import asyncio
 from collections.abc import Awaitable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from faultlab.text import join_names
 from faultlab_chaos.contract import traffic
 from faultlab_operator.common.edges import SourcesByTarget, collect_endpoints, group_sources_by_target
-from faultlab_operator.common.formatting import join_names
 from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.errors import KubeError
 from faultlab_operator.faults.contract import AgentClient, Proof, Scope

@@ -6,7 +6,7 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import Final
 
-from faultlab_operator.common.formatting import join_names
+from faultlab.text import join_names
 from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.core.cache import Cache
 from faultlab_operator.core.clock import format_rfc3339, parse_rfc3339

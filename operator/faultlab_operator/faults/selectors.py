@@ -5,7 +5,7 @@ from typing import Annotated, ClassVar, Final, Literal
 
 from pydantic import Field
 
-from faultlab_operator.common.formatting import join_names
+from faultlab.text import join_names
 from faultlab_operator.resources.base import (
     DNS_LABEL,
     MemberName,

@@ -10,7 +10,7 @@ from aiohttp import web
 from pydantic import ValidationError
 
 from faultlab.contract.run import LiveView, RunSummary, find_leader
-from faultlab_operator.common.formatting import format_count
+from faultlab.text import format_count
 from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.http.live import LiveViews
 from faultlab_operator.http.masked_scenarios import MaskedScenarios

@@ -5,7 +5,8 @@ from typing import Final
 
 from faultlab.contract.http_calls import CallsRecord
 from faultlab.contract.run import FaultRecord
-from faultlab_operator.common.formatting import format_bytes, format_count, join_names
+from faultlab.text import format_count, join_names
+from faultlab_operator.common.formatting import format_bytes
 from faultlab_operator.common.http_calls import explain_none_affected
 from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.judge import doubts

@@ -15,7 +15,7 @@ import msgspec
 from faultlab.contract.run import CheckRecord, RunEvent
 from faultlab.contract.summary import Damage, Figure
 from faultlab.history.events import Event
-from faultlab_operator.common.formatting import join_names
+from faultlab.text import join_names
 from faultlab_operator.judge.checks.outcomes import outcome_to_record
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.lost_writes import find_stale_reads

@@ -5,8 +5,8 @@ from typing import Final
 
 from faultlab.contract.power_failure import PowerFailure
 from faultlab.contract.run import CheckRecord, TableRecord
+from faultlab.text import join_names
 from faultlab_chaos.contract.wire import MAX_UNFOLLOWED
-from faultlab_operator.common.formatting import join_names
 from faultlab_operator.common.workloads import MAX_NAMED
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason

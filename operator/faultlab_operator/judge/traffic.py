@@ -6,7 +6,8 @@ from contextlib import suppress
 from typing import Final
 
 from faultlab.contract.pod_traffic import FaultTraffic, PodTraffic
-from faultlab_operator.common.formatting import format_percent, join_names
+from faultlab.text import join_names
+from faultlab_operator.common.formatting import format_percent
 from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from faultlab.contract.run import FaultRecord, PhaseRecord
 from faultlab.history.operations import Operation
 from faultlab.history.table import select_active_between
-from faultlab_operator.common.formatting import join_names
+from faultlab.text import join_names
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.judge import doubts

@@ -15,7 +15,8 @@ from faultlab.contract.proofs import CycleStep, Held, OffendingOperation, Proof,
 from faultlab.contract.run import CheckRecord
 from faultlab.contract.web_ui import Mark
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import format_count, format_duration
+from faultlab.text import format_count
+from faultlab_operator.common.formatting import format_duration
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.linearizability import MODEL, STALE_MODEL
 from faultlab_operator.judge.steady.evidence import describe_request_failure

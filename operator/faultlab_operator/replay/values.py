@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from faultlab.checker.values import format_json
-from faultlab_operator.common.formatting import format_count
+from faultlab.text import format_count
 
 MAX_TEXT_LENGTH: Final = 24
 """The most characters of a plain value that are shown."""

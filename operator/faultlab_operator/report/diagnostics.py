@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 
 from markupsafe import Markup
 
-from faultlab_operator.common.formatting import format_count
+from faultlab.text import format_count
 from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.diagnosis.findings import Diagnosis
 from faultlab_operator.judge.diagnosis.messages import Severity

@@ -6,8 +6,9 @@ from itertools import chain
 from typing import Final, Literal, NamedTuple
 
 from faultlab.contract.run import FaultRecord, RunEvent
+from faultlab.text import format_count
 from faultlab_operator.common.edges import SourcesByTarget, collect_endpoints, group_sources_by_target
-from faultlab_operator.common.formatting import format_count, format_history_time
+from faultlab_operator.common.formatting import format_history_time
 from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.common.workloads import MAX_NAMED, NO_WORKLOAD, group_by_workload
 from faultlab_operator.replay.pods import (

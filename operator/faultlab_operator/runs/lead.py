@@ -7,7 +7,8 @@ import msgspec
 
 from faultlab.contract.labels import DIAGNOSTICS
 from faultlab.contract.run import VerdictDocument
-from faultlab_operator.common.formatting import format_count, format_times
+from faultlab.text import format_count
+from faultlab_operator.common.formatting import format_times
 from faultlab_operator.runs.decoding import decode_stored
 from faultlab_operator.runs.diagnostics import LEAD_FILE, ErrorResponse, Termination, WithheldReason
 from faultlab_operator.runs.record import replace_file

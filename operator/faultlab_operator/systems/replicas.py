@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from faultlab.contract.run import CutEdge, FaultRecord
 from faultlab.contract.summary import Figure
-from faultlab_operator.common.formatting import format_count
+from faultlab.text import format_count
 from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.systems.contract import SystemRun
 

@@ -17,6 +17,7 @@ from faultlab.contract.locustfile.files import (
     sent_bytes,
 )
 from faultlab.contract.locustfile.left_behind import Reason
+from faultlab.text import format_count
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.load_files.folders import (
     TooManyEntries,
@@ -28,7 +29,7 @@ from faultlab_cli.runs.load_files.folders import (
 )
 from faultlab_cli.runs.load_files.search import SearchResult
 from faultlab_cli.runs.load_files.withheld import Explicitness, SendPolicy
-from faultlab_operator.common.formatting import format_bytes, format_count
+from faultlab_operator.common.formatting import format_bytes
 
 MAX_PLAIN_TEXT_BYTES: Final = 64 * 1024
 """How much is sent as plain text, which a run's manifest and a comparison of two runs can show."""

@@ -5,8 +5,9 @@ from collections.abc import Mapping
 
 from msgspec.structs import replace
 
+from faultlab.text import format_count
 from faultlab_chaos.contract.wire import AnyInjection, DiskInjection, PodRef
-from faultlab_operator.common.formatting import format_count, label_with_containers
+from faultlab_operator.common.formatting import label_with_containers
 from faultlab_operator.faults.contract import LEASE_MS, Scope, Verb
 from faultlab_operator.faults.disk.resource import DiskFault
 from faultlab_operator.faults.errors import Refusal

@@ -7,8 +7,8 @@ from msgspec.structs import asdict
 from pydantic import Field
 
 from faultlab.contract.power_failure import FileLeftAlone, PowerFailure
+from faultlab.text import format_count
 from faultlab_chaos.contract.wire import MAX_DAMAGE, MAX_UNFOLLOWED, InjectionState, UnfollowedReason
-from faultlab_operator.common.formatting import format_count
 from faultlab_operator.faults.resource import CHOSEN, FaultResource
 from faultlab_operator.faults.traced.counters import TOLERANCE, CountedFault, CountedStatus
 from faultlab_operator.faults.traced.failpoints import TriggeredSpec

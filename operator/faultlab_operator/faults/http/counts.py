@@ -4,8 +4,9 @@ from collections import Counter
 from collections.abc import Sequence
 
 from faultlab.contract.http_calls import HttpCounts
+from faultlab.text import format_count
 from faultlab_chaos.contract.wire import RelayReport
-from faultlab_operator.common.formatting import format_bytes, format_count
+from faultlab_operator.common.formatting import format_bytes
 
 
 def sum_reports(by_pod: Sequence[tuple[str, RelayReport]]) -> HttpCounts:

@@ -6,9 +6,9 @@ import msgspec
 from pydantic import Field, WithJsonSchema
 
 from faultlab.contract.http_calls import HttpCounts
+from faultlab.text import join_names
 from faultlab_chaos.contract.http import MAX_BODY
 from faultlab_chaos.contract.wire import RelayReport
-from faultlab_operator.common.formatting import join_names
 from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.faults.http.counts import sum_reports
 from faultlab_operator.faults.resource import (

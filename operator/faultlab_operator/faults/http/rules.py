@@ -5,8 +5,8 @@ from collections.abc import Sequence
 import msgspec
 
 from faultlab.masking import Masker
+from faultlab.text import join_names
 from faultlab_chaos.contract.http import HttpEffects, HttpMatch, HttpRule
-from faultlab_operator.common.formatting import join_names
 from faultlab_operator.faults.contract import Verb
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.http.resource import GRPC_STATUSES, HttpFault, HttpFaultSpec, Match

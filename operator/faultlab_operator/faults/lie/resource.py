@@ -4,7 +4,7 @@ from typing import ClassVar, Literal
 
 from pydantic import Field
 
-from faultlab_operator.common.formatting import join_names
+from faultlab.text import join_names
 from faultlab_operator.faults.resource import CHOSEN, FaultResource, TargetedSpec, TargetedStatus
 from faultlab_operator.resources.base import Column
 

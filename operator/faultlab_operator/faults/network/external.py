@@ -9,10 +9,10 @@ from ipaddress import ip_network
 from itertools import chain
 from typing import TYPE_CHECKING, Final
 
+from faultlab.text import format_count, join_names
 from faultlab_chaos.contract import traffic
 from faultlab_chaos.contract.address_set import NEVER_EXTERNAL, AddressSet
 from faultlab_chaos.contract.wire import MAX_EXEMPT, PER_POD_MS
-from faultlab_operator.common.formatting import format_count, join_names
 from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.faults.contract import AgentClient, Proof, Scope
 from faultlab_operator.faults.errors import AgentError, NotYet, Refusal

@@ -4,9 +4,9 @@ import asyncio
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from faultlab.text import format_count, join_names
 from faultlab_chaos.contract import effects
 from faultlab_chaos.contract.wire import Counter, Counters, ReadCounters
-from faultlab_operator.common.formatting import format_count, join_names
 from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.network.resource import MAX_COUNTS, EffectCount, NetworkFault

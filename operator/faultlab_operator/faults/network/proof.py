@@ -12,6 +12,7 @@ import statistics
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Final
 
+from faultlab.text import format_count, join_names
 from faultlab_chaos.contract import effects, traffic
 from faultlab_chaos.contract.traffic import Arrival
 from faultlab_chaos.contract.wire import PER_POD_MS, PodRef
@@ -23,7 +24,6 @@ from faultlab_operator.common.edges import (
     restrict_edges,
     to_pairs,
 )
-from faultlab_operator.common.formatting import format_count, join_names
 from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.faults.cluster_ips import prove_with_services
 from faultlab_operator.faults.contract import Proof, Scope

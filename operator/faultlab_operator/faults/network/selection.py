@@ -6,9 +6,9 @@ from dataclasses import replace
 from itertools import product
 
 from faultlab.contract.run import CutEdge
+from faultlab.text import join_names
 from faultlab_chaos.contract.wire import AnyInjection, ExternalHosts, NetworkInjection, ShapedPod
 from faultlab_operator.common.edges import MAX_LISTED, group_sources_by_target
-from faultlab_operator.common.formatting import join_names
 from faultlab_operator.common.workloads import abbreviate_names, summarize_pods
 from faultlab_operator.faults.cluster_ips import find_covered_services
 from faultlab_operator.faults.contract import LEASE_MS, Scope

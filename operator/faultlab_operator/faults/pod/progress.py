@@ -7,9 +7,10 @@ from collections.abc import Sequence
 from datetime import datetime, timedelta
 from typing import Final
 
+from faultlab.text import join_names
 from faultlab_operator.children.ownership import is_pod_ready, is_terminating
 from faultlab_operator.common.containers import list_container_statuses
-from faultlab_operator.common.formatting import join_names, join_names_with_was
+from faultlab_operator.common.formatting import join_names_with_was
 from faultlab_operator.common.pod_problems import find_pod_problem
 from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.core.cache import Object

@@ -8,7 +8,8 @@ import asyncio
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
-from faultlab_operator.common.formatting import join_names, join_names_with_was
+from faultlab.text import join_names
+from faultlab_operator.common.formatting import join_names_with_was
 from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.core.clock import Clock, format_rfc3339, parse_rfc3339
 from faultlab_operator.errors import KubeError, NotFound, Unavailable

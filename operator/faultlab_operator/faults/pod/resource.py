@@ -7,7 +7,7 @@ import msgspec
 from pydantic import Field
 
 from faultlab.contract.replacement import Replacement
-from faultlab_operator.common.formatting import join_names
+from faultlab.text import join_names
 from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.faults.resource import CHOSEN, FaultResource, TargetedSpec, TargetedStatus
 from faultlab_operator.resources.base import Column, Model, Rule, Text, Time

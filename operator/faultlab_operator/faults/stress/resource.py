@@ -5,7 +5,8 @@ from typing import Annotated, ClassVar
 
 from pydantic import Field
 
-from faultlab_operator.common.formatting import format_count, format_times
+from faultlab.text import format_count
+from faultlab_operator.common.formatting import format_times
 from faultlab_operator.faults.resource import CHOSEN, FaultResource
 from faultlab_operator.faults.traced.counters import TOLERANCE, CountedFault, CountedStatus
 from faultlab_operator.faults.traced.failpoints import TriggeredSpec

@@ -8,7 +8,8 @@ from typing import Final
 
 from faultlab.contract.clocks import host_labels
 from faultlab.contract.run import TableRecord
-from faultlab_operator.common.formatting import format_count, format_duration, join_names
+from faultlab.text import format_count, join_names
+from faultlab_operator.common.formatting import format_duration
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.causality.order import CausalOrder, Inversion, StampedEvent
 from faultlab_operator.judge.leadership import is_election

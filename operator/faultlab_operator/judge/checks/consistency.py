@@ -13,7 +13,7 @@ from faultlab.contract.run import CheckRecord
 from faultlab.contract.summary import Damage, Figure
 from faultlab.history.events import HistoryError
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import format_count
+from faultlab.text import format_count
 from faultlab_operator.judge.checks.sessions import find_non_monotonic_reads, find_reads_missing_own_writes
 from faultlab_operator.judge.checks.system_checks import INCOMPLETE_HISTORY
 from faultlab_operator.judge.linearizability import serialize_operation

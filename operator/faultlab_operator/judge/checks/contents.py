@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from faultlab.checker.consistency import CONSISTENCY_MODELS
 from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab.contract.run import CheckRecord
-from faultlab_operator.common.formatting import join_names
+from faultlab.text import join_names
 from faultlab_operator.judge.checks.isolation import ISOLATION_CHECKS
 from faultlab_operator.judge.checks.levels import LEVEL_CHECKS
 from faultlab_operator.judge.checks.outcomes import outcome_to_record

@@ -3,7 +3,7 @@
 from typing import Any, Final
 
 from faultlab.contract.run import CheckRecord
-from faultlab_operator.common.formatting import format_count
+from faultlab.text import format_count
 from faultlab_operator.systems.checks import CheckOutcome
 
 _NOTHING_CHECKED: Final = {

@@ -10,7 +10,7 @@ from faultlab.contract.facts.common import StatusSample
 from faultlab.contract.run import RunEvent
 from faultlab.history.operations import CAS_MISMATCH, Operation
 from faultlab.history.table import select_started_between
-from faultlab_operator.common.formatting import format_count
+from faultlab.text import format_count
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.steady.catalog import STEADY_CHECKS
 from faultlab_operator.systems.checks import Check

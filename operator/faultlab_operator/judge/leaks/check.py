@@ -12,7 +12,8 @@ from typing import Final
 from faultlab.contract.run import CheckRecord
 from faultlab.contract.summary import Damage, Figure
 from faultlab.history.table import select_started_between
-from faultlab_operator.common.formatting import format_count, format_duration, format_quantity, join_names
+from faultlab.text import format_count, join_names
+from faultlab_operator.common.formatting import format_duration, format_quantity
 from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.judge.availability import Window

@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 
 from faultlab.contract.summary import Damage, Figure
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import format_count, join_names
+from faultlab.text import format_count, join_names
 from faultlab_operator.judge.lost_writes.key_types import KINDS
 from faultlab_operator.systems.damage import sample_onsets
 

@@ -28,7 +28,7 @@ from faultlab.contract.own_client import (
 from faultlab.history.events import Event
 from faultlab.history.operations import NEMESIS, Operation
 from faultlab.history.table import StoredHistory, select_started_between
-from faultlab_operator.common.formatting import format_count, join_names
+from faultlab.text import format_count, join_names
 from faultlab_operator.judge.lost_writes import DurabilityResult, LossPoint
 from faultlab_operator.judge.lost_writes.key_types import get_end_ns
 

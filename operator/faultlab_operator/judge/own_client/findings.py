@@ -5,7 +5,8 @@ from collections.abc import Iterator
 from faultlab.contract.locustfile.left_behind import describe_miss
 from faultlab.contract.summary import Figure
 from faultlab.history.operations import CAS_MISMATCH
-from faultlab_operator.common.formatting import format_count, format_history_time
+from faultlab.text import format_count
+from faultlab_operator.common.formatting import format_history_time
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.loaded_run import RecordedRun

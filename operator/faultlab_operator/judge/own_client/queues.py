@@ -13,7 +13,8 @@ from faultlab.checker.sets import find_unexpected_values
 from faultlab.contract.own_client import FinalReads
 from faultlab.history.operations import Operation
 from faultlab.intervals import Intervals
-from faultlab_operator.common.formatting import format_count, format_history_time
+from faultlab.text import format_count
+from faultlab_operator.common.formatting import format_history_time
 from faultlab_operator.judge.lost_writes import LossPoint
 from faultlab_operator.judge.lost_writes.key_types import get_end_ns
 from faultlab_operator.judge.own_client.contents import DUPLICATES, UNEXPECTED, StoreContents, Violations

@@ -9,7 +9,7 @@ from faultlab.contract.http_calls import CallsRecord
 from faultlab.contract.run import CheckRecord
 from faultlab.contract.summary import Damage, Figure
 from faultlab.history.table import select_started_between
-from faultlab_operator.common.formatting import format_count
+from faultlab.text import format_count
 from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable

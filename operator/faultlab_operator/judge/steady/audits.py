@@ -11,7 +11,7 @@ from typing import Final
 from faultlab.contract.audits import Audit
 from faultlab.contract.run import CheckRecord
 from faultlab.contract.summary import Damage
-from faultlab_operator.common.formatting import format_count, join_names
+from faultlab.text import format_count, join_names
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.availability import Window

@@ -6,12 +6,8 @@ or if requests hung: users who wait send nothing, and the service is to blame fo
 
 from typing import Final, Literal, NamedTuple
 
-from faultlab_operator.common.formatting import (
-    format_count,
-    format_duration,
-    format_milliseconds,
-    format_percent,
-)
+from faultlab.text import format_count
+from faultlab_operator.common.formatting import format_duration, format_milliseconds, format_percent
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.figures.bounds import describe_bounds
 from faultlab_operator.judge.steady.catalog import (

@@ -14,7 +14,8 @@ from msgspec.structs import replace
 from faultlab.contract.load import LoadChange
 from faultlab.contract.run import CheckRecord
 from faultlab.contract.summary import Damage
-from faultlab_operator.common.formatting import format_count, format_duration, join_names
+from faultlab.text import format_count, join_names
+from faultlab_operator.common.formatting import format_duration
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable

@@ -10,13 +10,8 @@ from typing import Final, NamedTuple
 
 from faultlab.contract.run import FaultRecord, PeriodCpu, PeriodFigures, RunEvent, ServiceRecord, TableRecord
 from faultlab.contract.timeouts import route_of
-from faultlab_operator.common.formatting import (
-    format_count,
-    format_duration,
-    format_history_time,
-    format_percent,
-    join_names,
-)
+from faultlab.text import format_count, join_names
+from faultlab_operator.common.formatting import format_duration, format_history_time, format_percent
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable

@@ -16,7 +16,8 @@ from faultlab.contract.connections import CONNECT_TIMEOUT_MS, CONNECTIONS, Attem
 from faultlab.contract.run import ConnectionFigures, TableRecord
 from faultlab.history.operations import NEMESIS
 from faultlab.history.table import StoredHistory
-from faultlab_operator.common.formatting import format_count, format_duration, format_percent
+from faultlab.text import format_count
+from faultlab_operator.common.formatting import format_duration, format_percent
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable

@@ -6,7 +6,8 @@ from typing import Final
 
 from faultlab.contract.run import CheckRecord
 from faultlab.contract.summary import Damage
-from faultlab_operator.common.formatting import format_count, format_duration, format_times, join_names
+from faultlab.text import format_count, join_names
+from faultlab_operator.common.formatting import format_duration, format_times
 from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable

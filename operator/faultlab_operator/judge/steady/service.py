@@ -12,7 +12,8 @@ from msgspec.structs import replace
 from faultlab.contract.load import LoadChange
 from faultlab.contract.run import CheckRecord
 from faultlab.contract.users import TASK
-from faultlab_operator.common.formatting import format_history_time, format_times, join_names
+from faultlab.text import join_names
+from faultlab_operator.common.formatting import format_history_time, format_times
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.doubts import Reason

@@ -10,7 +10,8 @@ from collections.abc import Iterator
 from typing import Final
 
 from faultlab.contract.replacement import Replacement
-from faultlab_operator.common.formatting import format_count, format_duration
+from faultlab.text import format_count
+from faultlab_operator.common.formatting import format_duration
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.steady.periods import Period

@@ -10,7 +10,8 @@ from collections.abc import Iterable, Iterator
 from itertools import chain
 from typing import Final, NamedTuple
 
-from faultlab_operator.common.formatting import format_count, format_duration
+from faultlab.text import format_count
+from faultlab_operator.common.formatting import format_duration
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.steady.periods import Period
 from faultlab_operator.judge.steady.requests import JudgedRequest, RequestClassifier

@@ -11,7 +11,8 @@ from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from faultlab.contract.users import TASK
-from faultlab_operator.common.formatting import format_times, join_names
+from faultlab.text import join_names
+from faultlab_operator.common.formatting import format_times
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.steady.evidence import FailureCounter

@@ -7,7 +7,8 @@ from math import ceil
 from typing import Final, NamedTuple
 
 from faultlab.contract.timeouts import route_of
-from faultlab_operator.common.formatting import format_duration, join_names
+from faultlab.text import join_names
+from faultlab_operator.common.formatting import format_duration
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from math import sqrt
 
 from faultlab.contract.users import UNCLASSIFIED
-from faultlab_operator.common.formatting import format_count
+from faultlab.text import format_count
 from faultlab_operator.judge.steady.periods import Period, Timeline
 from faultlab_operator.judge.steady.requests import JudgedRequest, RequestClassifier, make_printable
 

@@ -11,7 +11,8 @@ from faultlab.contract.run import ExceptionRecord, TableRecord, UserCounts
 from faultlab.contract.users import USERS, ExceptionTally, UsersReport, describe_exception
 from faultlab.history.operations import NEMESIS
 from faultlab.history.table import StoredHistory
-from faultlab_operator.common.formatting import format_count, format_history_time, format_times
+from faultlab.text import format_count
+from faultlab_operator.common.formatting import format_history_time, format_times
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.doubts import Reason

@@ -5,7 +5,8 @@ from collections.abc import Sequence
 
 from faultlab.contract.run import FaultRecord
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import format_count, format_duration, format_history_time, join_names
+from faultlab.text import format_count, join_names
+from faultlab_operator.common.formatting import format_duration, format_history_time
 from faultlab_operator.judge.activity import is_unequal_cas
 from faultlab_operator.judge.availability import Window, select_invoked_within
 

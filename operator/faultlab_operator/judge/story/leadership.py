@@ -8,7 +8,8 @@ from typing import Final
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.common import Campaign
 from faultlab.contract.run import FaultRecord, RunEvent
-from faultlab_operator.common.formatting import format_count, format_duration, format_history_time, join_names
+from faultlab.text import format_count, join_names
+from faultlab_operator.common.formatting import format_duration, format_history_time
 from faultlab_operator.common.reachability import Reachability
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import Window

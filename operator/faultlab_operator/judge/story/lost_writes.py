@@ -5,7 +5,8 @@ from collections.abc import Container, Iterator, Sequence
 
 from faultlab.history.operations import Operation
 from faultlab.history.totals import compute_totals
-from faultlab_operator.common.formatting import format_count, format_duration, format_history_time, join_names
+from faultlab.text import format_count, join_names
+from faultlab_operator.common.formatting import format_duration, format_history_time
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.leadership import LeadershipPeriod
 from faultlab_operator.judge.lost_writes import Staleness

@@ -10,7 +10,8 @@ from typing import NamedTuple
 from faultlab.contract.run import FaultRecord
 from faultlab.history.operations import Operation
 from faultlab.history.totals import compute_totals
-from faultlab_operator.common.formatting import format_duration, join_names, join_names_with_was
+from faultlab.text import join_names
+from faultlab_operator.common.formatting import format_duration, join_names_with_was
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import Window, find_longest_write_gap, select_invoked_within
 from faultlab_operator.judge.leadership import find_leader_at, find_leadership_periods

@@ -4,7 +4,8 @@ from collections.abc import Iterator, Sequence
 
 from faultlab.contract.replacement import RemovedPod, Replacement, SuccessorPod
 from faultlab.contract.run import FaultRecord
-from faultlab_operator.common.formatting import format_duration, format_history_time, join_names
+from faultlab.text import join_names
+from faultlab_operator.common.formatting import format_duration, format_history_time
 from faultlab_operator.common.workloads import summarize_pods
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.replaced_pods import describe_unready, never_recovered

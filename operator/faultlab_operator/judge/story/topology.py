@@ -6,7 +6,7 @@ from types import MappingProxyType
 from typing import Final
 
 from faultlab.contract.run import CutEdge
-from faultlab_operator.common.formatting import join_names
+from faultlab.text import join_names
 from faultlab_operator.common.reachability import Reachability
 from faultlab_operator.common.workloads import MAX_NAMED, abbreviate_names, summarize_pods
 

@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 
 from faultlab.contract.run import FaultRecord
 from faultlab.contract.summary import Damage
-from faultlab_operator.common.formatting import format_count, join_names
+from faultlab.text import format_count, join_names
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import Window
 

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 
 from faultlab.contract.run import CheckRecord, Verdict
 from faultlab.contract.summary import Tone
-from faultlab_operator.common.formatting import join_names
+from faultlab.text import join_names
 from faultlab_operator.judge.check_registry import get_declaration
 from faultlab_operator.judge.steady.catalog import AUDIT
 

@@ -13,7 +13,7 @@ from faultlab.contract.locustfile.settings import describe_ignored_settings
 from faultlab.contract.member import Weight
 from faultlab.contract.replacement import Replacement
 from faultlab.contract.run import FaultRecord, RunEvent
-from faultlab_operator.common.formatting import format_count
+from faultlab.text import format_count
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.common.workloads import MAX_NAMED
 from faultlab_operator.judge.story.topology import describe_links

@@ -5,7 +5,7 @@ from functools import partial
 from typing import Any, Final
 
 from faultlab.contract.byzantine import max_faulty
-from faultlab_operator.common.formatting import join_names
+from faultlab.text import join_names
 from faultlab_operator.systems.contract import LieEvidence, Statuses
 
 

@@ -8,7 +8,7 @@ from faultlab.contract.facts import Facts, with_facts
 from faultlab.contract.facts.byzantine import Acceptance, Decision, ProvenLie
 from faultlab.contract.run import RunEvent, TableRecord
 from faultlab.contract.summary import Damage, Figure
-from faultlab_operator.common.formatting import format_count, join_names
+from faultlab.text import format_count, join_names
 from faultlab_operator.systems.checks import CheckOutcome, Violation
 from faultlab_operator.systems.contract import ReportSection, Sentence, SystemRun
 

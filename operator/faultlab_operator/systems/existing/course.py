@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from faultlab.course.run import Message, Value
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import format_count
+from faultlab.text import format_count
 from faultlab_operator.systems.course import CLIENTS, Cue, FinishedRun, Teaching
 
 

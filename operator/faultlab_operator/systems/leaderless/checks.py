@@ -6,7 +6,8 @@ from typing import Final
 from faultlab.contract.summary import Damage, Figure
 from faultlab.history.operations import Operation
 from faultlab.history.table import map_keys
-from faultlab_operator.common.formatting import format_count, format_history_time
+from faultlab.text import format_count
+from faultlab_operator.common.formatting import format_history_time
 from faultlab_operator.systems.checks import Check, CheckOutcome, OfHistory, Violation
 from faultlab_operator.systems.contract import SystemRun
 

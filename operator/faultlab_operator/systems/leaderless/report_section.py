@@ -8,7 +8,8 @@ from typing import Final
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.stores import Repairs
 from faultlab.contract.summary import Figure
-from faultlab_operator.common.formatting import format_count, format_duration, format_history_time
+from faultlab.text import format_count
+from faultlab_operator.common.formatting import format_duration, format_history_time
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.systems.contract import ReportSection, Sentence, SystemRun
 from faultlab_operator.systems.leaderless.checks import find_regressions, find_resurrections

@@ -12,12 +12,8 @@ from typing import Final
 from faultlab.contract.run import TableRecord
 from faultlab.history.operations import Operation
 from faultlab.history.table import map_keys
-from faultlab_operator.common.formatting import (
-    format_duration,
-    format_milliseconds,
-    format_percent,
-    join_names,
-)
+from faultlab.text import join_names
+from faultlab_operator.common.formatting import format_duration, format_milliseconds, format_percent
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.systems.contract import SystemRun
 

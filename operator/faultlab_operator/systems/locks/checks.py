@@ -19,7 +19,8 @@ from faultlab.contract.run import CheckRecord, RunEvent
 from faultlab.contract.summary import Damage, Figure
 from faultlab.history.events import Event, HistoryError
 from faultlab.history.operations import Operation, pair_events
-from faultlab_operator.common.formatting import format_count, format_duration, format_times
+from faultlab.text import format_count
+from faultlab_operator.common.formatting import format_duration, format_times
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.systems.checks import CheckOutcome, Violation
 from faultlab_operator.systems.contract import Judge

@@ -12,7 +12,7 @@ from faultlab.contract.locks import CONTENTS, Contents, GuardedRegister
 from faultlab.contract.run import CheckRecord, RunEvent
 from faultlab.history.events import Event, HistoryError
 from faultlab.history.operations import Operation, pair_events
-from faultlab_operator.common.formatting import format_count
+from faultlab.text import format_count
 from faultlab_operator.systems.contract import Finding, Judge
 
 NAME: Final = "contentsAgree"

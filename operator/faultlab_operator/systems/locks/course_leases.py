@@ -5,7 +5,8 @@ from math import ceil
 from typing import Final
 
 from faultlab.course.mechanism import Cell, Lane, Panel, Row, Span, Table, Timeline, Tone, make_row
-from faultlab_operator.common.formatting import format_count, format_times
+from faultlab.text import format_count
+from faultlab_operator.common.formatting import format_times
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.systems.course import FinishedRun
 from faultlab_operator.systems.locks.course_pause import (

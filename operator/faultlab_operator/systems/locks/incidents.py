@@ -9,7 +9,8 @@ from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.locks import GuardEvidence, LateWrite, TwoHolders
 from faultlab.contract.locks import OVERLAP
 from faultlab.contract.run import RunEvent
-from faultlab_operator.common.formatting import format_count, format_history_time
+from faultlab.text import format_count
+from faultlab_operator.common.formatting import format_history_time
 from faultlab_operator.systems.locks.tenures import UNUSUAL_NS, Tenure, Wait
 
 MAX_PER_KIND: Final = 2

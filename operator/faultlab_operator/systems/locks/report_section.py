@@ -12,12 +12,8 @@ from faultlab.contract.locks import LOST, OVERLAP
 from faultlab.contract.run import PartRecord, RunEvent
 from faultlab.contract.summary import Damage, Figure
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import (
-    format_count,
-    format_history_time,
-    format_milliseconds,
-    join_names,
-)
+from faultlab.text import format_count, join_names
+from faultlab_operator.common.formatting import format_history_time, format_milliseconds
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.systems.checks import Measurement
 from faultlab_operator.systems.contract import ReportSection, Sentence, SystemRun

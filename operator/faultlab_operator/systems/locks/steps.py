@@ -6,7 +6,8 @@ from typing import Final, NamedTuple
 from faultlab.contract.run import TableRecord
 from faultlab.contract.summary import Figure
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import format_count, format_milliseconds, join_names
+from faultlab.text import format_count, join_names
+from faultlab_operator.common.formatting import format_milliseconds
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.locks.members import CLIENTS

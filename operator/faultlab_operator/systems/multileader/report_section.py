@@ -10,7 +10,8 @@ from faultlab.contract.facts.common import ReplicaState
 from faultlab.contract.run import TableRecord
 from faultlab.contract.summary import Damage, Figure
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import format_count, format_history_time, join_names
+from faultlab.text import format_count, join_names
+from faultlab_operator.common.formatting import format_history_time
 from faultlab_operator.systems.checks import CheckOutcome, Violation
 from faultlab_operator.systems.contract import ReportSection, SystemRun
 from faultlab_operator.systems.multileader.conflicts import ConflictOutcome, Resolution, resolve_conflicts

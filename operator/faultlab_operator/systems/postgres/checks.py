@@ -8,7 +8,8 @@ from typing import Final, NamedTuple
 
 from faultlab.contract.summary import Damage, Figure
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import format_count, format_duration, format_history_time, join_names
+from faultlab.text import format_count, join_names
+from faultlab_operator.common.formatting import format_duration, format_history_time
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.systems.checks import Check, CheckOutcome, OfHistory, Violation
 from faultlab_operator.systems.contract import SystemRun

@@ -5,7 +5,7 @@ from typing import Final
 
 from faultlab.contract.run import RunEvent
 from faultlab.course.run import Value
-from faultlab_operator.common.formatting import format_count
+from faultlab.text import format_count
 from faultlab_operator.systems.course import Cue, FinishedRun, Teaching
 from faultlab_operator.systems.postgres import course_logs
 

@@ -13,9 +13,10 @@ import msgspec
 from faultlab.contract.member import KEY_HEADER
 from faultlab.contract.postgres import FailoverAgentStatus, Fence
 from faultlab.contract.run import MemberView
+from faultlab.text import join_names
 from faultlab_operator.children.group_reconciler import GroupReconciler
 from faultlab_operator.children.status_types import ConditionValue
-from faultlab_operator.common.formatting import format_term_suffix, join_names
+from faultlab_operator.common.formatting import format_term_suffix
 from faultlab_operator.core import Key
 from faultlab_operator.resources.group import Group, GroupStatus, Member
 from faultlab_operator.services import Services

@@ -8,13 +8,8 @@ from faultlab.contract.facts.stores import DataReplaced, Fencing
 from faultlab.contract.postgres import UNREPLICATED
 from faultlab.contract.run import TableRecord
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import (
-    format_count,
-    format_duration,
-    format_history_time,
-    join_names,
-    join_names_with_was,
-)
+from faultlab.text import format_count, join_names
+from faultlab_operator.common.formatting import format_duration, format_history_time, join_names_with_was
 from faultlab_operator.systems.contract import ReportSection, Sentence, SystemRun
 from faultlab_operator.systems.postgres.checks import (
     collect_final_lists,

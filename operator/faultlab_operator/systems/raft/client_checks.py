@@ -5,7 +5,7 @@ from typing import Final
 
 from faultlab.contract.summary import Figure
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import format_count
+from faultlab.text import format_count
 from faultlab_operator.systems.checks import Check, CheckOutcome, OfHistory, Violation
 from faultlab_operator.systems.contract import (
     ReportSection,

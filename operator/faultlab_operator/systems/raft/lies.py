@@ -5,7 +5,7 @@ from collections.abc import Collection
 from itertools import combinations
 
 from faultlab.contract.run import TableRecord
-from faultlab_operator.common.formatting import join_names
+from faultlab.text import join_names
 from faultlab_operator.systems.contract import ReportSection, Statuses, SystemRun
 from faultlab_operator.systems.raft.checks import check_log_matching
 

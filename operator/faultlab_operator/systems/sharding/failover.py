@@ -4,7 +4,8 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import NamedTuple
 
-from faultlab_operator.common.formatting import format_count, format_duration, format_history_time, join_names
+from faultlab.text import format_count, join_names
+from faultlab_operator.common.formatting import format_duration, format_history_time
 from faultlab_operator.systems.contract import Sentence, SystemRun
 from faultlab_operator.systems.sharding.leaders import ShardHistory, ShardLeader
 

@@ -7,7 +7,8 @@ from faultlab.contract.facts import facts_of
 from faultlab.contract.facts.sharding import GroupLed, Handover
 from faultlab.contract.run import RunEvent
 from faultlab.contract.summary import Damage, Figure
-from faultlab_operator.common.formatting import format_count, format_percent
+from faultlab.text import format_count
+from faultlab_operator.common.formatting import format_percent
 from faultlab_operator.systems.checks import Measurement
 from faultlab_operator.systems.contract import SystemRun
 

@@ -6,7 +6,8 @@ from typing import Final
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.sharding import Notice
 from faultlab.contract.summary import Figure
-from faultlab_operator.common.formatting import format_count, format_history_time, format_times
+from faultlab.text import format_count
+from faultlab_operator.common.formatting import format_history_time, format_times
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.systems.contract import ReportSection, Sentence, SystemRun
 from faultlab_operator.systems.sharding.failover import (

@@ -7,7 +7,8 @@ from typing import Final
 from faultlab.checker.shop_audit import BOOKS, AuditProblem
 from faultlab.contract.shop import strip_load_prefix
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import format_count, format_duration, format_history_time
+from faultlab.text import format_count
+from faultlab_operator.common.formatting import format_duration, format_history_time
 from faultlab_operator.systems.checks import Check, CheckOutcome, OfHistory, Violation
 from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.shop import damage, observations

@@ -9,7 +9,7 @@ from faultlab.contract.facts.shop import OffsetJump, Work
 from faultlab.contract.shop import SERVICES
 from faultlab.course.mechanism import Cell, Lane, Panel, Span, Table, Timeline, make_row
 from faultlab.course.run import Value
-from faultlab_operator.common.formatting import format_count, join_names
+from faultlab.text import format_count, join_names
 from faultlab_operator.systems.course import Cue, FinishedRun
 from faultlab_operator.systems.course_lanes import (
     find_last_end_ns,

@@ -11,7 +11,8 @@ from faultlab.checker.shop_audit import BOOKS
 from faultlab.contract.shop import FINAL
 from faultlab.contract.summary import Damage, Figure, Unit
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import format_count, format_dollars, format_duration, join_names
+from faultlab.text import format_count, join_names
+from faultlab_operator.common.formatting import format_dollars, format_duration
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.systems.shop import observations
 from faultlab_operator.systems.shop.history import ShopRun

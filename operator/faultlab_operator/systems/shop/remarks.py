@@ -9,7 +9,8 @@ from typing import NamedTuple
 from faultlab.checker.shop_audit import BOOKS
 from faultlab.contract.facts.shop import OffsetJump, ResumedSagas, SagaAction
 from faultlab.contract.shop import FINAL, SERVICES, strip_load_prefix
-from faultlab_operator.common.formatting import format_count, format_duration, join_names
+from faultlab.text import format_count, join_names
+from faultlab_operator.common.formatting import format_duration
 from faultlab_operator.systems.shop import observations, timeline
 from faultlab_operator.systems.shop.history import ShopRun, has_role
 from faultlab_operator.systems.shop.onsets import find_order_onsets

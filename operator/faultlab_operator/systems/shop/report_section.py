@@ -4,12 +4,8 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Final
 
-from faultlab_operator.common.formatting import (
-    format_count,
-    format_dollars,
-    format_duration,
-    format_history_time,
-)
+from faultlab.text import format_count
+from faultlab_operator.common.formatting import format_dollars, format_duration, format_history_time
 from faultlab_operator.systems.contract import ReportSection, SystemRun
 from faultlab_operator.systems.shop import damage, observations, tables
 from faultlab_operator.systems.shop.history import ShopRun

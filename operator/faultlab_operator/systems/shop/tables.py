@@ -6,7 +6,8 @@ from collections.abc import Iterator
 from faultlab.checker.shop_audit import BOOKS
 from faultlab.contract.run import TableRecord
 from faultlab.contract.shop import FINAL
-from faultlab_operator.common.formatting import format_count, format_dollars, format_number
+from faultlab.text import format_count
+from faultlab_operator.common.formatting import format_dollars, format_number
 from faultlab_operator.systems.shop.history import ShopRun
 from faultlab_operator.systems.shop.losses import OrderBalance, compute_balances
 

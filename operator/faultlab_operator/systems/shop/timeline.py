@@ -12,7 +12,8 @@ from faultlab.contract.facts.shop import (
     SagaAction,
 )
 from faultlab.contract.shop import SERVICES, strip_load_prefix
-from faultlab_operator.common.formatting import format_count, format_history_time, join_names
+from faultlab.text import format_count, join_names
+from faultlab_operator.common.formatting import format_history_time
 from faultlab_operator.systems.contract import Sentence
 from faultlab_operator.systems.shop.history import MemberReport, ShopRun, has_role
 from faultlab_operator.systems.shop.observations import InDoubtTransaction, find_in_doubt_transactions
