@@ -57,3 +57,20 @@ def find_mention(texts: Iterable[str], *facts: Fact) -> str:
         if mentions(text, *facts):
             return text
     raise AssertionError(f"none of these mentions {facts}:\n" + "\n".join(candidates))
+
+
+class Mentioning:
+    """Equals any text that `assert_mentions` accepts. Use it for a message inside a list, tuple or record."""
+
+    def __init__(self, *facts: Fact, absent: Fact | Iterable[Fact] = ()) -> None:
+        self.facts = facts
+        self.absent = (absent,) if isinstance(absent, str | int) else tuple(absent)
+
+    def __eq__(self, text: object) -> bool:
+        if not isinstance(text, str):
+            return NotImplemented
+        return mentions(text, *self.facts) and not any(mentions(text, fact) for fact in self.absent)
+
+    def __repr__(self) -> str:
+        without = f" and none of {self.absent}" if self.absent else ""
+        return f"<a text with {self.facts}{without}>"
