@@ -1,18 +1,19 @@
 #!/usr/bin/env bash
-# Is the page that the operator serves the one that these sources make? Where there is no Node nobody can tell, and
-# nothing else needs it.
+# Checks that the built pages are what these sources make. Nothing else needs Node, so without Node or a package
+# registry the check is skipped. In CI, which sets the variable CI, that is a failure.
 set -euo pipefail
 cd "$(dirname "$0")"
-fits='const [major, minor] = process.versions.node.split(".").map(Number); process.exit(major > 20 || (major === 20 && minor >= 19) ? 0 : 1)'
-if ! node -e "$fits" 2>/dev/null; then
-  echo "no Node 20.19 or later here: the built page is not compared with its sources" >&2
+cannot_check() {
+  echo "$1 here: the built pages are not compared with their sources" >&2
+  [ -z "${CI:-}" ] || exit 1
   exit 0
-fi
+}
+fits='const [major, minor] = process.versions.node.split(".").map(Number); process.exit(major > 20 || (major === 20 && minor >= 19) ? 0 : 1)'
+node -e "$fits" 2>/dev/null || cannot_check "no Node 20.19 or later"
 export npm_config_fetch_retries=1 npm_config_fetch_retry_mintimeout=500 npm_config_fetch_retry_maxtimeout=1000
 if ! npm ci --silent; then
   npm ping >/dev/null 2>&1 && exit 1
-  echo "no package registry here: the built page is not compared with its sources" >&2
-  exit 0
+  cannot_check "no package registry"
 fi
 npm run --silent types
 npm test --silent
