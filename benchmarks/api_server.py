@@ -19,8 +19,9 @@ from typing import Any, Final
 
 import psutil
 
-from faultlab_cli.outputs import file_argument
 from faultlab_kube.crds import load_crds
+
+from common.arguments import file_argument
 
 ROOT: Final = Path(__file__).parents[1]
 SIDES: Final = ("embedded", "real")

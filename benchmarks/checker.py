@@ -24,9 +24,10 @@ from typing import Any
 
 from faultlab.checker import check
 from faultlab.history import read_events, write_events
-from faultlab.history.synthetic import Workload, apply_to_counter, apply_to_string, generate
 from faultlab.runtime.child_cleanup import end_descendants_with_me
-from faultlab_cli.outputs import file_argument
+
+from common.arguments import file_argument
+from common.synthetic_histories import Workload, apply_to_counter, apply_to_string, generate
 
 PORCUPINE = Path(__file__).parent / "porcupine"
 TIMEOUT_S = 30.0

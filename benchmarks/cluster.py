@@ -41,9 +41,10 @@ from faultlab_cli.cluster.kube import Kube
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.cluster.preflight import prepare
 from faultlab_cli.options import DEFAULT_LAB_NAMESPACE, World
-from faultlab_cli.outputs import file_argument
 from faultlab_cli.runs.run import run_scenario
 from faultlab_cli.runs.scenario_file import load_scenario
+
+from common.arguments import file_argument
 
 SCENARIO = Path(__file__).parents[1] / "chaos" / "scenarios" / "raft-leader-partition.yaml"
 PARTITIONS = "/apis/faultlab.dev/v1alpha1/namespaces/{namespace}/networkpartitions"

@@ -24,8 +24,9 @@ from pathlib import Path
 from faultlab.checker import check
 from faultlab.checker.consistency import CONSISTENCY_MODELS, check_events
 from faultlab.history import read_events, write_events
-from faultlab.history.synthetic import Workload, apply_to_string, generate
-from faultlab_cli.outputs import file_argument
+
+from common.arguments import file_argument
+from common.synthetic_histories import Workload, apply_to_string, generate
 
 HISTORIES = {
     "cas-register": Workload(),

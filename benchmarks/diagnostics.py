@@ -26,8 +26,9 @@ import yaml
 from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_cli import lab
 from faultlab_cli.library import SCENARIOS
-from faultlab_cli.outputs import file_argument
 from faultlab_operator.runs.record import HISTORY_FILE, read_verdict
+
+from common.arguments import file_argument
 
 MAX_OVERHEAD = 0.05
 RUN_TIMEOUT_S = 150

@@ -25,7 +25,8 @@ from faultlab_chaos.injectors.disk.injector import DiskInjector
 from faultlab_chaos.injectors.stress.injector import StressInjector
 from faultlab_chaos.injectors.subject import TIMEOUT_S, inject_and_measure
 from faultlab_chaos.tracing.processes import CpuMeter, read_start_ticks
-from faultlab_cli.outputs import file_argument
+
+from common.arguments import file_argument
 
 LEASE_MS: Final = 60_000
 PROGRAM: Final = """

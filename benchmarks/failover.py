@@ -21,9 +21,10 @@ from rich.console import Console
 from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_cli import lab
 from faultlab_cli.cluster.kube import Kube, connect, pod_proxy_path
-from faultlab_cli.outputs import file_argument
 from faultlab_cli.runs.run import run_scenario
 from faultlab_cli.runs.scenario_file import load_scenario
+
+from common.arguments import file_argument
 
 SCENARIO = Path(__file__).parents[1] / "chaos" / "scenarios" / "raft-leader-partition.yaml"
 NAMESPACE = "faultlab"

@@ -31,7 +31,8 @@ from faultlab_cli.cluster.kube import Kube
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.doctor.faults import fetch_audit
 from faultlab_cli.options import DEFAULT_LAB_NAMESPACE
-from faultlab_cli.outputs import file_argument
+
+from common.arguments import file_argument
 
 PARTS = ("timed", "proven", "held", "churn")
 SYSTEM = {"kind": "RaftCluster", "name": "bench"}

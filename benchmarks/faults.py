@@ -28,7 +28,8 @@ from faultlab_chaos.contract.wire import ClockInjection, PodRef, ProcessInjectio
 from faultlab_chaos.injectors.clock.injector import ClockInjector
 from faultlab_chaos.injectors.process.injector import ProcessInjector
 from faultlab_chaos.tracing.processes import read_start_ticks
-from faultlab_cli.outputs import file_argument
+
+from common.arguments import file_argument
 
 POD: Final = PodRef("bench", "victim", "bench://victim")
 PAUSE: Final = ProcessInjection("pause", 3000, held=(POD,))

@@ -21,8 +21,9 @@ from aiohttp import web
 from aiohttp.test_utils import TestServer
 
 from faultlab.course import play
-from faultlab_cli.outputs import file_argument
 from faultlab_operator.http.manual import FOLDER, Manual
+
+from common.arguments import file_argument
 
 DRIVER: Final = Path(__file__).parents[1] / "tests/unit/operator/http/browser.py"
 NETWORK: Final = {"offline": False, "latency": 50, "downloadThroughput": 1_250_000, "uploadThroughput": -1}

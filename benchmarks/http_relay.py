@@ -33,7 +33,8 @@ import uvloop
 from faultlab_chaos.contract.http import HttpEffects, HttpMatch, HttpRule
 from faultlab_chaos.relay.client import RelayClient
 from faultlab_chaos.relay.messages import Lease, Request, Settings
-from faultlab_cli.outputs import file_argument
+
+from common.arguments import file_argument
 
 HOST = "127.0.0.1"
 ROUNDS = 3

@@ -16,7 +16,8 @@ import msgspec
 from faultlab.checker.cli import EXIT_CODES, run
 from faultlab.checker.isolation import LEVELS
 from faultlab.history import Event, encode_event
-from faultlab_cli.outputs import file_argument
+
+from common.arguments import file_argument
 
 CLIENTS, KEYS, WRITES_PER_KEY = 10, 10, 32
 KEPT_KEYS = 100 * KEYS

@@ -26,7 +26,8 @@ from side_by_side.processes import BenchmarkError, Process, await_that, free_por
 from side_by_side.servers import executable
 
 from faultlab.runtime.child_cleanup import end_descendants_with_me
-from faultlab_cli.outputs import file_argument
+
+from common.arguments import file_argument
 
 PLAIN = "redis-py"
 SETTLE_S = 2.0

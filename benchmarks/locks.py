@@ -36,7 +36,8 @@ from side_by_side.processes import (
 from side_by_side.servers import executable
 
 from faultlab.runtime.child_cleanup import end_descendants_with_me
-from faultlab_cli.outputs import file_argument
+
+from common.arguments import file_argument
 
 WARM_UP = 50
 

@@ -28,9 +28,10 @@ from msgspec.structs import replace
 
 from faultlab.history import Event, read_events, write_events
 from faultlab.runtime.child_cleanup import end_descendants_with_me
-from faultlab_cli.outputs import file_argument
 from faultlab_operator.common.times import format_wall_ns, parse_wall_ns
 from faultlab_operator.runs.record import HISTORY_FILE, read_record, write_record
+
+from common.arguments import file_argument
 
 FAULTLAB = str(Path(sys.executable).with_name("faultlab"))
 EXPECTED_MB = 1000

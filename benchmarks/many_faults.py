@@ -22,9 +22,10 @@ from long_run import measure
 from faultlab.contract.run import FaultRecord, Phase, PhaseRecord
 from faultlab.history import Event, write_events
 from faultlab.runtime.child_cleanup import end_descendants_with_me
-from faultlab_cli.outputs import file_argument
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, format_wall_ns, parse_wall_ns
 from faultlab_operator.runs.record import HISTORY_FILE, RunRecord, write_record
+
+from common.arguments import file_argument
 
 EXPECTED_GROWTH = 1.2
 PER_SECOND = 100

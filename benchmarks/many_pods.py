@@ -25,9 +25,10 @@ from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_cli.cluster.kube import Kube
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.options import DEFAULT_LAB_NAMESPACE
-from faultlab_cli.outputs import file_argument
 from faultlab_operator.faults.state import HEAL_NOW
 from faultlab_operator.systems.existing.resource import MAX_MEMBERS
+
+from common.arguments import file_argument
 
 HALVES = {"web": "front", "api": "front", "cache": "back", "worker": "back"}
 """The half that each workload belongs to."""

@@ -26,8 +26,9 @@ import aiohttp
 from faultlab_chaos.contract.traffic import Arrival
 from faultlab_chaos.tracing.processes import CpuMeter, read_status
 from faultlab_chaos.traffic import datagrams
-from faultlab_cli.outputs import file_argument
 from faultlab_operator.faults.network import FAULT
+
+from common.arguments import file_argument
 
 sys.path.append(str(Path(__file__).parents[1]))
 from tests.support.polling import until

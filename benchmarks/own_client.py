@@ -30,8 +30,9 @@ from faultlab.history.events import Event, write_events
 from faultlab.intervals import Intervals
 from faultlab.load.own_client.workloads import first_value
 from faultlab.runtime.child_cleanup import end_descendants_with_me
-from faultlab_cli.outputs import file_argument
 from faultlab_operator.runs.record import HISTORY_FILE, RunRecord, read_verdict, write_record
+
+from common.arguments import file_argument
 
 LOAD = [sys.executable, "-c", "from faultlab.load.main import main; main()"]
 CLIENT = """

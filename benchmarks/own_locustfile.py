@@ -22,7 +22,8 @@ from statistics import median, quantiles
 from side_by_side.processes import BenchmarkError, Process, await_that, free_ports
 
 from faultlab.runtime.child_cleanup import end_descendants_with_me
-from faultlab_cli.outputs import file_argument
+
+from common.arguments import file_argument
 
 CLIENTS = ("HttpUser", "FastHttpUser")
 LOAD = [sys.executable, "-c", "from faultlab.load.main import main; main()"]

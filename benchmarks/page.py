@@ -26,7 +26,8 @@ import aiohttp
 from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_cli import lab
 from faultlab_cli.cluster.kube import Kube, connect
-from faultlab_cli.outputs import file_argument
+
+from common.arguments import file_argument
 
 NAMESPACE: Final = "faultlab"
 NAME: Final = "watched"

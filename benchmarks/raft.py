@@ -27,7 +27,8 @@ from side_by_side.parts import PARTS, SYSTEMS, Measurement, Options
 from side_by_side.processes import BenchmarkError, file_system, median_sync_ms, signals_as_interrupts
 
 from faultlab.runtime.child_cleanup import end_descendants_with_me
-from faultlab_cli.outputs import file_argument
+
+from common.arguments import file_argument
 
 _NO_DISK = ("tmpfs", "ramfs")
 

@@ -20,7 +20,8 @@ from faultlab.maelstrom.router.journal import MAX_MESSAGES
 from faultlab.maelstrom.router.network import Network
 from faultlab.sim.loop import MS
 from faultlab.sim.streams import RandomStreams
-from faultlab_cli.outputs import file_argument
+
+from common.arguments import file_argument
 
 MESSAGES = 500_000
 BROADCAST = Path(__file__).parents[1] / "tests" / "nodes" / "broadcast.py"

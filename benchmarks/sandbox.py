@@ -23,8 +23,9 @@ from aiohttp import web
 from aiohttp.test_utils import TestServer
 
 from faultlab.course.sandbox import Start, link
-from faultlab_cli.outputs import file_argument
 from faultlab_operator.http.manual import FOLDER, Manual
+
+from common.arguments import file_argument
 
 DRIVER: Final = Path(__file__).parents[1] / "tests/unit/operator/http/browser.py"
 LOADS_WITHIN_S: Final = 600

@@ -24,7 +24,8 @@ from sharding_parts.findings import show
 from side_by_side.processes import BenchmarkError, signals_as_interrupts
 
 from faultlab.runtime.child_cleanup import end_descendants_with_me
-from faultlab_cli.outputs import file_argument
+
+from common.arguments import file_argument
 
 
 def main() -> None:

@@ -16,7 +16,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from faultlab.systems import SIMULATED
-from faultlab_cli.outputs import file_argument
+
+from common.arguments import file_argument
 
 DEFAULT_SEEDS: Final = [("raft", 40), ("shards", 20)]
 WORKER: Final = """

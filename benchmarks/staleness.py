@@ -4,7 +4,7 @@ import argparse
 import json
 from pathlib import Path
 
-from faultlab.systems.leaderless.staleness import DEPLOYMENTS, measure_fresh_percent
+from common.bounded_staleness import DEPLOYMENTS, measure_fresh_percent
 
 AFTER_MS = (0, 10, 100)
 

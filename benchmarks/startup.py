@@ -25,7 +25,8 @@ from faultlab_chaos.contract.wire import AGENT_PORT
 from faultlab_cli import lab
 from faultlab_cli.cluster.kube import Kube, connect
 from faultlab_cli.lab_manifests import SYSTEM_NAMESPACE
-from faultlab_cli.outputs import file_argument
+
+from common.arguments import file_argument
 
 NAMESPACE = "faultlab"
 CLUSTER = {

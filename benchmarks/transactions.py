@@ -34,12 +34,13 @@ from typing import NamedTuple
 
 from faultlab.contract.shop import MAX_CONCURRENCY
 from faultlab.runtime.child_cleanup import end_descendants_with_me
-from faultlab_cli.outputs import file_argument
 from faultlab_operator.judge.invariants import iter_system_runs
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.windows import find_fault_windows
 from faultlab_operator.systems.shop.history import ShopRun
 from faultlab_operator.systems.shop.speed import PeriodSpeed, measure_speeds
+
+from common.arguments import file_argument
 
 KINDS = ("none", "twoPhaseCommit", "saga")
 ALL_ITEMS = 9

@@ -20,7 +20,8 @@ from pathlib import Path
 from typing import Final
 
 from faultlab.runtime.child_cleanup import end_descendants_with_me
-from faultlab_cli.outputs import file_argument
+
+from common.arguments import file_argument
 
 ROOT: Final = Path(__file__).resolve().parents[1]
 SCENARIO: Final = "raft-leader-partition"

@@ -11,9 +11,9 @@ from faultlab.systems.sharding.placement.assign import assign
 from faultlab.systems.sharding.placement.partition import make_initial_map
 from faultlab.systems.sharding.placement.plan import get_placement
 from faultlab.systems.sharding.placement.shard_map import Node
-from faultlab.systems.sharding.placement.textbook_schemes import SCHEMES, hash_ring, max_to_mean, share_moved
 
 from .findings import Figures, Findings
+from common.textbook_schemes import SCHEMES, hash_ring, max_to_mean, share_moved
 
 NODES = [f"demo-{number}" for number in range(10)]
 JOINED = [*NODES, "demo-10"]

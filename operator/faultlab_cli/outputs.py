@@ -1,6 +1,5 @@
 """Checks that output paths are writable before the work starts."""
 
-import argparse
 import contextlib
 import errno
 import os
@@ -31,16 +30,6 @@ def check_file(path: Path) -> None:
             raise PermissionError(errno.EACCES, os.strerror(errno.EACCES))
     except OSError as error:
         raise CliError(f"{path} cannot be written: {error.strerror}") from error
-
-
-def file_argument(text: str) -> Path:
-    """Parses an output path for argparse's `type`. Raises ArgumentTypeError if the file cannot be written."""
-    path = Path(text)
-    try:
-        check_file(path)
-    except CliError as error:
-        raise argparse.ArgumentTypeError(str(error)) from error
-    return path
 
 
 def _try_writing(folder: Path) -> None:

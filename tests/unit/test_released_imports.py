@@ -22,7 +22,7 @@ from faultlab_chaos.agent import capabilities, injections
 from faultlab_chaos.agent.containers import ContainerFinder
 from faultlab_chaos.contract.wire import Injection, InjectionState, PodRef
 from faultlab_chaos.injectors.contract import Trial
-from faultlab_operator.systems import SYSTEMS, checks
+from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import Account, ReportSection, System
 
 from tests.support import ROOT
@@ -64,6 +64,10 @@ def test_the_imports_of_the_released_guides_still_work():
         ("faultlab.critical_section", "faultlab.systems.locks.critical_section"),
         ("faultlab.experiments.stage", "faultlab.course.experiments.stage"),
         ("faultlab.experiments.exercises.checking", "faultlab.course.exercises.checking"),
+        ("faultlab.contract.lesson", "faultlab.contract.summary"),
+        ("faultlab.contract.observatory.drawing", "faultlab.contract.web_ui.drawing"),
+        ("faultlab.load.dialects.contract", "faultlab.load.drivers.contract"),
+        ("faultlab_operator.handlers.group", "faultlab_operator.children.group_reconciler"),
         ("faultlab_operator.systems.quorum_store.resource", "faultlab_operator.systems.leaderless.resource"),
     ],
 )
@@ -80,8 +84,16 @@ def test_an_answer_with_the_imports_of_a_released_exercise_file_still_loads(name
         pass
 
 
-def test_the_result_of_a_systems_check_keeps_its_released_name():
-    assert checks.Outcome is checks.CheckOutcome
+@pytest.mark.parametrize(
+    ("module", "earlier", "now"),
+    [
+        ("faultlab_chaos.contract.wire", "Deafness", "DropRule"),
+        ("faultlab_operator.faults.contract", "Gesture", "UiAction"),
+        ("faultlab_operator.systems.checks", "Outcome", "CheckOutcome"),
+    ],
+)
+def test_an_earlier_name_gives_the_class_itself(module, earlier, now):
+    assert getattr(import_module(module), earlier) is getattr(import_module(module), now)
 
 
 def test_a_module_that_never_existed_is_missing_under_the_name_that_was_asked_for():

@@ -16,9 +16,7 @@ class BuiltinStrategy(Strategy):
 
     def __init__(self, group: str, version: str, kind: str) -> None:
         schema = get_schema(group, version, kind)
-        assert schema is not None, (
-            f"{kind} of {group} is not in builtin.json: run faultlab_embedded.schema.generate"
-        )
+        assert schema is not None, f"{kind} of {group} is not in builtin.json: run tools/builtin_schemas.py"
         self.schema: Schema = schema
         self._kind = kind
         self._version = version

@@ -1,6 +1,6 @@
 """Decodes protobuf request bodies, which some kubectl commands send, into their JSON form.
 
-The numbers of the fields are in `protobuf.json`; `generate_protobuf` says how its entries read.
+The numbers of the fields are in `protobuf.json`; `tools/protobuf_fields.py` says how its entries read.
 """
 
 from __future__ import annotations

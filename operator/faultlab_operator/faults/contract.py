@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, Literal, NamedTuple, Prot
 
 import msgspec
 
+from faultlab.aliases import add_released_names
 from faultlab.contract.replacement import Replacement
 from faultlab_chaos.contract.wire import AnyInjection
 from faultlab_operator.faults.pods import ContainerChoice, PodLocation
@@ -303,5 +304,4 @@ class FaultKind(NamedTuple, Generic[FaultT]):
         return f"{getattr(verb, form)} {fault.status.shown} {verb.manner}".rstrip()
 
 
-Gesture = UiAction
-"""The released name of `UiAction`."""
+add_released_names(__name__)

@@ -6,7 +6,6 @@ never imports a system's folder.
 
 from typing import Any, Final
 
-from faultlab.moved import keep_earlier_paths
 from faultlab_operator.systems import (
     byzantine,
     existing,
@@ -37,12 +36,3 @@ SYSTEMS: Final[dict[str, System[Any]]] = {
     )
 }
 """All systems, by the kind of their resource."""
-
-keep_earlier_paths(
-    {
-        f"{__name__}.multi_leader_store": f"{__name__}.multileader",
-        f"{__name__}.orders": f"{__name__}.shop",
-        f"{__name__}.quorum_store": f"{__name__}.leaderless",
-        f"{__name__}.replicated_store": f"{__name__}.postgres",
-    }
-)

@@ -8,9 +8,10 @@ import yaml
 from rich.console import Console
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.outputs import check_file, check_folder, file_argument
+from faultlab_cli.outputs import check_file, check_folder
 from faultlab_cli.simulated import run as simulation
 
+from benchmarks.common.arguments import file_argument
 from tests.support import ROOT
 
 SCENARIO = ROOT / "chaos" / "scenarios" / "raft-leader-partition.yaml"

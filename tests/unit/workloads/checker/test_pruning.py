@@ -7,9 +7,10 @@ import pytest
 
 from faultlab.checker import check, pruning
 from faultlab.history import buckets, pair_events
-from faultlab.history.synthetic import Workload, generate
 from faultlab.history.table import OperationTable
 from faultlab_operator.judge import lost_writes
+
+from benchmarks.common.synthetic_histories import Workload, generate
 
 pytestmark = pytest.mark.slow
 

@@ -14,7 +14,8 @@ from faultlab.checker.search.direct import prove_registers
 from faultlab.checker.search.witness import to_accesses, walk_finds_order
 from faultlab.checker.search.zones import zones_have_order
 from faultlab.history import Event, HistoryError, buckets, pair_events
-from faultlab.history.synthetic import Workload, generate
+
+from benchmarks.common.synthetic_histories import Workload, generate
 
 MODEL = MODELS["cas-register"]
 SEEDS = 1000

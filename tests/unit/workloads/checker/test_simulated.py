@@ -13,7 +13,8 @@ import pytest
 from faultlab.checker import MODELS, check
 from faultlab.checker.partition import partition
 from faultlab.history import Event, pair_events
-from faultlab.history.synthetic import Workload, apply_to_counter, apply_to_string, generate
+
+from benchmarks.common.synthetic_histories import Workload, apply_to_counter, apply_to_string, generate
 
 WORKLOADS: dict[str, tuple[str, Workload]] = {
     "each value once": ("cas-register", Workload(operations=600, processes=8, keys=3, info=0.05)),
@@ -117,7 +118,7 @@ SCRIPT = """
 import random, sys
 from faultlab.checker import MODELS, check
 from faultlab.checker.partition import partition
-from faultlab.history.synthetic import Workload, generate
+from benchmarks.common.synthetic_histories import Workload, generate
 events = generate(Workload(operations=300, processes=8, keys=3, info=0.1, values=3), 5)
 reads = [n for n, e in enumerate(events) if e.type == "ok" and e.f == "read"]
 events[reads[len(reads) // 2]].value = 99

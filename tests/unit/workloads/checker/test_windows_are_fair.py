@@ -14,7 +14,8 @@ from faultlab.checker import MODELS
 from faultlab.checker.partition import partition
 from faultlab.checker.window import cut_after, cut_before
 from faultlab.history import Operation, pair_events
-from faultlab.history.synthetic import (
+
+from benchmarks.common.synthetic_histories import (
     Apply,
     Workload,
     apply_to_counter,
@@ -22,7 +23,6 @@ from faultlab.history.synthetic import (
     apply_to_string,
     generate,
 )
-
 from tests.support.budget import seeds
 
 pytestmark = pytest.mark.slow

@@ -13,7 +13,6 @@ import pytest
 
 from faultlab.history import Operation, buckets, pair_events
 from faultlab.history.parallel import parallel_map
-from faultlab.history.synthetic import Workload, generate
 from faultlab.history.table import (
     OperationTable,
     exclude_operations,
@@ -21,6 +20,8 @@ from faultlab.history.table import (
     select_active_between,
     select_started_between,
 )
+
+from benchmarks.common.synthetic_histories import Workload, generate
 
 S = 10**9
 

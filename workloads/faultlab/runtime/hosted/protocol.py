@@ -16,6 +16,7 @@ from typing import Protocol as Structural
 
 import msgspec
 
+from faultlab.aliases import add_released_names
 from faultlab.contract.facts import Facts
 from faultlab.contract.member import Weight
 
@@ -128,10 +129,6 @@ class MemberContext:
     def __iter__(self) -> Iterator[Any]:
         """Keeps `name, group, rng, rule = place` working."""
         return iter((self.name, self.group, self.rng, self.rule))
-
-
-Place = MemberContext
-"""The earlier name."""
 
 
 class Protocol(Structural):
@@ -290,3 +287,6 @@ class Part(ProtocolRole[StateT]):
 
     def _emit_event(self, event: str, message: str, **fields: Any) -> None:
         self.tell(event, message, **fields)
+
+
+add_released_names(__name__)

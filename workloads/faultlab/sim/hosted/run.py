@@ -9,6 +9,7 @@ from typing import Any, ClassVar, NamedTuple
 
 import msgspec
 
+from faultlab.aliases import add_released_names
 from faultlab.runtime.hosted.protocol import Message
 from faultlab.runtime.hosted.system import HostedSystem
 
@@ -258,5 +259,4 @@ def formatter_of(system: HostedSystem, states: Mapping[str, str], routine: type[
     return TraceFormatter(frame, is_routine, states)
 
 
-speech_of = formatter_of
-"""The earlier name of `formatter_of`."""
+add_released_names(__name__)

@@ -10,8 +10,8 @@ import pytest
 
 from faultlab.checker.consistency import CONSISTENCY_MODELS, ConsistencyResult, check_events, sequential
 from faultlab.history import Event, Operation
-from faultlab.history.synthetic import Workload, apply_to_string, generate
 
+from benchmarks.common.synthetic_histories import Workload, apply_to_string, generate
 from tests.support.budget import seeds
 from tests.unit.workloads.checker.consistency.notation import events_of
 from tests.unit.workloads.checker.consistency.oracle import GUARANTEES, Txn, allows

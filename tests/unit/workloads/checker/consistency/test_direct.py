@@ -12,7 +12,8 @@ from faultlab.checker.consistency import check_consistency
 from faultlab.checker.consistency.direct import prove_sequential
 from faultlab.checker.consistency.result import Budget
 from faultlab.history import Event, HistoryError, Operation, pair_events
-from faultlab.history.synthetic import Workload, apply_to_string, generate
+
+from benchmarks.common.synthetic_histories import Workload, apply_to_string, generate
 
 pytestmark = pytest.mark.slow
 

@@ -6,8 +6,8 @@ import pytest
 
 from faultlab.checker.consistency import CONSISTENCY_MODELS, check_consistency, check_events
 from faultlab.history import Event, HistoryError, pair_events
-from faultlab.history.synthetic import Workload, apply_to_string, generate
 
+from benchmarks.common.synthetic_histories import Workload, apply_to_string, generate
 from tests.unit.workloads.checker.consistency.notation import parse
 from tests.unit.workloads.checker.consistency.oracle import GUARANTEES
 

@@ -3,7 +3,8 @@
 import pytest
 
 from faultlab.systems.leaderless.simulation import MARKS, SIMULATION
-from faultlab.systems.leaderless.staleness import DEPLOYMENTS, measure_fresh_percent
+
+from benchmarks.common.bounded_staleness import DEPLOYMENTS, measure_fresh_percent
 
 pytestmark = pytest.mark.slow
 

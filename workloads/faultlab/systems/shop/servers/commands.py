@@ -5,6 +5,7 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
+from faultlab.aliases import add_released_names
 from faultlab.contract.shop import Order
 
 LOCK_TIMEOUT_MS: Final = 1000
@@ -34,10 +35,6 @@ class TransactionResult(NamedTuple):
     def __repr__(self) -> str:
         # This text is in a simulation's trace, and so in the hashes that releases have printed.
         return f"Outcome(refusal={self.refusal!r}, rows={self.rows!r})"
-
-
-Outcome = TransactionResult
-"""The name of `TransactionResult` in the exercise files of earlier releases."""
 
 
 class Install(NamedTuple):
@@ -153,3 +150,6 @@ class Acknowledge(NamedTuple):
     """Removes a delivery from its queue. After a lost connection it has no effect."""
 
     tag: int
+
+
+add_released_names(__name__)

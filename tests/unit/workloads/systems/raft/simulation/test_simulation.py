@@ -21,8 +21,9 @@ from faultlab.systems.raft.simulation import (
     run_seed,
     simulate,
 )
-from faultlab.systems.raft.simulation.demonstrations import lease_options, lease_plan
 from faultlab.systems.raft.simulation.plan import MIN_CUT_TIMEOUTS, draw_plan
+
+from tests.unit.workloads.systems.raft.simulation.lease_drift import lease_options, lease_plan
 
 pytestmark = pytest.mark.slow
 

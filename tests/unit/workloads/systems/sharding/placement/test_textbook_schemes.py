@@ -2,7 +2,7 @@
 
 import pytest
 
-from faultlab.systems.sharding.placement.textbook_schemes import (
+from benchmarks.common.textbook_schemes import (
     LOAD_BOUND,
     SCHEMES,
     bounded_ring,

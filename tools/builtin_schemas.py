@@ -1,6 +1,6 @@
 """Writes `builtin.json`, the schemas of the built-in kinds, from Kubernetes' own OpenAPI documents.
 
-Run as `python -m faultlab_embedded.schema.generate DIRECTORY`, where DIRECTORY is `api/openapi-spec/v3` of a
+Run as `python tools/builtin_schemas.py DIRECTORY`, where DIRECTORY is `api/openapi-spec/v3` of a
 checkout of kubernetes/kubernetes at the version that `apiserver.settings` names. Only what the served kinds
 need is kept, in the form that `builtin` reads: `$ref` beside its description, int-or-string and quantities
 marked.
@@ -16,7 +16,7 @@ from typing import Any
 
 Schema = dict[str, Any]
 
-OUTPUT = Path(__file__).with_name("builtin.json")
+OUTPUT = Path(__file__).parents[1] / "embedded/faultlab_embedded/schema/builtin.json"
 REFERENCE = "#/components/schemas/"
 META = "io.k8s.apimachinery.pkg.apis.meta.v1"
 ROOTS = {

@@ -1,6 +1,6 @@
 """Writes `protobuf.json`, the protobuf field numbers of the built-in kinds, from Kubernetes' Go types.
 
-Run as `python -m faultlab_embedded.schema.generate_protobuf DIRECTORY`, where DIRECTORY is
+Run as `python tools/protobuf_fields.py DIRECTORY`, where DIRECTORY is
 `staging/src/k8s.io` of a checkout of kubernetes/kubernetes at the version that `apiserver.settings` names.
 The types' struct tags have everything: the number, the JSON name, and whether an empty value is omitted.
 `protobuf` reads the file.
@@ -14,7 +14,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-OUTPUT = Path(__file__).with_name("protobuf.json")
+OUTPUT = Path(__file__).parents[1] / "embedded/faultlab_embedded/schema/protobuf.json"
 PACKAGES = {
     "core/v1": "v1",
     "apps/v1": "apps/v1",

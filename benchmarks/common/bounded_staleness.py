@@ -9,9 +9,8 @@ from typing import NamedTuple
 
 from faultlab.runtime.hosted.protocol import Answer, MemberContext, Message, Request
 from faultlab.sim.loop import MS, Loop
-
-from .messages import DurableState, Put, Settings
-from .protocol import Node, preference_list
+from faultlab.systems.leaderless.messages import DurableState, Put, Settings
+from faultlab.systems.leaderless.protocol import Node, preference_list
 
 _KEY = b"key"
 _TRIAL_NS = 3_600_000 * MS

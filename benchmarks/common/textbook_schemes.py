@@ -19,7 +19,7 @@ from collections.abc import Callable, Sequence
 from math import ceil
 from typing import TypeAlias
 
-from .ring import build_ring, hash_to_position
+from faultlab.systems.sharding.placement.ring import build_ring, hash_to_position
 
 Scheme: TypeAlias = Callable[[Sequence[bytes], Sequence[str]], list[str]]
 

@@ -4,8 +4,7 @@ from typing import Any
 
 from faultlab.sim.action import Action
 from faultlab.sim.loop import MS
-
-from .options import ClientOptions, Options
+from faultlab.systems.raft.simulation.options import ClientOptions, Options
 
 _ELECTION_NS = 150 * MS
 

@@ -1,0 +1,1 @@
+"""Code that several benchmarks share, or that a benchmark shares with the tests."""

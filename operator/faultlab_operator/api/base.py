@@ -1,3 +1,0 @@
-"""Deprecated name of `faultlab_operator.resources.base`."""
-
-from faultlab_operator.resources.base import *  # noqa: F403

@@ -1,3 +1,0 @@
-"""Deprecated name of `faultlab_operator.resources.duration`."""
-
-from faultlab_operator.resources.duration import *  # noqa: F403

@@ -1,1 +1,0 @@
-"""Deprecated: keeps the imports of systems written for earlier releases working. See `children`."""
