@@ -34,6 +34,7 @@ from typing import Any, TypeVar
 import yaml
 from rich.console import Console
 
+from faultlab.percentiles import percentile
 from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_cli import lab
 from faultlab_cli.cluster import contexts
@@ -291,7 +292,7 @@ def demo(kube: Kube, operator: OperatorPod, namespace: str, rounds: int, out: Pa
 
 def figures(values: list[float]) -> dict[str, float]:
     ranked = sorted(values)
-    p90 = ranked[min(len(ranked) - 1, round(0.9 * (len(ranked) - 1)))]
+    p90 = percentile(ranked, 90)
     return {"median": statistics.median(ranked), "p90": p90, "max": ranked[-1], "n": len(ranked)}
 
 

@@ -13,7 +13,6 @@ import multiprocessing
 import selectors
 import shutil
 import socket
-import statistics
 import subprocess
 import sys
 import tempfile
@@ -30,6 +29,7 @@ import grpc
 import psutil
 import uvloop
 
+from faultlab.percentiles import percentile
 from faultlab_chaos.contract.http import HttpEffects, HttpMatch, HttpRule
 from faultlab_chaos.relay.client import RelayClient
 from faultlab_chaos.relay.messages import Lease, Request, Settings
@@ -240,8 +240,8 @@ def compare(
             cpu_seconds[name] += route.cpu_seconds() - before
     return {
         name: {
-            "p50_ms": statistics.median(latencies[name]),
-            "p99_ms": statistics.quantiles(latencies[name], n=100)[98],
+            "p50_ms": percentile(sorted(latencies[name]), 50),
+            "p99_ms": percentile(sorted(latencies[name]), 99),
             "per_second": answered[name] / (ROUNDS * ROUND_S),
             "cpu_us_each": cpu_seconds[name] / answered[name] * 1e6,
         }

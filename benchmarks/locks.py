@@ -35,6 +35,7 @@ from side_by_side.processes import (
 )
 from side_by_side.servers import executable
 
+from faultlab.percentiles import percentile
 from faultlab.runtime.child_cleanup import end_descendants_with_me
 
 from common.arguments import file_argument
@@ -135,7 +136,7 @@ def _uncontended(
 
 def _timing(taken: list[float]) -> Timing:
     ranked = sorted(taken)
-    return Timing(len(ranked), ranked[len(ranked) // 2] * 1000, ranked[int(len(ranked) * 0.99)] * 1000)
+    return Timing(len(ranked), percentile(ranked, 50) * 1000, percentile(ranked, 99) * 1000)
 
 
 def _contention(

@@ -31,6 +31,8 @@ from faultlab_operator.faults.network import FAULT
 from common.arguments import file_argument
 
 sys.path.append(str(Path(__file__).parents[1]))
+from faultlab.percentiles import percentile
+
 from tests.support.polling import until
 from tests.unit.chaos.network_lab import NetworkLab, interfaces
 from tests.unit.chaos.pod_lab import Node, Pod
@@ -80,12 +82,12 @@ async def accuracy(lab: NetworkLab, spec: dict[str, Any]) -> dict[str, float]:
     for _ in range(ROUNDS):
         meter.read_s()
         arrivals, sent_per_s = stream(*lab.node.pods[:2])
-        centiles = statistics.quantiles((each.transit_ms for each in arrivals), n=100)
+        transits_ms = sorted(arrival.transit_ms for arrival in arrivals)
         span_us = (arrivals[-1].received_ns - arrivals[0].received_ns) / 1000
         figures = {
             "sentPerSecond": sent_per_s,
-            "medianMs": centiles[49],
-            "p99Ms": centiles[98],
+            "medianMs": percentile(transits_ms, 50),
+            "p99Ms": percentile(transits_ms, 99),
             "lossPercent": 100 - 100 * len(arrivals) / PACKETS,
             "mbitPerSecond": len(arrivals) * IP_PACKET_BITS / span_us,
             "shaperCpuPercent": 100 * meter.read_s() * sent_per_s / PACKETS,

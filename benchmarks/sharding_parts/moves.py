@@ -21,6 +21,7 @@ from faultlab.contract.sharding import NodeSettings, Partitioning, ShardsStatus
 from faultlab.history import read_events
 from faultlab.load.recorder import HistoryRecorder
 from faultlab.load.workloads.contract import Invocation
+from faultlab.percentiles import percentile
 from faultlab.systems.sharding.placement.partition import make_initial_map
 
 from .findings import Findings
@@ -56,7 +57,7 @@ def measure(seed: int) -> Findings:
 
 def _spread(values: Sequence[float]) -> dict[str, float]:
     ranked = sorted(values)
-    return {share: ranked[int(len(ranked) * at)] for share, at in (("p50", 0.5), ("p90", 0.9), ("p99", 0.99))}
+    return {f"p{percent}": percentile(ranked, percent) for percent in (50, 90, 99)}
 
 
 def _verdicts(found: CheckResult, recorder: HistoryRecorder, p99_ms: float) -> list[Verdict]:

@@ -11,6 +11,8 @@ from collections.abc import Callable
 
 import msgspec
 
+from faultlab.percentiles import percentile
+
 from .cluster import Cluster
 from .prober import Prober, in_thread
 from .processes import BenchmarkError
@@ -28,7 +30,7 @@ class Times(msgspec.Struct, frozen=True, rename="camel"):
 
     @property
     def p50(self) -> float:
-        return sorted(self.rounds)[len(self.rounds) // 2]
+        return percentile(sorted(self.rounds), 50)
 
     @property
     def max(self) -> float:

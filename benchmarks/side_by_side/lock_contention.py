@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import msgspec
 
 from faultlab.locks import Locker, LockError, locker
+from faultlab.percentiles import percentile
 from faultlab_operator.systems.locks.throughput import compute_jain_index
 
 from .processes import BenchmarkError
@@ -76,8 +77,8 @@ def contend(url: str, clients: int, seconds: float) -> Contention:
     return Contention(
         clients,
         len(ranked) / took_s,
-        ranked[len(ranked) // 2] * 1000,
-        ranked[int(len(ranked) * 0.99)] * 1000,
+        percentile(ranked, 50) * 1000,
+        percentile(ranked, 99) * 1000,
         compute_jain_index([len(each) for each in measured]),
         (looks - done) / done if clients > 1 else 0.0,
     )

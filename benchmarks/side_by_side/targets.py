@@ -8,6 +8,8 @@ from rich import box
 from rich.console import Console
 from rich.table import Table
 
+from faultlab.percentiles import percentile
+
 from .failover import Times
 from .growth import Replay, Steady
 from .load import Round, Workload
@@ -155,7 +157,7 @@ def show_times(console: Console, times: Mapping[str, Times]) -> None:
     table = _table("what", "rounds", "p50 ms", "p90 ms", "max ms")
     for what, measured in times.items():
         ranked = sorted(measured.rounds)
-        p90 = ranked[int(len(ranked) * 0.9)]
+        p90 = percentile(ranked, 90)
         table.add_row(what, str(len(ranked)), f"{measured.p50:.0f}", f"{p90:.0f}", f"{measured.max:.0f}")
     console.print(table)
 

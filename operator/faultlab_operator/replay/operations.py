@@ -9,7 +9,7 @@ from typing import Any
 
 import msgspec
 
-from faultlab.contract.load import percentile
+from faultlab.contract.load import round_percentile
 from faultlab.contract.locks import parse_tenure_owner
 from faultlab.contract.web_ui import TICK_MS, Hold, Holds, Slice, Tick
 from faultlab.history.events import Event
@@ -40,7 +40,7 @@ class _TickCounts:
     def to_slice(self) -> Slice:
         latencies_ms = sorted(self.latencies_ms)
         return Slice(
-            **self.ended, p50_ms=percentile(latencies_ms, 0.5), p99_ms=percentile(latencies_ms, 0.99)
+            **self.ended, p50_ms=round_percentile(latencies_ms, 50), p99_ms=round_percentile(latencies_ms, 99)
         )
 
 

@@ -8,6 +8,7 @@ from typing import Final, NamedTuple
 from markupsafe import Markup
 
 from faultlab.history import Operation
+from faultlab.percentiles import percentile
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.report.svg import LinearScale, element
 from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, draw_chart, draw_value_axis
@@ -67,7 +68,7 @@ def draw_latency_charts(time_axis: TimeAxis, operations: Sequence[Operation]) ->
             time_axis, HEIGHT, f"The latency of each {kind}", axis, body, with_labels=number == 0
         )
         ok = sorted(latency_ms for operation, latency_ms in timed if operation.outcome == "ok")
-        quantiles = (ok[len(ok) // 2], ok[len(ok) * 99 // 100], ok[-1]) if ok else None
+        quantiles = (percentile(ok, 50), percentile(ok, 99), ok[-1]) if ok else None
         yield LatencyChart(kind, len(timed), len(ok), quantiles, drawing)
 
 

@@ -6,6 +6,7 @@ from typing import Final
 
 from markupsafe import Markup
 
+from faultlab.percentiles import percentile
 from faultlab_operator.common.formatting import format_quantity
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
@@ -93,7 +94,7 @@ class RequestCharts:
         """Draws the median and the maximum latency. The scale is logarithmic, because hangs are so long."""
         ordered = [sorted(column.latencies_ms) or [0.0] for column in self._columns]
         slowest = [latencies[-1] for latencies in ordered]
-        medians = [latencies[(len(latencies) - 1) // 2] for latencies in ordered]
+        medians = [percentile(latencies, 50) for latencies in ordered]
         decades = max(2, ceil(_to_decades(max(slowest, default=0.0))))
         y = LinearScale(0, decades, LATENCY_HEIGHT - BOTTOM, TOP)
         body = [

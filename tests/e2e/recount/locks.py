@@ -1,6 +1,7 @@
 """The numbers in sentences and tables about locks."""
 
 import json
+import math
 import re
 from collections import Counter
 from collections.abc import Iterator
@@ -261,7 +262,7 @@ def row_of(calls: list[Call], crowd: int, measured: range) -> list[str]:
     if not waits:
         return ["none", "", "", "", ""]
     count, rate = len(waits), len(waits) * SECOND / len(measured)
-    percentiles = [sorted(waits)[int(count * share)] for share in (0.5, 0.99)]
+    percentiles = [sorted(waits)[math.ceil(count * percent / 100) - 1] for percent in (50, 99)]
     return [
         f"{rate:.0f}" if rate >= 10 else f"{rate:.1f}",
         *(f"{ms:,.0f} ms" if ms >= 9.95 else f"{ms:.1f} ms" for ms in percentiles),

@@ -24,6 +24,7 @@ import msgspec
 
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.timeouts import Timeouts
+from faultlab.percentiles import percentile
 
 TOKEN_DIGEST: Final = "FAULTLAB_LOAD_TOKEN_SHA256"
 """The environment variable with the digest of the token that allows changing a load's addresses. Clients send
@@ -496,8 +497,8 @@ class LoadStatus(msgspec.Struct, frozen=True, rename="camel"):
         return self.monotonic_ns - self.started_at_monotonic_ns - self.setup_ns
 
 
-def percentile(sorted_values: list[float], fraction: float) -> float | None:
-    """Returns a percentile, or None for an empty list."""
+def round_percentile(sorted_values: list[float], percent: int) -> float | None:
+    """Returns a percentile to three decimal places, or None for an empty list."""
     if not sorted_values:
         return None
-    return round(sorted_values[min(int(len(sorted_values) * fraction), len(sorted_values) - 1)], 3)
+    return round(percentile(sorted_values, percent), 3)

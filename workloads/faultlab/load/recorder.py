@@ -22,7 +22,7 @@ from faultlab.contract.load import (
     LoadPace,
     LoadWindow,
     MemberOutcomes,
-    percentile,
+    round_percentile,
 )
 from faultlab.history.events import Event, EventType, encode_event
 from faultlab.history.operations import CAS_MISMATCH
@@ -206,8 +206,8 @@ class HistoryRecorder:
         return LoadPace(
             seconds,
             len(done) / seconds,
-            percentile(latencies, 0.50),
-            percentile(latencies, 0.99),
+            round_percentile(latencies, 50),
+            round_percentile(latencies, 99),
             sum(not completion.answered for completion in done) / seconds,
         )
 
@@ -228,8 +228,8 @@ class HistoryRecorder:
             ok=outcomes.count("ok"),
             fail=outcomes.count("fail"),
             info=outcomes.count("info"),
-            p50_ms=percentile(latencies, 0.50),
-            p99_ms=percentile(latencies, 0.99),
+            p50_ms=round_percentile(latencies, 50),
+            p99_ms=round_percentile(latencies, 99),
         )
 
     def report_members(self) -> dict[str, MemberOutcomes]:

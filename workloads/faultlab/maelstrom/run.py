@@ -17,6 +17,7 @@ from faultlab.maelstrom.router.network import Network
 from faultlab.maelstrom.router.services import Services
 from faultlab.maelstrom.silence import explain_silence
 from faultlab.maelstrom.workloads import WORKLOADS
+from faultlab.percentiles import percentile
 from faultlab.sim.loop import MS
 from faultlab.sim.streams import RandomStreams
 
@@ -87,7 +88,7 @@ class Run:
             self._operation_count,
             self.network.traffic,
             sum(self.network.sent_to_peers.values()),
-            Lateness(sum(late) // len(late), late[len(late) * 99 // 100], late[-1]),
+            Lateness(sum(late) // len(late), percentile(late, 99), late[-1]),
             error,
             self._remarks,
             self._host.logs,

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import pairwise
 from typing import Final, NamedTuple
 
+from faultlab.percentiles import percentile
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.steady.periods import Period
@@ -199,7 +200,7 @@ class Tally:
 
 
 def _percentile(ordered: Sequence[int], percent: int) -> int | None:
-    return ordered[-(-len(ordered) * percent // 100) - 1] if ordered else None
+    return percentile(ordered, percent) if ordered else None
 
 
 def _split_into_seconds(period: Period) -> Iterator[Window]:

@@ -6,6 +6,7 @@ from typing import Final, NamedTuple
 
 from faultlab.contract.locks import RAMP_DOWN_SHARE, RAMP_UP_SHARE, WAIT
 from faultlab.history.operations import Operation
+from faultlab.percentiles import percentile
 
 NS_PER_S: Final = 1_000_000_000
 
@@ -100,8 +101,8 @@ def measure_throughput(
     waits.sort()
     return LockThroughput(
         len(waits) * NS_PER_S / (during[1] - during[0]),
-        waits[len(waits) // 2] / 1e6,
-        waits[int(len(waits) * 0.99)] / 1e6,
+        percentile(waits, 50) / 1e6,
+        percentile(waits, 99) / 1e6,
         compute_jain_index([*grants_by_client.values(), *[0] * (clients - len(grants_by_client))]),
         wakes / len(waits),
     )

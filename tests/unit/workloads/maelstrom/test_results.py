@@ -117,7 +117,7 @@ def test_an_operation_is_drawn_at_its_start_and_at_its_latency_on_a_logarithmic_
     drawn = marks(chart.drawing, "ok") + marks(chart.drawing, "fail")
     for point, at_s, label in zip(drawn, (0, 5, 8), ("1 ms", "10 ms", "1 s"), strict=True):
         assert point == pytest.approx((AXIS.x(at_s), heights[label]), abs=0.1)
-    assert (chart.total, chart.succeeded, chart.quantiles_ms) == (3, 2, pytest.approx((10, 10, 10)))
+    assert (chart.total, chart.succeeded, chart.quantiles_ms) == (3, 2, pytest.approx((1, 10, 10)))
 
 
 def test_very_many_operations_share_marks_but_a_lone_slow_one_keeps_its_own():

@@ -9,7 +9,7 @@ from typing import Final
 
 import msgspec
 
-from faultlab.contract.load import percentile
+from faultlab.contract.load import round_percentile
 from faultlab.contract.web_ui import TICK_MS
 from faultlab.load.recorder import Completion, HistoryRecorder
 
@@ -70,8 +70,8 @@ def build_tick(end_ms: int, completions: list[Completion]) -> Tick:
     return Tick(
         end_ms,
         {name: (counts[name, 0], counts[name, 1], counts[name, 2]) for name, _ in counts},
-        percentile(latencies, 0.50),
-        percentile(latencies, 0.99),
+        round_percentile(latencies, 50),
+        round_percentile(latencies, 99),
     )
 
 

@@ -14,6 +14,7 @@ from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.clients import Client, ClientScript, Request
 from faultlab.maelstrom.workloads.base import Workload, retry_until_ok
 from faultlab.maelstrom.workloads.sets import NOTHING_INVENTED, NOTHING_LOST, GrowingSet, null_as_empty
+from faultlab.percentiles import percentile
 from faultlab.sim.loop import MS
 
 TOPOLOGY: Final = Rpc(
@@ -56,10 +57,6 @@ def build_topology(nodes: Sequence[str], topology: str) -> dict[str, list[str]]:
     return links
 
 
-def quantile(ordered: Sequence[int], share: float) -> int:
-    return ordered[min(len(ordered) - 1, math.floor(share * len(ordered)))]
-
-
 class Broadcast(Workload):
     """Each integer that one node is given must reach all others. Half of the operations are reads."""
 
@@ -95,8 +92,8 @@ class Broadcast(Workload):
             return
         yield lost._replace(
             figures=[
-                Figure("stableLatencyMedian", "Stable latency, median", quantile(latencies, 0.5), "ms"),
-                Figure("stableLatencyP95", "Stable latency, 95 %", quantile(latencies, 0.95), "ms"),
+                Figure("stableLatencyMedian", "Stable latency, median", percentile(latencies, 50), "ms"),
+                Figure("stableLatencyP95", "Stable latency, 95 %", percentile(latencies, 95), "ms"),
                 Figure("stableLatencyMax", "Stable latency, maximum", latencies[-1], "ms"),
             ]
         )
@@ -123,7 +120,7 @@ def _check_message_count(record: Record, bounds: Bounds) -> Finding:
 
 
 def _check_latency(record: Record, values: GrowingSet, latencies: Sequence[int], bounds: Bounds) -> Finding:
-    median, longest = quantile(latencies, 0.5), latencies[-1]
+    median, longest = percentile(latencies, 50), latencies[-1]
     text = (
         f"values took {median:,} ms to reach all nodes in the median and {longest:,} ms at most, where the "
         f"bounds are {bounds.median_latency_ms:,} and {bounds.max_latency_ms:,} ms"

@@ -162,8 +162,8 @@ class LockClientsProcess:
             holding=tuple(
                 Holding(number, tenure.secret[:8], tenure.token) for number, tenure in held if tenure
             ),
-            acquire_p50_ms=recorder.percentile_ms(0.5),
-            acquire_p99_ms=recorder.percentile_ms(0.99),
+            acquire_p50_ms=recorder.percentile_ms(50),
+            acquire_p99_ms=recorder.percentile_ms(99),
         )
 
     def not_ready(self) -> str | None:

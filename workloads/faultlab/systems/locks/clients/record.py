@@ -6,7 +6,7 @@ from collections import deque
 from operator import attrgetter
 from typing import Any, Final
 
-from faultlab.contract.load import LoadWindow, percentile
+from faultlab.contract.load import LoadWindow, round_percentile
 from faultlab.contract.locks import LOST
 from faultlab.history.events import Event, EventType, encode_event
 from faultlab.runtime.durations import DurationHistogram
@@ -97,12 +97,12 @@ class Recorder:
             since_ns = time.monotonic_ns() - 1_000_000_000
             ended = [outcome for at_ns, outcome in self.recent if at_ns >= since_ns]
         counts = {outcome: ended.count(outcome) for outcome in self.totals}
-        p50, p99 = self.percentile_ms(0.5), self.percentile_ms(0.99)
+        p50, p99 = self.percentile_ms(50), self.percentile_ms(99)
         return LoadWindow(len(ended), 0.0, counts["ok"], counts["fail"], counts["info"], p50, p99)
 
-    def percentile_ms(self, fraction: float) -> float | None:
+    def percentile_ms(self, percent: int) -> float | None:
         """Returns a percentile of the recent acquisition times."""
-        return percentile(sorted(self.acquired_ms), fraction)
+        return round_percentile(sorted(self.acquired_ms), percent)
 
     def _add(self, process: int, type_: Any, f: str, value: Any, at_ns: int, error: str | None) -> None:
         if len(self._events) >= MAX_EVENTS:

@@ -3,7 +3,7 @@
 from collections import Counter, defaultdict
 from typing import Final
 
-from faultlab.contract.load import percentile
+from faultlab.contract.load import round_percentile
 from faultlab.contract.load_timeline import ErrorCount
 from faultlab.contract.lock_reports import REPORT_INTERVAL_S, Call, CallOutcome
 from faultlab.contract.web_ui import TICK_MS
@@ -58,6 +58,6 @@ def _build_tick(end_ms: int, calls: list[tuple[str, Call]]) -> Tick:
     return Tick(
         end_ms,
         {pod: (counts[pod, "ok"], counts[pod, "fail"], counts[pod, "info"]) for pod, _ in counts},
-        percentile(latencies, 0.50),
-        percentile(latencies, 0.99),
+        round_percentile(latencies, 50),
+        round_percentile(latencies, 99),
     )
