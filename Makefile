@@ -23,7 +23,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .PHONY: help install images servers demo quick test unit sim parity e2e extended test-root test-arm64 soak soak-table lint format types generate lock \
-  benchmarks clean docs pictures dist recordings page page-check parity-record parity-record-kubelet golden kind-up kind-load test-kind \
+  benchmarks clean docs pictures dist recordings page page-check parity-record parity-record-kubelet golden golden-chart kind-up kind-load test-kind \
   kind-down kind-logs
 
 help: ## Show this list
@@ -132,7 +132,7 @@ generate: install ## Write the CRDs, docs/reference/, docs/metrics.md, the table
 	$(BIN)/python tools/reference_pages.py
 	$(BIN)/python tools/course_page.py
 	$(BIN)/python tools/isolation_table.py
-	@if command -v helm >/dev/null; then $(MAKE) --no-print-directory golden; fi
+	@if command -v helm >/dev/null; then $(MAKE) --no-print-directory golden-chart; fi
 
 recordings: install ## Record the lessons on real servers again: all, or LESSONS="NAME ..."; live, or FROM="DIR ..." of stored runs
 	$(BIN)/python tools/recordings.py $(LESSONS) $(if $(FROM),--from $(FROM))
@@ -205,7 +205,11 @@ kind-down: ## Delete the kind cluster
 kind-logs: ## Collect logs and states of the kind cluster in results/kind/
 	@charts/kind.sh logs
 
-golden: install ## Write the chart's golden file anew, after a change of chart or CRDs
+golden: golden-chart ## Write the golden files anew, after a change of chart, CRDs or a verdict's wording
+	FAULTLAB_UPDATE_GOLDEN=1 $(BIN)/pytest -q tests/unit/operator/judge/test_golden_stories.py
+
+# `make generate` runs only this, so that it never accepts a changed verdict unseen.
+golden-chart: install
 	FAULTLAB_UPDATE_GOLDEN=1 $(BIN)/pytest -q tests/unit/charts/test_rendering.py -k golden
 
 # cluster.py is left out: it wants a running cluster.
