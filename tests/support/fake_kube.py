@@ -5,7 +5,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from faultlab_embedded.store.patches.merge import merge
-from faultlab_operator.core import Cache, SystemClock, format_rfc3339
+from faultlab_operator.common.times import format_time
+from faultlab_operator.core import Cache, SystemClock
 from faultlab_operator.errors import NotFound
 from faultlab_operator.kube.merge import compute_merge_patch
 
@@ -65,7 +66,7 @@ class CachedKube:
             "metadata": {
                 "uid": f"uid-{version}",
                 "generation": 1,
-                "creationTimestamp": format_rfc3339(SystemClock().now()),
+                "creationTimestamp": format_time(SystemClock().now()),
                 **metadata,
                 "resourceVersion": str(version),
             },

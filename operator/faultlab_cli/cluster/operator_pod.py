@@ -22,6 +22,7 @@ from faultlab_cli.cluster.operator_route import OperatorRoute
 from faultlab_cli.cluster.refusals import INSTALL_ADVICE
 from faultlab_cli.errors import CliError
 from faultlab_cli.options import DEFAULT_LAB_NAMESPACE
+from faultlab_operator.common.readiness import is_pod_ready
 
 T = TypeVar("T")
 NAME = "faultlab-operator"
@@ -307,10 +308,7 @@ def _is_transient(error: ApiError) -> bool:
 
 
 def _is_ready(pod: Document) -> bool:
-    status = pod.get("status", {})
-    conditions = status.get("conditions", [])
-    ready = any(condition["type"] == "Ready" and condition["status"] == "True" for condition in conditions)
-    return status.get("phase") == "Running" and ready
+    return pod.get("status", {}).get("phase") == "Running" and is_pod_ready(pod)
 
 
 def _get_served_namespaces(pod: Document) -> tuple[str, ...]:

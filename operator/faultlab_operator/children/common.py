@@ -91,7 +91,7 @@ def build_http_probe(
 
 
 def build_container_resources(spec: Resources) -> Object:
-    """Returns a container's `build_container_resources` field, leaving out empty requests or limits."""
+    """Returns a container's `resources` field, leaving out empty requests or limits."""
     return {kind: amounts for kind, amounts in spec.wire().items() if amounts}
 
 

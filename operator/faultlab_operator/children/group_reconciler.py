@@ -19,12 +19,12 @@ from faultlab_operator.children.group import (
 from faultlab_operator.children.ownership import (
     get_controller_uid,
     has_leftover_volumes,
-    is_pod_ready,
     is_terminating,
 )
 from faultlab_operator.children.peer_key import PeerKeys
 from faultlab_operator.children.status_types import ConditionValue
 from faultlab_operator.children.validation_messages import describe_validation_error
+from faultlab_operator.common.readiness import is_pod_ready
 from faultlab_operator.core import Key
 from faultlab_operator.errors import BadSpec, Refused, SecretUnusable
 from faultlab_operator.kube.conditions import has_condition, set_condition
@@ -128,7 +128,7 @@ class GroupReconciler:
         pods, member = plan.role(role), _member_from_view(view, name)
         if pods.server is None:
             return member
-        pod_ready = is_pod_ready(self._services.cache.get("Pod", key.namespace, name) or {})
+        pod_ready = is_pod_ready(self._services.cache.get("Pod", key.namespace, name))
         if pods.program is None:
             return Member(name=name, role=role, reachable=pod_ready, ready=pod_ready)
         return member.model_copy(update={"ready": member.ready and pod_ready})

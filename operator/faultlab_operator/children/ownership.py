@@ -29,11 +29,3 @@ async def has_leftover_volumes(kube: "KubeClient", namespace: str, selector: dic
     """
     claims = await kube.list("PersistentVolumeClaim", namespace, selector)
     return any(is_terminating(claim) or claim["metadata"].get("ownerReferences") for claim in claims)
-
-
-def is_pod_ready(pod: Mapping[str, Any]) -> bool:
-    """Returns whether the pod's Ready condition is True."""
-    conditions = (pod.get("status") or {}).get("conditions") or ()
-    return any(
-        condition.get("type") == "Ready" and condition.get("status") == "True" for condition in conditions
-    )

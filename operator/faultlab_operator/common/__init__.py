@@ -1,1 +1,1 @@
-"""Pure helpers that systems, faults and the judge share: times, formatting and reachability."""
+"""Pure helpers that systems, faults and the judge share: times, readiness, formatting and reachability."""

@@ -11,6 +11,7 @@ from typing import Any, Final, Literal, NamedTuple
 from faultlab_operator.common.containers import get_container_status, list_container_statuses, list_containers
 from faultlab_operator.common.controllers import Pod, find_superseded_pods
 from faultlab_operator.common.masking import ManifestSecrets
+from faultlab_operator.common.readiness import get_condition, is_pod_ready
 from faultlab_operator.common.times import parse_time
 
 MAX_DETAIL_LENGTH: Final = 600
@@ -104,7 +105,7 @@ def find_pod_problem(pod: Pod) -> PodProblem | None:
     for container in list_container_statuses(pod):
         if problem := _find_container_problem(pod, container):
             return problem
-    scheduled = _get_condition(pod, "PodScheduled")
+    scheduled = get_condition(pod, "PodScheduled")
     if scheduled.get("status") == "False":
         reason, detail = scheduled.get("reason") or "Unschedulable", scheduled.get("message") or ""
         return PodProblem(pod["metadata"]["name"], reason, detail[:MAX_DETAIL_LENGTH])
@@ -119,7 +120,7 @@ def find_first_problem(pods: Sequence[Pod]) -> PodProblem | None:
 def find_permanent_problems(pods: Sequence[Pod], waiting_since: datetime, now: datetime) -> list[PodProblem]:
     """Returns the problems that waiting cannot fix. `pods` are all pods that may depend on each other."""
     pods = _filter_remaining(pods)
-    problems = [find_pod_problem(pod) for pod in pods if not _is_ready(pod)]
+    problems = [find_pod_problem(pod) for pod in pods if not is_pod_ready(pod)]
     lasting = [
         problem
         for problem in problems
@@ -186,7 +187,7 @@ def _compute_min_uptime(ended: Mapping[str, Any], healed: datetime) -> timedelta
 
 
 def find_ready_pods(pods: Sequence[Pod]) -> set[str]:
-    return {pod["metadata"]["name"] for pod in pods if _is_ready(pod)}
+    return {pod["metadata"]["name"] for pod in pods if is_pod_ready(pod)}
 
 
 def find_newly_unready(
@@ -229,8 +230,8 @@ def _find_readiness_loss_time(pod: Pod) -> datetime | None:
 
     A pod that never was Ready has a condition that is as old as its start.
     """
-    since = _get_condition(pod, "Ready").get("lastTransitionTime")
-    if not since or _is_ready(pod):
+    since = get_condition(pod, "Ready").get("lastTransitionTime")
+    if not since or is_pod_ready(pod):
         return None
     started = pod["status"].get("startTime")
     started_at = parse_time(started) if started else _get_creation_time(pod)
@@ -309,15 +310,6 @@ def _filter_remaining(pods: Sequence[Pod]) -> list[Pod]:
     return [pod for pod in live if pod["metadata"]["name"] not in old]
 
 
-def _get_condition(pod: Pod, kind: str) -> Mapping[str, Any]:
-    conditions = (pod.get("status") or {}).get("conditions") or ()
-    return next((condition for condition in conditions if condition.get("type") == kind), {})
-
-
-def _is_ready(pod: Pod) -> bool:
-    return _get_condition(pod, "Ready").get("status") == "True"
-
-
 def _get_creation_time(pod: Pod) -> datetime:
     created = pod["metadata"].get("creationTimestamp")
     return parse_time(created) if created else _LONG_AGO
@@ -325,5 +317,5 @@ def _get_creation_time(pod: Pod) -> datetime:
 
 def _get_settled_time(pod: Pod) -> datetime:
     """Returns when the pod became Ready, or when it was created if it is not Ready."""
-    since = _get_condition(pod, "Ready").get("lastTransitionTime")
-    return parse_time(since) if since and _is_ready(pod) else _get_creation_time(pod)
+    since = get_condition(pod, "Ready").get("lastTransitionTime")
+    return parse_time(since) if since and is_pod_ready(pod) else _get_creation_time(pod)

@@ -11,6 +11,7 @@ NS_PER_S = 1_000_000_000
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _MICROSECOND = timedelta(microseconds=1)
+_EXPECTED = "expected RFC 3339 such as 2026-01-31T12:00:00.000000Z"
 
 
 def format_time(timestamp: datetime) -> str:
@@ -20,9 +21,12 @@ def format_time(timestamp: datetime) -> str:
 
 def parse_time(text: str) -> datetime:
     """Parses an RFC 3339 time into UTC. Raises ValueError if the text is not a time with a zone."""
-    timestamp = msgspec.convert(text, datetime)
+    try:
+        timestamp = msgspec.convert(text, datetime)
+    except msgspec.ValidationError as error:  # Not a ValueError in older versions of msgspec.
+        raise ValueError(f"{text!r} is not a time: {_EXPECTED}") from error
     if timestamp.tzinfo is None:
-        raise ValueError(f"{text!r} has no zone: expected RFC 3339 such as 2026-01-31T12:00:00.000000Z")
+        raise ValueError(f"{text!r} has no zone: {_EXPECTED}")
     return timestamp.astimezone(UTC)
 
 

@@ -6,7 +6,7 @@ ever appears on one.
 """
 
 from faultlab_operator.core.cache import Cache
-from faultlab_operator.core.clock import Clock, SystemClock, format_rfc3339
+from faultlab_operator.core.clock import Clock, SystemClock
 from faultlab_operator.core.keys import Key
 from faultlab_operator.core.queue import Reconciler, WorkQueue
 from faultlab_operator.core.settings import Settings
@@ -19,5 +19,4 @@ __all__ = [
     "Settings",
     "SystemClock",
     "WorkQueue",
-    "format_rfc3339",
 ]

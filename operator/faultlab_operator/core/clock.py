@@ -23,13 +23,3 @@ class SystemClock:
 
     def monotonic(self) -> float:
         return time.monotonic()
-
-
-def format_rfc3339(timestamp: datetime) -> str:
-    """Formats a time in UTC with microseconds, the form that all of the lab's documents use."""
-    return timestamp.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
-
-
-def parse_rfc3339(text: str) -> datetime:
-    """Parses the output of `format_rfc3339`, and also Kubernetes' times without a fraction."""
-    return datetime.fromisoformat(text.replace("Z", "+00:00"))

@@ -9,8 +9,8 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from faultlab.contract.labels import SCENARIO
+from faultlab_operator.common.times import parse_time
 from faultlab_operator.core.cache import Object
-from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.errors import NotFound, Refused
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.errors import Refusal
@@ -113,7 +113,7 @@ class NamespaceAccess:
                     or _get_creation_time(scenario) < since
                 ):
                     return False
-        return parse_rfc3339(metadata.creation_timestamp) >= since
+        return parse_time(metadata.creation_timestamp) >= since
 
     def _get_metadata(self, namespace: str) -> Object:
         return (self._services.cache.get("Namespace", "", namespace) or {}).get("metadata") or {}
@@ -154,4 +154,4 @@ def _list_named_namespaces(fault: FaultResource) -> list[str]:
 
 
 def _get_creation_time(obj: Object) -> datetime:
-    return parse_rfc3339(obj["metadata"]["creationTimestamp"])
+    return parse_time(obj["metadata"]["creationTimestamp"])

@@ -7,9 +7,9 @@ from datetime import timedelta
 from typing import Final
 
 from faultlab.text import join_names
+from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.core.cache import Cache
-from faultlab_operator.core.clock import format_rfc3339, parse_rfc3339
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.contract import LEASE_MS, Scope
 from faultlab_operator.faults.errors import NotYet, Refusal
@@ -92,7 +92,7 @@ class ContinuityTracker:
         kind, before = FAULTS[fault.kind_name], FAULTS[fault.kind_name].touches(fault)
         fault.status = moved[0]
         if new := sorted(kind.touches(fault) - before):
-            record_onsets(fault.status, dict.fromkeys(new, format_rfc3339(services.clock.now())))
+            record_onsets(fault.status, dict.fromkeys(new, format_time(services.clock.now())))
             write.condition("Selected", True, "Followed", kind.describe(fault))
         await write.save("Followed" if new else "", f"pods were replaced: {kind.describe(fault)}")
         self._scope_at_choice[fault.id] = moved[1]
@@ -114,14 +114,14 @@ class ContinuityTracker:
         self.extend_vouched_until(fault)
         selected_at = write.since("Selected")
         assert selected_at is not None
-        sent = self._leases.first_sent(fault.id, parse_rfc3339(selected_at))
+        sent = self._leases.first_sent(fault.id, parse_time(selected_at))
         if fault.spec.triggered or not sent:
             return
         first = min(sent.values())
         # A fault between members affects a pod as soon as any other node has applied its share.
         by_node = sent if FAULTS[fault.kind_name].makes(fault) else {}
         record_onsets(
-            fault.status, {name: format_rfc3339(by_node.get(pod.node, first)) for name, pod in pods.items()}
+            fault.status, {name: format_time(by_node.get(pod.node, first)) for name, pod in pods.items()}
         )
 
     def extend_vouched_until(self, fault: FaultResource) -> None:
@@ -129,8 +129,8 @@ class ContinuityTracker:
         status, until = fault.status, self._leases.confirmed_until(fault.id)
         if until is None or status.heals_at is None:
             return
-        if status.vouched_until is None or until - parse_rfc3339(status.vouched_until) >= VOUCH_STEP:
-            status.vouched_until = format_rfc3339(min(until, parse_rfc3339(status.heals_at)))
+        if status.vouched_until is None or until - parse_time(status.vouched_until) >= VOUCH_STEP:
+            status.vouched_until = format_time(min(until, parse_time(status.heals_at)))
 
     async def note_interruption(self, fault: FaultResource, write: FaultStatusWriter) -> None:
         """Records that the fault's lease ran out, now or for a while."""
@@ -207,7 +207,7 @@ class ContinuityTracker:
             return
         if any(side.follow and side.role in LEADERSHIP_ROLES for side in fault.spec.all_sides):
             return  # The fault deliberately leaves a pod that has lost the role.
-        if since > parse_rfc3339(status.injected_at) and (
+        if since > parse_time(status.injected_at) and (
             pods := find_escaped_pods(fault, faults, services.cache, since)
         ):
             message = (

@@ -8,7 +8,8 @@ from collections.abc import Awaitable, Callable
 from datetime import datetime
 from typing import Final
 
-from faultlab_operator.core.clock import Clock, format_rfc3339, parse_rfc3339
+from faultlab_operator.common.times import format_time, parse_time
+from faultlab_operator.core.clock import Clock
 from faultlab_operator.faults.continuity import AGENT_WAIT_S
 from faultlab_operator.faults.contract import Proof
 from faultlab_operator.faults.leases import LEASE_S, Leases
@@ -32,9 +33,7 @@ def seconds_until_change(fault: FaultResource, now: datetime) -> float:
     active_time, lifted_time = spec.cycle
     since = (status.gaps[-1].ended_at or status.gaps[-1].started_at) if status.gaps else status.injected_at
     assert since is not None
-    return (lifted_time if status.lifted else active_time).seconds - (
-        now - parse_rfc3339(since)
-    ).total_seconds()
+    return (lifted_time if status.lifted else active_time).seconds - (now - parse_time(since)).total_seconds()
 
 
 class GapController:
@@ -51,7 +50,7 @@ class GapController:
         """Records a new gap in the status, and has the agents remove the fault."""
         status, nodes = fault.status, self._leases.list_nodes(fault.id)
         number = status.gaps[-1].number + 1 if status.gaps else 1
-        status.gaps = [*status.gaps, Gap(number=number, started_at=format_rfc3339(self._clock.now()))][
+        status.gaps = [*status.gaps, Gap(number=number, started_at=format_time(self._clock.now()))][
             -MAX_GAPS:
         ]
         status.vouched_until = None
@@ -69,7 +68,7 @@ class GapController:
             write.condition(
                 "Lifted", proof.holds or None, "ProbesAgree" if proof.holds else "Probing", proof.said
             )
-            age = self._clock.now() - parse_rfc3339(fault.status.gaps[-1].started_at)
+            age = self._clock.now() - parse_time(fault.status.gaps[-1].started_at)
             if not proof.holds and age.total_seconds() > LIFT_WINDOW_S:
                 write.condition("Interrupted", True, "NotLifted", f"it could not be lifted: {proof.said}")
         await write.save()
@@ -77,7 +76,7 @@ class GapController:
 
     async def put_back(self, fault: FaultResource, write: FaultStatusWriter) -> None:
         """Ends the current gap, and has the agents inject the fault again."""
-        fault.status.gaps[-1].ended_at = format_rfc3339(self._clock.now())
+        fault.status.gaps[-1].ended_at = format_time(self._clock.now())
         write.condition("Lifted", False, "Resumed", "injected again")
         write.condition("EffectObserved", None, "Probing", "injected again")
         await write.save("Resumed" if fault.status.state == "Paused" else "", "injected again")

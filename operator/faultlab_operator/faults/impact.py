@@ -7,8 +7,8 @@ from typing import Final
 
 from faultlab.contract.replacement import Replacement, SuccessorPod
 from faultlab_operator.common.containers import list_container_statuses
+from faultlab_operator.common.times import parse_time
 from faultlab_operator.core.cache import Cache, Object
-from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.errors import NotYet, Refusal
 from faultlab_operator.faults.resource import (
@@ -86,11 +86,11 @@ def find_escaped_pods(
     for _, replacement in _iter_replacements(fault, faults):
         touched = FAULTS[fault.kind_name].touches(fault)
         formerly_touched = {onset.name for onset in fault.status.onsets} - touched
-        old = [pod.name for pod in replacement.removed if parse_rfc3339(pod.removed_at) < since]
+        old = [pod.name for pod in replacement.removed if parse_time(pod.removed_at) < since]
         new = [
             pod.name
             for pod in _iter_extra_pods(fault, replacement, cache, touched | formerly_touched)
-            if pod.ready_at and parse_rfc3339(pod.ready_at) < since
+            if pod.ready_at and parse_time(pod.ready_at) < since
         ]
         located = locate_pods(
             fault, [*formerly_touched.intersection(old), *new], fault.target_namespace, cache
@@ -138,7 +138,7 @@ def record_onsets(status: FaultStatus, times: Mapping[str, str]) -> None:
         Onset(name=name, began_at=began_at) for name, began_at in sorted(times.items()) if name not in known
     ]
     status.onsets = [*status.onsets, *new][:MAX_TRACKED]
-    status.began_at = min((onset.began_at for onset in status.onsets), key=parse_rfc3339, default=None)
+    status.began_at = min((onset.began_at for onset in status.onsets), key=parse_time, default=None)
 
 
 def record_restarts(fault: FaultResource, faults: Iterable[FaultResource], cache: Cache) -> bool:

@@ -16,9 +16,9 @@ from functools import partial
 from pydantic import ValidationError
 
 from faultlab_operator.children.validation_messages import describe_validation_error
-from faultlab_operator.core import Key, format_rfc3339
+from faultlab_operator.common.times import format_time, parse_time
+from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
-from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.errors import BadSpec
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.access import NamespaceAccess, needs_check
@@ -298,7 +298,7 @@ class FaultReconciler:
     ) -> float | None:
         created = fault.status.round_started_at or fault.metadata.creation_timestamp
         if created is not None:
-            age = self._services.clock.now() - parse_rfc3339(created)
+            age = self._services.clock.now() - parse_time(created)
             if age > timedelta(seconds=SELECT_WINDOW_S):
                 await write.refuse(error.reason, f"{error}, for {SELECT_WINDOW_S:.0f} s")
                 return RETRY_S
@@ -317,8 +317,8 @@ class FaultReconciler:
         if problem:
             return await self._retry_or_give_up(write, problem)
         status = fault.status
-        status.injected_at = format_rfc3339(now)
-        status.heals_at = format_rfc3339(now + timedelta(milliseconds=fault.spec.lasts.ms))
+        status.injected_at = format_time(now)
+        status.heals_at = format_time(now + timedelta(milliseconds=fault.spec.lasts.ms))
         write.condition("Injected", True, "Applied", "every agent has applied it")
         self._continuity.note_injection(fault, write, self._locate_pods(fault))
         done = FAULTS[fault.kind_name].describe(fault, "does" if fault.spec.triggered else "done")
@@ -330,7 +330,7 @@ class FaultReconciler:
         selected_at = write.since("Selected")
         assert selected_at is not None
         window_s = INJECT_WINDOW_S + FAULTS[write.fault.kind_name].start_up_s
-        progress_at = self._leases.last_progress_at(write.fault.id, parse_rfc3339(selected_at))
+        progress_at = self._leases.last_progress_at(write.fault.id, parse_time(selected_at))
         if self._services.clock.now() - progress_at < timedelta(seconds=window_s):
             write.condition("Injected", None, "Applying", problem)
             await write.save()
@@ -357,13 +357,13 @@ class FaultReconciler:
         if proof.holds:
             self._proven[fault.id] = containers
             if status.observed_at is None:
-                status.observed_at = format_rfc3339(now)
+                status.observed_at = format_time(now)
             write.condition("EffectObserved", True, "ProbesAgree", proof.said)
             does = FAULTS[fault.kind_name].describe(fault)
             await write.save("EffectObserved", f"probes prove that it {does}")
             return self._next_pass_in(fault)
         trying_since = write.since("EffectObserved") or status.injected_at
-        trying = now - parse_rfc3339(trying_since) < timedelta(seconds=PROVE_WINDOW_S)
+        trying = now - parse_time(trying_since) < timedelta(seconds=PROVE_WINDOW_S)
         if proof.pending:
             write.condition("EffectObserved", None, "AwaitingTraffic", proof.said)
             await write.save()
@@ -438,7 +438,7 @@ class FaultReconciler:
             return False
         if not status.injected_at or not status.healed_at:
             return bool(status.injected_at)
-        since_heal = self._services.clock.now() - parse_rfc3339(status.healed_at)
+        since_heal = self._services.clock.now() - parse_time(status.healed_at)
         return since_heal.total_seconds() < FAULTS[fault.kind_name].aftermath_s
 
     async def _report_restarts(self, fault: FaultResource, write: FaultStatusWriter) -> None:
@@ -482,7 +482,7 @@ class FaultReconciler:
         fault.status = status
         if not fault.spec.triggered:
             record_onsets(
-                status, dict.fromkeys(self._locate_pods(fault), format_rfc3339(self._services.clock.now()))
+                status, dict.fromkeys(self._locate_pods(fault), format_time(self._services.clock.now()))
             )
         does = FAULTS[fault.kind_name].describe(fault)
         write.condition("Selected", True, "Followed", does)
@@ -508,7 +508,7 @@ class FaultReconciler:
         last_at = self._looked_up_at.setdefault(fault.id, clock.monotonic())
         if look_up is not None and clock.monotonic() - last_at >= LOOK_UP_EVERY_S:
             assert fault.status.heals_at is not None
-            left_s = (parse_rfc3339(fault.status.heals_at) - clock.now()).total_seconds()
+            left_s = (parse_time(fault.status.heals_at) - clock.now()).total_seconds()
             with contextlib.suppress(NotYet, Refusal, TimeoutError):
                 async with asyncio.timeout(left_s):  # A silent name server must not delay the heal.
                     scope = find_scope(fault, self._services.cache)
@@ -531,7 +531,7 @@ class FaultReconciler:
             await self._measure(fault, write)
         await self._continuity.note_early_end(fault, write, nodes)
         status = fault.status
-        status.healed_at = format_rfc3339(clock.now())
+        status.healed_at = format_time(clock.now())
         status.vouched_until = None
         if not status.injected_at:
             write.condition("Injected", False, "Cancelled", "ended before it was injected")
@@ -546,11 +546,11 @@ class FaultReconciler:
         proof = await self._probe(fault, active=False)
         now = self._services.clock.now()
         if proof.holds:
-            status.heal_verified_at = format_rfc3339(now)
+            status.heal_verified_at = format_time(now)
             write.condition("HealVerified", True, "ProbesAgree", proof.said)
             await write.save("HealVerified", f"probes prove the heal of {status.shown}")
             return 0.0 if awaits_round(fault) else None
-        given_up = now - parse_rfc3339(status.healed_at) > timedelta(seconds=VERIFY_WINDOW_S)
+        given_up = now - parse_time(status.healed_at) > timedelta(seconds=VERIFY_WINDOW_S)
         write.condition("HealVerified", False if given_up else None, "ProbesDisagree", proof.said)
         await write.save(*(("HealNotVerified", proof.said) if given_up else ()), warning=given_up)
         return None if given_up else FAST_POLL_S
@@ -568,7 +568,7 @@ class FaultReconciler:
         assert fault.status.heals_at is not None
         now = self._services.clock.now()
         remaining_s = min(
-            (parse_rfc3339(fault.status.heals_at) - now).total_seconds(), seconds_until_change(fault, now)
+            (parse_time(fault.status.heals_at) - now).total_seconds(), seconds_until_change(fault, now)
         )
         return max(0.0, min(remaining_s, FOLLOW_POLL_S if fault.spec.follows else ACTIVE_POLL_S))
 

@@ -5,7 +5,7 @@ from typing import Final
 
 from cronsim import CronSim, CronSimError
 
-from faultlab_operator.core.clock import format_rfc3339, parse_rfc3339
+from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.resource import MAX_ROUNDS, FaultResource, Round
 from faultlab_operator.faults.state import is_heal_requested
@@ -62,13 +62,13 @@ def advance(fault: FaultResource, now: datetime) -> float | None:
         fault.status.next_at = None
         return None
     if due > now:
-        fault.status.next_at = format_rfc3339(due)
+        fault.status.next_at = format_time(due)
         return (due - now).total_seconds()
     before = fault.status
     finished = [Round.model_validate(before.wire())] if before.round else []
     fault.status = type(before)(
         round=(before.round or 0) + 1,
-        round_started_at=format_rfc3339(now),
+        round_started_at=format_time(now),
         rounds=[*before.rounds, *finished][-MAX_ROUNDS:],
         seed=None if before.seed is None else before.seed + 1,
     )
@@ -77,13 +77,13 @@ def advance(fault: FaultResource, now: datetime) -> float | None:
 
 def _compute_due_time(fault: FaultResource, now: datetime) -> datetime:
     spec, status = fault.spec, fault.status
-    if status.next_at and now - parse_rfc3339(status.next_at) <= STARTING_DEADLINE:
-        return parse_rfc3339(status.next_at)
+    if status.next_at and now - parse_time(status.next_at) <= STARTING_DEADLINE:
+        return parse_time(status.next_at)
     earliest = now
     if spec.repeat is not None and status.round:
-        ended = parse_rfc3339(status.healed_at) if status.healed_at else now
+        ended = parse_time(status.healed_at) if status.healed_at else now
         earliest = max(now, ended + timedelta(milliseconds=spec.repeat.gap.ms))
     if spec.schedule is None:
         return earliest
     created = fault.metadata.creation_timestamp
-    return compute_next_time(spec.schedule, earliest, parse_rfc3339(created) if created else now)
+    return compute_next_time(spec.schedule, earliest, parse_time(created) if created else now)

@@ -11,8 +11,8 @@ from typing import Any
 from pydantic import ValidationError
 
 from faultlab_chaos.contract.wire import AnyInjection
+from faultlab_operator.common.times import parse_time
 from faultlab_operator.core.cache import Cache, Object
-from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.leases import InjectionsByNode
 from faultlab_operator.faults.pods import PodLocation
@@ -70,7 +70,7 @@ class FaultIndex:
 def seconds_until_begin(fault: FaultResource, now: datetime) -> float:
     """Returns the seconds until the time in the annotation BEGIN_AT, or 0 without a valid one."""
     try:
-        return (parse_rfc3339(fault.metadata.annotations[BEGIN_AT]) - now).total_seconds()
+        return (parse_time(fault.metadata.annotations[BEGIN_AT]) - now).total_seconds()
     except (KeyError, ValueError, TypeError):
         return 0.0
 
@@ -113,7 +113,7 @@ def is_wanted(fault: FaultResource, now: datetime) -> bool:
     status = fault.status
     if is_finished(fault) or not status.is_true("Selected") or fault.spec.dry_run or is_heal_requested(fault):
         return False
-    return not status.heals_at or now < parse_rfc3339(status.heals_at)
+    return not status.heals_at or now < parse_time(status.heals_at)
 
 
 def compute_wanted(

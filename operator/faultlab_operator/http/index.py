@@ -11,7 +11,7 @@ from pydantic import ValidationError
 
 from faultlab.contract.run import LiveView, RunSummary, find_leader
 from faultlab.text import format_count
-from faultlab_operator.core.clock import parse_rfc3339
+from faultlab_operator.common.times import parse_time
 from faultlab_operator.http.live import LiveViews
 from faultlab_operator.http.masked_scenarios import MaskedScenarios
 from faultlab_operator.http.shell import render_html_page
@@ -134,11 +134,11 @@ def _format_reason(run: RunSummary) -> str:
 
 
 def _format_timing(run: RunSummary, now: datetime) -> str:
-    began = parse_rfc3339(run.started_at)
+    began = parse_time(run.started_at)
     ago = _format_age((now - began).total_seconds())
     if run.ended_at is None:
         return ago
-    return f"{ago}, took {max((parse_rfc3339(run.ended_at) - began).total_seconds(), 0):.0f} s"
+    return f"{ago}, took {max((parse_time(run.ended_at) - began).total_seconds(), 0):.0f} s"
 
 
 def _format_age(seconds: float) -> str:

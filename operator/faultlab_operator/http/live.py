@@ -8,7 +8,7 @@ import msgspec
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.run import CutEdge, LiveView, MemberView, PhaseRecord, RunEvent
 from faultlab.contract.wording import add_missing_weight
-from faultlab_operator.core.clock import parse_rfc3339
+from faultlab_operator.common.times import parse_time
 from faultlab_operator.faults.state import is_wanted, parse_fault
 from faultlab_operator.runs.record import EVENTS_FILE
 from faultlab_operator.runs.store import RunStore
@@ -83,8 +83,8 @@ class LiveViews:
         if scenario.status.started_at is None:
             return 0
         ended = scenario.status.ended_at
-        until = parse_rfc3339(ended) if ended is not None else self._services.clock.now()
-        return int((until - parse_rfc3339(scenario.status.started_at)).total_seconds() * 1000)
+        until = parse_time(ended) if ended is not None else self._services.clock.now()
+        return int((until - parse_time(scenario.status.started_at)).total_seconds() * 1000)
 
     def _list_members(self, scenario: Scenario) -> tuple[MemberView, ...]:
         hub = self._services.members

@@ -3,7 +3,7 @@
 from datetime import datetime
 
 from faultlab.masking import mask_text
-from faultlab_operator.core.clock import format_rfc3339
+from faultlab_operator.common.times import format_time
 from faultlab_operator.resources.base import Condition
 
 
@@ -24,9 +24,7 @@ def set_condition(
     """
     text = {True: "True", False: "False", None: "Unknown"}[status]
     before = next((condition for condition in conditions if condition.type == kind), None)
-    since = (
-        before.last_transition_time if before is not None and before.status == text else format_rfc3339(now)
-    )
+    since = before.last_transition_time if before is not None and before.status == text else format_time(now)
     new = Condition(
         type=kind,
         status=text,  # type: ignore[arg-type]

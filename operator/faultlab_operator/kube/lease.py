@@ -5,7 +5,8 @@ import logging
 from contextlib import suppress
 from typing import Any, Final, NoReturn
 
-from faultlab_operator.core.clock import Clock, format_rfc3339
+from faultlab_operator.common.times import format_time
+from faultlab_operator.core.clock import Clock
 from faultlab_operator.core.leader import POLL_S, RENEW_S, Election, LeaseRecord
 from faultlab_operator.errors import Conflict, KubeError, LeadershipLost, NotFound
 from faultlab_operator.kube.client import KubeClient
@@ -46,7 +47,7 @@ class LeaderLock:
                 await self._read()
                 wait_s = self._election.compute_wait_s(self._clock.monotonic())
                 if wait_s == 0:
-                    await self._write(self._election.build_claim(format_rfc3339(self._clock.now())))
+                    await self._write(self._election.build_claim(format_time(self._clock.now())))
                     continue
                 self._log_once(f"waiting for the leader lock: {self._describe_holder()} holds it")
                 await asyncio.sleep(min(wait_s, POLL_S))
@@ -91,7 +92,7 @@ class LeaderLock:
 
         If the write fails, the lock just expires.
         """
-        record = self._election.build_release(format_rfc3339(self._clock.now()))
+        record = self._election.build_release(format_time(self._clock.now()))
         if record is None or not self.is_held:
             return
         try:
@@ -107,7 +108,7 @@ class LeaderLock:
         A renewal without a response may have been accepted too. The next renewal then conflicts.
         """
         try:
-            await self._write(self._election.build_claim(format_rfc3339(self._clock.now())))
+            await self._write(self._election.build_claim(format_time(self._clock.now())))
             return True
         except (Conflict, NotFound):
             with suppress(KubeError, TimeoutError):

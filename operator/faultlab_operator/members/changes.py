@@ -6,14 +6,14 @@ times come with the statuses.
 """
 
 from collections.abc import Iterator
-from datetime import UTC, datetime, timedelta
+from datetime import datetime, timedelta
 from typing import Final, NamedTuple
 
 import msgspec
 
 from faultlab.contract.facts.common import ShardElection
 from faultlab.contract.member import MemberEvent, MemberStatus, Weight
-from faultlab_operator.core.clock import format_rfc3339, parse_rfc3339
+from faultlab_operator.common.times import format_time, parse_time
 
 START_TOLERANCE: Final = timedelta(seconds=2)
 """Some servers give their uptime in whole seconds, so their start time varies a little from poll to poll.
@@ -51,7 +51,7 @@ class ChangeDetector:
         timed_changes: list[tuple[_Change, datetime]] = []
         if before is None or restarted:
             self._started, self._next_id = started, 1
-            self._incarnation = format_rfc3339(started or now)
+            self._incarnation = format_time(started or now)
             if restarted:
                 description = "started again"
             else:
@@ -76,7 +76,7 @@ class ChangeDetector:
             member=status.member,
             type=change.type,
             term=status.term,
-            wall_time=format_rfc3339(at),
+            wall_time=format_time(at),
             monotonic_ns=monotonic_ns,
             incarnation=self._incarnation,
             role=status.role,
@@ -156,6 +156,6 @@ def _add_article(role: str) -> str:
 
 def _parse_time_or_none(text: str) -> datetime | None:
     try:
-        return parse_rfc3339(text).astimezone(UTC)
+        return parse_time(text)
     except ValueError:
         return None

@@ -18,7 +18,7 @@ from faultlab.contract.addresses import url_host
 from faultlab.contract.member import MemberEvent, MemberStatus
 from faultlab.contract.ports import ADMIN_PORT
 from faultlab.contract.run import MemberView
-from faultlab_operator.core.clock import format_rfc3339
+from faultlab_operator.common.times import format_time
 from faultlab_operator.errors import MemberUnreachable
 from faultlab_operator.members.changes import ChangeDetector
 from faultlab_operator.members.stream import stream_member_events
@@ -222,7 +222,7 @@ class MemberFollower:
         self._last_event = (event.incarnation, event.id)
         self._last_started_at = started_at
         # A member's clock may be ahead, but an event cannot be later than its arrival.
-        now = format_rfc3339(datetime.now(UTC))
+        now = format_time(datetime.now(UTC))
         self._on_event(msgspec.structs.replace(event, wall_time=min(event.wall_time, now)))
         if event.weight != "checkpoint":
             self.poll_now()

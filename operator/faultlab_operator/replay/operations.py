@@ -17,13 +17,13 @@ from faultlab.history.operations import NEMESIS
 from faultlab.history.progress import report_progress
 from faultlab.history.reading import read_events
 from faultlab.history.source import DECOMPRESSION_ERRORS
+from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.steady.requests import RequestClassifier
 from faultlab_operator.runs.decoding import decode_stored
 from faultlab_operator.runs.limits import is_long
 from faultlab_operator.runs.record import replace_file
 
 CACHE_FILE = "ticks.json.gz"
-_NS_PER_MS = 1_000_000
 _BATCH_SIZE = 500
 _MAX_HANDOVERS = 24
 """How many changes of holder per tick are shown at their exact time. Further ones are sampled."""
@@ -136,14 +136,14 @@ class _TickBuilder:
     def advance(self, events: Iterable[Event]) -> Iterator[Tick | Holds]:
         """Yields the ticks that end before the last of the events, and the changes of holder."""
         due, requests, system = self._due, self._requests, self._system
-        end_ns = (self._end_ms - self._since_ms) * _NS_PER_MS
+        end_ns = (self._end_ms - self._since_ms) * NS_PER_MS
         for event in events:
             process, now = event.process, event.time
             if process == NEMESIS:
                 continue
             while now >= end_ns:
                 yield from self._next_tick()
-                end_ns += TICK_MS * _NS_PER_MS
+                end_ns += TICK_MS * NS_PER_MS
             if event.type == "invoke":
                 due[process] = now if event.intended is None or now < event.intended else event.intended
             elif process in due:
@@ -151,14 +151,14 @@ class _TickBuilder:
                 outcome = event.type if requests is None else requests.classify_completion(event, latency_ns)
                 self._counts.ended[outcome] += 1
                 if outcome == "ok":
-                    self._counts.latencies_ms.append(latency_ns / _NS_PER_MS)
+                    self._counts.latencies_ms.append(latency_ns / NS_PER_MS)
             if system is None:
                 continue
             _update_tenures(self._held, event, self._since_ms)
             if self._counts.handovers < _MAX_HANDOVERS and self._last_emitted != tuple(self._held.values()):
                 self._counts.handovers += 1
                 self._last_emitted = tuple(self._held.values())
-                yield Holds(self._since_ms + now // _NS_PER_MS, system, self._last_emitted)
+                yield Holds(self._since_ms + now // NS_PER_MS, system, self._last_emitted)
 
     def finish(self) -> Iterator[Tick | Holds]:
         """Yields the last tick, after which nobody holds a lock."""
@@ -191,5 +191,5 @@ def _update_tenures(held: dict[tuple[str, str], Hold], event: Event, since_ms: i
     elif event.type == "ok":
         client = parse_tenure_owner(tenure_key[1])[1]
         token = value[1] if len(value) > 1 else None
-        acquired_ms = since_ms + event.time // _NS_PER_MS
+        acquired_ms = since_ms + event.time // NS_PER_MS
         held[tenure_key] = Hold(event.key, event.member or "", client, token, acquired_ms=acquired_ms)

@@ -12,7 +12,8 @@ from typing import Any
 
 from faultlab.contract.labels import SCENARIO, SYSTEM_KIND, SYSTEM_NAME
 from faultlab.contract.load import LoadOffer
-from faultlab_operator.core import Key, format_rfc3339
+from faultlab_operator.common.times import format_time
+from faultlab_operator.core import Key
 from faultlab_operator.errors import KubeError, NotFound, StorageError
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.state import BEGIN_AT, HEAL_NOW
@@ -183,7 +184,7 @@ class KubernetesEnvironment:
                 if duration := self._run.fault_durations.setdefault(name, duration):
                     manifest["spec"]["duration"] = duration
                 if begins_at is not None:
-                    manifest["metadata"]["annotations"] = {BEGIN_AT: format_rfc3339(begins_at)}
+                    manifest["metadata"]["annotations"] = {BEGIN_AT: format_time(begins_at)}
                 await self._apply_owned(manifest["kind"], manifest)
             case CheckRecovery(index):
                 await self._check_recovery(index)

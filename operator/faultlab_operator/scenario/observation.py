@@ -6,6 +6,7 @@ from typing import Any, Final, NamedTuple
 
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.run import FaultGap, FaultRecord
+from faultlab_operator.common.readiness import get_condition
 from faultlab_operator.core import Cache, Key
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.resource import FaultResource
@@ -68,7 +69,7 @@ def observe_load(scenario: Scenario, cache: Cache, status: LoadStatus | None) ->
     if owner == "leftover":
         return ObservedLoad()
     resource = obj.get("status") or {}
-    failed, ready = "", _get_condition(obj, "Ready")
+    failed, ready = "", get_condition(obj, "Ready")
     if resource.get("phase") == "Failed":
         failed = ready.get("message") or "see the load pod's log"
     elif status is not None and status.phase == "failed":
@@ -232,14 +233,9 @@ def _observe_external_system(scenario: Scenario, key: Key, cache: Cache) -> Obse
 
 
 def _observe_readiness(obj: Mapping[str, Any]) -> ObservedSystem:
-    ready = _get_condition(obj, "Ready")
+    ready = get_condition(obj, "Ready")
     is_ready = ready.get("status") == "True"
     generation = obj["metadata"].get("generation")
     if is_ready and generation is not None and (ready.get("observedGeneration") or generation) < generation:
         return ObservedSystem(exists=True, message="its latest change has not been reconciled yet")
     return ObservedSystem(exists=True, ready=is_ready, message=ready.get("message") or "")
-
-
-def _get_condition(obj: Mapping[str, Any], kind: str) -> Mapping[str, Any]:
-    conditions = (obj.get("status") or {}).get("conditions") or ()
-    return next((condition for condition in conditions if condition["type"] == kind), {})

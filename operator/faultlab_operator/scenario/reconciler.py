@@ -15,7 +15,8 @@ from faultlab.contract.run import VerdictDocument
 from faultlab.masking import Masker
 from faultlab_operator.children.validation_messages import describe_validation_error
 from faultlab_operator.common.masking import ManifestSecrets
-from faultlab_operator.core import Key, format_rfc3339
+from faultlab_operator.common.times import format_time
+from faultlab_operator.core import Key
 from faultlab_operator.errors import BadSpec, OperatorError, StorageError
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.kube.conditions import set_condition
@@ -94,7 +95,7 @@ class ScenarioReconciler:
         step = plan(scenario.metadata.name, scenario.spec, before, observed, self._services.clock.now())
         problem = await self._perform(environment, step)
         step = replace(step, progress=_mask_progress(step.progress, run.secrets.masker))
-        now = format_rfc3339(self._services.clock.now())
+        now = format_time(self._services.clock.now())
         record_step(run.recorder, scenario, before, step.progress, observed, now)
         if step.progress.phase == "Fault" and (new := record_warnings(run.recorder, scenario, observed, now)):
             status.warnings = list(dict.fromkeys([*(status.warnings or ()), *new]))[:MAX_WARNINGS]

@@ -8,13 +8,14 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from faultlab.text import join_names
-from faultlab_operator.children.ownership import is_pod_ready, is_terminating
+from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.common.containers import list_container_statuses
 from faultlab_operator.common.formatting import join_names_with_was
 from faultlab_operator.common.pod_problems import find_pod_problem
+from faultlab_operator.common.readiness import is_pod_ready
+from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.core.cache import Object
-from faultlab_operator.core.clock import format_rfc3339, parse_rfc3339
 from faultlab_operator.faults.contract import Proof
 from faultlab_operator.faults.pod.resource import (
     MAX_PODS,
@@ -43,12 +44,12 @@ def observe(status: PodFaultStatus, pods: Sequence[Object], now: datetime, earli
     for old in status.pods:
         pod = by_uid.get(old.uid)
         if pod is None:
-            old.removed_at = old.removed_at or format_rfc3339(earliest)
-            old.gone_at = old.gone_at or format_rfc3339(now)
+            old.removed_at = old.removed_at or format_time(earliest)
+            old.gone_at = old.gone_at or format_time(now)
         elif is_terminating(pod):
-            old.removed_at = old.removed_at or format_rfc3339(earliest)
+            old.removed_at = old.removed_at or format_time(earliest)
             grace = timedelta(seconds=pod["metadata"].get("deletionGracePeriodSeconds") or 0)
-            old.grace_ends_at = format_rfc3339(parse_rfc3339(old.removed_at) + grace)
+            old.grace_ends_at = format_time(parse_time(old.removed_at) + grace)
     known = {successor.uid: successor for successor in status.successors}
     successors: list[Successor] = []
     for workload in status.workloads:
@@ -56,7 +57,7 @@ def observe(status: PodFaultStatus, pods: Sequence[Object], now: datetime, earli
         for uid, pod in by_uid.items():
             failed = (pod.get("status") or {}).get("phase") == "Failed"
             if uid not in before and belongs_to(pod, workload) and not is_terminating(pod) and not failed:
-                successors.append(_make_successor(pod, workload, known.get(uid), format_rfc3339(now)))
+                successors.append(_make_successor(pod, workload, known.get(uid), format_time(now)))
     status.successors = successors[:MAX_PODS]
 
 
@@ -87,12 +88,12 @@ def compute_deadline(fault: PodFault) -> datetime:
     """Returns when the lab stops waiting: `duration` after the last old pod has gone, or should have gone."""
     assert fault.status.injected_at is not None
     duration = timedelta(milliseconds=fault.spec.duration.ms)
-    ends = [parse_rfc3339(fault.status.injected_at) + duration]
+    ends = [parse_time(fault.status.injected_at) + duration]
     for pod in fault.status.pods:
         if pod.gone_at:
-            ends.append(parse_rfc3339(pod.gone_at) + duration)
+            ends.append(parse_time(pod.gone_at) + duration)
         elif pod.removed_at:
-            ends.append(parse_rfc3339(pod.grace_ends_at or pod.removed_at) + max(duration, KUBELET_DELAY))
+            ends.append(parse_time(pod.grace_ends_at or pod.removed_at) + max(duration, KUBELET_DELAY))
     return max(ends)
 
 
@@ -150,7 +151,7 @@ def find_unready(status: PodFaultStatus, workload: Workload) -> list[Unready]:
 def is_replaced(status: PodFaultStatus, now: datetime) -> bool:
     """Returns whether all old pods have been gone, and their successors Ready, for at least `STABLE_FOR`."""
     times = [*(pod.gone_at for pod in status.pods), *(pod.ready_at for pod in status.successors)]
-    stable = all(time is not None and now - parse_rfc3339(time) >= STABLE_FOR for time in times)
+    stable = all(time is not None and now - parse_time(time) >= STABLE_FOR for time in times)
     return stable and not any(find_unready(status, workload) for workload in status.workloads)
 
 

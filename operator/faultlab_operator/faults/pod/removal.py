@@ -10,8 +10,9 @@ from typing import TYPE_CHECKING, Final
 
 from faultlab.text import join_names
 from faultlab_operator.common.formatting import join_names_with_was
+from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.common.workloads import abbreviate_names
-from faultlab_operator.core.clock import Clock, format_rfc3339, parse_rfc3339
+from faultlab_operator.core.clock import Clock
 from faultlab_operator.errors import KubeError, NotFound, Unavailable
 from faultlab_operator.faults.contract import ApiPass, StatusWriter
 from faultlab_operator.faults.pod import progress
@@ -46,7 +47,7 @@ async def step(fault: PodFault, context: ApiPass) -> float | None:
     end_time = progress.compute_deadline(fault)
     if context.ending:
         end_time = min(
-            end_time, now + LAST_WAIT, parse_rfc3339(status.heals_at) if status.heals_at else end_time
+            end_time, now + LAST_WAIT, parse_time(status.heals_at) if status.heals_at else end_time
         )
     if fault.spec.paused and fault.scenario:
         write.condition("Interrupted", True, "Paused", "somebody paused it during the run")
@@ -54,7 +55,7 @@ async def step(fault: PodFault, context: ApiPass) -> float | None:
     if protected and now < end_time and not context.ending and not fault.spec.paused:
         await _evict_again(fault, context)
         end_time = progress.compute_deadline(fault)
-    status.heals_at = format_rfc3339(end_time)
+    status.heals_at = format_time(end_time)
     _record_onsets(fault)
     await _prove(fault, write, now, final=now >= end_time and not context.ending)
     nothing_removed = context.ending and len(protected) == len(status.pods)
@@ -69,7 +70,7 @@ async def step(fault: PodFault, context: ApiPass) -> float | None:
 def _get_selected_at(write: StatusWriter) -> datetime:
     since = write.since("Selected")
     assert since is not None
-    return parse_rfc3339(since)
+    return parse_time(since)
 
 
 async def _inject(fault: PodFault, context: ApiPass) -> float | None:
@@ -91,8 +92,8 @@ async def _inject(fault: PodFault, context: ApiPass) -> float | None:
         status.message = problem[:1024]
         await write.save("InjectionFailed", problem, warning=True)
         return None
-    status.injected_at = format_rfc3339(context.clock.now())
-    status.heals_at = format_rfc3339(progress.compute_deadline(fault))
+    status.injected_at = format_time(context.clock.now())
+    status.heals_at = format_time(progress.compute_deadline(fault))
     _record_onsets(fault)
     write.condition("Injected", True, "Applied", "the API server has answered every request")
     await write.save("Injected", status.does or "")
@@ -102,7 +103,7 @@ async def _inject(fault: PodFault, context: ApiPass) -> float | None:
 async def _send_requests(fault: PodFault, context: ApiPass) -> None:
     """Asks the API server to delete, evict or restart. Raises KubeError."""
     status = fault.status
-    status.began_at = status.began_at or format_rfc3339(context.clock.now())
+    status.began_at = status.began_at or format_time(context.clock.now())
     waiting = [pod for pod in status.pods if not pod.removed_at]
     if fault.spec.action == "restart":
         for workload in status.workloads:
@@ -119,14 +120,14 @@ async def _send_requests(fault: PodFault, context: ApiPass) -> None:
 
 
 async def _delete(kube: "KubeClient", clock: Clock, fault: PodFault, pod: OldPod) -> None:
-    requested_at = format_rfc3339(clock.now())
+    requested_at = format_time(clock.now())
     grace = fault.spec.grace_seconds
     await kube.delete("Pod", fault.target_namespace, pod.name, uid=pod.uid, grace_seconds=grace)
     pod.removed_at = requested_at
 
 
 async def _evict(kube: "KubeClient", clock: Clock, fault: PodFault, pod: OldPod) -> None:
-    requested_at = format_rfc3339(clock.now())
+    requested_at = format_time(clock.now())
     grace = fault.spec.grace_seconds
     budget = await kube.evict(fault.target_namespace, pod.name, uid=pod.uid, grace_seconds=grace)
     if budget is None:
@@ -152,7 +153,7 @@ async def _restart(kube: "KubeClient", namespace: str, workload: Workload, at: d
     manifest = await kube.get(workload.kind, namespace, workload.name)
     if get_last_restart(manifest) != workload.last_restart:
         return  # It has been restarted since the choice, and once is enough.
-    template = {"metadata": {"annotations": {RESTARTED_AT: format_rfc3339(at)}}}
+    template = {"metadata": {"annotations": {RESTARTED_AT: format_time(at)}}}
     patch = {"metadata": {"uid": workload.uid}, "spec": {"template": template}}
     await kube.patch(workload.kind, namespace, workload.name, patch)
 
@@ -162,7 +163,7 @@ def _record_onsets(fault: PodFault) -> None:
     onsets = [Onset(name=pod.name[:63], began_at=pod.removed_at) for pod in status.pods if pod.removed_at]
     status.onsets = onsets[:MAX_TRACKED]
     times = filter(None, (status.began_at, *(onset.began_at for onset in onsets)))
-    status.began_at = min(times, key=parse_rfc3339, default=None)
+    status.began_at = min(times, key=parse_time, default=None)
 
 
 async def _prove(fault: PodFault, write: StatusWriter, now: datetime, *, final: bool) -> None:
@@ -171,7 +172,7 @@ async def _prove(fault: PodFault, write: StatusWriter, now: datetime, *, final: 
         write.condition("EffectObserved", True, "ApiAgrees", proof.said)
         status.measured = proof.said[:1024]
         if status.observed_at is None:
-            status.observed_at = format_rfc3339(now)
+            status.observed_at = format_time(now)
             await write.save("EffectObserved", proof.said)
     elif status.observed_at is None:
         write.condition("EffectObserved", False if final else None, "PodNotGone", proof.said)
@@ -186,7 +187,7 @@ async def _finish(fault: PodFault, context: ApiPass, now: datetime) -> None:
         if found and (found[0].pod or await _wants_more_pods(context.kube, fault, workload)):
             lacking += found
     remaining = [pod.name for pod in status.pods if not pod.gone_at and not pod.protected]
-    status.healed_at = format_rfc3339(now)
+    status.healed_at = format_time(now)
     if not lacking and not remaining:
         status.heal_verified_at = status.healed_at
         ready = abbreviate_names([pod.name for pod in status.successors])

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from faultlab_chaos.contract.wire import AnyInjection, InjectionState, PodRef, ProcessInjection
-from faultlab_operator.core.clock import format_rfc3339, parse_rfc3339
+from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.faults.contract import LEASE_MS, Proof, Scope, Verb
 from faultlab_operator.faults.errors import AgentError, Refusal
 from faultlab_operator.faults.pods import PodLocation
@@ -41,7 +41,7 @@ def choose(fault: ProcessFault, scope: Scope, others: tuple[ProcessFault, ...]) 
         found = [(name, scope.pods[name]) for name in status.targets if name in scope.pods]
         chosen = [Victim(name=name, container=pod.ref.container_id, node=pod.node) for name, pod in found]
         if chosen and chosen != status.killed:
-            status.killed, status.killed_at = chosen, format_rfc3339(now)
+            status.killed, status.killed_at = chosen, format_time(now)
 
 
 def _is_kill_due(fault: ProcessFault, now: datetime) -> bool:
@@ -49,7 +49,7 @@ def _is_kill_due(fault: ProcessFault, now: datetime) -> bool:
     last, every = fault.status.killed_at, fault.spec.every
     if last is None:
         return True
-    return every is not None and (now - parse_rfc3339(last)).total_seconds() >= every.seconds
+    return every is not None and (now - parse_time(last)).total_seconds() >= every.seconds
 
 
 def verb_for(fault: ProcessFault) -> Verb:
@@ -127,7 +127,7 @@ def _delays_restart(fault: ProcessFault, now: datetime) -> bool:
     if status.injected_at is None:
         return True  # It is being killed.
     times = (status.killed_at, status.injected_at, *(onset.began_at for onset in status.onsets))
-    return (now - max(map(parse_rfc3339, times))).total_seconds() < after.seconds
+    return (now - max(map(parse_time, times))).total_seconds() < after.seconds
 
 
 async def prove(agents: "Agents", fault: ProcessFault, scope: Scope, active: bool) -> Proof:

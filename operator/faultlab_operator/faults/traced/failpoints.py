@@ -8,7 +8,7 @@ from pydantic import Field
 
 from faultlab_chaos.contract.wire import InjectionState, Trigger
 from faultlab_operator.common.formatting import describe_failpoint
-from faultlab_operator.core.clock import format_rfc3339
+from faultlab_operator.common.times import format_time
 from faultlab_operator.faults.resource import ContainerSpec, FaultStatus
 from faultlab_operator.resources.base import Rule, pattern_field
 
@@ -58,7 +58,7 @@ def extract_onsets(states: Iterable[InjectionState]) -> tuple[tuple[str, str], .
     The time is from the clock of the pod's node, which also dates the pod's operations.
     """
     return tuple(
-        (state.pod.name, format_rfc3339(datetime.fromtimestamp(state.marked_unix_ns / 1e9, UTC)))
+        (state.pod.name, format_time(datetime.fromtimestamp(state.marked_unix_ns / 1e9, UTC)))
         for state in states
         if state.marked_unix_ns
     )

@@ -10,7 +10,7 @@ from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
 from faultlab_chaos.contract import traffic
-from faultlab_operator.core.clock import parse_rfc3339
+from faultlab_operator.common.times import parse_time
 from faultlab_operator.faults.contract import Proof, Scope
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.pods import PodLocation
@@ -49,7 +49,7 @@ def can_recheck(fault: FaultResource) -> bool:
     status = fault.status
     if not (status.is_true("EffectObserved") and status.heals_at):
         return False
-    return parse_rfc3339(status.heals_at) - datetime.now(UTC) > timedelta(milliseconds=2 * _MAX_WAIT_MS)
+    return parse_time(status.heals_at) - datetime.now(UTC) > timedelta(milliseconds=2 * _MAX_WAIT_MS)
 
 
 async def withdraw_if_missed(agents: "Agents", fault: FaultResource, scope: Scope, proof: Proof) -> Proof:

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from faultlab.contract.run import MemberView
+from faultlab_operator.common.readiness import is_pod_ready
 from faultlab_operator.core import Key
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
@@ -18,15 +19,8 @@ def get_member_views(services: Services, key: Key, manifest: Mapping[str, Any]) 
     names = SYSTEMS[key.kind].topology.members(manifest)
     if reported.keys() >= set(names):
         return reported
-    return {
-        name: reported.get(name) or MemberView(name, _is_ready(services, key.namespace, name))
-        for name in dict.fromkeys([*names, *reported])
-    }
-
-
-def _is_ready(services: Services, namespace: str, pod: str) -> bool:
-    status = (services.cache.get("Pod", namespace, pod) or {}).get("status") or {}
-    return any(
-        condition["type"] == "Ready" and condition["status"] == "True"
-        for condition in status.get("conditions") or ()
-    )
+    views = {}
+    for name in [*names, *reported]:
+        pod = services.cache.get("Pod", key.namespace, name)
+        views[name] = reported.get(name) or MemberView(name, is_pod_ready(pod))
+    return views

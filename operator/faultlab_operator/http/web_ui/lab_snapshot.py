@@ -1,7 +1,7 @@
 """Builds documents of the lab's current state from the operator's caches, without any request."""
 
 import logging
-from collections.abc import Callable, Hashable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterator
 from typing import Any, Final, TypeAlias, TypeVar
 
 from pydantic import ValidationError
@@ -19,6 +19,7 @@ from faultlab.contract.web_ui import (
     Spread,
     System,
 )
+from faultlab_operator.common.readiness import get_condition
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.core.keys import key_of
@@ -140,7 +141,7 @@ class LabSnapshots:
         latest = obj["metadata"].get("resourceVersion")
         has_keys = self._get_cached(("keys", key), latest, get_key_value_protocol, obj) is not None
         workloads = self._get_cached(("workloads", key), latest, get_workload_names, obj)
-        ready = _get_condition(obj, "Ready")
+        ready = get_condition(obj, "Ready")
         is_ready, message = ready.get("status") == "True", ready.get("message") or ""
         return (
             build_system_document(
@@ -240,11 +241,6 @@ class LabSnapshots:
 def _make_clients_load_id(system: Key) -> str:
     """Returns the load id that represents a system's own clients."""
     return format_id(Key("Clients", system.namespace, system.name))
-
-
-def _get_condition(obj: Object, kind: str) -> Mapping[str, Any]:
-    conditions = (obj.get("status") or {}).get("conditions") or ()
-    return next((condition for condition in conditions if condition["type"] == kind), {})
 
 
 def _build_load(

@@ -7,8 +7,8 @@ from typing import Any, Final
 
 from faultlab.contract.facts.common import StatusSample
 from faultlab.contract.member import MemberEvent
-from faultlab_operator.common.times import parse_wall_ns
-from faultlab_operator.core import Key, format_rfc3339
+from faultlab_operator.common.times import format_time, parse_wall_ns
+from faultlab_operator.core import Key
 from faultlab_operator.judge.figures.catalog import FIGURES, SAMPLED_EVENT
 from faultlab_operator.members import derive_initial_events
 from faultlab_operator.runs.recorder import Recorder
@@ -91,7 +91,7 @@ class EventCollector:
         if not running or topology.selects is None:
             self.systems[key] = obj
             return
-        pods, now = topology.members(obj), format_rfc3339(self._services.clock.now())
+        pods, now = topology.members(obj), format_time(self._services.clock.now())
         if pods or key not in self.systems:  # A system that has lost all its pods is judged by its last ones.
             self.systems[key] = obj
         before, self._pods[key] = self._pods.get(key, pods), pods
@@ -116,7 +116,7 @@ class EventCollector:
                     "scenario",
                     SAMPLED_EVENT,
                     f"counters of {name}",
-                    format_rfc3339(now),
+                    format_time(now),
                     weight="checkpoint",
                     subject=name,
                     term=view.status.term,
@@ -127,7 +127,7 @@ class EventCollector:
 
     def _subscribe(self, system: Key, scenario: Scenario, *, external: bool) -> None:
         """Subscribes to a system's events, leaving out the past of one that the scenario did not create."""
-        began = scenario.status.started_at or format_rfc3339(self._services.clock.now())
+        began = scenario.status.started_at or format_time(self._services.clock.now())
         since_ns = parse_wall_ns(began) if external else 0
 
         def on_event(event: MemberEvent) -> None:

@@ -1,16 +1,15 @@
 """Reports the failovers of a store whose shards each have a leader and fail over by themselves. Pure."""
 
 from collections.abc import Iterator, Sequence
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from faultlab.contract.facts import facts_of
 from faultlab.contract.facts.common import ShardElection
 from faultlab.contract.run import RunEvent
 from faultlab.history.totals import compute_totals
 from faultlab_operator.common.formatting import format_duration
+from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.systems.contract import ReportSection, Sentence, SystemRun
-
-NS_PER_MS: Final = 1_000_000
 
 
 class _Failover(NamedTuple):

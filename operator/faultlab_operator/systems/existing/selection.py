@@ -21,6 +21,7 @@ from faultlab_operator.common.containers import (
 from faultlab_operator.common.controllers import Workload, find_superseded_pods
 from faultlab_operator.common.controllers import find_workload as find_workload
 from faultlab_operator.common.pod_problems import find_pod_problem
+from faultlab_operator.common.readiness import is_pod_ready
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.resource import (
     MAX_MEMBERS,
@@ -183,10 +184,7 @@ def is_selected(manifest: Mapping[str, Any], obj: Pod | StatefulSet) -> bool:
 
 def is_serving(pod: Pod) -> bool:
     """Returns whether a Service that selects the pod sends it traffic."""
-    conditions = (pod.get("status") or {}).get("conditions") or ()
-    return not _is_over(pod) and any(
-        condition["type"] == "Ready" and condition["status"] == "True" for condition in conditions
-    )
+    return not _is_over(pod) and is_pod_ready(pod)
 
 
 def _list_planned_pods(stateful_set: StatefulSet) -> list[Pod]:

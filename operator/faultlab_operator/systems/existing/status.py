@@ -7,7 +7,7 @@ from typing import Final
 from faultlab.contract.own_client import SPEAKS
 from faultlab.contract.run import MemberView, find_leader
 from faultlab_operator.children.status_types import ConditionValue, StatusEvent
-from faultlab_operator.core.clock import format_rfc3339, parse_rfc3339
+from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.kube.conditions import set_condition
 from faultlab_operator.resources.base import Condition
 from faultlab_operator.systems.existing.poller import ExternalStatus
@@ -179,7 +179,7 @@ def _compute_accepted_condition(
 
 
 def _is_new(since: str | None, now: datetime) -> bool:
-    return bool(since) and now - parse_rfc3339(str(since)) < GRACE_PERIOD
+    return bool(since) and now - parse_time(str(since)) < GRACE_PERIOD
 
 
 def _compute_ready_condition(members: Sequence[ExternalMemberStatus], leader: str | None) -> ConditionValue:
@@ -280,5 +280,5 @@ def _update_conditions(
             and before
             and before.reason != condition.reason
         ):
-            condition.last_transition_time = format_rfc3339(now)
+            condition.last_transition_time = format_time(now)
     return conditions

@@ -4,8 +4,8 @@ from typing import Final
 
 from faultlab.contract.member import MemberEvent
 from faultlab_operator.children.status_types import StatusEvent
+from faultlab_operator.common.times import parse_time
 from faultlab_operator.core import Key
-from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.services import Services
 
 PUBLISHED_EVENTS: Final = ("Overlap", "StaleWrite")
@@ -28,10 +28,10 @@ class LockEventPublisher:
         unsubscribe = self._services.members.subscribe(key, received.append)
         unsubscribe()
         last = self._last_posted.get(key)
-        since = self._since if last is None else parse_rfc3339(last.wall_time)
+        since = self._since if last is None else parse_time(last.wall_time)
         # Only the guard reports these events, so they come in order of time.
         violations = [event for event in received if event.type in PUBLISHED_EVENTS]
-        new = [event for event in violations if parse_rfc3339(event.wall_time) > since]
+        new = [event for event in violations if parse_time(event.wall_time) > since]
         for event in new[-MAX_EVENTS_PER_RECONCILE:]:
             message = f"{event.message}, at {event.wall_time}"
             await self._services.post_event(key, StatusEvent("Warning", event.type, message), uid=uid)

@@ -9,6 +9,7 @@ from faultlab_operator.children.apply import REAPPLY_S, follow_pods
 from faultlab_operator.children.ownership import get_controller_uid, is_terminating
 from faultlab_operator.children.status_types import ConditionValue
 from faultlab_operator.children.validation_messages import describe_validation_error
+from faultlab_operator.common.readiness import is_pod_ready
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.errors import BadSpec, Refused
@@ -65,7 +66,7 @@ class LockComparisonReconciler:
         blocker = await self._apply_children(key, comparison, pods)
         self._follow(key, comparison, pods)
         self._follow_dashboard(key)
-        ready = {name: pod is not None and _is_ready(pod) for name, pod in pods.items()}
+        ready = {name: is_pod_ready(pod) for name, pod in pods.items()}
         views = services.members.get_views(key)
         status = build_comparison_status(comparison, ready, views, blocker, services.clock.now())
         await services.kube.patch_status(*key, status.wire(), uid=comparison.metadata.uid)
@@ -93,7 +94,7 @@ class LockComparisonReconciler:
                 for child in build_server_children(comparison, settings.image, settings.pull_policies):
                     await self._services.kube.apply(child)
                 self._mark_applied(uid, "servers")
-            if all(pod is not None and _is_ready(pod) for pod in servers) and self._is_due(uid, "clients"):
+            if all(is_pod_ready(pod) for pod in servers) and self._is_due(uid, "clients"):
                 for child in build_client_children(comparison, settings.image, settings.pull_policies):
                     # A pod that has ended is not created again, because it would begin another history.
                     if child["kind"] != "Pod" or pods[child["metadata"]["name"]] is None:
@@ -126,8 +127,3 @@ class LockComparisonReconciler:
             hub.follow(key.namespace, make_hub_name(name), address, notify=False)
         else:
             hub.forget(key.namespace, make_hub_name(name))
-
-
-def _is_ready(pod: Object) -> bool:
-    conditions = (pod.get("status") or {}).get("conditions") or ()
-    return any(condition["type"] == "Ready" and condition["status"] == "True" for condition in conditions)

@@ -7,8 +7,7 @@ from typing import Final, NamedTuple
 from faultlab.contract.locks import RAMP_DOWN_SHARE, RAMP_UP_SHARE, WAIT
 from faultlab.history.operations import Operation
 from faultlab.percentiles import percentile
-
-NS_PER_S: Final = 1_000_000_000
+from faultlab_operator.common.times import NS_PER_S
 
 MIN_COMPLETE_SHARE: Final = 0.9
 """The share of a step in which clients must be active for the step to count as complete."""

@@ -7,8 +7,9 @@ from datetime import datetime
 from typing import Final, NamedTuple
 
 from faultlab.contract.member import MemberEvent
+from faultlab_operator.common.times import parse_time
 from faultlab_operator.core.cache import Cache
-from faultlab_operator.core.clock import Clock, parse_rfc3339
+from faultlab_operator.core.clock import Clock
 from faultlab_operator.core.keys import Key
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.members.hub import MembersHub
@@ -65,7 +66,7 @@ class ElectionEventPublisher:
                 await self._kube.create_event(cluster, queued.kind, queued.reason, queued.message)
 
     def _on_event(self, cluster: Key, event: MemberEvent) -> None:
-        if parse_rfc3339(event.wall_time) < self._since:
+        if parse_time(event.wall_time) < self._since:
             return
         description = self._describe_event(cluster, event)
         if description is None:

@@ -17,6 +17,7 @@ from faultlab.contract.member import RaftStatus
 from faultlab.contract.run import MemberView
 from faultlab_operator.children.common import CONFIG_HASH
 from faultlab_operator.children.ownership import is_terminating
+from faultlab_operator.common.readiness import is_pod_ready
 from faultlab_operator.systems.raft.summary import summarise
 
 MAX_LAG_ENTRIES: Final = 1000
@@ -118,14 +119,6 @@ def describe_pod_error(pod: Mapping[str, Any]) -> str:
                 f"{condition.get('reason') or 'not scheduled'}: {condition.get('message') or 'see its pod'}"
             )
     return ""
-
-
-def is_pod_ready(pod: Mapping[str, Any]) -> bool:
-    """Returns whether the pod's Ready condition is True."""
-    conditions = (pod.get("status") or {}).get("conditions") or ()
-    return any(
-        condition.get("type") == "Ready" and condition.get("status") == "True" for condition in conditions
-    )
 
 
 def _observe_member(

@@ -6,7 +6,7 @@ from typing import Final
 
 from faultlab.contract.member import ConfigurationStatus
 from faultlab_operator.children.status_types import ConditionValue, StatusEvent
-from faultlab_operator.core.clock import parse_rfc3339
+from faultlab_operator.common.times import parse_time
 from faultlab_operator.kube.conditions import has_condition, set_condition
 from faultlab_operator.resources.base import Condition
 from faultlab_operator.systems.raft.children import build_raft_selector
@@ -196,7 +196,7 @@ def _is_stuck(member: RolloutMember, now: datetime) -> bool:
         return True
     if member.pod != "there" or member.stale or member.ready or not member.created_at:
         return False
-    return (now - parse_rfc3339(member.created_at)).total_seconds() > STUCK_AFTER_S
+    return (now - parse_time(member.created_at)).total_seconds() > STUCK_AFTER_S
 
 
 def _count_pods(members: Sequence[RolloutMember]) -> int:

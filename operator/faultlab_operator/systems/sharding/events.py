@@ -6,8 +6,8 @@ from typing import Final
 
 from faultlab.contract.member import MemberEvent
 from faultlab_operator.children.status_types import StatusEvent
+from faultlab_operator.common.times import parse_time
 from faultlab_operator.core import Key
-from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.services import Services
 
 MAX_QUEUED_EVENTS: Final = 32
@@ -64,7 +64,7 @@ class StoreEventPublisher:
 
     def _on_event(self, key: Key, event: MemberEvent) -> None:
         kind = PUBLISHED_EVENTS.get(event.type)
-        if kind is None or parse_rfc3339(event.wall_time) < self._since:
+        if kind is None or parse_time(event.wall_time) < self._since:
             return
         self._queues[key].append(StatusEvent(kind, event.type, event.message or event.detail or event.member))
         self._services.wake(key, 0.0)

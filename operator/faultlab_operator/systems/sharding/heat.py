@@ -16,10 +16,10 @@ from faultlab.contract.heat import NODES
 from faultlab.contract.run import HeatMap, HeatMark, HeatRow, RunEvent
 from faultlab.contract.summary import Damage
 from faultlab.history.totals import compute_totals
+from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.systems.checks import Measurement
 from faultlab_operator.systems.contract import SystemRun
 
-NS_PER_S: Final = 1_000_000_000
 WINDOW_S: Final = 5
 """The window that is compared before and after; a single second is too noisy."""
 

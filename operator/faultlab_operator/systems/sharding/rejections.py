@@ -8,10 +8,11 @@ from faultlab.history.table import (
 )
 from faultlab.history.totals import compute_totals
 from faultlab_operator.common.formatting import format_percent
+from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.systems.checks import Measurement
 from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.damage import sample_onsets
-from faultlab_operator.systems.sharding.heat import NS_PER_S, WINDOW_S
+from faultlab_operator.systems.sharding.heat import WINDOW_S
 
 NO_CAPACITY: Final = "BUSY"
 

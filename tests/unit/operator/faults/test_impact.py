@@ -6,7 +6,8 @@ from typing import Any
 
 import pytest
 
-from faultlab_operator.core import Key, format_rfc3339
+from faultlab_operator.common.times import format_time
+from faultlab_operator.core import Key
 from faultlab_operator.faults.reconciler import FaultReconciler
 from faultlab_operator.faults.state import parse_fault
 from faultlab_operator.scenario.observation import observe_fault
@@ -33,9 +34,9 @@ async def test_a_fault_begins_when_it_is_sent_and_not_when_the_agent_has_answere
     sent = lab.clock.now()
     lab.agents.answers_after_s = 0.3
     status = await lab.step(lab.fault())
-    assert status["onsets"] == [{"name": "demo-1", "beganAt": format_rfc3339(sent)}]
-    assert status["beganAt"] == format_rfc3339(sent)
-    assert status["injectedAt"] == format_rfc3339(sent + timedelta(seconds=0.3))
+    assert status["onsets"] == [{"name": "demo-1", "beganAt": format_time(sent)}]
+    assert status["beganAt"] == format_time(sent)
+    assert status["injectedAt"] == format_time(sent + timedelta(seconds=0.3))
 
 
 async def test_a_pause_before_a_write_begins_when_each_member_reaches_its_mark(lab: SteppedLab) -> None:
@@ -58,7 +59,7 @@ async def test_a_fault_that_follows_the_leader_begins_later_on_the_next_one(lab:
     lab.members.lead("demo-4", tuple(lab.members.views), term=4)
     await lab.step(key, after_s=1)
     onsets = {each["name"]: each["beganAt"] for each in (await lab.step(key))["onsets"]}
-    assert onsets == {"demo-2": first, "demo-4": format_rfc3339(lab.clock.now())}
+    assert onsets == {"demo-2": first, "demo-4": format_time(lab.clock.now())}
     assert [pod for pod, _ in lab.kube.pod_events] == ["demo-2", "demo-4"]
 
 
@@ -110,7 +111,7 @@ async def test_a_restart_right_after_a_pause_counts_unless_another_fault_caused_
 
 async def test_a_fault_is_vouched_for_as_far_as_its_confirmed_lease_reaches(lab: SteppedLab) -> None:
     key = lab.fault(duration="4s")
-    lease_ends = format_rfc3339(lab.clock.now() + timedelta(seconds=3))
+    lease_ends = format_time(lab.clock.now() + timedelta(seconds=3))
     assert (await lab.step(key))["vouchedUntil"] == lease_ends
     lab.agents.down.add("node-1")
     assert (await lab.step(key, after_s=2))["vouchedUntil"] == lease_ends

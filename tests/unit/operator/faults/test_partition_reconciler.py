@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from faultlab_operator.core.clock import parse_rfc3339
+from faultlab_operator.common.times import parse_time
 from faultlab_operator.systems import SYSTEMS
 
 from tests.support.fake_clocks import ManualClock
@@ -34,9 +34,7 @@ async def test_leader_is_cut_off_proven_healed_and_proven_again(lab: Lab) -> Non
         await until(lambda: lab.status(key).get("healVerifiedAt"))
     assert not any(lab.agents.is_cut(a, b) for a in MEMBERS for b in MEMBERS)
     status = lab.status(key)
-    times = [
-        parse_rfc3339(status[name]) for name in ("injectedAt", "observedAt", "healedAt", "healVerifiedAt")
-    ]
+    times = [parse_time(status[name]) for name in ("injectedAt", "observedAt", "healedAt", "healVerifiedAt")]
     assert times == sorted(times)
     assert (times[2] - times[0]).total_seconds() == pytest.approx(0.7, abs=0.5)
     assert set(lab.conditions(key).items()) >= {

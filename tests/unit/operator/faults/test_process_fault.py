@@ -8,7 +8,8 @@ from unittest.mock import AsyncMock
 import pytest
 
 from faultlab_chaos.contract.wire import InjectionState, PodRef, ProcessInjection, Trigger
-from faultlab_operator.core import Key, format_rfc3339
+from faultlab_operator.common.times import format_time
+from faultlab_operator.core import Key
 from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.impact import record_onsets
@@ -120,7 +121,7 @@ def test_the_restart_after_a_kill_at_a_moment_counts_from_that_moment() -> None:
     long_ago = kill.status.killed_at = kill.status.injected_at = "2020-01-01T00:00:00Z"
     armed = injection_for(kill, scope())
     assert (armed.trigger, armed.unseen) == (Trigger("prepared", 22), True)
-    record_onsets(kill.status, {"demo-1": format_rfc3339(datetime.now(UTC))})
+    record_onsets(kill.status, {"demo-1": format_time(datetime.now(UTC))})
     killed = injection_for(kill, scope())
     assert (killed.trigger, killed.unseen) == (Trigger("prepared", 22, ("demo-1",)), True)
     kill.status.onsets[0].began_at = long_ago

@@ -9,8 +9,8 @@ import aiohttp
 import pytest
 
 from faultlab.contract.member import MemberEvent
+from faultlab_operator.common.times import parse_time
 from faultlab_operator.core import Key
-from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.members import MembersHub, follower
 
 from tests.support.polling import until
@@ -260,4 +260,4 @@ async def test_no_event_is_later_than_its_arrival_whatever_a_members_clock_says(
     follow(hub, members[:1])
     members[0].emit("RoleChanged", wall_time="2099-01-01T00:00:00.000000Z")
     await until(lambda: len(seen) == 2)
-    assert parse_rfc3339(seen[1].wall_time) <= datetime.now(UTC)
+    assert parse_time(seen[1].wall_time) <= datetime.now(UTC)

@@ -15,7 +15,7 @@ from faultlab.contract.member import MemberEvent, MemberStatus
 from faultlab.contract.run import MemberView, RunEvent
 from faultlab.history.events import Event, write_events
 from faultlab_operator.common.times import format_time
-from faultlab_operator.core import Cache, Key, Settings, SystemClock, format_rfc3339
+from faultlab_operator.core import Cache, Key, Settings, SystemClock
 from faultlab_operator.errors import MemberUnreachable, Refused
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.runs.store import RunStore
@@ -127,7 +127,7 @@ LEADS = MemberStatus(
 
 
 def elected(term: int) -> MemberEvent:
-    now = format_rfc3339(CLOCK.now())
+    now = format_time(CLOCK.now())
     return MemberEvent(term, "demo-0", "LeaderElected", term, now, 0, "a")
 
 
@@ -197,7 +197,7 @@ class Lab:
             self.hub.phase, self.hub.started = "running", _monotonic_ns()
             self._say(now, {"phase": "Running"})
         if key.kind == "NetworkPartition":
-            moment = format_rfc3339(CLOCK.now())
+            moment = format_time(CLOCK.now())
             times = dict.fromkeys(("injectedAt", "observedAt", "healedAt", "healVerifiedAt"), moment)
             edges = [{"source": "demo-0", "target": "demo-1"}]
             chosen = {"type": "Selected", "status": "True", "reason": "Chosen", "lastTransitionTime": moment}

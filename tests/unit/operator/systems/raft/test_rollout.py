@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from faultlab.contract.member import PeerProgress, RaftStatus
 from faultlab.contract.run import MemberView
 from faultlab_operator.api import RaftCluster, RaftClusterStatus
-from faultlab_operator.core import format_rfc3339
+from faultlab_operator.common.times import format_time
 from faultlab_operator.systems.raft.children import build_initial_membership
 from faultlab_operator.systems.raft.membership import MembershipResult
 from faultlab_operator.systems.raft.rollout import (
@@ -51,10 +51,10 @@ def pod(
         "name": name,
         "uid": f"{name}-{template}",
         "annotations": {"faultlab.dev/config-hash": template},
-        "creationTimestamp": format_rfc3339(NOW - timedelta(seconds=age_s)),
+        "creationTimestamp": format_time(NOW - timedelta(seconds=age_s)),
     }
     if going:
-        metadata["deletionTimestamp"] = format_rfc3339(NOW)
+        metadata["deletionTimestamp"] = format_time(NOW)
     status: dict[str, Any] = {"conditions": [{"type": "Ready", "status": str(ready)}]}
     if container is not None:
         status["containerStatuses"] = [container]
