@@ -16,7 +16,7 @@ import pytest
 import faultlab
 from faultlab.systems import HOSTED
 from faultlab_chaos.injectors import INJECTORS
-from faultlab_operator.faults import FAULTS
+from faultlab_operator.faults import FAULT_CHECKS, FAULTS
 from faultlab_operator.systems import SYSTEMS
 
 from tests.support import ROOT
@@ -34,6 +34,16 @@ KNOW_A_FAULT = {
     "faults/__init__.py": "the table",
 }
 """The same of faults and `faults/`."""
+KNOW_HTTP_FAULTS_PARTS = {
+    "faults/__init__.py": "the table",
+    "faults/contract.py": "the released `FaultKind.relays`",
+    "faults/resource.py": "the property from which `FaultRecord.http` is filled",
+    "scenario/observation.py": "copies that property",
+    "runs/record.py": "stores and masks the counts",
+    "metering/analysis.py": "reads the ports from the counts",
+    "http/fault_audit.py": "words the doctor's line for a run's injections",
+}
+"""Modules outside of `faults/http` that name its relays or their counts. Take away, do not add."""
 KNOW_AN_INJECTION = {"contract/wire.py": "what comes over the wire", "injectors/__init__.py": "the table"}
 """Modules of the agent outside of an injector's folder that name a type of injection."""
 
@@ -171,6 +181,25 @@ def test_a_small_protocol_is_a_folder_and_a_line_in_a_table() -> None:
 def test_the_operators_general_rooms_know_no_fault() -> None:
     """They ask the table `FAULTS`: a new kind is a folder and a line there."""
     assert _that_name(FAULTS, OPERATOR, OPERATOR / "faults") == KNOW_A_FAULT.keys()
+
+
+def test_the_judge_the_report_and_the_phases_name_no_part_of_a_fault() -> None:
+    """They call the kinds' hooks. HttpFault is the kind with most parts: relays, counts, doubts, a check."""
+    words = [r"(?i:(?<!node_)relay)", r"(?i:http_?(fault|calls|counts))", r"\bCall(sRecord|Reading)\b"]
+    words += [r"\b(fault|record)\.(http|calls)\b"]
+    for check in FAULT_CHECKS.values():
+        words.append(f"(?i:{check.name})")
+    for kind in FAULTS.values():
+        words += [doubt.name for doubt in kind.verdict_hooks.doubts]
+    named = re.compile("|".join(words))
+
+    found = set()
+    for path in OPERATOR.rglob("*.py"):
+        if {OPERATOR / "faults" / "http", OPERATOR / "systems"} & {*path.parents}:
+            continue
+        if named.search(path.read_text()) and named.search(ast.unparse(_without_docstrings(path))):
+            found.add(str(path.relative_to(OPERATOR)))
+    assert found == KNOW_HTTP_FAULTS_PARTS.keys()
 
 
 def test_the_agents_general_rooms_know_no_injection() -> None:

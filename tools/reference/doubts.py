@@ -1,6 +1,7 @@
 """The page of doubts."""
 
-from faultlab_operator.judge.doubts import DOUBTS, Doubt
+from faultlab_operator.judge.doubt_registry import DOUBTS
+from faultlab_operator.runs.doubt import Doubt
 from reference.markdown import anchor, blocks, code, prose, table, text
 
 _SECTIONS = (

@@ -8,6 +8,7 @@ from typing import Any, Final
 from faultlab.checker.isolation.levels import Order, Rule
 from faultlab_cli.library import SCENARIOS
 from faultlab_cli.reference.fields import SCENARIO, parse_documents, to_flow_yaml
+from faultlab_operator.faults import FAULT_CHECKS
 from faultlab_operator.judge.check_registry import SYSTEM_MEASURES
 from faultlab_operator.judge.checks.general import CHECKS, collect_system_checks
 from faultlab_operator.judge.checks.levels import CHECKED_LEVELS
@@ -17,7 +18,6 @@ from faultlab_operator.judge.invariants import INVARIANTS
 from faultlab_operator.judge.leaks.declaration import NO_LEAKS
 from faultlab_operator.judge.measures import MEASURES
 from faultlab_operator.judge.steady.catalog import (
-    AMPLIFICATION,
     POD_CHECKS,
     READY_ENDPOINTS,
     RECOVERED,
@@ -42,7 +42,7 @@ _EXAMPLE_BOUNDS: Final = {
     RECOVERED: {"atMost": "10s"},
     READY_ENDPOINTS: {"during": "fault", "atLeast": "1"},
     RESTARTS: {"atMost": "0"},
-    AMPLIFICATION.name: {"atMost": "1.5"},
+    **{name: {"atMost": check.by.example_bound} for name, check in FAULT_CHECKS.items()},
 }
 """Bounds that a healthy service keeps. Those in the library's scenarios mostly exist to show a weakness."""
 
@@ -103,7 +103,7 @@ class CheckReference:
             return "any"
         if self.check.name == READY_ENDPOINTS:
             return "services"
-        if self.check.name in (*STEADY_CHECKS, RESTARTS, AMPLIFICATION.name, NO_LEAKS.name):
+        if self.check.name in (*STEADY_CHECKS, RESTARTS, *FAULT_CHECKS, NO_LEAKS.name):
             return "any service or store under load"
         if self.check.name in FIGURES:
             return "stores whose members report this figure, during `warmUp`, `settle` or `timeline.N`"
@@ -218,7 +218,7 @@ def _list_fields(name: str) -> tuple[tuple[str, ...], tuple[str, ...]]:
     endpoint = ("endpoint",) if name in STEADY_CHECKS else ()
     if name in MEASURES or name in SYSTEM_MEASURES or name == RECOVERED:
         return ("atMost",), endpoint
-    if name == AMPLIFICATION.name:
+    if name in FAULT_CHECKS:
         return ("atMost",), ("during", "relativeTo")
     if name == NO_LEAKS.name:
         return (), ("of", "tolerance", "drainTimeout")

@@ -25,9 +25,9 @@ from faultlab_cli.terminal.escaping import single_line
 from faultlab_cli.terminal.line_budget import Paragraph, fit_paragraphs
 from faultlab_operator.common.presentation import CheckState, get_check_state
 from faultlab_operator.judge.check_registry import get_declaration
+from faultlab_operator.judge.doubt_registry import DOUBTS
 from faultlab_operator.judge.doubts import (
     ABORTED,
-    DOUBTS,
     INTERRUPTED,
     LONGER_TIMEOUT,
     NOT_INJECTED,

@@ -4,10 +4,13 @@
 of a kind; they look it up in the table.
 """
 
+from collections.abc import Iterator
 from typing import Any, Final
 
 from faultlab_operator.faults import clock, disk, http, lie, network, partition, pod, process, stress
 from faultlab_operator.faults.contract import FaultKind
+from faultlab_operator.faults.verdict_hooks import Comparison
+from faultlab_operator.systems.checks import Check
 
 FAULTS: Final[dict[str, FaultKind[Any]]] = {
     fault.resource.kind_name: fault
@@ -24,3 +27,20 @@ FAULTS: Final[dict[str, FaultKind[Any]]] = {
     )
 }
 """All faults, by the kind of their resource."""
+
+
+def _iter_checks() -> Iterator[Check[Comparison]]:
+    for kind in FAULTS.values():
+        yield from kind.verdict_hooks.checks
+
+
+FAULT_CHECKS: Final = {check.name: check for check in _iter_checks()}
+"""The checks that kinds of fault declare, by name."""
+
+
+def list_kinds_for_check(name: str) -> list[str]:
+    """Returns the kinds that measure what this check of FAULT_CHECKS needs."""
+    check = FAULT_CHECKS[name]
+    if check in http.FAULT.verdict_hooks.checks:
+        return [kind_name for kind_name, kind in FAULTS.items() if kind.relays is not None]
+    return [kind_name for kind_name, kind in FAULTS.items() if check in kind.verdict_hooks.checks]

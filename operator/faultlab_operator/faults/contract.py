@@ -3,6 +3,8 @@
 All kinds share one life cycle (choose, inject, prove, hold, heal, prove the heal), and with it leases,
 refusals, dry runs, conditions and Events. A kind chooses its targets, builds the injections for the nodes'
 agents and measures their effect. One that acts through the API server instead has an `ApiFault`.
+
+A kind can also work throughout a scenario's run (`RunHook`), and add to its verdict (`VerdictHooks`).
 """
 
 import random
@@ -14,9 +16,11 @@ import msgspec
 
 from faultlab.aliases import add_released_names
 from faultlab.contract.replacement import Replacement
-from faultlab_chaos.contract.wire import AnyInjection
+from faultlab_chaos.contract.wire import AnyInjection, InjectionState
 from faultlab_operator.faults.pods import ContainerChoice, PodLocation
 from faultlab_operator.faults.resource import FaultResource
+from faultlab_operator.faults.verdict_hooks import VerdictHooks
+from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems.contract import Place
 
 if TYPE_CHECKING:
@@ -191,6 +195,55 @@ class RelayPlan(NamedTuple):
     """Whether the load should wait until the connections that are older than the relays have been ended."""
 
 
+class TimelineFault(NamedTuple):
+    """A fault of a scenario's timeline. Its resource need not exist, and it has no targets yet."""
+
+    entry: int
+    """The index in the timeline."""
+    fault: FaultResource
+    kind: "FaultKind[Any]"
+
+
+class RunContext(Protocol):
+    """A `RunHook`'s access to its run and to the agents."""
+
+    clock: "Clock"
+    faults: Sequence[TimelineFault]
+    """The timeline's faults whose kind `acts_throughout_run`, except dry runs and other namespaces'."""
+
+    def find_scope(self, fault: FaultResource) -> Scope:
+        """Returns the fault's current possible targets. Raises Refusal and NotYet."""
+
+    async def can_inject(self, node: str, fault: FaultResource) -> bool:
+        """Returns whether the node has all capabilities that the fault needs."""
+
+    async def put(self, node: str, injections: Sequence[AnyInjection]) -> Sequence[InjectionState] | None:
+        """Sets or renews this hook's injections on a node.
+
+        Returns the states of all the run's injections there, or None if the agent did not answer.
+        """
+
+
+class RunHook(Protocol):
+    """A kind's work during a whole run, also before and after its faults."""
+
+    def restore(self, earlier: RunRecord) -> None:
+        """Takes over what a previous operator process recorded. Called before `start`, if at all."""
+
+    def start(self) -> None:
+        """Starts the work in the background. Called before the load starts, and repeatedly while it runs."""
+
+    @property
+    def blocks_load(self) -> bool:
+        """Whether the load must wait. This has to become False within a limited time."""
+
+    def add_to_record(self, record: RunRecord) -> RunRecord:
+        """Returns the record with the figures so far. Called whenever `run.json` is written."""
+
+    async def close(self, *, is_over: bool) -> None:
+        """Stops the work, perhaps more than once. Unless `is_over`, the next operator goes on with it."""
+
+
 async def _nothing_to_probe(_agents: "Agents", _fault: FaultResource, _scope: Scope, _active: bool) -> Proof:
     return Proof(False, "this kind of fault has no probes")
 
@@ -285,10 +338,19 @@ class FaultKind(NamedTuple, Generic[FaultT]):
     """Plans the relays that a run sets up before its load, for a kind that acts in a relay.
 
     The fault has no targets yet, and the last argument is the lease in ms. Raises Refusal and NotYet.
+    HttpFault's hooks keep the relays of all kinds in place, and judge their counts.
     """
     variants: tuple[Variant[FaultT], ...] = ()
     probes_links: bool = False
     """Whether the fault's proof sends datagrams between pods. If so, `preflight` checks that they arrive."""
+    run_hook: Callable[[RunContext], RunHook] | None = None
+    """Creates the kind's hook for a run. Every run gets one, whatever its faults."""
+    verdict_hooks: VerdictHooks = VerdictHooks()
+
+    @property
+    def acts_throughout_run(self) -> bool:
+        """Whether a run hook acts for this kind's faults: its own, or the one that carries out `relays`."""
+        return self.run_hook is not None or self.relays is not None
 
     def capabilities_for(self, fault: FaultT) -> list[str]:
         """Returns all capabilities that a node needs for this fault."""

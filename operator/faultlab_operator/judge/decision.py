@@ -16,7 +16,7 @@ from faultlab.contract.run import CheckRecord, Verdict
 from faultlab_operator.judge.checks.general import CheckContext
 from faultlab_operator.judge.doubts import ABORTED, IDLE_LINKS, IDLE_TARGET, ONLY_AT_START, Reason
 from faultlab_operator.judge.expectations import check_expectations, is_proof
-from faultlab_operator.judge.http_faults import find_relay_doubts
+from faultlab_operator.judge.fault_hooks import find_kind_doubts
 from faultlab_operator.judge.linearizability import Checker
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.own_client.assertions import check_client_assertions
@@ -60,7 +60,7 @@ def decide(measured: Measurements, subject: Subject, checker: Checker, deadline:
     record = measured.record
     doubts = (
         *find_invalidity_reasons(measured, subject),
-        *find_relay_doubts(record, subject.steady_state.timeline),
+        *find_kind_doubts(measured.run, subject.steady_state.timeline),
         *find_idle_target_doubts(record, subject.steady_state),
         *subject.find_doubts(),
         *find_unready_doubts(record, subject.unready),

@@ -7,14 +7,13 @@ from faultlab.contract.run import OperationCounts, VerdictDocument
 from faultlab.history.totals import compute_totals
 from faultlab_operator.common.times import format_time, parse_wall_ns
 from faultlab_operator.judge.decision import Decision
-from faultlab_operator.judge.doubts import NO_REQUEST_AFFECTED
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.power_failures import build_power_failure_tables
 from faultlab_operator.judge.prevention import build_prevention_notes
 from faultlab_operator.judge.reachability import get_leader_title
 from faultlab_operator.judge.replaced_pods import build_replacement_tables
 from faultlab_operator.judge.steady.audits import describe_wait
-from faultlab_operator.judge.steady.catalog import AMPLIFICATION, AUDIT
+from faultlab_operator.judge.steady.catalog import AUDIT
 from faultlab_operator.judge.steady.narrator import build_cpu_tables, summarize_cpu_by_period
 from faultlab_operator.judge.steady.unready import build_unready_notes
 from faultlab_operator.judge.subjects.contract import Subject
@@ -108,10 +107,8 @@ def _list_reasons(record: RunRecord, decision: Decision) -> tuple[str, ...]:
     if decision.verdict == "Inconclusive" and failed_to_start(record):
         return (*invalidity, *doubts)  # What the checks lack only follows from that.
 
-    checks = list(decision.checks)
-    if any(reason.doubt is NO_REQUEST_AFFECTED for reason in decision.doubts):
-        # That doubt has the cause of too few calls, and the check's own advice would mislead.
-        checks = [check for check in checks if (check.check, check.result) != (AMPLIFICATION.name, "unknown")]
+    explained = {reason.doubt.explains for reason in decision.doubts if reason.doubt.explains}
+    checks = [check for check in decision.checks if check.result != "unknown" or check.check not in explained]
     violated = [f"{check.name}: {check.message}" for check in select_failures(checks)]
     # A check that a busy machine left undecided is among the doubts already.
     undecided = [check for check in checks if check.result == "unknown" and not check.busy_machine]

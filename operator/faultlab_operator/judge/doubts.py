@@ -1,42 +1,13 @@
-"""Declares the doubts: the reasons, other than an undecided check, why a run cannot pass.
+"""Declares the judge's doubts: the reasons, other than an undecided check, why a run cannot pass.
 
-Each doubt is declared here once, with its message. The code that finds one returns `DOUBT.make_reason(...)`,
-and `make generate` lists them all in the reference.
+Each doubt is declared once, with its message: here, or in the folder of a kind of fault. The code that finds
+one returns `DOUBT.make_reason(...)`, and `make generate` lists them all in the reference.
 """
 
-from dataclasses import dataclass
-from typing import Final, NamedTuple
+from typing import Final
 
-
-@dataclass(frozen=True, kw_only=True)
-class Doubt:
-    """One kind of reason why a run proves too little to pass."""
-
-    name: str
-    """The name in the field `doubts` of verdict.json."""
-    condition: str
-    """When a run has this doubt."""
-    template: str
-    """A clause for the verdict, with a `{placeholder}` for each fact, and perhaps one for the `{remedy}`."""
-    remedy: str
-    """What the user can change."""
-    invalidates: bool
-    """Whether the doubt makes the run invalid. `decision.py` says what can still fail an invalid run.
-
-    Any other doubt rules out a Pass, but an unmet expectation is still a Fail.
-    """
-
-    def make_reason(self, **facts: object) -> "Reason":
-        """Returns this doubt as found in one run. `facts` fill the placeholders of the template."""
-        return Reason(self, self.template.format(remedy=self.remedy, **facts))
-
-
-class Reason(NamedTuple):
-    """A doubt that was found in a run."""
-
-    doubt: Doubt
-    text: str
-
+from faultlab_operator.runs.doubt import Doubt as Doubt
+from faultlab_operator.runs.doubt import Reason as Reason
 
 # The run as a whole.
 
@@ -123,45 +94,6 @@ NO_PACKET_MATCHED: Final = Doubt(
     template="no packet of the system matched {fault}, so it tested nothing: {advice}",
     remedy="choose links, ports or names that the load's requests use",
     invalidates=True,
-)
-NO_REQUEST_AFFECTED: Final = Doubt(
-    name="noRequestAffected",
-    condition="An HTTP fault affected no request: none arrived, none matched, or the port uses TLS.",
-    template="{fault} affected no request, so it tested nothing: {why}",
-    remedy="choose a port without TLS, and requests that the load causes",
-    invalidates=True,
-)
-RELAY_LOST: Final = Doubt(
-    name="relayLost",
-    condition="The relay of an HTTP fault, or its node's agent, ended during the run.",
-    template="the HTTP relay in {pods} ended during the run: its connections broke, and new ones went "
-    "straight to the server; {remedy}",
-    remedy="read the log of the node's agent, and run it again",
-    invalidates=True,
-)
-RELAY_BROKE_CALLS: Final = Doubt(
-    name="relayBrokeCalls",
-    condition="While the load ran, an HTTP fault ended an older connection that was in use, or its relay "
-    "reached a limit.",
-    template="the lab itself reset {connections} in use, because a relay came after them or was at its "
-    "limit; {remedy}",
-    remedy="replace no target while the load runs, and use fewer connections",
-    invalidates=True,
-)
-RELAY_SATURATED: Final = Doubt(
-    name="relaySaturated",
-    condition="The relay of an HTTP fault used nearly a whole core.",
-    template="a relay of {fault} used {percent}% of a core, so the lab may have slowed the requests: "
-    "{remedy}",
-    remedy="use a lower rate, or more replicas",
-    invalidates=True,
-)
-RELAY_BYPASSED: Final = Doubt(
-    name="relayBypassed",
-    condition="During an HTTP fault, requests reached its pods on connections older than the relay.",
-    template="{size} of requests escaped {fault} on older connections: {remedy}",
-    remedy="leave `openConnections: keep` out, and replace no target during the fault",
-    invalidates=False,
 )
 WRONG_CONTAINER: Final = Doubt(
     name="wrongContainer",
@@ -494,6 +426,3 @@ MEMBER_NOT_SERVING: Final = Doubt(
     remedy="Read the member's log. If it only needs more time, raise timeout and settle",
     invalidates=False,
 )
-
-DOUBTS: Final = {value.name: value for value in list(globals().values()) if isinstance(value, Doubt)}
-"""All doubts by name, in the order above."""

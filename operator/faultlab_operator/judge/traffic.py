@@ -11,8 +11,8 @@ from faultlab_operator.common.formatting import format_percent
 from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
+from faultlab_operator.judge.fault_hooks import find_untested_doubt
 from faultlab_operator.judge.figures.catalog import Unmeasurable
-from faultlab_operator.judge.http_faults import find_no_request_doubt
 from faultlab_operator.judge.steady.checks import SteadyState
 from faultlab_operator.judge.steady.tally import Tally
 from faultlab_operator.runs.record import RunRecord
@@ -37,7 +37,7 @@ def find_idle_target_doubts(record: RunRecord, steady: SteadyState) -> list[Reas
     work.
     """
     unmatched = {fault.name for fault in record.faults if fault.matched_traffic is False}
-    unmatched |= {fault.name for fault in record.faults if find_no_request_doubt(fault)}
+    unmatched |= {fault.name for fault in record.faults if find_untested_doubt(fault)}
     reasons: list[Reason] = []
     for rounds in _group_by_entry(record):
         was_idle = all(traffic.met in ("nothing", "startUp") for traffic in rounds)

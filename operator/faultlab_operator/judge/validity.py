@@ -11,7 +11,7 @@ from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.availability import Window, select_invoked_within
 from faultlab_operator.judge.doubts import Reason
-from faultlab_operator.judge.http_faults import find_no_request_doubt
+from faultlab_operator.judge.fault_hooks import find_untested_doubt
 from faultlab_operator.judge.load_stalls import explain_stalls
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.replaced_pods import never_recovered
@@ -132,7 +132,7 @@ def _find_unproven_fault_doubts(record: RunRecord, fault: FaultRecord) -> list[R
     because = f": {fault.message}" if fault.message else ""
     if fault.injected_at is None:
         return [doubts.NOT_INJECTED.make_reason(fault=fault.name, because=because)]
-    if not record.abort_reason and (reason := find_no_request_doubt(fault)):
+    if not record.abort_reason and (reason := find_untested_doubt(fault)):
         return [reason]
     # Outside hosts are not probed, and `_find_no_packet_doubts` says why there is no proof.
     if fault.observed_at is None and not (fault.external_networks and fault.matched_traffic is False):

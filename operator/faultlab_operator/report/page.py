@@ -29,10 +29,10 @@ from faultlab_operator.judge.windows import to_history_ns
 from faultlab_operator.replay.proofs import extract_proofs
 from faultlab_operator.replay.view_model import parse_unix_ms
 from faultlab_operator.report import charts, pods, reproduce, sections
-from faultlab_operator.report.calls import render_call_charts
 from faultlab_operator.report.connections import render_connection_charts
 from faultlab_operator.report.diagnostics import render_diagnostics
 from faultlab_operator.report.embedded_replay import embed_replay
+from faultlab_operator.report.fault_charts import render_fault_charts
 from faultlab_operator.report.glossary import render_glossary
 from faultlab_operator.report.heat import render_heat_maps
 from faultlab_operator.report.inline import format_source_hash
@@ -142,7 +142,7 @@ def _draw_load_charts(run: RecordedRun, time_axis: TimeAxis, buckets: Buckets) -
         "has_lost_writes": bool(run.missing_writes),
         "throughput": throughput,
         "latency": latency,
-        "calls": render_call_charts(run, time_axis),
+        "fault_charts": render_fault_charts(run, time_axis),
         "connections": render_connection_charts(run, time_axis) if run.record.is_request_load else "",
     }
 

@@ -157,8 +157,8 @@ class Observation:
     """Whether `noLeaks` waits for a container's resource usage to return to its level."""
     awaits_head_start: bool = False
     """Whether the load must wait, because the pods' traffic is still being measured without it."""
-    awaits_relays: bool = False
-    """Whether the relays of the timeline's HTTP faults are not yet in place."""
+    awaits_hooks: bool = False
+    """Whether the load must wait, because a kind of fault is still preparing; see `RunHook.blocks_load`."""
     awaits_background_traffic: bool = False
     """Whether the run is still measuring if some sparse traffic goes on after the load has ended."""
     background_traffic_wait_s: float = 0.0

@@ -6,10 +6,10 @@ from typing import Annotated, ClassVar, Final
 
 from pydantic import Field
 
+from faultlab_operator.faults import FAULT_CHECKS
 from faultlab_operator.judge.figures.catalog import FIGURES
 from faultlab_operator.judge.leaks.declaration import DEFAULT_DRAIN_TIMEOUT, NO_LEAKS
 from faultlab_operator.judge.steady.catalog import (
-    AMPLIFICATION,
     CHECK_BY_ANOMALY,
     CHECKS_WITH_ANOMALY,
     POD_CHECKS,
@@ -51,7 +51,7 @@ _SYSTEM_MEASURES: Final = sorted(
 _BOUNDED: Final = " and ".join(f"check: {name}" for name in (*_DURATION_CHECKS, *_SYSTEM_MEASURES))
 _NUMBER: Final = r"^[0-9]{1,6}([.][0-9]{1,6})?$"
 _FIGURES: Final = [name for name in {**FIGURES, **STEADY_CHECKS} if name != RECOVERED]
-_OVER_PERIODS: Final = [*_FIGURES, *POD_CHECKS, AMPLIFICATION.name]
+_OVER_PERIODS: Final = [*_FIGURES, *POD_CHECKS, *FAULT_CHECKS]
 
 PeriodName = Annotated[
     str,
@@ -231,9 +231,13 @@ class Expectation(Model):
             ),
             'this check takes an upper bound only: write for example {check: restarts, atMost: "0"}',
         ),
-        Rule(
-            f"!{_cel_is_one_of([AMPLIFICATION.name])} || (has(self.atMost) && !has(self.atLeast))",
-            'this check takes an upper bound only: write for example {check: amplification, atMost: "1.5"}',
+        *(
+            Rule(
+                f"!{_cel_is_one_of([name])} || (has(self.atMost) && !has(self.atLeast))",
+                "this check takes an upper bound only: write for example "
+                f'{{check: {name}, atMost: "{check.by.example_bound}"}}',
+            )
+            for name, check in FAULT_CHECKS.items()
         ),
         Rule(
             (

@@ -100,10 +100,11 @@ class KubernetesEnvironment:
         load_is_yet_to_start = load.status is None or scenario.spec.load is None
         if scenario.status.phase in ("Setup", "WarmUp") and load_is_yet_to_start:
             run.traffic.start()
-        if scenario.status.phase in _LOAD_PHASES:
-            run.relays.start()
-        elif scenario.status.phase == "Check":
-            await run.relays.close(remove=True)
+        for hook in run.hooks:
+            if scenario.status.phase in _LOAD_PHASES:
+                hook.start()
+            elif scenario.status.phase == "Check":
+                await hook.close(is_over=True)
         document = run.read_verdict()
         faults = observation.observe_faults(scenario, cache)
         if (scenario.status.phase or "Pending") != "Pending":
@@ -134,7 +135,7 @@ class KubernetesEnvironment:
             ),
             draining=run.awaits_drain(),
             awaits_head_start=run.traffic.needs_head_start,
-            awaits_relays=run.relays.blocks_load,
+            awaits_hooks=any(hook.blocks_load for hook in run.hooks),
             awaits_background_traffic=scenario.status.phase == "Check"
             and run.judge is None
             and run.awaits_background_traffic([fault.record for fault in faults.values()]),

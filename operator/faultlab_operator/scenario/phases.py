@@ -248,7 +248,7 @@ def _plan_setup(context: _Context) -> Step:
     load = context.observed.load
     if load.foreign or (load.status is not None and load.status.phase != "starting"):
         return context.advance_to("WarmUp")
-    return context.wait() if load.exists or context.observed.awaits_relays else context.wait(ApplyLoad())
+    return context.wait() if load.exists or context.observed.awaits_hooks else context.wait(ApplyLoad())
 
 
 def _plan_warm_up(context: _Context) -> Step:
@@ -265,7 +265,7 @@ def _plan_warm_up(context: _Context) -> Step:
             return context.advance_to("Fault")
         return context.break_off(f"the load ended {status.ended}, before anything was broken")
     if status is None or status.phase != "running":
-        must_wait = context.observed.awaits_head_start or context.observed.awaits_relays
+        must_wait = context.observed.awaits_head_start or context.observed.awaits_hooks
         return context.wait() if load.exists or must_wait else context.wait(ApplyLoad())
     return _plan_running_warm_up(context, status)
 

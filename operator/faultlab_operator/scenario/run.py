@@ -12,7 +12,6 @@ from pathlib import Path
 import msgspec
 
 from faultlab import __version__
-from faultlab.contract.http_calls import CallsRecord
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.pod_traffic import FaultTraffic
 from faultlab.contract.run import FaultRecord, VerdictDocument
@@ -56,12 +55,12 @@ from faultlab_operator.scenario.collection.event_collector import EventCollector
 from faultlab_operator.scenario.collection.external_histories import HistoryWriters
 from faultlab_operator.scenario.collection.programs import ProgramCollector
 from faultlab_operator.scenario.collection.restarts import RestartLog
-from faultlab_operator.scenario.collection.run_relays import RunRelays
 from faultlab_operator.scenario.collection.run_traffic import RunTraffic
 from faultlab_operator.scenario.collection.transfer import HistoryTransfer
 from faultlab_operator.scenario.collection.usage_sampler import UsageSampler
 from faultlab_operator.scenario.diagnostics.collector import DiagnosticsCollector
 from faultlab_operator.scenario.environment import ObservedFault, Progress
+from faultlab_operator.scenario.fault_hooks import create_run_hooks
 from faultlab_operator.scenario.judge_process import JudgeProcess
 from faultlab_operator.scenario.manifests import get_all_systems, get_load_name, get_loaded_system
 from faultlab_operator.scenario.nemesis.abilities import describe_left_out, find_impossible_faults
@@ -105,7 +104,7 @@ class OngoingRun:
         self.programs = ProgramCollector(services)
         self.cpu = CpuSampler(agents, lambda: self._iter_all_pods(scenario))
         self.traffic = RunTraffic(services, agents, scenario, self.collector.systems)
-        self.relays = RunRelays(services, agents, scenario)
+        self.hooks = create_run_hooks(services, agents, scenario)
         self.endpoints = EndpointsSampler(services.kube, scenario.metadata.namespace)
         self.diagnostics = DiagnosticsCollector(services, scenario, directory)
         self._restarts = RestartLog()
@@ -162,7 +161,6 @@ class OngoingRun:
         self._earlier_cpu: tuple[MachineCpu, ...] = ()
         """What a previous operator process measured."""
         self._earlier_traffic: tuple[FaultTraffic, ...] = ()
-        self._earlier_calls: tuple[CallsRecord, ...] = ()
         self._restore()
         for key in get_all_systems(scenario):
             self._fast_polling.enter_context(services.members.fast_polling(key))
@@ -366,7 +364,6 @@ class OngoingRun:
             check_deadline_s=self.check_timeout_s,
             cpu=self._earlier_cpu + self.cpu.to_records(),
             traffic=self.traffic.to_records(faults) or self._earlier_traffic,
-            calls=self._earlier_calls or self.relays.to_records(),
             crashes=find_crashes(
                 [pod for pod in self._iter_all_pods(scenario) if pod["metadata"]["name"] in members]
             ),
@@ -378,12 +375,15 @@ class OngoingRun:
             history_bytes=history_bytes(self.directory),
             event_count=self.recorder.written,
         )
+        for hook in self.hooks:
+            record = hook.add_to_record(record)
         self.usage.save()
         write_record(self.directory, mask_secrets(record, self.secrets))
 
     async def close(self, *, is_over: bool = True) -> None:
         """Stops the run's background work. Unless `is_over`, saves what the next operator needs to go on."""
-        await self.relays.close(remove=is_over)
+        for hook in self.hooks:
+            await hook.close(is_over=is_over)
         self.cpu.close()
         self.usage.close()
         if not is_over:
@@ -416,10 +416,12 @@ class OngoingRun:
             if record.load_started_at is not None:
                 self.set_load_start(parse_wall_ns(record.load_started_at))
             self.history_complete, self._earlier_cpu = record.history_complete, record.cpu
-            self._earlier_traffic, self._earlier_calls = record.traffic, record.calls
+            self._earlier_traffic = record.traffic
             self._earlier_endpoints, self._earlier_restarts = record.endpoints, record.restarts
             self.not_serving = record.not_serving
             self.missed, self._shaped = record.missed, record.load_shaped
+            for hook in self.hooks:
+                hook.restore(record)
 
     def _collect_versions(self, scenario: Scenario) -> dict[str, str]:
         """Returns the versions of all participants; several for a system whose members differ."""

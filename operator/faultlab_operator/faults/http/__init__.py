@@ -3,11 +3,17 @@
 from typing import Final
 
 from faultlab_operator.faults.contract import FaultKind, Verb
+from faultlab_operator.faults.http.amplification import AMPLIFICATION
+from faultlab_operator.faults.http.counts import list_call_counters
+from faultlab_operator.faults.http.doubts import DOUBTS
 from faultlab_operator.faults.http.preparation import plan_relays
 from faultlab_operator.faults.http.proof import measure, prove
 from faultlab_operator.faults.http.resource import HttpFault
 from faultlab_operator.faults.http.rules import verb_for
+from faultlab_operator.faults.http.run_relays import RunRelays
 from faultlab_operator.faults.http.selection import choose, injections, touches
+from faultlab_operator.faults.http.validity import find_no_request_doubt, find_relay_doubts
+from faultlab_operator.faults.verdict_hooks import VerdictHooks
 
 FAULT: Final = FaultKind(
     resource=HttpFault,
@@ -23,4 +29,12 @@ FAULT: Final = FaultKind(
     relays=plan_relays,
     makes=lambda _: "HTTP fault",
     obstacles=frozenset({"NoClients"}),
+    run_hook=RunRelays,
+    verdict_hooks=VerdictHooks(
+        doubts=DOUBTS,
+        find_untested_doubt=find_no_request_doubt,
+        find_doubts=find_relay_doubts,
+        checks=(AMPLIFICATION,),
+        list_counters=list_call_counters,
+    ),
 )

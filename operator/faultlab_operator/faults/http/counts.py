@@ -1,12 +1,14 @@
 """Sums up the reports of a fault's relays, and describes them. Does no I/O."""
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from faultlab.contract.http_calls import HttpCounts
 from faultlab.text import format_count
 from faultlab_chaos.contract.wire import RelayReport
 from faultlab_operator.common.formatting import format_bytes
+from faultlab_operator.faults.verdict_hooks import CounterSeries
+from faultlab_operator.runs.record import RunRecord
 
 
 def sum_reports(by_pod: Sequence[tuple[str, RelayReport]]) -> HttpCounts:
@@ -63,3 +65,10 @@ def describe_open_connections(counts: HttpCounts) -> str:
     if counts.bypassed_bytes:
         clauses.append(f"{format_bytes(counts.bypassed_bytes)} reached the server on them unaffected")
     return "; ".join(clauses) or "none had to be ended"
+
+
+def list_call_counters(record: RunRecord) -> Iterator[CounterSeries]:
+    """Yields the calls that reached the pods of each HttpFault of a run, for the report."""
+    for calls in record.calls:
+        readings = [(reading.time_ns, reading.calls) for reading in calls.readings]
+        yield CounterSeries("Calls and requests", f"calls: {calls.calls}", readings)

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from faultlab_chaos.contract.wire import InjectionState
-from faultlab_operator.common.http_calls import explain_none_affected
 from faultlab_operator.faults.contract import Proof, Scope
 from faultlab_operator.faults.http.counts import describe_open_connections, describe_requests
+from faultlab_operator.faults.http.explanation import explain_none_affected
 from faultlab_operator.faults.http.resource import (
     MAX_RELAYS,
     HttpFault,

@@ -11,6 +11,8 @@ from faultlab.contract.run import CheckRecord
 from faultlab.contract.summary import Damage, Figure
 from faultlab_operator.common.formatting import format_duration, format_milliseconds, format_term_suffix
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, parse_wall_ns
+from faultlab_operator.faults import FAULT_CHECKS
+from faultlab_operator.faults.verdict_hooks import Comparison
 from faultlab_operator.judge.availability import MeasuredDuration, Window
 from faultlab_operator.judge.causality.check import WALL_CLOCK_ORDER, WALL_CLOCKS_MISLEAD, EventOrders
 from faultlab_operator.judge.checks.consistency import run_consistency_check
@@ -18,6 +20,7 @@ from faultlab_operator.judge.checks.contents import CONTENT_CHECKS, run_content_
 from faultlab_operator.judge.checks.isolation import ISOLATION_CHECKS, run_isolation_check
 from faultlab_operator.judge.checks.levels import LEVEL_CHECKS, run_level_check
 from faultlab_operator.judge.checks.system_checks import run_system_check
+from faultlab_operator.judge.fault_hooks import run_fault_check
 from faultlab_operator.judge.figures.bounds import FigureChecks
 from faultlab_operator.judge.figures.catalog import FIGURES
 from faultlab_operator.judge.invariants import check_invariants, iter_system_runs
@@ -26,9 +29,8 @@ from faultlab_operator.judge.leaks.declaration import NO_LEAKS
 from faultlab_operator.judge.linearizability import Checker, HistoryChecks
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.measures import MEASURES
-from faultlab_operator.judge.steady.amplification import check_amplification
 from faultlab_operator.judge.steady.audits import select_worst_audit
-from faultlab_operator.judge.steady.catalog import AMPLIFICATION, AUDIT, POD_CHECKS, STEADY_CHECKS
+from faultlab_operator.judge.steady.catalog import AUDIT, POD_CHECKS, STEADY_CHECKS
 from faultlab_operator.judge.steady.checks import SteadyState
 from faultlab_operator.judge.steady.pod_checks import check_pods
 from faultlab_operator.resources.duration import Duration
@@ -128,8 +130,8 @@ def _check_pod_expectation(entry: ExpectEntry, findings: CheckContext) -> CheckR
     return check_pods(entry, findings.measured.record, findings.steady_state.timeline, findings.starvation)
 
 
-def _check_call_amplification(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
-    return check_amplification(entry, findings.measured.run, findings.steady_state.timeline)
+def _check_for_fault(check: Check[Comparison], entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    return run_fault_check(check, entry, findings.measured.run, findings.steady_state.timeline)
 
 
 def _check_leaks(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
@@ -366,7 +368,10 @@ _DECLARED: Final = (
         for check in (*FIGURES.values(), *STEADY_CHECKS.values())
     ),
     *(check.with_decider(ExpectationRule(_check_pod_expectation)) for check in POD_CHECKS.values()),
-    AMPLIFICATION.with_decider(ExpectationRule(_check_call_amplification)),
+    *(
+        check.with_decider(ExpectationRule(partial(_check_for_fault, check)))
+        for check in FAULT_CHECKS.values()
+    ),
     NO_LEAKS.with_decider(ExpectationRule(_check_leaks)),
     AUDIT.with_decider(ExpectationRule(lambda _, findings: select_worst_audit(findings.audits), safety=True)),
 )

@@ -1,9 +1,10 @@
-"""The checks of the steady state by name, and how many requests their bounds need. Imports little."""
+"""The checks of the steady state by name, and how many requests their bounds need. Imports no checker."""
 
 from collections.abc import Iterable, Mapping
 from math import ceil
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
+from faultlab_operator.faults import FAULT_CHECKS
 from faultlab_operator.judge.leaks.declaration import NO_LEAKS
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.scenario_spec import ExpectEntry
@@ -103,20 +104,8 @@ AUDIT: Final = Check(
     anomaly="auditFailed",
     by=None,
 )
-AMPLIFICATION: Final = Check(
-    name="amplification",
-    question="For each request of the load, how many times as many calls as before reached the fault's pods?",
-    details="The bound is a factor: 1 means no retries, and less shows a circuit breaker. It needs an "
-    "HTTP fault in the timeline, and counts the calls that meet its `match` and `callers`, in all pods that "
-    "its target can choose. By default `during` is `fault`, and `relativeTo` is `before`.",
-    measures="the number of calls per request, divided by that of the period `relativeTo`",
-    held="callers did not multiply their calls",
-    violated="callers multiplied their calls",
-    anomaly="amplificationTooHigh",
-    by=BoundRule(),
-)
-CHECKS_WITH_ANOMALY: Final = tuple(
-    check for check in (*STEADY_CHECKS.values(), AMPLIFICATION) if check.anomaly
+CHECKS_WITH_ANOMALY: Final[tuple[Check[Any], ...]] = tuple(
+    check for check in (*STEADY_CHECKS.values(), *FAULT_CHECKS.values()) if check.anomaly
 )
 CHECK_BY_ANOMALY: Final = {str(check.anomaly): check.name for check in CHECKS_WITH_ANOMALY}
 
@@ -144,7 +133,7 @@ _DECLARED_POD_CHECKS: Final = (
 )
 POD_CHECKS: Final[Mapping[str, Check[BoundRule]]] = {check.name: check for check in _DECLARED_POD_CHECKS}
 """The checks that rest on the Kubernetes API, and not on requests. Each takes only its healthy bound."""
-SERVICE_CHECK_NAMES: Final = (*STEADY_CHECKS, *POD_CHECKS, AMPLIFICATION.name, NO_LEAKS.name, AUDIT.name)
+SERVICE_CHECK_NAMES: Final = (*STEADY_CHECKS, *POD_CHECKS, *FAULT_CHECKS, NO_LEAKS.name, AUDIT.name)
 """The names of all checks that a service can be expected to pass."""
 
 

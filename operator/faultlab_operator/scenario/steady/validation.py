@@ -2,12 +2,11 @@
 
 from collections.abc import Iterator
 
-from faultlab_operator.faults import FAULTS
+from faultlab_operator.faults import FAULT_CHECKS, list_kinds_for_check
 from faultlab_operator.judge.check_registry import ANOMALIES, SYSTEM_MEASURES
 from faultlab_operator.judge.checks.general import CHECKS
 from faultlab_operator.judge.leaks.declaration import is_leak_check
 from faultlab_operator.judge.steady.catalog import (
-    AMPLIFICATION,
     AUDIT,
     PERIODS,
     READY_ENDPOINTS,
@@ -42,8 +41,6 @@ def find_steady_state_errors(spec: ScenarioSpec, *, of_requests: bool) -> Iterat
     yield from find_timeout_errors(spec, of_requests=of_requests)
     if spec.expect is None and not of_requests and not (spec.load and spec.load.workload):
         yield "expect may be left out only for a service: write for example expect: [{check: linearizable}]"
-    counting = [name for name, kind in FAULTS.items() if kind.relays is not None]
-    counts_calls = any(entry.fault.kind in counting for entry in spec.timeline)
     for index, entry in enumerate(expect):
         if error := _find_entry_error(entry, of_requests=of_requests, has_faults=has_faults):
             yield f"expect[{index}]: {error}"
@@ -51,14 +48,24 @@ def find_steady_state_errors(spec: ScenarioSpec, *, of_requests: bool) -> Iterat
             yield f"expect[{index}]: an audit is a listener in a Locust file: give one with --locustfile"
         elif is_leak_check(entry) and not spec.keeps_resource_usage:
             yield f"expect[{index}]: noLeaks needs resource samples: remove diagnostics.resourceUsage: false"
-        elif resolve_check_name(entry) == AMPLIFICATION.name and not counts_calls:
-            yield f"expect[{index}]: amplification needs an {' or '.join(counting)} in the timeline"
+        elif error := _find_missing_fault_error(resolve_check_name(entry), spec):
+            yield f"expect[{index}]: {error}"
     if of_requests and not any(_get_check_name(entry) in SERVICE_CHECK_NAMES for entry in expect):
         yield f"expect: nothing is expected of the service: write at least one of {', '.join(STEADY_CHECKS)}"
 
 
 def _get_check_name(entry: ExpectEntry) -> str:
     return ANOMALIES.get(str(entry.anomaly)) or resolve_check_name(entry)
+
+
+def _find_missing_fault_error(check_name: str, spec: ScenarioSpec) -> str:
+    """Returns a message if the check needs a kind of fault that the timeline lacks; empty otherwise."""
+    if check_name not in FAULT_CHECKS:
+        return ""
+    kinds = list_kinds_for_check(check_name)
+    if any(entry.fault.kind in kinds for entry in spec.timeline):
+        return ""
+    return f"{check_name} needs an {' or '.join(kinds)} in the timeline"
 
 
 def _find_audit_timeout_error(spec: ScenarioSpec) -> str:

@@ -16,7 +16,8 @@ from faultlab.contract.summary import Damage, Remedy, Summary
 from faultlab_cli.runs.last_screen import print_last_screen
 from faultlab_cli.runs.outcome import NextStep, Outcome
 from faultlab_cli.terminal.console import PipedConsole
-from faultlab_operator.judge.doubts import DOUBTS, LOAD_STOOD_STILL, SLOW_WARM_UP
+from faultlab_operator.judge.doubt_registry import DOUBTS
+from faultlab_operator.judge.doubts import LOAD_STOOD_STILL, SLOW_WARM_UP
 from faultlab_operator.judge.summary.outcome import choose_tone, describe_outcome
 
 from tests.unit.cli.runs.test_run import VERDICT

@@ -9,7 +9,7 @@ from faultlab.contract.http_calls import CallReading, CallsRecord, HttpCounts
 from faultlab.contract.pod_traffic import FaultTraffic
 from faultlab.contract.run import FaultRecord
 from faultlab_operator.common.times import parse_wall_ns
-from faultlab_operator.judge.http_faults import find_no_request_doubt
+from faultlab_operator.faults.http.validity import find_no_request_doubt
 from faultlab_operator.judge_run import judge_directory
 
 from tests.unit.operator.judge.sample import MS, S, at

@@ -6,13 +6,18 @@ from unittest.mock import AsyncMock
 
 import pytest
 
+from faultlab.contract.http_calls import CallsRecord
 from faultlab_chaos.contract.wire import Leftovers
+from faultlab_operator.faults import FAULTS
+from faultlab_operator.faults.contract import FaultKind, RunContext
+from faultlab_operator.faults.http import run_relays
+from faultlab_operator.faults.http.run_relays import RunRelays
 from faultlab_operator.faults.leases import make_run_owner
 from faultlab_operator.http.fault_audit import FaultAudit
-from faultlab_operator.scenario.collection import run_relays
-from faultlab_operator.scenario.collection.run_relays import RunRelays
+from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.scenario.dry_run import find_unsupported_expectations
 from faultlab_operator.scenario.environment import ApplyLoad
+from faultlab_operator.scenario.fault_hooks import create_run_hooks
 from faultlab_operator.scenario.resource import Scenario
 
 from tests.support.fake_clocks import ManualClock
@@ -34,7 +39,9 @@ def scenario_with(kind: str = "HttpFault", **fault: Any) -> Scenario:
 
 
 def relays_of(lab: Lab, **fault: Any) -> RunRelays:
-    return RunRelays(lab.services, lab.agents, scenario_with(**fault))
+    (hook,) = create_run_hooks(lab.services, lab.agents, scenario_with(**fault))
+    assert isinstance(hook, RunRelays)
+    return hook
 
 
 def relayed(lab: Lab) -> list[str]:
@@ -78,7 +85,7 @@ async def test_the_load_waits_until_older_connections_are_gone(monkeypatch: Any,
     assert relays.blocks_load
     lab.agents.figures = {"direct_connections": 0}
     await until(lambda: not relays.blocks_load)
-    await relays.close(remove=remove)
+    await relays.close(is_over=remove)
     assert bool(relayed(lab)) != remove
 
 
@@ -92,7 +99,7 @@ async def test_the_load_does_not_wait_for_ever_for_an_agent() -> None:
     assert relays.blocks_load
     clock.elapsed_s += run_relays.MAX_WAIT_S
     assert not relays.blocks_load
-    await relays.close(remove=True)
+    await relays.close(is_over=True)
 
 
 @pytest.mark.parametrize("obstacle", ["label", "dryRun", "namespace", "kernel", "port"])
@@ -132,12 +139,46 @@ def test_amplification_is_refused_without_an_http_fault() -> None:
     assert "needs an HttpFault" in find_unsupported_expectations(scenario_with("ProcessFault"))[0]
 
 
+async def test_a_kind_with_only_relays_gets_them_and_the_check_of_their_counts(monkeypatch: Any) -> None:
+    """`FaultKind.relays` is in the released guide, which knows no hooks."""
+    http = FAULTS["HttpFault"]
+    monkeypatch.setitem(FAULTS, "HttpFault", http._replace(relays=None))
+    released = FaultKind(http.resource, http.verb, http.needs, http.choose, http.touches, relays=http.relays)
+    monkeypatch.setitem(FAULTS, "ProcessFault", released)
+    assert find_unsupported_expectations(scenario_with("ProcessFault")) == []
+
+    lab = relay_lab()
+    await relays_of(lab, kind="ProcessFault").renew()
+    assert relayed(lab) == ["payments-a", "payments-b"]
+
+
+async def test_the_hook_of_another_kind_does_not_displace_the_relays(monkeypatch: Any) -> None:
+    contexts: list[RunContext] = []
+    monkeypatch.setitem(FAULTS, "ProcessFault", FAULTS["ProcessFault"]._replace(run_hook=contexts.append))
+    lab = relay_lab()
+    _, relays = create_run_hooks(lab.services, lab.agents, scenario_with())
+    await relays.renew()
+    await contexts[0].put("node-0", [])
+    assert relayed(lab) == ["payments-a", "payments-b"]
+
+
+async def test_the_record_keeps_the_calls_that_a_previous_operator_counted() -> None:
+    relays = relays_of(relay_lab())
+    await relays.renew()
+    empty = RunRecord("run", NAMESPACE, "embedded", 1, "", {})
+    assert relays.add_to_record(empty).calls == relays.to_records() != ()
+
+    earlier = RunRecord("run", NAMESPACE, "embedded", 1, "", {}, calls=(CallsRecord(0, "earlier"),))
+    relays.restore(earlier)
+    assert relays.add_to_record(empty).calls == earlier.calls
+
+
 def test_the_load_is_created_only_once_the_relays_are_in_place() -> None:
     def bend(world: SimulatedWorld) -> None:
         began = world.progress.started_at("WarmUp")
         awaits = began is None or (world.now - began).total_seconds() < 2
         assert not (awaits and world.actions(ApplyLoad))
-        world.observed = replace(world.observed, awaits_relays=awaits)
+        world.observed = replace(world.observed, awaits_hooks=awaits)
 
     assert SimulatedWorld(bend=bend).run().actions(ApplyLoad)
 

@@ -7,12 +7,11 @@ from faultlab.contract.http_calls import CallsRecord
 from faultlab.contract.run import FaultRecord
 from faultlab.text import format_count, join_names
 from faultlab_operator.common.formatting import format_bytes
-from faultlab_operator.common.http_calls import explain_none_affected
 from faultlab_operator.common.times import parse_wall_ns
-from faultlab_operator.judge import doubts
-from faultlab_operator.judge.doubts import Reason
-from faultlab_operator.judge.steady.periods import Timeline
-from faultlab_operator.runs.record import RunRecord
+from faultlab_operator.faults.http import doubts
+from faultlab_operator.faults.http.explanation import explain_none_affected
+from faultlab_operator.faults.verdict_hooks import JudgedRun
+from faultlab_operator.runs.doubt import Reason
 
 SATURATED_PERCENT: Final = 85
 
@@ -27,20 +26,20 @@ def find_no_request_doubt(fault: FaultRecord) -> Reason | None:
     )
 
 
-def find_relay_doubts(record: RunRecord, timeline: Timeline) -> Iterator[Reason]:
+def find_relay_doubts(run: JudgedRun) -> Iterator[Reason]:
     """Yields a doubt for each relay that was lost, broke connections, was saturated or was bypassed."""
-    counts = {fault.name: fault.http for fault in record.faults if fault.http is not None}
+    counts = {fault.name: fault.http for fault in run.record.faults if fault.http is not None}
     lost: set[str] = set()
     for fault_counts in counts.values():
         lost.update(fault_counts.lost)
-    for calls in record.calls:
+    for calls in run.record.calls:
         lost.update(calls.lost)
     if lost:
         yield doubts.RELAY_LOST.make_reason(pods=join_names(sorted(lost)))
         return
     # Faults and entries on one port report the same connections.
     broken = [fault_counts.ended_in_use + fault_counts.broken_connections for fault_counts in counts.values()]
-    broken += [_count_broken_under_load(calls, record, timeline) for calls in record.calls]
+    broken += [_count_broken_under_load(calls, run) for calls in run.record.calls]
     if any(broken):
         yield doubts.RELAY_BROKE_CALLS.make_reason(connections=format_count(max(broken), "connection"))
     for name, fault_counts in counts.items():
@@ -52,18 +51,19 @@ def find_relay_doubts(record: RunRecord, timeline: Timeline) -> Iterator[Reason]
             )
 
 
-def _count_broken_under_load(calls: CallsRecord, record: RunRecord, timeline: Timeline) -> int:
+def _count_broken_under_load(calls: CallsRecord, run: JudgedRun) -> int:
     """Returns the number of connections that the relay broke while the load was being judged.
 
     Earlier ones do not count: relays are started early so that they end older connections before the load.
     """
-    if record.load_started_at is None:
+    if run.record.load_started_at is None:
         return 0
-    zero_ns = parse_wall_ns(record.load_started_at)
+    zero_ns = parse_wall_ns(run.record.load_started_at)
 
     def count_until(time_ns: int) -> int:
         return max(
             (reading.broken for reading in calls.readings if reading.time_ns <= zero_ns + time_ns), default=0
         )
 
-    return count_until(timeline.end_ns) - count_until(timeline.start_ns)
+    start_ns, end_ns = run.span
+    return count_until(end_ns) - count_until(start_ns)

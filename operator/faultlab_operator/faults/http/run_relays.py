@@ -5,28 +5,17 @@ The relays change nothing until a fault gives them a rule, and they count the ca
 """
 
 import asyncio
-import logging
 import time
 from collections import defaultdict
-from collections.abc import Iterator
 from typing import Final
 
-from faultlab.contract.http_calls import CallReading, CallsRecord
-from faultlab_chaos.contract.wire import AnyInjection, InjectionState, RelayReport, WantedInjections
-from faultlab_operator.faults import FAULTS
-from faultlab_operator.faults.agents import Agents
-from faultlab_operator.faults.contract import RelayPlan
-from faultlab_operator.faults.errors import AgentError, NotYet, Refusal
-from faultlab_operator.faults.leases import make_run_owner
-from faultlab_operator.faults.resource import FaultResource
-from faultlab_operator.faults.scope import find_scope
-from faultlab_operator.faults.state import parse_fault
-from faultlab_operator.faults.target_selection import explain_missing_capability
-from faultlab_operator.scenario.manifests import build_fault_manifest, format_fault_name
-from faultlab_operator.scenario.resource import Scenario
-from faultlab_operator.services import Services
+from msgspec.structs import replace
 
-log = logging.getLogger(__name__)
+from faultlab.contract.http_calls import CallReading, CallsRecord
+from faultlab_chaos.contract.wire import AnyInjection, InjectionState, RelayReport
+from faultlab_operator.faults.contract import RelayPlan, RunContext, TimelineFault
+from faultlab_operator.faults.errors import NotYet, Refusal
+from faultlab_operator.runs.record import RunRecord
 
 INTERVAL_S: Final = 0.5
 LEASE_MS: Final = 10_000
@@ -38,10 +27,10 @@ MAX_READINGS: Final = 4000
 
 
 class _Entry:
-    """One fault of the timeline, and what its relays have reported. The fault's resource need not exist."""
+    """One fault of the timeline, and what its relays have reported."""
 
-    def __init__(self, index: int, fault: FaultResource) -> None:
-        self.index, self.fault = index, fault
+    def __init__(self, planned: TimelineFault) -> None:
+        self.planned = planned
         self.calls = ""
         self.readings: list[CallReading] = []
         self.lost: set[str] = set()
@@ -81,25 +70,26 @@ class _Entry:
 
 
 class RunRelays:
-    """Keeps a run's relays in place. Does nothing if no fault needs relays, or the world has no agents."""
+    """The `RunHook` that keeps the relays in place, for every kind with `FaultKind.relays`."""
 
-    def __init__(self, services: Services, agents: Agents | None, scenario: Scenario) -> None:
-        self._services = services
-        self._agents = agents
-        self._owner = make_run_owner(scenario.metadata.uid)
-        self._entries = [] if agents is None else list(_iter_entries(scenario))
-        self._capabilities: dict[tuple[str, str], bool] = {}
-        """Whether a node has a capability, by (node, capability)."""
+    def __init__(self, context: RunContext) -> None:
+        self._context = context
+        self._entries = [_Entry(planned) for planned in context.faults if planned.kind.relays is not None]
+        self._earlier_calls: tuple[CallsRecord, ...] = ()
+        """What a previous operator process counted."""
         self._nodes: set[str] = set()
         """The nodes that may have a lease."""
         self._task: asyncio.Task[None] | None = None
         self._started_s = 0.0
         self._is_closed = False
 
+    def restore(self, earlier: RunRecord) -> None:
+        self._earlier_calls = earlier.calls
+
     def start(self) -> None:
         """Starts renewing the relays in the background. Later calls do nothing."""
         if self._entries and self._task is None and not self._is_closed:
-            self._started_s = self._services.clock.monotonic()
+            self._started_s = self._context.clock.monotonic()
             self._task = asyncio.create_task(self._renew_forever())
 
     @property
@@ -107,38 +97,41 @@ class RunRelays:
         """Whether the load should wait, because a relay is starting or older connections are still open."""
         if self._task is None or all(entry.is_in_place for entry in self._entries):
             return False
-        return self._services.clock.monotonic() < self._started_s + MAX_WAIT_S
+        return self._context.clock.monotonic() < self._started_s + MAX_WAIT_S
+
+    def add_to_record(self, record: RunRecord) -> RunRecord:
+        return replace(record, calls=self._earlier_calls or self.to_records())
 
     def to_records(self) -> tuple[CallsRecord, ...]:
         return tuple(
-            CallsRecord(entry.index, entry.calls, tuple(entry.readings), tuple(sorted(entry.lost)))
+            CallsRecord(entry.planned.entry, entry.calls, tuple(entry.readings), tuple(sorted(entry.lost)))
             for entry in self._entries
             if entry.calls
         )
 
-    async def close(self, *, remove: bool) -> None:
+    async def close(self, *, is_over: bool) -> None:
         """Stops renewing the relays.
 
-        With `remove`, they drain and end now. Otherwise the next operator may renew their leases.
+        If the run `is_over`, they drain and end now. Otherwise the next operator may renew their leases.
         """
         self._is_closed = True
         if self._task is not None:
             self._task.cancel()
             await asyncio.gather(self._task, return_exceptions=True)
         nodes, self._nodes = self._nodes, set()
-        if remove:
-            await asyncio.gather(*(self._put(node, []) for node in nodes))
+        if is_over:
+            await asyncio.gather(*(self._context.put(node, []) for node in nodes))
 
     async def renew(self) -> None:
         """Sends each node its injections, and takes one reading."""
-        plans = {entry: await self._plan(entry.fault) for entry in self._entries}
+        plans = {entry: await self._plan(entry.planned) for entry in self._entries}
         injections: defaultdict[str, list[AnyInjection]] = defaultdict(list)
         for plan in plans.values():
             for node, injection in plan.injections.items():
                 injections[node].append(injection)
         self._nodes |= injections.keys()
         nodes = sorted(self._nodes)
-        responses = await asyncio.gather(*(self._put(node, injections[node]) for node in nodes))
+        responses = await asyncio.gather(*(self._context.put(node, injections[node]) for node in nodes))
         self._nodes = {node for node in nodes if injections[node]}
         silent = {node for node, response in zip(nodes, responses, strict=True) if response is None}
         states: list[InjectionState] = []
@@ -147,59 +140,24 @@ class RunRelays:
         for entry, plan in plans.items():
             # The relays report totals, so nothing is lost with a reading that is left out.
             if silent.isdisjoint(plan.injections):
-                entry.add_reading(plan, [state for state in states if state.id == entry.fault.id])
+                entry.add_reading(plan, [state for state in states if state.id == entry.planned.fault.id])
 
     async def _renew_forever(self) -> None:
         while True:
             await self.renew()
             await asyncio.sleep(INTERVAL_S)
 
-    async def _put(self, node: str, injections: list[AnyInjection]) -> tuple[InjectionState, ...] | None:
-        assert self._agents is not None
-        try:
-            return (await self._agents.put(node, WantedInjections(self._owner, tuple(injections)))).injections
-        except AgentError as error:
-            log.debug("the relays were not renewed: %s", error)
-            return None
-
-    async def _plan(self, fault: FaultResource) -> RelayPlan:
+    async def _plan(self, planned: TimelineFault) -> RelayPlan:
         """Plans a fault's relays, without those that will be refused. The fault reports the reason later."""
-        plan_relays = FAULTS[fault.kind_name].relays
+        fault, plan_relays = planned.fault, planned.kind.relays
         assert plan_relays is not None
         try:
-            plan = plan_relays(fault, find_scope(fault, self._services.cache), LEASE_MS)
+            plan = plan_relays(fault, self._context.find_scope(fault), LEASE_MS)
         except (NotYet, Refusal):
             return RelayPlan({}, "", ends_connections=False)
         possible = {
-            node: relay for node, relay in plan.injections.items() if await self._can_inject(node, fault)
+            node: relay
+            for node, relay in plan.injections.items()
+            if await self._context.can_inject(node, fault)
         }
         return plan._replace(injections=possible)
-
-    async def _can_inject(self, node: str, fault: FaultResource) -> bool:
-        assert self._agents is not None
-        kind = FAULTS[fault.kind_name]
-        for needs in kind.capabilities_for(fault):
-            if (node, needs) not in self._capabilities:
-                self._capabilities[node, needs] = not await explain_missing_capability(
-                    self._agents, node, needs
-                )
-            if not self._capabilities[node, needs]:
-                return False
-        return True
-
-
-def _iter_entries(scenario: Scenario) -> Iterator[_Entry]:
-    """Yields the timeline's faults that need relays.
-
-    A fault in another namespace is left out, because only its own resource can be checked for that right.
-    """
-    metadata = scenario.metadata
-    for index, entry in enumerate(scenario.spec.timeline):
-        if FAULTS[entry.fault.kind].relays is None:
-            continue
-        name = format_fault_name(metadata.name, index)
-        fault = parse_fault(build_fault_manifest(scenario, index, name, scenario.status.seed or 0))
-        if fault is None or fault.spec.dry_run or fault.spec.selector is None:
-            continue
-        if set(fault.spec.selector.namespaces or ()) <= {metadata.namespace}:
-            yield _Entry(index, fault)

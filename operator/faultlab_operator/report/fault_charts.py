@@ -1,4 +1,4 @@
-"""The charts of the calls that reached an HTTP fault's pods, together with the load's requests."""
+"""The charts of the counters that kinds of fault keep during a run, together with the load's requests."""
 
 from collections.abc import Iterator
 from itertools import pairwise
@@ -6,9 +6,10 @@ from typing import Final, NamedTuple
 
 from markupsafe import Markup
 
-from faultlab.contract.http_calls import CallReading, CallsRecord
 from faultlab.history.table import select_started_between
 from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
+from faultlab_operator.faults import FAULTS
+from faultlab_operator.faults.verdict_hooks import CounterSeries
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.report.series import MAX_BUCKETS
 from faultlab_operator.report.svg import LinearScale, area, compute_ticks, polyline
@@ -24,54 +25,53 @@ MIN_COLUMN_S: Final = 0.9
 class _Column(NamedTuple):
     start_s: float
     end_s: float
-    calls_per_s: float
+    counted_per_s: float
     requests_per_s: float
 
 
-def render_call_charts(run: RecordedRun, time_axis: TimeAxis) -> Markup:
-    """Renders a chart with a heading for each HTTP fault. Empty for a run without one."""
-    charts: dict[str, Markup] = {}
-    for calls in run.record.calls:
-        if columns := list(_build_columns(calls, run, time_axis)):
-            charts[calls.calls] = _draw_calls(time_axis, columns)
-    return render("calls.html", charts=list(charts.items())[:MAX_CHARTS])
+def render_fault_charts(run: RecordedRun, time_axis: TimeAxis) -> Markup:
+    """Renders a chart with a heading for each counter of a kind of fault. Empty for a run without one."""
+    charts: dict[tuple[str, str], Markup] = {}
+    for kind in FAULTS.values():
+        for counter in kind.verdict_hooks.list_counters(run.record):
+            if columns := list(_build_columns(counter, run, time_axis)):
+                charts[counter.title, counter.label] = _draw_rates(counter.title, time_axis, columns)
+    return render("fault_charts.html", charts=list(charts.items())[:MAX_CHARTS])
 
 
-def _build_columns(calls: CallsRecord, run: RecordedRun, time_axis: TimeAxis) -> Iterator[_Column]:
+def _build_columns(counter: CounterSeries, run: RecordedRun, time_axis: TimeAxis) -> Iterator[_Column]:
     """Yields the chart's columns. Each runs between two readings, so both rates cover the same time."""
     if run.record.load_started_at is None:
         return
     zero_ns = parse_wall_ns(run.record.load_started_at)
     width_ns = max(MIN_COLUMN_S, (time_axis.end_s - time_axis.start_s) / MAX_BUCKETS) * NS_PER_S
-    edges: list[CallReading] = []
-    for reading in calls.readings:
-        is_shown = time_axis.start_s <= (reading.time_ns - zero_ns) / NS_PER_S <= time_axis.end_s
-        if is_shown and (not edges or reading.time_ns - edges[-1].time_ns >= width_ns):
-            edges.append(reading)
-    for first, last in pairwise(edges):
-        start_ns, end_ns = first.time_ns - zero_ns, last.time_ns - zero_ns
+    edges: list[tuple[int, int]] = []
+    for wall_ns, total in counter.readings:
+        time_ns = wall_ns - zero_ns
+        is_shown = time_axis.start_s <= time_ns / NS_PER_S <= time_axis.end_s
+        if is_shown and (not edges or time_ns - edges[-1][0] >= width_ns):
+            edges.append((time_ns, total))
+    for (start_ns, start_total), (end_ns, end_total) in pairwise(edges):
         requests = sum(1 for _ in select_started_between(run.operations, start_ns, end_ns))
         seconds = (end_ns - start_ns) / NS_PER_S
-        rates = (last.calls - first.calls) / seconds, requests / seconds
+        rates = (end_total - start_total) / seconds, requests / seconds
         yield _Column(start_ns / NS_PER_S, end_ns / NS_PER_S, *rates)
 
 
-def _draw_calls(time_axis: TimeAxis, columns: list[_Column]) -> Markup:
-    highest = max(max(column.calls_per_s, column.requests_per_s) for column in columns)
+def _draw_rates(title: str, time_axis: TimeAxis, columns: list[_Column]) -> Markup:
+    highest = max(max(column.counted_per_s, column.requests_per_s) for column in columns)
     y = LinearScale(0, max(5.0, highest * 1.2), HEIGHT - BOTTOM, TOP)
-    calls: list[tuple[float, float]] = []
+    counted: list[tuple[float, float]] = []
     requests: list[tuple[float, float]] = []
     for column in columns:
         for x in (time_axis.x(column.start_s), time_axis.x(column.end_s)):
-            calls.append((x, y(column.calls_per_s)))
+            counted.append((x, y(column.counted_per_s)))
             requests.append((x, y(column.requests_per_s)))
     body = [
         area(requests, [(requests[0][0], y(0)), (requests[-1][0], y(0))], "reads"),
-        polyline(calls, "refused"),
+        polyline(counted, "refused"),
     ]
     axis = draw_value_axis(
         time_axis, [(y(value), f"{value:g}") for value in compute_ticks(0, y.high, 4)], "per second"
     )
-    return draw_chart(
-        time_axis, HEIGHT, "Calls and requests per second over time", axis, body, with_labels=False
-    )
+    return draw_chart(time_axis, HEIGHT, f"{title} per second over time", axis, body, with_labels=False)

@@ -1,0 +1,51 @@
+"""Calls the `VerdictHooks` of the kinds of fault, for their doubts and checks. Pure."""
+
+from collections.abc import Iterator
+
+from faultlab.contract.run import CheckRecord, FaultRecord
+from faultlab_operator.faults import FAULTS
+from faultlab_operator.faults.verdict_hooks import Comparison, JudgedRun, NamedPeriod
+from faultlab_operator.judge.doubts import Reason
+from faultlab_operator.judge.figures.catalog import Unmeasurable
+from faultlab_operator.judge.loaded_run import RecordedRun
+from faultlab_operator.judge.steady.periods import Timeline, describe_period
+from faultlab_operator.runs.scenario_spec import ExpectEntry
+from faultlab_operator.systems.checks import Check
+
+
+def find_untested_doubt(fault: FaultRecord) -> Reason | None:
+    """Returns a kind's doubt that this fault met nothing, if there is one."""
+    for kind in FAULTS.values():
+        if reason := kind.verdict_hooks.find_untested_doubt(fault):
+            return reason
+    return None
+
+
+def find_kind_doubts(run: RecordedRun, timeline: Timeline) -> Iterator[Reason]:
+    """Yields the doubts that the kinds of fault have about the run."""
+    judged = _build_judged_run(run, timeline)
+    for kind in FAULTS.values():
+        yield from kind.verdict_hooks.find_doubts(judged)
+
+
+def run_fault_check(
+    check: Check[Comparison], entry: ExpectEntry, run: RecordedRun, timeline: Timeline
+) -> CheckRecord:
+    """Decides an entry of `spec.expect` that names the check of a kind of fault."""
+    try:
+        outcome = check.by.run(entry, _build_judged_run(run, timeline))
+    except Unmeasurable as error:
+        return CheckRecord(check.name, "unknown", 0, 0.0, f"cannot be stated: {error}")
+    if outcome.result == "pass" and run.record.abort_reason:
+        return CheckRecord(
+            check.name, "unknown", 0, 0.0, f"the run was aborted; until then {outcome.message}"
+        )
+    return outcome
+
+
+def _build_judged_run(run: RecordedRun, timeline: Timeline) -> JudgedRun:
+    def get_period(name: str) -> NamedPeriod:
+        spans = [(window.start_ns, window.end_ns) for window in timeline.get_period(name).windows]
+        return NamedPeriod(describe_period(name), spans)
+
+    return JudgedRun(run.record, run.operations, (timeline.start_ns, timeline.end_ns), get_period)
