@@ -338,7 +338,7 @@ class FaultKind(NamedTuple, Generic[FaultT]):
     """Plans the relays that a run sets up before its load, for a kind that acts in a relay.
 
     The fault has no targets yet, and the last argument is the lease in ms. Raises Refusal and NotYet.
-    HttpFault's hooks keep the relays of all kinds in place, and judge their counts.
+    One run hook keeps the relays of all kinds in place, and their counts are judged alike.
     """
     variants: tuple[Variant[FaultT], ...] = ()
     probes_links: bool = False
