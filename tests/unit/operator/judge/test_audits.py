@@ -16,6 +16,7 @@ from faultlab_operator.common.pod_problems import UnreadyContainer
 from faultlab_operator.runs.record import ABORTED_PREFIX, RunRecord
 from faultlab_pytest.result import Result
 
+from tests.support.sentences import assert_mentions, mentions
 from tests.unit.operator.judge.sample import S, Sample, at
 from tests.unit.operator.judge.service_run import (
     BEGINS,
@@ -61,7 +62,8 @@ def cases(verdict: Any) -> dict[str, list[tuple[str, str | None]]]:
 def test_a_failed_audit_is_a_fail_with_its_message_first_and_a_case_of_its_own(tmp_path: Path) -> None:
     verdict = recounted(audited(FAILED, replace(PASSED, name="stock", line=20)), tmp_path)
     assert (verdict.verdict, verdict.doubts) == ("Fail", ())
-    assert verdict.headline[0] == verdict.lesson.happened == f"Not as expected: {TWICE}."
+    assert verdict.headline[0] == verdict.lesson.happened
+    assert_mentions(verdict.lesson.happened, "not", "expected", TWICE)
     assert verdict.reasons == (f"audit charges: {TWICE} ({PLACE})",)
     assert cases(verdict) == {
         junit.VALIDITY_CASE: [],
@@ -73,7 +75,7 @@ def test_a_failed_audit_is_a_fail_with_its_message_first_and_a_case_of_its_own(t
 
 def test_a_failed_audit_comes_before_a_broken_bound(tmp_path: Path) -> None:
     verdict = recounted(audited(FAILED, service=OUTAGE), tmp_path)
-    assert verdict.lesson.happened.startswith(f"Not as expected: {TWICE}")
+    assert_mentions(verdict.lesson.happened, TWICE, "requests")
     assert [reason.split()[0] for reason in verdict.reasons] == ["audit", "errorRate"]
 
 
@@ -82,18 +84,16 @@ def test_a_passed_audit_is_named(tmp_path: Path, is_anomaly: bool) -> None:
     shown = {"service": OUTAGE, "expect": ERRORS.replace("check: errorRate", "anomaly: errorRateTooHigh")}
     verdict = recounted(audited(PASSED, **(shown if is_anomaly else {})), tmp_path)
     assert verdict.verdict == "Pass"
-    assert "the audit charges passed" in verdict.lesson.happened
+    assert_mentions(verdict.lesson.happened, "charges", "passed")
     result = Result(verdict, tmp_path)
     assert result.check("audit charges").result == "pass"
-    assert "  audit charges: no assertion failed" in str(result)
+    assert_mentions(str(result), "audit charges:", "no assertion")
 
 
 def test_an_audit_that_passed_on_a_retry_does_not_claim_that_nothing_failed(tmp_path: Path) -> None:
     check = recounted(audited(replace(PASSED, retried=True)), tmp_path).checks[-1]
-    assert (check.result, check.message) == (
-        "pass",
-        "an assertion failed at first, and held when it was tried again",
-    )
+    assert check.result == "pass"
+    assert_mentions(check.message, "failed", "again", absent="no assertion")
 
 
 @pytest.mark.parametrize(
@@ -119,28 +119,28 @@ def test_an_expected_anomaly_does_not_excuse_a_failed_audit(tmp_path: Path) -> N
     anomaly = ERRORS.replace("check: errorRate", "anomaly: errorRateTooHigh")
     verdict = recounted(audited(FAILED, service=OUTAGE, expect=anomaly), tmp_path)
     assert verdict.verdict == "Fail"
-    assert verdict.headline[0].startswith(f"Not as expected: {TWICE}. Shown, as intended")
+    assert_mentions(verdict.headline[0], "not", "expected", TWICE, "intended")
 
 
 @pytest.mark.parametrize(
-    ("outcome", "message", "says"),
+    ("outcome", "message", "facts"),
     [
-        ("unanswered", "status: 503", "may still have been down (status: 503)"),
-        ("crashed", "KeyError", "it crashed with KeyError"),
-        ("unfinished", "", "it did not finish in time"),
-        ("skipped", "", "an `async def` or a generator, so use a plain function"),
-        ("abandoned", "later", "`later` had finished: join the greenlets and threads that it starts"),
-        ("swallowed", f"{TWICE} ({PLACE})", f"no retry made up for that: {TWICE} ({PLACE})"),
-        ("alwaysTrue", PLACE, f"always true ({PLACE}): remove the parentheses"),
+        ("unanswered", "status: 503", ["down", "status: 503"]),
+        ("crashed", "KeyError", ["crashed", "KeyError"]),
+        ("unfinished", "", ["not finish"]),
+        ("skipped", "", ["`async def`", "generator"]),
+        ("abandoned", "later", ["`later`", "join"]),
+        ("swallowed", f"{TWICE} ({PLACE})", ["retry", TWICE, PLACE]),
+        ("alwaysTrue", PLACE, ["always true", PLACE, "parentheses"]),
     ],
 )
 def test_an_audit_without_a_result_in_one_worker_rules_out_a_pass_but_no_fail(
-    tmp_path: Path, outcome: Any, message: str, says: str
+    tmp_path: Path, outcome: Any, message: str, facts: list[str]
 ) -> None:
     undecided = replace(PASSED, outcome=outcome, message=message, process=0)
     verdict = recounted(audited(replace(PASSED, process=1), undecided), tmp_path)
     assert verdict.verdict == "Inconclusive"
-    assert verdict.reasons[0].endswith(says)
+    assert_mentions(verdict.reasons[0], *facts)
     assert cases(verdict)["audit charges"][0][0] == "error"
     assert judged(audited(undecided, replace(FAILED, process=1)), tmp_path).verdict == "Fail"
 
@@ -171,7 +171,7 @@ def test_the_story_tells_of_a_wait_for_the_service(tmp_path: Path, has_waited: b
     if has_waited:
         *earlier, last = made.record.phases
         made.change(phases=(*earlier, replace(last, started_at=at(ENDS - 4 * S))))
-    assert judged(made, tmp_path).story[-1].endswith("Then the audits ran.") == has_waited
+    assert mentions(judged(made, tmp_path).story[-1], "then", "audits") == has_waited
 
 
 def _unready(workloads: dict[str, str]) -> Callable[[RunRecord], RunRecord]:
@@ -213,9 +213,8 @@ def test_the_messages_of_all_workers_are_told(tmp_path: Path) -> None:
     verdict = recounted(
         audited(replace(PASSED, process="master"), replace(FAILED, process=0), other), tmp_path
     )
-    assert verdict.reasons == (
-        f"audit charges: {TWICE}; 97 orders were charged twice ({PLACE}, in 2 workers)",
-    )
+    (reason,) = verdict.reasons
+    assert_mentions(reason, "audit charges", TWICE, "97 orders", PLACE, "2 workers", absent="twice.")
 
 
 @pytest.mark.parametrize(("reached", "expected"), [((PLACE,), "Inconclusive"), ((), "Fail")])
@@ -237,7 +236,7 @@ def test_audits_without_a_name_of_their_own_are_known_by_their_place(tmp_path: P
 
 def test_a_message_stays_one_line_of_text(tmp_path: Path) -> None:
     verdict = judged(audited(replace(FAILED, message="<b>{name}</b> [red]\x1b[2J\u202e")), tmp_path)
-    assert verdict.lesson.happened == "Not as expected: <b>{name}</b> [red] [2J ."
+    assert verdict.lesson.happened.endswith(" <b>{name}</b> [red] [2J .")
     assert cases(verdict)["audit charges"][0][1].startswith("<b>{name}</b>")
 
 

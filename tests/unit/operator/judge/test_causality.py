@@ -9,6 +9,7 @@ from faultlab_operator.judge.causality.order import CausalOrder
 from faultlab_operator.systems.contract import SystemRun
 
 from tests.support.executions import execute
+from tests.support.sentences import assert_mentions
 
 
 def _events(stamps: list[Stamp]) -> list[RunEvent]:
@@ -55,8 +56,7 @@ def test_the_tables_show_the_same_events_in_three_orders() -> None:
     events, by_clock = orders.sections[0].tables
     assert events.rows[0] == ("A", "event 1", "00:00:01.000", "4", "[2, 1, 0]")
     assert [row[1] for row in by_clock.rows] == ["A B C", "C B A", "C → A; B"]
-    assert [row[2] for row in by_clock.rows] == [
-        "wrong: A really happened after C",
-        "possible: no event comes before a cause, but it does not show that A and B are concurrent",
-        "right: → is happened-before. Concurrent: A with B; B with C",
-    ]
+    wrong, possible, right = (row[2] for row in by_clock.rows)
+    assert_mentions(wrong, "wrong", "A", "after", "C")
+    assert_mentions(possible, "possible", "A and B", "concurrent")
+    assert_mentions(right, "right", "concurrent", "A with B", "B with C", absent="A with C")

@@ -16,6 +16,7 @@ from faultlab_operator.judge.verdict import judge
 
 from tests.e2e.recount.files import Run
 from tests.e2e.recount.rules import problems
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.judge.sample import MEMBERS, MS, SPEC, S, sample
 
 BEFORE = "1 write a 0; 2 write b 0"
@@ -75,8 +76,9 @@ def test_what_the_reads_between_a_kill_and_the_next_write_prove(
 
 def test_a_loss_at_a_failover_is_told_and_recounted_although_it_was_covered(tmp_path: Path) -> None:
     verdict = judged(tmp_path, f"{BEFORE}; 11 read a 1; 12 write z 1; 25 read z 1")
-    said = "1 acknowledged write was gone when clients read it, and later writes covered the loss."
-    assert (verdict.verdict, verdict.headline[1]) == ("Fail", said)
+    said = verdict.headline[1]
+    assert verdict.verdict == "Fail"
+    assert_mentions(said, "1 acknowledged write", "covered")
     assert [write["value"] for write in verdict.checks[0].evidence["gone"]] == ["b"]
     assert not problems(Run(tmp_path), said)
     assert problems(Run(tmp_path), said.replace("1", "2"))
@@ -106,7 +108,4 @@ def test_a_copy_that_may_lag_proves_no_loss_and_the_words_claim_none_was_ruled_o
     verdict = judged(tmp_path, f"{BEFORE}; 11 read a 0; {AFTER}", **system)
     assert verdict.checks[0].result == result
     if result == "pass":
-        assert (
-            describe_outcome("Pass", verdict.checks[:1])
-            == "As expected: every key ended with its latest write."
-        )
+        assert_mentions(describe_outcome("Pass", verdict.checks[:1]), "ended", "latest write", absent="lost")

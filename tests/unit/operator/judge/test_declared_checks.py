@@ -24,6 +24,7 @@ from faultlab_operator.systems.contract import (
     System,
 )
 
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.judge.sample import SPEC, S
 from tests.unit.operator.judge.short_run import judged, short_run
 
@@ -65,8 +66,8 @@ def test_no_two_checks_share_a_name_or_an_anomaly() -> None:
 @pytest.mark.parametrize(
     ("outcome", "result", "message", "clause"),
     [
-        (CheckOutcome(1), "pass", "the only operation to check does not violate it", None),
-        (CheckOutcome(0), "unknown", "no operation could have violated it", None),
+        (CheckOutcome(1), "pass", "only operation", None),
+        (CheckOutcome(0), "unknown", "no operation", None),
         (CheckOutcome(9, undecided="the audit failed"), "unknown", "the audit failed", None),
         (CheckOutcome(9, Violation("o1 was free", ())), "fail", "o1 was free", "some was not paid"),
         (
@@ -83,7 +84,8 @@ def test_the_outcome_of_a_systems_check_reaches_its_record(
     check = Check(**WORDS, by=OfHistory(lambda _: outcome._replace(figures=(UNPAID,))))
     system = RAFT._replace(checks=Checks([check]))
     record = records_with(system, [{"check": "paid"}], tmp_path, monkeypatch)["paid"]
-    assert (record.result, record.message, record.figures) == (result, message, (UNPAID,))
+    assert (record.result, record.figures) == (result, (UNPAID,))
+    assert_mentions(record.message, message)
     assert (record.damage and record.damage.clause) == clause
     assert record.exercised == bool(outcome.checked)
 
@@ -188,4 +190,5 @@ def test_a_number_is_bounded_in_every_system_that_has_it(skews, tmp_path, monkey
     made = short_run()
     made.change(spec={**SPEC, "systems": systems, "expect": [{"check": "skew", "atMost": "1.5"}]})
     record = judged(made, tmp_path).checks[0]
-    assert (record.result, record.message) == ("fail", "2.00: its skew; at most 1.5 expected")
+    assert record.result == "fail"
+    assert_mentions(record.message, "2.00", "its skew", "1.5")

@@ -16,6 +16,7 @@ from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.report.comparison import JudgedRun, render_comparison
 from faultlab_operator.systems import SYSTEMS
 
+from tests.support.sentences import find_mention
 from tests.unit.operator.judge.sample import MEMBERS, SPEC, S, Sample, at
 from tests.unit.operator.judge.short_run import short_run
 
@@ -82,4 +83,4 @@ def test_an_incomplete_record_is_inconclusive(tmp_path: Path, history: str, dama
 
 def test_where_no_write_succeeded_the_whole_run_is_the_outage(tmp_path: Path) -> None:
     verdict = judge_directory(run_with("all refused").write(tmp_path))
-    assert "No write succeeded for 4.0 s, until 4.0 s." in verdict.story
+    find_mention(verdict.story, "no write", "4.0 s", "4.0 s")

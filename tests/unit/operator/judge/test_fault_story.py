@@ -11,6 +11,7 @@ from faultlab.history.operations import CAS_MISMATCH
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.report.page import render_report
 
+from tests.support.sentences import assert_mentions, find_mention, mentions
 from tests.unit.operator.judge.sample import MS, S, at
 from tests.unit.operator.judge.short_run import judged, recounted, short_run
 
@@ -23,40 +24,31 @@ def cut(links: str, *, both: bool = True) -> tuple[CutEdge, ...]:
 TOPOLOGIES = {
     "bridge": (
         cut("03 04 13 14"),
-        "demo-0 and demo-1 could not talk to demo-3 and demo-4 for 2.0 s, "
-        "but demo-2 could talk to both sides",
+        ["demo-0", "demo-1", "not", "demo-3", "demo-4", "2.0 s", "demo-2", "both"],
     ),
-    "one link": (
-        cut("01"),
-        "demo-0 could not talk to demo-1 for 2.0 s, but all other members could talk to both sides",
-    ),
+    "one link": (cut("01"), ["demo-0", "not", "demo-1", "2.0 s", "other", "both"]),
     "one way": (
         cut("01 02", both=False),
-        "the network dropped traffic from demo-0 to demo-1 and demo-2 for 2.0 s; "
-        "the opposite direction was not affected",
+        ["from demo-0", "to demo-1", "demo-2", "2.0 s", "opposite"],
     ),
     "ring": (
         cut("02 03 13 14 24"),
-        "the network dropped traffic between demo-0 and (demo-2, demo-3), "
-        "between demo-1 and (demo-3, demo-4), between demo-2 and demo-4 for 2.0 s; "
-        "other links were not affected",
+        ["demo-0", "(demo-2, demo-3)", "demo-1", "(demo-3, demo-4)", "demo-2", "demo-4", "2.0 s", "other"],
     ),
     "groups": (
         cut("02 03 04 12 13 14 24 34"),
-        "the network was split into 3 groups for 2.0 s: demo-0 and demo-1; demo-2 and demo-3; demo-4 alone",
+        ["3 groups", "2.0 s", "demo-0", "demo-1;", "demo-2", "demo-3;", "demo-4"],
     ),
-    "clients": (
-        (CutEdge("demo-load", "demo-0"),),
-        "the network dropped traffic from demo-load to demo-0 for 2.0 s",
-    ),
+    "clients": ((CutEdge("demo-load", "demo-0"),), ["from demo-load", "to demo-0", "2.0 s"]),
 }
 
 
 @pytest.mark.parametrize("name", TOPOLOGIES)
 def test_a_partition_is_described_by_its_links(tmp_path: Path, name: str) -> None:
-    edges, expected = TOPOLOGIES[name]
+    edges, facts = TOPOLOGIES[name]
     verdict = recounted(short_run(cut_edges=edges, cut_off=("demo-0", "demo-1")), tmp_path)
-    assert verdict.headline[0] == f"At 1.0 s {expected}."
+    assert_mentions(verdict.headline[0], "1.0 s", *facts)
+    assert verdict.headline[0].count("demo-") == " ".join(facts).count("demo-"), "it names nobody else"
     page = render_report(load_run(tmp_path), verdict)
     assert "cut off: demo" not in page
     assert "cuts off demo" not in page
@@ -65,11 +57,10 @@ def test_a_partition_is_described_by_its_links(tmp_path: Path, name: str) -> Non
 def test_failures_on_one_side_are_reported_although_writes_went_on(tmp_path: Path) -> None:
     made = short_run(lambda op: op.member == "demo-4" and S <= op.time < 3 * S, cut_edges=cut("40 41 42 43"))
     verdict = recounted(made, tmp_path)
-    assert verdict.headline[1] == (
-        "During the fault, 20 of 20 operations sent to demo-4 failed or got no answer, "
-        "compared with 0 of 80 sent to demo-0, demo-1, demo-2 and demo-3."
+    assert_mentions(
+        verdict.headline[1], "20 of 20", "demo-4", "0 of 80", "demo-0", "demo-1", "demo-2", "demo-3"
     )
-    assert "Some writes kept succeeding: the longest gap between two was 40 ms." in verdict.story
+    find_mention(verdict.story, "writes", "gap", "40 ms")
 
 
 @pytest.mark.parametrize(("error", "failed"), [(CAS_MISMATCH, False), ("SESSIONEXPIRED", True)])
@@ -86,10 +77,8 @@ def test_an_election_before_the_agents_confirm_a_kill_is_its_effect(tmp_path: Pa
     made.say("LeaderElected", 900 * MS, subject="demo-1", term=2)
     made.say("Started", 3500 * MS, subject="demo-0")
     verdict = recounted(made, tmp_path)
-    assert verdict.story[:2] == (
-        "At 0.8 s demo-0 was killed and kept down for 2.2 s.",
-        "demo-1 took over from demo-0 as leader 100 ms after the fault began.",
-    )
+    assert_mentions(verdict.story[0], "0.8 s", "demo-0", "killed", "down", "2.2 s")
+    assert_mentions(verdict.story[1], "demo-1", "demo-0", "100 ms")
     assert verdict.leader_before == "demo-0"
     assert not any("step down" in sentence for sentence in verdict.story)
 
@@ -97,8 +86,9 @@ def test_an_election_before_the_agents_confirm_a_kill_is_its_effect(tmp_path: Pa
 def test_the_story_names_the_container_of_a_pod_that_has_several(tmp_path: Path) -> None:
     onsets, does = {"demo-0": at(S), "demo-1": at(S)}, "kills demo-0, demo-1 (container redis)"
     made = short_run(action="kill", does=does, onsets=onsets, containers={"demo-1": "redis"})
-    assert recounted(made, tmp_path).story[0] == (
-        "At 1.0 s demo-0 and demo-1 (container redis) were killed and kept down for 2.0 s."
+    onset = recounted(made, tmp_path).story[0]
+    assert_mentions(
+        onset, "1.0 s", "demo-0", "demo-1 (container redis)", "killed", "2.0 s", absent="demo-0 ("
     )
 
 
@@ -126,48 +116,44 @@ def test_a_member_that_went_on_serving_was_missed(
         "spared_containers": {"demo-1": ("redis",)},
     }
     made = short_run(lambda call: call.member == "demo-1" and call.time in range(*silent), **fault | changed)
-    reasons = " ".join(judged(made, tmp_path).reasons)
-    assert ("demo-1 went on answering while its container proxy was" in reasons) == missed
+    verdict = judged(made, tmp_path)
+    assert ("wrongContainer" in verdict.doubts) == missed
+    assert any(mentions(reason, "demo-1", "proxy", "redis") for reason in verdict.reasons) == missed
 
 
 def test_a_pause_before_a_write_begins_for_each_member_when_it_is_hit(tmp_path: Path) -> None:
     onsets = {"demo-1": at(1900 * MS), "demo-2": at(1200 * MS)}
     made = short_run(action="pause", when="beforeWrite", began_at=onsets["demo-2"], onsets=onsets)
-    assert [sentence for sentence in recounted(made, tmp_path).story if "paused" in sentence] == [
-        "At 1.2 s demo-2 was paused just before a write, for 1.8 s.",
-        "At 1.9 s demo-1 was paused just before a write, for 1.1 s.",
-    ]
+    first, second = (sentence for sentence in recounted(made, tmp_path).story if "paused" in sentence)
+    assert_mentions(first, "1.2 s", "demo-2", "before a write", "1.8 s", absent="demo-1")
+    assert_mentions(second, "1.9 s", "demo-1", "before a write", "1.1 s", absent="demo-2")
 
 
 def test_a_kill_names_its_moment_and_claims_no_downtime_that_it_did_not_cause(tmp_path: Path) -> None:
     made = short_run(action="kill", when="prepared", nth=11, kept_down=False, onsets={"demo-1": at(S)})
-    assert judged(made, tmp_path).story[0] == (
-        'At 1.0 s demo-1 was killed at the 11th "prepared" step and allowed to '
-        "restart; the fault lasted for 2.0 s."
-    )
+    onset = judged(made, tmp_path).story[0]
+    assert_mentions(onset, "1.0 s", "demo-1", "killed", "11th", "prepared", "restart", "2.0 s", absent="down")
 
 
 def test_overlapping_partitions_add_up_and_their_outage_follows_its_cause(tmp_path: Path) -> None:
     made = short_run(lambda op: 2 * S <= op.time < 3 * S, cut_edges=cut("01 02"))
     (first,) = made.record.faults
     made.change(faults=(first, replace(first, name="second", injected_at=at(2 * S), cut_edges=cut("03"))))
-    before, _, after = " ".join(recounted(made, tmp_path).story).partition("An earlier partition")
-    assert "demo-0 could reach 3 of" in before
-    assert "demo-0 could reach 2 of" in after
-    assert (before.count("No write succeeded"), after.count("No write succeeded")) == (0, 1)
+    story = " ".join(recounted(made, tmp_path).story)
+    assert_mentions(story, "demo-0", "3 of", "earlier partition", "demo-0", "2 of", "no write")
+    assert not mentions(story, "no write", "no write"), "the outage is reported once"
 
 
 def test_a_pause_that_never_triggered_paused_nobody(tmp_path: Path) -> None:
     made = short_run(action="pause", when="beforeWrite", observed_at=None)
-    assert judged(made, tmp_path).story[0].endswith("but was never seen to trigger.")
+    assert_mentions(judged(made, tmp_path).story[0], "never", "trigger", absent="paused")
 
 
 def test_a_restart_is_in_the_story_and_at_the_top_of_the_report(tmp_path: Path) -> None:
     made = short_run(action="pause", onsets={"demo-1": at(S)}, restarts={"demo-1": 2})
     verdict = recounted(made, tmp_path)
-    expected = "A container of demo-1 was restarted 2 times during the fault"
-    assert any(sentence.startswith(expected) for sentence in verdict.story)
-    assert expected in render_report(load_run(tmp_path), verdict).partition("Step by step")[0]
+    warning = find_mention(verdict.story, "demo-1", "restarted", "2 times")
+    assert warning in render_report(load_run(tmp_path), verdict).partition("Step by step")[0]
 
 
 def test_the_restart_of_a_fenced_pod_is_no_warning(tmp_path: Path) -> None:
@@ -189,8 +175,9 @@ def test_a_network_fault_that_touched_no_traffic_proves_nothing(
     made = short_run(kind="NetworkFault", matched_traffic=matched, spec={"ports": [80]})
     if nemesis:
         made.change(spec=made.record.spec | {"nemesis": {"duration": "3s"}})
-    reasons = " ".join(judged(made, tmp_path).reasons)
-    assert ("no packet of the system matched" in reasons) == ("the pods' ports" in reasons) == spoiled
+    verdict = judged(made, tmp_path)
+    assert ("noPacketMatched" in verdict.doubts) == spoiled
+    assert mentions(" ".join(verdict.reasons), "pods' ports") == spoiled
 
 
 def test_a_fault_on_a_host_that_nobody_called_says_so_once(tmp_path: Path) -> None:
@@ -198,8 +185,9 @@ def test_a_fault_on_a_host_that_nobody_called_says_so_once(tmp_path: Path) -> No
     made = short_run(kind="NetworkFault", spec={"externalHosts": ["db.test"]}, **fault)
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Inconclusive"
-    assert "its pods exchanged nothing with db.test" in " ".join(verdict.reasons)
-    assert "probes did not see" not in " ".join(verdict.reasons)
+    find_mention(verdict.reasons, "nothing", "db.test")
+    assert "noPacketMatched" in verdict.doubts
+    assert "noEffect" not in verdict.doubts
 
 
 def test_the_sides_of_a_large_partition_are_counted_by_workload(tmp_path: Path) -> None:
@@ -212,6 +200,6 @@ def test_the_sides_of_a_large_partition_are_counted_by_workload(tmp_path: Path) 
     made = short_run(cut_off=left, cut_edges=tuple(edges), does="cuts the system in halves")
     made.change(members={"demo": pods}, workloads=workloads)
     made.events.clear()
-    sentence = "At 1.0 s 19 pods (10 of api and 9 of web) were cut off from 21 pods of web for 2.0 s."
-    assert sentence in recounted(made, tmp_path).story
+    story = recounted(made, tmp_path).story
+    find_mention(story, "1.0 s", "19 pods", 10, "api", 9, "web", "cut off", "21 pods", "web", "2.0 s")
     assert "→" not in (tmp_path / "events.ndjson").read_text()

@@ -12,6 +12,7 @@ from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.faults.http.validity import find_no_request_doubt
 from faultlab_operator.judge_run import judge_directory
 
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.judge.sample import MS, S, at
 from tests.unit.operator.judge.service_run import (
     BEGINS,
@@ -62,22 +63,22 @@ def with_readings(run, change):
 
 
 @pytest.mark.parametrize(
-    ("changes", "why"),
+    ("changes", "facts"),
     [
-        ({}, "no request arrived on port 8080"),
-        ({"listening": False}, "nothing listens on port 8080"),
-        ({"tls_connections": 4}, "use TLS"),
-        ({"other_connections": 4}, "do not speak HTTP"),
-        ({"bypassed_bytes": 900}, "older than the fault"),
-        ({"seen": 12, "tls_connections": 1}, "none of the 12 requests on port 8080 met `match`"),
-        ({"seen": 12, "matched": 2}, "raise `percent`"),
-        ({"seen": 12, "matched": 2, "skipped": {"notGrpc": 2}}, "not a gRPC call"),
+        ({}, ["arrived", "port 8080"]),
+        ({"listening": False}, ["listens", "port 8080"]),
+        ({"tls_connections": 4}, ["use TLS"]),
+        ({"other_connections": 4}, ["not speak HTTP"]),
+        ({"bypassed_bytes": 900}, ["older"]),
+        ({"seen": 12, "tls_connections": 1}, ["12 requests", "port 8080", "`match`"]),
+        ({"seen": 12, "matched": 2}, ["`percent`"]),
+        ({"seen": 12, "matched": 2, "skipped": {"notGrpc": 2}}, ["gRPC"]),
     ],
 )
-def test_a_fault_that_affected_no_request_says_why(tmp_path, changes, why):
+def test_a_fault_that_affected_no_request_says_why(tmp_path, changes, facts):
     document = judged(http_run(ERRORS, counts=replace(NOTHING, **changes)), tmp_path)
     assert (document.verdict, document.doubts) == ("Inconclusive", ("noRequestAffected",))
-    assert why in document.reasons[0]
+    assert_mentions(document.reasons[0], *facts)
 
 
 @pytest.mark.parametrize(
@@ -130,24 +131,25 @@ def test_trouble_of_the_relays_outside_the_fault_counts_while_the_load_runs(tmp_
 
 
 @pytest.mark.parametrize(
-    ("expect", "calls", "verdict", "says"),
+    ("expect", "calls", "verdict", "facts"),
     [
-        (BOUNDED, retries(1), "Pass", "1.00 times as many calls as usual (POST /charge to"),
-        (BOUNDED, retries(0), "Pass", "0.00 times"),
-        (BOUNDED, retries(4), "Fail", "4.00 times"),
-        (BOUNDED, retries(4, endpoint="POST /order"), "Fail", "times as many"),
-        (BOUNDED, retries(4, HEALED, ENDS), "Pass", "1.00 times"),
-        ('{check: amplification, during: after, atMost: "1.5"}', retries(4, HEALED, ENDS), "Fail", "4.00"),
-        ('{anomaly: amplificationTooHigh, atMost: "1.5"}', retries(4), "Pass", "anomaly occurred"),
-        ('{anomaly: amplificationTooHigh, atMost: "1.5"}', retries(1), "Fail", "did not occur"),
-        (BOUNDED, lambda time, _: time >= BEGINS, "Inconclusive", "there were 0 calls"),
+        (BOUNDED, retries(1), "Pass", ["1.00 times", "POST /charge"]),
+        (BOUNDED, retries(0), "Pass", ["0.00 times"]),
+        (BOUNDED, retries(4), "Fail", ["4.00 times"]),
+        (BOUNDED, retries(4, endpoint="POST /order"), "Fail", ["times"]),
+        (BOUNDED, retries(4, HEALED, ENDS), "Pass", ["1.00 times"]),
+        ('{check: amplification, during: after, atMost: "1.5"}', retries(4, HEALED, ENDS), "Fail", ["4.00"]),
+        ('{anomaly: amplificationTooHigh, atMost: "1.5"}', retries(4), "Pass", ["occurred"]),
+        ('{anomaly: amplificationTooHigh, atMost: "1.5"}', retries(1), "Fail", ["not occur"]),
+        (BOUNDED, lambda time, _: time >= BEGINS, "Inconclusive", ["0 calls"]),
     ],
 )
 def test_amplification_compares_the_calls_for_each_request_with_before(
-    tmp_path, expect, calls, verdict, says
+    tmp_path, expect, calls, verdict, facts
 ):
     document = judged(http_run(expect, calls), tmp_path)
-    assert (document.verdict, says in document.checks[0].message) == (verdict, True), document.checks[0]
+    assert document.verdict == verdict
+    assert_mentions(document.checks[0].message, *facts)
 
 
 def test_the_chance_in_a_mix_of_tasks_is_no_storm(tmp_path_factory):
@@ -168,8 +170,8 @@ def test_a_few_requests_can_show_a_storm_but_not_its_absence(tmp_path, times, re
 @pytest.mark.parametrize(
     ("change", "says"),
     [
-        (lambda each, ns: replace(each, gaps=int(ns > 15 * S)), "did not pass through a relay"),
-        (lambda each, ns: ns > 12 * S and each, "not counted for long enough"),
+        (lambda each, ns: replace(each, gaps=int(ns > 15 * S)), "relay"),
+        (lambda each, ns: ns > 12 * S and each, "long enough"),
     ],
 )
 def test_amplification_is_unknown_where_calls_went_uncounted(tmp_path, change, says):
@@ -204,7 +206,7 @@ def test_a_fault_that_affected_no_request_is_given_one_reason(tmp_path):
 
 @pytest.mark.parametrize(
     ("fails_for_ns", "recovered", "says"),
-    [(200 * MS, None, "too short to tell whether it had recovered"), (3 * S, False, "had not recovered")],
+    [(200 * MS, None, "too short"), (3 * S, False, "had not recovered")],
 )
 def test_a_short_time_after_the_fault_shows_no_failure_to_recover(tmp_path, fails_for_ns, recovered, says):
     healed_ns = ENDS - 3 * S

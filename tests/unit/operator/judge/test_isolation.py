@@ -15,6 +15,8 @@ from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.lost_writes import check_durability
 from faultlab_operator.runs.scenario_spec import read_spec
 
+from tests.support.sentences import assert_mentions
+
 
 def txn(start: int, *steps: list[Any], aborted: bool = False) -> Operation:
     """It lasts for 10 ns."""
@@ -46,18 +48,26 @@ def judged(name: str, *operations: Operation, pattern: str = "", gap_ns: int | N
 
 
 @pytest.mark.parametrize(
-    ("name", "history", "clause"),
+    ("name", "history", "size", "facts"),
     [
-        ("noLostUpdate", [deposit(1, []), deposit(2, []), deposit(3, [])], "$20 vanished when deposits"),
-        ("noReadSkew", [TRANSFER, audit(2, [], ["c"])], "1 audit saw a transfer half done"),
-        ("noWriteSkew", [leave(1, "alice"), leave(2, "bob")], "1 shift was left without a doctor"),
+        (
+            "noLostUpdate",
+            [deposit(1, []), deposit(2, []), deposit(3, [])],
+            (20, "dollars"),
+            ["$20", "deposits"],
+        ),
+        ("noReadSkew", [TRANSFER, audit(2, [], ["c"])], (1, "count"), ["1 audit", "transfer"]),
+        ("noWriteSkew", [leave(1, "alice"), leave(2, "bob")], (1, "count"), ["1 shift", "doctor"]),
     ],
 )
-def test_an_anomaly_is_counted_and_proven(name: str, history: list[Operation], clause: str) -> None:
+def test_an_anomaly_is_counted_and_proven(
+    name: str, history: list[Operation], size: tuple[int, str], facts: list[str]
+) -> None:
     found = judged(name, *history)
     assert found.result == "fail"
     assert found.damage is not None
-    assert found.damage.clause.startswith(clause)
+    assert (found.damage.size, found.damage.unit) == size
+    assert_mentions(found.damage.clause, *facts)
     assert {each["index"] for each in found.evidence["operations"]} == {1, 2}
     assert {(each["before"], each["after"]) for each in found.evidence["cycle"]} == {(1, 2), (2, 1)}
 

@@ -21,6 +21,7 @@ from faultlab_operator.judge.verdict import judge
 from faultlab_operator.judge.windows import find_steady_window
 from faultlab_operator.scenario.load_calibration import choose_reduced_rate
 
+from tests.support.sentences import assert_mentions, find_mention
 from tests.unit.operator.judge.sample import CUT_AT, HEALED_AT, LOAD_ENDS, MS, SPEC, S, Sample, sample
 
 CUT_OFF = ("demo-0", "demo-1")
@@ -50,20 +51,15 @@ def change(what: Any, by: Any, at_ns: int) -> Event:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("from_ns", "until_ns", "members", "reason"),
+    ("from_ns", "until_ns", "members", "facts"),
     [
-        (
-            CUT_AT + 4 * S,
-            LOAD_ENDS,
-            None,
-            "no client was active for 6.0 of the 10.0 s of raft-fault-1, from 14.",
-        ),
-        (CUT_AT + 4 * S, HEALED_AT, CUT_OFF, "on the side of demo-0, demo-1 for "),
-        (HEALED_AT + 2 * S, LOAD_ENDS, None, "no client was active for 4.0 of the 5.9 s of the settling"),
+        (CUT_AT + 4 * S, LOAD_ENDS, None, ["6.0", "10.0 s", "raft-fault-1", "14.0 s"]),
+        (CUT_AT + 4 * S, HEALED_AT, CUT_OFF, ["side", "demo-0", "demo-1"]),
+        (HEALED_AT + 2 * S, LOAD_ENDS, None, ["4.0", "5.9 s", "settling"]),
     ],
 )
 def test_a_load_that_falls_silent_makes_a_run_inconclusive_with_the_moment(
-    tmp_path: Path, from_ns: int, until_ns: int, members: tuple[str, ...] | None, reason: str
+    tmp_path: Path, from_ns: int, until_ns: int, members: tuple[str, ...] | None, facts: list[str]
 ) -> None:
     made = without(
         sample(),
@@ -71,7 +67,8 @@ def test_a_load_that_falls_silent_makes_a_run_inconclusive_with_the_moment(
     )
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Inconclusive"
-    assert any(reason in result for result in verdict.reasons), verdict.reasons
+    assert "clientsIdle" in verdict.doubts
+    find_mention(verdict.reasons, *facts)
 
 
 def test_clients_that_wait_for_an_answer_are_not_silent(tmp_path: Path) -> None:
@@ -104,7 +101,9 @@ def test_a_load_that_is_changed_from_outside_makes_a_run_inconclusive(tmp_path: 
     made.history.append(change(what, "page", CUT_AT + 4 * S))
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Inconclusive"
-    assert verdict.reasons == (f"the load was {what} by page",)
+    (reason,) = verdict.reasons
+    assert verdict.doubts == ("loadChanged",)
+    assert_mentions(reason, what, "page")
 
 
 def test_a_load_that_follows_its_shape_and_ends_as_it_was_to_makes_no_run_inconclusive(
@@ -121,7 +120,9 @@ def test_a_load_that_ends_before_anything_was_broken_proves_nothing(tmp_path: Pa
     made = sample()
     made.change(faults=())
     made.history.append(change("ended", "plan", CUT_AT))
-    assert "nothing was broken before the load was ended by plan" in judged(made, tmp_path).reasons
+    verdict = judged(made, tmp_path)
+    assert "loadEndedFirst" in verdict.doubts
+    find_mention(verdict.reasons, "before", "ended by plan")
 
 
 def test_a_load_whose_process_was_held_up_was_silent_whatever_was_under_way(tmp_path: Path) -> None:
@@ -130,9 +131,8 @@ def test_a_load_whose_process_was_held_up_was_silent_whatever_was_under_way(tmp_
     made.history.append(Event("nemesis", "info", "load", None, msgspec.to_builtins(held), CUT_AT + S))
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Inconclusive"
-    assert verdict.reasons[0].startswith(
-        "no client was active for 4.0 of the 10.0 s of raft-fault-1, from 11.0 s"
-    )
+    assert verdict.doubts == ("clientsIdle",)
+    assert_mentions(verdict.reasons[0], "4.0", "10.0 s", "raft-fault-1", "11.0 s")
 
 
 def constant(rate: float) -> dict[str, Any]:
@@ -155,7 +155,7 @@ def test_a_machine_that_managed_less_than_was_wanted_is_reported(tmp_path: Path)
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Pass"
     (note,) = verdict.notes
-    assert note.startswith("This machine managed 400 of the 1,000 operations/s that were wanted (2")
+    assert_mentions(note, "machine", 400, "1,000 operations/s", "writes/s")
     assert verdict.story[0] == note
 
 
@@ -172,7 +172,7 @@ def test_answers_that_are_always_late_do_not_pass_without_a_word(
     result = judged(made, tmp_path)
     assert result.verdict == verdict
     assert bool(result.notes) == (late_ms > LATE_MS)
-    assert any("too slow to prove anything" in reason for reason in result.reasons) == (late_ms == 900)
+    assert ("machineTooSlow" in result.doubts) == (late_ms == 900)
 
 
 @pytest.mark.slow
@@ -186,8 +186,7 @@ def test_the_machine_is_not_blamed_for_answers_that_a_change_of_the_system_made_
     for event in made.history:
         if event.intended is not None and event.intended > slow_from_s * S + 900 * MS:
             event.intended -= 900 * MS
-    reasons = judged(made, tmp_path).reasons
-    assert any("too slow to prove anything" in reason for reason in reasons) == blamed
+    assert ("machineTooSlow" in judged(made, tmp_path).doubts) == blamed
 
 
 def test_a_closed_loop_with_long_queues_is_reported_and_counts(tmp_path: Path) -> None:

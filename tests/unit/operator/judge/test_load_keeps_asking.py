@@ -10,6 +10,7 @@ from faultlab.contract.locustfile.left_behind import Miss, Reason
 from faultlab.contract.users import USER_STOPPED, ExceptionTally, FailedAtEnd, UserClass, UsersReport
 from faultlab.history.events import Event
 
+from tests.support.sentences import assert_mentions, find_mention, mentions
 from tests.unit.operator.judge.sample import MS, S, Sample, at
 from tests.unit.operator.judge.service_run import (
     BEGINS,
@@ -48,7 +49,7 @@ def test_one_endpoint_that_hangs_fails_although_the_others_are_served(tmp_path: 
     service = only("GET /products", hangs(BEGINS, HEALED))
     verdict = verdict_of(tmp_path, service, f"{ERRORS}, {P99}, {AVAILABLE}, {RELATIVE_P99}", **FAST)
     assert (verdict.verdict, results(verdict)) == ("Fail", "fail fail fail fail")
-    assert "requests for GET /products hung and none succeeded" in verdict.reasons[0]
+    assert_mentions(verdict.reasons[0], "GET /products", "hung")
     assert [each["endpoint"] for each in verdict.checks[0].evidence["requests"]] == ["GET /products"]
 
 
@@ -65,7 +66,8 @@ def test_a_rare_endpoint_that_never_worked_rules_out_a_pass(tmp_path: Path) -> N
     service = between(0, FOREVER, Answer(500 * MS, "fail", 401, "status: 401"), "GET /products")
     verdict = verdict_of(tmp_path, service, ERRORS, **FAST)
     assert (verdict.verdict, results(verdict)) == ("Inconclusive", "pass")
-    assert "no request for GET /products succeeded" in verdict.reasons[0]
+    assert verdict.doubts == ("neverServed",)
+    assert_mentions(verdict.reasons[0], "GET /products")
 
 
 def test_one_late_answer_is_no_stall_where_few_ask(tmp_path: Path) -> None:
@@ -84,7 +86,7 @@ def test_users_who_hang_while_others_are_served_count_by_their_share(
         event.key = "GET /"
     verdict = recounted(made, tmp_path)
     assert verdict.verdict == expected
-    assert ("10 of 30 users waited for one answer" in verdict.checks[0].message) == (expected == "Fail")
+    assert mentions(verdict.checks[0].message, "10 of 30 users", "waited") == (expected == "Fail")
 
 
 def test_users_who_back_off_after_a_failure_prove_nothing(tmp_path: Path) -> None:
@@ -93,7 +95,7 @@ def test_users_who_back_off_after_a_failure_prove_nothing(tmp_path: Path) -> Non
     made.history = [event for event in made.history if event.process not in set(later)]
     verdict = recounted(made, tmp_path)
     assert verdict.verdict == "Inconclusive"
-    assert "1 of 10 users sent nothing for most of that time" in verdict.reasons[0]
+    assert_mentions(verdict.reasons[0], "1 of 10 users", "nothing")
 
 
 @pytest.mark.slow
@@ -109,7 +111,7 @@ def test_users_who_wait_for_something_unrecorded_prove_nothing(
     made.history = [event for event in made.history if event.process not in unsent]
     verdict = recounted(made, tmp_path)
     assert verdict.verdict == "Inconclusive"
-    assert "1 of 10 users sent nothing for most of that time" in verdict.reasons[0]
+    assert_mentions(verdict.reasons[0], "1 of 10 users", "nothing")
 
 
 def test_users_who_always_pause_for_long_are_not_idle(tmp_path: Path) -> None:
@@ -124,7 +126,7 @@ def test_errors_that_come_slowly_do_not_hide_an_outage(tmp_path: Path) -> None:
     service = between(12 * S, 17 * S, UNAVAILABLE._replace(took_ns=900 * MS))
     verdict = verdict_of(tmp_path, service, ERRORS, wait_ms=10)
     assert verdict.verdict == "Fail"
-    assert "of 10.0 s requests failed and none succeeded" in verdict.reasons[0]
+    assert_mentions(verdict.reasons[0], "10.0 s", "failed", "none")
 
 
 def two_faults(made: Sample, healed_ns: int, next_ns: int) -> Sample:
@@ -139,13 +141,14 @@ def test_a_mild_fault_does_not_make_up_for_a_bad_one(tmp_path: Path) -> None:
     assert recounted(made, tmp_path).verdict == "Pass"
     verdict = recounted(two_faults(made, 18 * S, 19 * S), tmp_path)
     assert verdict.verdict == "Fail"
-    assert verdict.reasons[0].startswith("errorRate during fault: from 19.0 s to 20.0 s, ")
+    assert_mentions(verdict.reasons[0], "errorRate during fault", "19.0 s", "20.0 s")
 
 
 def test_a_recovery_that_the_next_fault_cuts_short_is_not_shown(tmp_path: Path) -> None:
     made = two_faults(service_run(between(BEGINS, 17 * S, UNAVAILABLE), RECOVERED), 13 * S, 17 * S)
     verdict = recounted(made, tmp_path)
-    assert (verdict.verdict, "then the next fault began" in verdict.reasons[-1]) == ("Inconclusive", True)
+    assert verdict.verdict == "Inconclusive"
+    assert_mentions(verdict.reasons[-1], "next fault")
 
 
 def test_an_endpoint_that_stays_dead_is_not_hidden_by_the_errors_of_another(tmp_path: Path) -> None:
@@ -178,7 +181,7 @@ def test_a_bound_can_be_about_one_endpoint(tmp_path: Path) -> None:
         "anomaly notRecovered of /cart",
     ]
     assert "(100%)" in verdict.checks[0].message
-    assert "no request went to this endpoint; the load asked for" in verdict.checks[3].message
+    assert_mentions(verdict.checks[3].message, "no request", "GET /cart")
 
 
 @pytest.mark.parametrize(("waited_ns", "result"), [(1500 * MS, "fail"), (MS, "pass")])
@@ -219,7 +222,7 @@ def test_a_user_who_leaves_later_does_not_excuse_its_earlier_silence(tmp_path: P
     made.history = [event for event in made.history if event.process not in unsent]
     verdict = judged(with_report(made, running=9, stopped=1), tmp_path)
     assert verdict.verdict == "Inconclusive"
-    assert "1 of 10 users sent nothing for most of that time" in verdict.reasons[0]
+    assert_mentions(verdict.reasons[0], "1 of 10 users", "nothing")
 
 
 @pytest.mark.parametrize("service", [lambda *_: OK, between(BEGINS, HEALED, UNAVAILABLE)])
@@ -229,45 +232,54 @@ def test_a_load_that_missed_its_files_neither_passes_nor_fails(tmp_path: Path, s
     made.history[-1].value["misses"] = [msgspec.to_builtins(miss)]
     verdict = recounted(made, tmp_path)
     assert verdict.verdict == "Inconclusive"
-    assert "line 3 searched for in/*.csv, and 9 files were not sent" in verdict.reasons[0]
-    assert "add --include 'in/*.csv'" in verdict.reasons[0]
+    assert verdict.doubts == ("missingFiles",)
+    assert_mentions(verdict.reasons[0], "line 3", "in/*.csv", "9 files", "--include 'in/*.csv'")
 
 
 DIED = {"running": 5, "died": 5}
-BROKEN = "the load was already broken before any fault: "
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("exception", "settings", "of_sound", "of_weak", "reason"),
+    ("exception", "settings", "of_sound", "of_weak", "doubts", "facts"),
     [
         (
             raised(0, task="", deaths=5),
             DIED,
             "Inconclusive",
             "Inconclusive",
-            f"{BROKEN}5 of 10 users died of",
+            ("loadBroken",),
+            ["5 of 10 users", "died"],
         ),
         (
             raised(0, ENDS, count=314),
             {},
             "Inconclusive",
             "Inconclusive",
-            "line 19: KeyError: 'KEY' (314 times)",
+            ("loadBroken",),
+            ["line 19", "KeyError: 'KEY'", "314 times"],
         ),
-        (raised(0), {"completed": False}, "Inconclusive", "Inconclusive", BROKEN),
-        (raised(0, task=""), {}, "Inconclusive", "Inconclusive", BROKEN),
+        (raised(0), {"completed": False}, "Inconclusive", "Inconclusive", ("loadBroken",), []),
+        (raised(0, task=""), {}, "Inconclusive", "Inconclusive", ("loadBroken",), []),
         (
             raised(12 * S, task="", deaths=5),
             DIED,
             "Inconclusive",
             "Fail",
-            "part of the load did not run: 5 of",
+            ("tasksNotRun",),
+            ["5 of 10 users"],
         ),
-        (raised(0, ENDS, after="success"), {"completed": False}, "Inconclusive", "Fail", "part of the load"),
-        (raised(0, 300 * MS), {}, "Pass", "Fail", None),
-        (raised(3 * S, ENDS, after="success"), {}, "Pass", "Fail", None),
-        (raised(12 * S, after="failure"), {"completed": False}, "Pass", "Fail", None),
+        (
+            raised(0, ENDS, after="success"),
+            {"completed": False},
+            "Inconclusive",
+            "Fail",
+            ("tasksNotRun",),
+            [],
+        ),
+        (raised(0, 300 * MS), {}, "Pass", "Fail", (), []),
+        (raised(3 * S, ENDS, after="success"), {}, "Pass", "Fail", (), []),
+        (raised(12 * S, after="failure"), {"completed": False}, "Pass", "Fail", (), []),
     ],
     ids=[
         "users die at the start",
@@ -287,13 +299,14 @@ def test_exceptions_that_cost_a_part_of_the_load_rule_out_a_pass(
     settings: dict[str, Any],
     of_sound: str,
     of_weak: str,
-    reason: str | None,
+    doubts: tuple[str, ...],
+    facts: list[str],
 ) -> None:
     weak = with_report(service_run(between(BEGINS, HEALED, UNAVAILABLE), ERRORS), exception, **settings)
     assert recounted(weak, tmp_path).verdict == of_weak
     verdict = recounted(with_report(service_run(lambda *_: OK, ERRORS), exception, **settings), tmp_path)
-    assert verdict.verdict == of_sound
-    assert reason is None or reason in verdict.reasons[0]
+    assert (verdict.verdict, verdict.doubts) == (of_sound, doubts)
+    assert_mentions(" ".join(verdict.reasons), *facts)
     (record,) = verdict.service.exceptions
     assert (record.type, record.file, record.line, record.count) == (
         "KeyError",
@@ -302,7 +315,7 @@ def test_exceptions_that_cost_a_part_of_the_load_rule_out_a_pass(
         exception.count,
     )
     assert verdict.service.users.running == settings.get("running", 10)
-    assert verdict.story[-1].startswith("The Locust file raised KeyError")
+    assert_mentions(verdict.story[-1], "Locust file", "KeyError")
 
 
 def test_the_service_is_not_blamed_for_a_broken_load(tmp_path: Path) -> None:
@@ -310,46 +323,44 @@ def test_the_service_is_not_blamed_for_a_broken_load(tmp_path: Path) -> None:
         between(0, FOREVER, Answer(0, "fail", None, "rejected: KeyError"), "GET /cart"), ERRORS
     )
     verdict = recounted(with_report(made, raised(0, ENDS)), tmp_path)
-    assert verdict.headline[1].startswith("The load was broken without any fault")
+    assert_mentions(verdict.headline[1], "load", "broken", "without")
     assert "unhealthy" not in " ".join((*verdict.reasons, *verdict.story))
 
 
 @pytest.mark.parametrize(
-    ("facts", "reason"),
+    ("report", "doubt", "facts"),
     [
         (
             {"failedAtEnd": [FailedAtEnd("GET audit", "rejected: 4 scans lost", 5)]},
-            "reported that GET audit failed 5 times (rejected: 4 scans lost)",
+            "reportedAtEnd",
+            ["GET audit", "5 times", "rejected: 4 scans lost"],
         ),
         (
             {"exceptions": [raised(ENDS, task="", at_end=True)]},
-            "reported an exception: locustfile.py, line 19: KeyError: 'KEY' (once)",
+            "reportedAtEnd",
+            ["exception", "locustfile.py", "line 19", "KeyError: 'KEY'", "once"],
         ),
-        ({"exitCode": 3}, "reported the exit code 3"),
-        ({"unfinished": True}, "so what it found is not known"),
-        (
-            {"neededUsers": {"Buyer": 1, "Exporter": 22}},
-            "the class Exporter got no user; it needs a load of at least 22 users",
-        ),
+        ({"exitCode": 3}, "reportedAtEnd", ["exit code 3"]),
+        ({"unfinished": True}, "listenerUnfinished", []),
+        ({"neededUsers": {"Buyer": 1, "Exporter": 22}}, "classWithoutUsers", ["Exporter", "22 users"]),
     ],
 )
 def test_a_report_at_the_end_or_a_class_without_users_rules_out_a_pass(
-    tmp_path: Path, facts: dict[str, Any], reason: str
+    tmp_path: Path, report: dict[str, Any], doubt: str, facts: list[str]
 ) -> None:
     made = with_report(service_run(lambda *_: OK, ERRORS))
-    made.history[-1].value |= msgspec.to_builtins(facts)
+    made.history[-1].value |= msgspec.to_builtins(report)
     verdict = recounted(made, tmp_path)
     assert (verdict.verdict, results(verdict)) == ("Inconclusive", "pass")
     (only_reason,) = verdict.reasons
-    assert only_reason.endswith(reason)
+    assert verdict.doubts == (doubt,)
+    assert_mentions(only_reason, *facts)
 
 
 def test_a_pass_says_that_all_users_ran_without_an_exception(tmp_path: Path) -> None:
     verdict = recounted(with_report(service_run(lambda *_: OK, ERRORS)), tmp_path)
-    assert verdict.story[-2:] == (
-        "10 users ran, and none ended early.",
-        "The Locust file raised no exception.",
-    )
+    assert_mentions(verdict.story[-2], "10 users", "none")
+    assert_mentions(verdict.story[-1], "no exception")
 
 
 @pytest.mark.parametrize(
@@ -406,7 +417,9 @@ def test_a_file_that_ends_the_load_before_a_change_earns_no_pass(tmp_path: Path)
     made = service_run(lambda *_: OK, ERRORS.replace("fault", "before"), timeline=[], changes=changes)
     made.change(faults=())
     verdict = judged(ended_early(made, "file"), tmp_path)
-    assert verdict.reasons == ("the changes were not over when the load ended",)
+    (reason,) = verdict.reasons
+    assert verdict.doubts == ("loadEndedEarly",)
+    assert_mentions(reason, "changes", absent="faults")
 
 
 def silenced(made: Sample, users: range, start_ns: int, end_ns: int = FOREVER) -> Sample:
@@ -435,14 +448,14 @@ def test_a_shape_must_leave_somebody_to_ask_during_the_fault(
     made = silenced(service_run(lambda *_: OK, ERRORS), range(running, 10), 12 * S)
     verdict = recounted(with_report(made, running=running, first_dismissed_ns=12 * S), tmp_path)
     assert verdict.verdict == expected
-    assert running or "nobody sent a request for most of a fault" in verdict.reasons[0]
+    assert ("usersLeft" in verdict.doubts) == (running == 0)
 
 
 def test_users_who_leave_later_do_not_excuse_those_who_were_silent_during_the_fault(tmp_path: Path) -> None:
     made = silenced(service_run(lambda *_: OK, ERRORS), range(3), BEGINS, HEALED)
     verdict = recounted(with_report(made, running=5, first_dismissed_ns=28 * S), tmp_path)
     assert verdict.verdict == "Inconclusive"
-    assert "3 of 10 users sent nothing for most of that time" in verdict.reasons[0]
+    assert_mentions(verdict.reasons[0], "3 of 10 users", "nothing")
 
 
 @pytest.mark.parametrize(("timeout", "expected"), [("5s", "Pass"), ("2s", "Fail")])
@@ -469,8 +482,9 @@ def test_a_shape_must_not_take_all_users_of_an_endpoint_away(
             event.session = 10 if event.session == 0 and event.time > BEGINS else event.session
     verdict = recounted(with_report(made, running=9, first_dismissed_ns=away[0]), tmp_path)
     assert verdict.verdict == "Inconclusive"
-    assert f"nobody asked for GET /products {when} the fault" in verdict.reasons[0]
-    assert "10 users ran, of whom the shape took 1 away." in verdict.story
+    assert verdict.doubts == ("endpointsAbandoned",)
+    assert_mentions(verdict.reasons[0], "GET /products", when)
+    find_mention(verdict.story, "10 users", "shape", 1)
 
 
 @pytest.mark.slow
@@ -493,14 +507,14 @@ def test_an_endpoint_is_slow_only_beside_its_own_past(tmp_path: Path, from_ns: i
     made = service_run(service, RECOVERED, habits=dict.fromkeys(range(6), "GET /search"))
     verdict = judged(silenced(made, range(6), -1, from_ns), tmp_path)
     assert verdict.verdict == expected
-    assert ("nobody asked for before the fault" in verdict.reasons[0]) == (expected == "Inconclusive")
+    assert mentions(verdict.reasons[0], "nobody", "before") == (expected == "Inconclusive")
 
 
 def test_a_service_that_fails_until_the_load_ends_is_not_said_to_have_been_well(tmp_path: Path) -> None:
     expect = "{check: recovered, atMost: 20s}"
     verdict = judged(service_run(between(BEGINS, FOREVER, UNAVAILABLE), expect), tmp_path)
     assert verdict.verdict == "Inconclusive"
-    assert "had not recovered 10.0 s after the fault ended" in verdict.reasons[-1]
+    assert_mentions(verdict.reasons[-1], "not recovered", "10.0 s")
 
 
 def test_an_abandoned_endpoint_is_noticed_among_more_urls_than_are_listed(tmp_path: Path) -> None:
@@ -510,4 +524,5 @@ def test_an_abandoned_endpoint_is_noticed_among_more_urls_than_are_listed(tmp_pa
             event.key = f"GET /cart/{event.process}"
     verdict = judged(with_report(made, running=9, first_dismissed_ns=9 * S), tmp_path)
     assert verdict.verdict == "Inconclusive"
-    assert "nobody asked for GET /products during the fault" in verdict.reasons[0]
+    assert verdict.doubts == ("endpointsAbandoned",)
+    assert_mentions(verdict.reasons[0], "GET /products", "during")

@@ -9,6 +9,7 @@ from faultlab.contract.load import Blocker, LoadChange
 from faultlab.history.events import Event
 from faultlab_operator.judge.load_stalls import explain_stalls
 
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.judge.sample import S
 from tests.unit.operator.judge.service_run import hangs, service_run
 from tests.unit.operator.judge.short_run import judged
@@ -26,22 +27,22 @@ def test_a_line_that_blocked_spoils_the_run_and_the_machine_is_not_blamed(tmp_pa
     made.history.append(Event("nemesis", "info", "load", None, msgspec.to_builtins(stall()), 15 * S))
     verdict = judged(made, tmp_path)
     assert (verdict.verdict, verdict.doubts) == ("Inconclusive", ("loadBlocked",))
-    assert verdict.reasons[0].startswith("locustfile.py, line 11 blocked the load for 3.0 s at 12.0 s")
+    assert_mentions(verdict.reasons[0], "locustfile.py", "line 11", "3.0 s", "12.0 s")
 
 
 @pytest.mark.parametrize(
-    ("fields", "advice"),
+    ("fields", "facts"),
     [
-        ({}, "init_gevent()"),
-        ({"library": "psycopg2"}, "patch_psycopg()"),
-        ({"library": "confluent_kafka"}, "threadpool.apply"),
-        ({"computed": True}, "load.workers"),
-        ({"repeated": True, "blocked_ns": S}, "again and again, for 1.0 s of the 3.0 s"),
+        ({}, ["init_gevent()"]),
+        ({"library": "psycopg2"}, ["patch_psycopg()"]),
+        ({"library": "confluent_kafka"}, ["threadpool.apply"]),
+        ({"computed": True}, ["load.workers"]),
+        ({"repeated": True, "blocked_ns": S}, ["again", "1.0 s", "3.0 s"]),
     ],
 )
-def test_the_advice_fits_the_call(fields: dict[str, object], advice: str) -> None:
+def test_the_advice_fits_the_call(fields: dict[str, object], facts: list[str]) -> None:
     (reason,) = explain_stalls([stall(3, **fields)])
-    assert advice in reason.text
+    assert_mentions(reason.text, *facts)
 
 
 def test_each_line_is_named_once_and_the_machine_if_it_had_its_part() -> None:

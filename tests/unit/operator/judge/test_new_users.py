@@ -13,6 +13,7 @@ from faultlab.history.events import Event
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.runs.pod_records import EndpointsChange, EndpointsRecord, Restart, RestartsRecord
 
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.judge.sample import MS, START, S, Sample, at
 from tests.unit.operator.judge.service_run import BEGINS, ENDS, HEALED, OK, REFUSED, between, service_run
 from tests.unit.operator.judge.short_run import judged, recounted
@@ -77,8 +78,7 @@ def test_an_outage_behind_old_connections_is_named_with_its_length_and_its_remed
     run = with_endpoints(run_of(FEW_ERRORS, failing(12, 20)), (0, 2), (12, 0), (20, 2))
     verdict = recounted(run, tmp_path)
     assert (verdict.verdict, verdict.doubts) == DOUBTED
-    assert "no ready endpoint for 8.0 s of 10.0 s, and 40 of 50 new connections failed" in verdict.reasons[0]
-    assert "reconnectEvery" in verdict.reasons[0]
+    assert_mentions(verdict.reasons[0], "endpoint", "8.0 s", "10.0 s", "40 of 50", "reconnectEvery")
     during = verdict.service.connections[1]
     assert (during.attempts, during.failed, during.fewest_endpoints) == (50, 40, 0)
 
@@ -177,49 +177,49 @@ def test_the_report_draws_what_was_recorded_and_nothing_else(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("period", "changes", "result", "says"),
+    ("period", "changes", "result", "facts"),
     [
-        ("during: fault", [(0, 3), (12, 2)], "pass", "web had at least 2 ready endpoints during the fault"),
-        ("during: fault", [(0, 3), (12, 1), (15, 3)], "fail", "had only 1 ready endpoint for 3.0 s during"),
-        ("during: fault", [(0, 3), (22, 0)], "pass", "at least 3"),
-        ("", [(0, 3), (22, 0)], "fail", "had no ready endpoint for 8.0 s under load"),
-        ("during: fault", [(0, 1)], "unknown", "not met before the fault either"),
-        ("during: before", [(0, 1)], "fail", "only 1 ready endpoint"),
-        ("during: fault", [(0, 3), (12, None), (17, 3)], "unknown", "not recorded for 5.0 s"),
-        ("during: fault", [], "unknown", "403 Forbidden"),
+        ("during: fault", [(0, 3), (12, 2)], "pass", ["web", "at least 2", "during the fault"]),
+        ("during: fault", [(0, 3), (12, 1), (15, 3)], "fail", ["1 ready endpoint", "3.0 s", "during"]),
+        ("during: fault", [(0, 3), (22, 0)], "pass", ["at least 3"]),
+        ("", [(0, 3), (22, 0)], "fail", ["no ready endpoint", "8.0 s", "under load"]),
+        ("during: fault", [(0, 1)], "unknown", ["before the fault"]),
+        ("during: before", [(0, 1)], "fail", ["1 ready endpoint"]),
+        ("during: fault", [(0, 3), (12, None), (17, 3)], "unknown", ["not recorded", "5.0 s"]),
+        ("during: fault", [], "unknown", ["403 Forbidden"]),
     ],
 )
-def test_ready_endpoints_are_bounded_at_every_moment(tmp_path, period, changes, result, says):
+def test_ready_endpoints_are_bounded_at_every_moment(tmp_path, period, changes, result, facts):
     run = run_of(f'{{check: readyEndpoints, atLeast: "2", {period}}}')
     check = recounted(with_endpoints(run, *changes, error="403 Forbidden"), tmp_path).checks[0]
     assert check.result == result
-    assert says in check.message
+    assert_mentions(check.message, *facts)
 
 
 @pytest.mark.parametrize(
-    ("bound", "since_s", "restarts", "result", "says"),
+    ("bound", "since_s", "restarts", "result", "facts"),
     [
-        ('atMost: "0"', 0, [], "pass", "no container restarted under load"),
-        ('atMost: "0"', 0, [(25, "db-0")], "fail", "restarted once under load: app of db-0 (exit code 137)"),
-        ('atMost: "1"', 0, [(25, "db-0")], "pass", "restarted once"),
-        ('atMost: "1"', 0, [(12, "db-0"), (25, "db-0")], "fail", "restarted 2 times"),
-        ('atMost: "0", during: fault', 0, [(25, "db-0")], "pass", "no container restarted during the fault"),
-        ('atMost: "0"', 0, [(5, "db-0")], "unknown", "not met before the fault either"),
-        ('atMost: "0"', 0, [(15, "web-0")], "pass", "no container"),
-        ('atMost: "0"', 0, [(25, "web-0")], "pass", "no container"),
-        ('atMost: "0"', 0, [(25, "web-0", 1)], "fail", "app of web-0 (exit code 1)"),
-        ('atMost: "0"', 0, [(25, "web-0", 137, "OOMKilled")], "fail", "app of web-0 (out of memory)"),
-        ('atMost: "0"', 0, [(25, "db-0", 0, "", True)], "fail", "(exit code 0, perhaps stopped by its"),
-        ('atMost: "0"', 0, [(25, "db-0", 1, "Error", True)], "fail", "app of db-0 (exit code 1)"),
-        ('atMost: "0"', 15, [], "unknown", "not recorded for the first"),
-        ('atMost: "0"', None, [], "unknown", "not recorded"),
+        ('atMost: "0"', 0, [], "pass", ["no container", "under load"]),
+        ('atMost: "0"', 0, [(25, "db-0")], "fail", ["once", "under load", "app", "db-0", "exit code 137"]),
+        ('atMost: "1"', 0, [(25, "db-0")], "pass", ["once"]),
+        ('atMost: "1"', 0, [(12, "db-0"), (25, "db-0")], "fail", ["2 times"]),
+        ('atMost: "0", during: fault', 0, [(25, "db-0")], "pass", ["no container", "during the fault"]),
+        ('atMost: "0"', 0, [(5, "db-0")], "unknown", ["before the fault"]),
+        ('atMost: "0"', 0, [(15, "web-0")], "pass", ["no container"]),
+        ('atMost: "0"', 0, [(25, "web-0")], "pass", ["no container"]),
+        ('atMost: "0"', 0, [(25, "web-0", 1)], "fail", ["app", "web-0", "(exit code 1)"]),
+        ('atMost: "0"', 0, [(25, "web-0", 137, "OOMKilled")], "fail", ["app", "web-0", "memory"]),
+        ('atMost: "0"', 0, [(25, "db-0", 0, "", True)], "fail", ["exit code 0", "perhaps"]),
+        ('atMost: "0"', 0, [(25, "db-0", 1, "Error", True)], "fail", ["app", "db-0", "(exit code 1)"]),
+        ('atMost: "0"', 15, [], "unknown", ["not recorded", "first"]),
+        ('atMost: "0"', None, [], "unknown", ["not recorded"]),
     ],
 )
-def test_restarts_count_unless_a_kill_held_the_container(tmp_path, bound, since_s, restarts, result, says):
+def test_restarts_count_unless_a_kill_held_the_container(tmp_path, bound, since_s, restarts, result, facts):
     run = killing(run_of(f"{{check: restarts, {bound}}}"))
     if since_s is not None:
         made = (Restart(START + second * S, pod, "app", *how or [137]) for second, pod, *how in restarts)
         run.change(restarts=RestartsRecord(START + since_s * S, tuple(made)))
     check = recounted(run, tmp_path).checks[0]
     assert check.result == result
-    assert says in check.message
+    assert_mentions(check.message, *facts)

@@ -18,6 +18,7 @@ from faultlab_operator.runs import limits
 
 from tests.e2e.recount.files import Run
 from tests.e2e.recount.rules import problems
+from tests.support.sentences import assert_mentions, mentions
 from tests.unit.operator.judge.sample import MS, S, Sample, at
 from tests.unit.workloads.load.own_client.runs import check, record_of
 
@@ -119,7 +120,8 @@ def test_a_replica_that_skipped_writes_and_stopped_changing_fails(tmp_path: Path
     verdict = _judge_replica(tmp_path, workload, {21: [1], 30: shown, 45: shown})
     record = check(verdict, KEPT)
     assert (verdict.verdict, verdict.lost_writes) == ("Fail", 0)
-    assert record.damage.clause == "store-1 is missing 5 acknowledged writes that another member has"
+    assert record.damage.size == 5
+    assert_mentions(record.damage.clause, "store-1", "missing", 5)
     assert [write["value"] for write in record.evidence["operations"]] == [4, 5, 6, 7, 8]
     assert not problems(Run(tmp_path, ()), record.damage.clause)
 
@@ -177,7 +179,7 @@ def test_a_replica_of_registers_or_lists_fails_only_if_it_has_diverged(tmp_path,
             record("store-1", at_ns + MS, "read", f"k{value}", str(value) if value in shown else None)
     kept = check(_judged(_ended(sample), tmp_path), KEPT)
     assert kept.result == result
-    assert ("store-1 is missing 5 acknowledged writes" in kept.message) == (result == "fail")
+    assert mentions(kept.message, "store-1", "missing", 5) == (result == "fail")
 
 
 def test_a_run_in_which_nothing_happened_still_has_a_headline(tmp_path):

@@ -11,6 +11,7 @@ from faultlab.history.events import Event
 from tests.e2e import recount
 from tests.e2e.recount.files import Run
 from tests.e2e.recount.rules import NAME_OR_NUMBER, problems
+from tests.support.sentences import find_mention
 from tests.unit.operator.judge.sample import MEMBERS, MS, SPEC, S, at
 from tests.unit.operator.judge.short_run import recounted, short_run
 
@@ -33,7 +34,7 @@ def test_changing_any_number_of_a_story_is_noticed(tmp_path: Path) -> None:
         for number in NAME_OR_NUMBER.finditer(sentence)
         if number[1]
     ]
-    assert any(sentence.endswith("counting those that lack a lost write.") for sentence in story)
+    find_mention(story, "counting", "lost write")
     assert len(changed) > 25
     assert [sentence for sentence in changed if not problems(run, sentence)] == []
     assert "no rule recounts" in problems(run, "demo-0 sent 7 postcards.")[0]

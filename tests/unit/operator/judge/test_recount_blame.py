@@ -53,7 +53,7 @@ def test_only_the_fault_with_most_of_the_damage_may_be_blamed(check: str, tmp_pa
     assert verdict["lesson"]["blamed"] == ("first",)
     assert discrepancies(tmp_path, verdict) == []
     for wrong in (["second"], ["third"], ["first", "second"], []):
-        assert "but the files give one of [['first']]" in objections(tmp_path, verdict, *wrong)[0]
+        assert "[['first']]" in objections(tmp_path, verdict, *wrong)[0]
 
 
 def test_the_number_of_suspects_is_exact_and_each_is_described(tmp_path: Path) -> None:

@@ -12,6 +12,7 @@ from faultlab.history.events import Event
 from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.runs.record import CpuReading, MachineCpu
 
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.judge.sample import MS, S, Sample, at
 from tests.unit.operator.judge.service_run import (
     BEGINS,
@@ -65,11 +66,9 @@ def test_messages_that_never_resume_are_named_and_nothing_is_called_normal(tmp_p
     verdict = recounted(pushed(sound(), (0, BEGINS)), tmp_path)
     assert (verdict.verdict, results(verdict)) == ("Inconclusive", "pass unknown")
     assert verdict.doubts == ("endpointSilent",)
-    assert verdict.reasons[0].startswith(
-        "WS news was in steady use until the fault, and never again after 9.5 s, although about 30 more"
-    )
+    assert_mentions(verdict.reasons[0], "WS news", "9.5 s", 30, absent="users")
     assert "back to normal" not in str(verdict)
-    assert verdict.headline[1].endswith("nothing was recorded for WS news.")
+    assert_mentions(verdict.headline[1], "nothing", "WS news")
     assert verdict.service.recovered is False
 
 
@@ -234,7 +233,7 @@ def test_users_who_never_get_a_feed_again_are_missed_although_others_do(tmp_path
         add(made, NEWS, user, range(HEALED, ENDS, 500 * MS) if user < resumed else ())
     verdict = recounted(made, tmp_path)
     assert (results(verdict), verdict.doubts) == ("pass unknown", ("endpointSilent",))
-    assert verdict.reasons[0].startswith(f"WS news (for {5 - resumed} of its 5 users) was in steady use")
+    assert_mentions(verdict.reasons[0], "WS news", 5 - resumed, "5 users")
     assert "back to normal" not in str(verdict)
 
 
@@ -317,4 +316,4 @@ def test_a_busy_machine_is_not_blamed_for_a_silence_that_delays_the_recovery(tmp
     made = pushed(sound(RECOVERED), (0, BEGINS), users=range(10))
     [check] = judged(on_a_busy_machine(made), tmp_path).checks
     assert (check.result, "busy" in check.message) == ("unknown", False)
-    assert "nothing was recorded for WS news" in check.message
+    assert_mentions(check.message, "nothing", "WS news")

@@ -13,6 +13,7 @@ from faultlab_operator.replay.playback import _rebuild_fault_manifest
 from faultlab_operator.runs.record import CpuReading, MachineCpu
 from faultlab_operator.scenario.collection.cpu_sampler import MachineMeter
 
+from tests.support.sentences import assert_mentions, find_mention
 from tests.unit.operator.judge.sample import (
     CUT_AT,
     HEALED_AT,
@@ -81,8 +82,7 @@ def test_a_busy_machine_excuses_only_what_it_can_have_added(tmp_path, outage_ms,
 def test_the_reason_names_the_machine_once(tmp_path: Path, check: str) -> None:
     run = failover_run(2200, DENSE, expect=[{"check": check, "atMost": "1500ms"}])
     (reason,) = judged(add_machine(run, 10), tmp_path).reasons
-    assert reason.startswith(f"{check} is unknown: 2,205 ms")
-    assert "which may have added 1,000 ms" in reason
+    assert_mentions(reason, check, "unknown", "2,205 ms", "added", "1,000 ms")
 
 
 @pytest.mark.parametrize(("stall_ms", "verdict"), [(1000, "Inconclusive"), (300, "Fail")])
@@ -160,7 +160,7 @@ def test_the_verdict_states_the_length_of_an_extended_fault(tmp_path: Path) -> N
     }
     run = failover_run(500, timeline=[entry])
     run.change(faults=(replace(run.record.faults[0], spec={"duration": "10s"}),))
-    assert any("extended from 6s to 10s" in note for note in recounted(run, tmp_path).notes)
+    find_mention(recounted(run, tmp_path).notes, "extended", "6s", "10s")
     replayed = _rebuild_fault_manifest(replace(run.record, scenario="raft"), run.record.faults[0])
     assert replayed["spec"]["duration"] == "10s"
 

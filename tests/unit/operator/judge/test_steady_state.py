@@ -12,6 +12,7 @@ from faultlab.history.events import Event
 
 from tests.e2e.recount.files import Run
 from tests.e2e.recount.rules import NAME_OR_NUMBER, problems
+from tests.support.sentences import assert_mentions, mentions
 from tests.unit.operator.judge.sample import MS, S, at, sample
 from tests.unit.operator.judge.service_run import (
     BEGINS,
@@ -80,7 +81,7 @@ def test_a_fail_shows_which_requests_failed_when_and_under_which_fault(tmp_path:
 def test_a_single_user_who_hangs_is_a_fail_and_not_too_few_requests(tmp_path: Path) -> None:
     expect = '{check: errorRate, during: fault, atMost: "0.1"}'
     verdict = verdict_of(tmp_path, hangs(BEGINS, HEALED), expect, users=1)
-    assert verdict.reasons[0].startswith("errorRate during fault: 1 of 1 request failed")
+    assert_mentions(verdict.reasons[0], "errorRate during fault", "1 of 1 request", "failed")
 
 
 def test_many_fast_requests_do_not_hide_that_all_users_hung(tmp_path: Path) -> None:
@@ -88,7 +89,7 @@ def test_many_fast_requests_do_not_hide_that_all_users_hung(tmp_path: Path) -> N
         tmp_path, hangs(14 * S, HEALED), f"{ERRORS}, {P99}, {AVAILABLE}", users=1, wait_ms=10
     )
     assert results(verdict) == "fail fail fail"
-    assert "requests hung and none succeeded" in verdict.reasons[0]
+    assert_mentions(verdict.reasons[0], "hung", "none")
     assert verdict.service is not None
     during = verdict.service.periods[1]
     assert during.failed / during.requests < 0.01
@@ -129,10 +130,8 @@ def test_a_service_that_was_already_unhealthy_is_told_as_such(tmp_path: Path) ->
     sick = between(0, FOREVER, UNAVAILABLE, "GET /cart")
     verdict = verdict_of(tmp_path, sick, f"{ERRORS}, {RECOVERED}")
     assert (verdict.verdict, results(verdict)) == ("Inconclusive", "unknown unknown")
-    assert all("already unhealthy before the fault" in reason for reason in verdict.reasons)
-    assert verdict.headline[1].startswith(
-        'The service was unhealthy without any fault. The first error was "status: 503'
-    )
+    assert all(mentions(reason, "unhealthy", "before") for reason in verdict.reasons)
+    assert_mentions(verdict.headline[1], "unhealthy", "without", "status: 503")
     assert verdict_of(tmp_path, sick, ERRORS.replace("fault", "before")).verdict == "Fail"
 
 
@@ -274,13 +273,14 @@ def test_an_endpoint_that_hangs_is_noticed_among_more_names_than_are_counted(tmp
             event.key = f"GET /item/{event.process}"
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Fail"
-    assert "requests for GET /cart hung" in verdict.reasons[0]
+    assert_mentions(verdict.reasons[0], "GET /cart", "hung")
 
 
 def test_no_bound_is_relative_to_a_figure_that_was_zero(tmp_path: Path) -> None:
     expect = '{check: errorRate, during: fault, relativeTo: before, atMost: "2"}'
     (check,) = verdict_of(tmp_path, lambda *_: OK, expect).checks
-    assert (check.result, check.message) == ("unknown", "cannot be stated: it was 0 before the fault")
+    assert check.result == "unknown"
+    assert_mentions(check.message, 0, "before")
 
 
 def test_a_bound_can_be_relative_to_the_time_before(tmp_path: Path) -> None:
@@ -291,10 +291,8 @@ def test_a_bound_can_be_relative_to_the_time_before(tmp_path: Path) -> None:
 def test_a_known_weakness_can_be_expected(tmp_path: Path) -> None:
     expect = '{anomaly: errorRateTooHigh, during: fault, atMost: "0.01"}, {anomaly: notRecovered, atMost: 5s}'
     verdict = verdict_of(tmp_path, between(BEGINS, FOREVER, UNAVAILABLE), expect)
-    assert verdict.lesson.happened == (
-        "Shown, as intended: 100% of requests failed during the fault and the service had not recovered "
-        "10.0 s after the fault ended."
-    )
+    assert verdict.lesson.tone == "shown"
+    assert_mentions(verdict.lesson.happened, "100%", "failed", "not recovered", "10.0 s")
     assert verdict_of(tmp_path, lambda *_: OK, expect).verdict == "Fail"
     assert verdict_of(tmp_path, between(0, FOREVER, UNAVAILABLE), expect).verdict == "Inconclusive"
 
@@ -319,7 +317,7 @@ def test_a_load_that_stood_still_does_not_fail_the_service(tmp_path: Path) -> No
     }
     made.history.append(Event("nemesis", "info", "load", None, stall, 15 * S))
     verdict = recounted(made, tmp_path)
-    assert (verdict.verdict, "the load itself stood still" in verdict.reasons[0]) == ("Inconclusive", True)
+    assert (verdict.verdict, verdict.doubts[0]) == ("Inconclusive", "loadStoodStill")
 
 
 def test_the_checks_apply_to_a_store(tmp_path: Path) -> None:

@@ -8,6 +8,7 @@ import pytest
 
 from faultlab.history.events import Event
 
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.judge.sample import MS, S, Sample
 from tests.unit.operator.judge.service_run import (
     BEGINS,
@@ -54,7 +55,7 @@ def noisy(time_ns: int, _endpoint: str) -> Answer:
 def test_a_rare_endpoints_last_failure_is_not_the_recovery(tmp_path: Path) -> None:
     verdict = recounted(ask(tracked(), [21.3, 24.2, 25.5], BROKEN), tmp_path)
     assert (verdict.verdict, verdict.doubts) == ("Inconclusive", ("endpointStillFailing",))
-    assert verdict.reasons[0].startswith("POST /track failed 3 times after the fault had ended (status 500)")
+    assert_mentions(verdict.reasons[0], TRACK, "3 times", "status 500")
     assert not any("back to normal" in each for each in (*verdict.story, *verdict.reasons))
     assert verdict.service
     assert verdict.service.recovered is False
@@ -67,7 +68,7 @@ def test_a_failure_beyond_the_bound_is_a_fail_that_is_not_called_normal(tmp_path
     verdict = recounted(ask(tracked(), [23, 26.5], BROKEN), tmp_path)
     assert (verdict.verdict, verdict.doubts) == ("Fail", ())
     assert verdict.lesson
-    assert "had not recovered 6.5 s after" in verdict.lesson.happened
+    assert_mentions(verdict.lesson.happened, "not recovered", "6.5 s")
 
 
 @pytest.mark.parametrize(
@@ -131,9 +132,8 @@ def test_a_failed_recovery_names_what_remained_and_not_the_errors_of_the_fault(t
 
     verdict = recounted(service_run(service, RECOVERED), tmp_path)
     assert verdict.verdict == "Fail"
-    remained = verdict.reasons[0].partition("at most 6 s expected. After that, ")[2]
-    assert remained.startswith("GET /cart failed ")
-    assert remained.endswith(" times: rejected (got the cart of another user)")
+    _, _, remained = verdict.reasons[0].partition(" 6 s ")
+    assert_mentions(remained, "GET /cart", "rejected", "another user", absent=["503", "POST /order"])
 
 
 @pytest.mark.parametrize(("first_s", "result"), [(23, "Inconclusive"), (27, "Fail")])

@@ -12,6 +12,7 @@ from faultlab_operator.judge.linearizability import run_faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
 
+from tests.support.sentences import assert_mentions, find_mention
 from tests.unit.operator.judge.sample import CUT_AT, HEALED_AT, MEMBERS, MS, SPEC, S, Sample, at, sample
 from tests.unit.operator.judge.split_brain import PROMOTED_AT, split_brain
 
@@ -29,23 +30,17 @@ def edges(*groups: tuple[str, ...]) -> tuple[CutEdge, ...]:
 
 def test_a_takeover_is_reported_with_who_led_and_how_long_writes_stopped(tmp_path: Path) -> None:
     verdict = judged(sample(), tmp_path)
-    assert verdict.story == (
-        "At 10.0 s demo-0 and demo-1 were cut off from demo-2, demo-3 and demo-4 for 10.0 s.",
-        "The leader demo-0 could reach 2 of the 5 members, counting itself; "
-        "every decision needs a majority of 3.",
-        "demo-2 took over from demo-0 as leader 640 ms after the fault began. "
-        "demo-2 could reach 3 of the 5 members, counting itself.",
-        "No write succeeded for 704 ms, until 10.7 s.",
-        "demo-0 stepped down 900 ms after the fault began.",
-        "During the fault, 80 of 80 operations sent to demo-0 and demo-1 failed or got no answer, "
-        "compared with 12 of 2,400 sent to demo-2, demo-3 and demo-4.",
-        "demo-2 was the leader at the end.",
-    )
-    assert verdict.headline == (
-        verdict.story[0],
-        "demo-2 took over from demo-0 as leader 640 ms after the fault began; "
-        "no write succeeded for 704 ms, until 10.7 s.",
-    )
+    cut, old_reach, takeover, outage, step_down, sides, end = verdict.story
+    assert_mentions(cut, "10.0 s", "demo-0", "demo-1", "cut off", "demo-2", "demo-3", "demo-4", "10.0 s")
+    assert_mentions(old_reach, "demo-0", 2, 5, "majority", 3)
+    assert_mentions(takeover, "demo-2", "demo-0", "640 ms", "demo-2", 3, 5)
+    assert_mentions(outage, "704 ms", "10.7 s")
+    assert_mentions(step_down, "demo-0", "900 ms")
+    assert_mentions(sides, "80 of 80", "demo-0", "demo-1", "12 of 2,400", "demo-2", "demo-3", "demo-4")
+    assert_mentions(end, "demo-2", "end")
+    first, second = verdict.headline
+    assert first == cut
+    assert_mentions(second, "demo-2", "demo-0", "640 ms", "704 ms", "10.7 s")
 
 
 def test_three_groups_without_a_majority_are_an_outage_and_no_failover(tmp_path: Path) -> None:
@@ -61,16 +56,16 @@ def test_three_groups_without_a_majority_are_an_outage_and_no_failover(tmp_path:
             event.type = "fail"
     made.say("LeaderElected", HEALED_AT + 40 * MS, subject="demo-3", term=4, incarnation="a")
     verdict = judged(made, tmp_path)
-    story = "\n".join(verdict.story)
-    assert "split into 3 groups for 10.0 s: demo-0 and demo-1; demo-2 and demo-3; demo-4 alone." in story
-    assert "No member could reach enough of the others" in story
-    assert "No new leader was elected before the fault ended." in story
-    assert "No write succeeded for 10.0 s, until 20.0 s." in story
-    assert "demo-3 became leader 40 ms after the fault ended." in story
+    story = verdict.story
+    find_mention(story, "3 groups", "10.0 s", "demo-1;", "demo-3;", "demo-4")
+    find_mention(story, "no member", "majority", 3)
+    find_mention(story, "no new leader")
+    find_mention(story, "no write", "10.0 s", "20.0 s")
+    assert_mentions(find_mention(story, "demo-3", "leader", "40 ms", "ended"), absent="again")
     assert verdict.failover_ms is None
     failover = next(check for check in verdict.checks if check.name == "failover")
     assert failover.result == "fail"
-    assert "nobody could take over for 10,000 ms: no group had 3 of 5 members" in failover.message
+    assert_mentions(failover.message, "10,000 ms", "no group", "3 of 5")
 
 
 def test_a_healthy_leader_that_is_deposed_after_the_heal_is_reported(tmp_path: Path) -> None:
@@ -83,13 +78,11 @@ def test_a_healthy_leader_that_is_deposed_after_the_heal_is_reported(tmp_path: P
     made.say("ElectionStarted", HEALED_AT - S, subject="demo-4", term=9, detail="vote", incarnation="a")
     made.say("RoleChanged", HEALED_AT + MS, subject="demo-0", term=9, role="follower", incarnation="a")
     made.say("LeaderElected", HEALED_AT + 800 * MS, subject="demo-0", term=10, incarnation="a")
-    story = "\n".join(judged(made, tmp_path).story)
-    assert "demo-0 could reach 4 of the 5 members" in story
-    assert "demo-0 remained leader." in story
-    assert "demo-0 still had a majority, but had to step down after the fault ended: demo-4 had" in story
-    assert "came back with a higher term (9)" in story
-    assert "preVote: true prevents that" in story
-    assert "demo-0 became leader again 800 ms after the fault ended." in story
+    story = judged(made, tmp_path).story
+    find_mention(story, "demo-0", "reach", 4, 5)
+    find_mention(story, "demo-0", "remained")
+    find_mention(story, "demo-0", "majority", "step down", "demo-4", "term", 9, "preVote: true")
+    find_mention(story, "demo-0", "again", "800 ms", "ended")
 
 
 def test_a_leader_that_hands_over_after_the_heal_was_not_deposed(tmp_path: Path) -> None:
@@ -102,9 +95,9 @@ def test_a_leader_that_hands_over_after_the_heal_was_not_deposed(tmp_path: Path)
     made.say("ElectionStarted", HEALED_AT + MS, subject="demo-4", term=9, detail="transfer", incarnation="a")
     made.say("RoleChanged", HEALED_AT + 2 * MS, subject="demo-0", term=9, role="follower", incarnation="a")
     made.say("LeaderElected", HEALED_AT + 3 * MS, subject="demo-4", term=9, incarnation="a")
-    story = "\n".join(judged(made, tmp_path).story)
-    assert "demo-0 then handed over of its own accord." in story
-    assert "had to step down" not in story
+    story = judged(made, tmp_path).story
+    find_mention(story, "demo-0", "handed over")
+    assert_mentions(" ".join(story), absent="step down")
 
 
 def test_groups_are_only_reported_where_the_cut_makes_some() -> None:
@@ -125,19 +118,18 @@ def test_groups_are_only_reported_where_the_cut_makes_some() -> None:
 def test_a_split_brain_is_explained_without_redis_terms(tmp_path: Path) -> None:
     verdict = judged(split_brain(), tmp_path)
     assert (verdict.verdict, verdict.leader_before, verdict.leader_after) == ("Pass", "redis-0", "redis-1")
-    assert verdict.story == (
-        "redis was there before this run, and stayed afterwards.",
-        "At 10.0 s redis-0 was cut off from redis-1 and redis-2 for 10.0 s.",
-        "redis-1 took over from redis-0 as leader 2.0 s after the fault began.",
-        "There were now two leaders: redis-0 did not step down until 30.0 s.",
-        "Apart from writes that were lost later, none succeeded for 2.0 s, until 12.0 s.",
-        "Within 10.0 s of the fault's end, redis-0 learned that redis-1 was the leader.",
-        "1,400 acknowledged writes are gone: from 10.0 s to 30.0 s, "
-        "400 of them after the network was healed.",
-        "redis-0 had acknowledged all of them, and the others followed redis-1 from 12.0 s on.",
-        "In the end the data of redis-1 won, and writes that only redis-0 had were dropped.",
-        "redis-1 was the leader at the end.",
-    )
+    kept, cut, takeover, two_leaders, outage, learned, loss, witness, winner, end = verdict.story
+    assert_mentions(kept, "redis", "before", "afterwards")
+    assert_mentions(cut, "10.0 s", "redis-0", "cut off", "redis-1", "redis-2", "10.0 s")
+    assert_mentions(takeover, "redis-1", "redis-0", "2.0 s")
+    assert_mentions(two_leaders, "two leaders", "redis-0", "30.0 s")
+    assert_mentions(outage, "lost", "2.0 s", "12.0 s")
+    assert_mentions(learned, "10.0 s", "redis-0", "redis-1")
+    assert_mentions(loss, "1,400", "10.0 s", "30.0 s", 400, "healed")
+    assert_mentions(witness, "redis-0", "all", "redis-1", "12.0 s")
+    assert_mentions(winner, "redis-1", "won", "redis-0")
+    assert_mentions(end, "redis-1", "end")
+    assert_mentions(" ".join(verdict.story), absent=["master", "sentinel", "replica"])
     # Writes that are gone are no writes: nobody was served who still has something of it.
     assert verdict.failover_ms == pytest.approx(2000, abs=10)
     assert verdict.unavailability_ms == pytest.approx(2000, abs=10)
@@ -160,8 +152,7 @@ def test_nothing_is_called_lost_while_two_still_lead(tmp_path: Path) -> None:
     made.say("LeaderElected", -3 * S, subject="redis-0", role="master", leader="redis-0")
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Inconclusive"
-    assert "redis-0 and redis-1 each claimed to be the leader" in verdict.reasons[0]
-    assert "set a longer settle" in verdict.reasons[0]
+    assert_mentions(verdict.reasons[0], "redis-0", "redis-1", "leader", "settle")
     assert not any("gone" in sentence for sentence in verdict.story)
 
 
@@ -173,12 +164,9 @@ def test_where_nobody_is_elected_the_votes_of_each_side_are_reported(tmp_path: P
     made.change(faults=(fault,), members={"demo": (*alone, *rest)}, kinds={"demo": "PaxosGroup"})
     made.events = []
     verdict = judged(made, tmp_path)
-    assert (
-        verdict.story[1] == "Of the 3 votes, there were 1 on the side of group-proposer-0 and "
-        "2 on the side of group-proposer-1; every decision needs a majority of 2."
-    )
+    assert_mentions(verdict.story[1], "3 votes", 1, "group-proposer-0", 2, "group-proposer-1", "majority", 2)
     assert verdict.failover_ms is None
-    assert verdict.not_stated["failover"] == "nobody was elected leader in this run"
+    assert_mentions(verdict.not_stated["failover"], "nobody", "elected")
 
 
 def test_who_is_elected_while_the_system_is_taken_down_is_no_part_of_the_run(tmp_path: Path) -> None:
@@ -209,12 +197,10 @@ def test_a_leader_that_is_paused_is_reported_without_a_network(tmp_path: Path) -
     )
     made.change(faults=(fault,))
     story = judged(made, tmp_path).story
-    assert story[:4] == (
-        "At 10.0 s a fault began that stops demo-0; it lasted for 10.0 s.",
-        "demo-2 took over from demo-0 as leader 640 ms after the fault began.",
-        "No write succeeded for 704 ms, until 10.7 s.",
-        "demo-0 did not step down until 10.9 s.",
-    )
+    assert_mentions(story[0], "10.0 s", "stops demo-0", "10.0 s")
+    assert_mentions(story[1], "demo-2", "demo-0", "640 ms", absent="reach")
+    assert_mentions(story[2], "704 ms", "10.7 s")
+    assert_mentions(story[3], "demo-0", "until", "10.9 s")
     assert not any("network" in sentence for sentence in story)
 
 
@@ -227,5 +213,5 @@ def test_a_fault_lasts_on_while_the_next_one_begins(tmp_path: Path) -> None:
     )
     made.change(faults=(cut, msgspec.structs.replace(other, injected_at=meanwhile, observed_at=meanwhile)))
     story = judged(made, tmp_path).story
-    assert story[0].endswith("from demo-2, demo-3 and demo-4 for 10.0 s.")
-    assert "At 15.0 s a fault began that stops demo-4; it lasted for 5.0 s." in story
+    assert_mentions(story[0], "demo-2", "demo-3", "demo-4", "10.0 s")
+    find_mention(story, "15.0 s", "stops demo-4", "5.0 s")

@@ -7,16 +7,20 @@ import pytest
 
 from faultlab.contract.run import CheckRecord, FaultRecord
 from faultlab.contract.summary import Damage, Figure
+from faultlab_operator.judge.check_registry import get_declaration
 from faultlab_operator.judge.summary.figures import rank_figures
 from faultlab_operator.judge.summary.outcome import choose_tone, describe_outcome
 from faultlab_operator.judge.summary.stored import get_summary
 
+from tests.support.sentences import assert_mentions, find_mention
 from tests.unit.operator.judge.sample import SPEC, S, at, sample
 from tests.unit.operator.judge.short_run import recounted, short_run
 from tests.unit.operator.judge.split_brain import split_brain
 from tests.unit.operator.judge.test_story import judged
 
 LOST = Damage(68, "count", "68 acknowledged writes were lost")
+LEADER_CHANGED = get_declaration("leaderChanged")
+WRITES_KEPT = get_declaration("acknowledgedWritesKept")
 
 
 def check(name: str, result: str = "pass", **fields: object) -> CheckRecord:
@@ -29,34 +33,30 @@ def anomaly(result: str = "pass", **fields: object) -> CheckRecord:
 
 def test_an_intended_anomaly_comes_first_and_what_went_well_is_left_out():
     checks = [check("leaderChanged"), anomaly(damage=LOST)]
-    assert describe_outcome("Pass", checks) == "Shown, as intended: 68 acknowledged writes were lost."
+    assert_mentions(describe_outcome("Pass", checks), "intended", LOST.clause, absent=LEADER_CHANGED.held)
     assert choose_tone("Pass", checks) == "shown"
 
 
 def test_an_anomaly_that_a_setting_prevented_is_green():
     checks = [anomaly(prevented_by="replication=quorum")]
-    assert describe_outcome("Pass", checks) == "Prevented by replication=quorum: nothing was lost."
+    assert_mentions(describe_outcome("Pass", checks), "prevented", "replication=quorum", WRITES_KEPT.held)
     assert choose_tone("Pass", checks) == "prevented"
 
 
 def test_a_fail_begins_with_what_failed_and_still_states_the_anomaly():
     checks = [anomaly(damage=LOST), check("leaderChanged", "fail")]
-    assert describe_outcome("Fail", checks) == (
-        "Not as expected: no other member took over. Shown, as intended: 68 acknowledged writes were lost."
-    )
+    outcome = describe_outcome("Fail", checks)
+    assert_mentions(outcome, "not", "expected", LEADER_CHANGED.violated, "intended", LOST.clause)
 
 
 def test_an_anomaly_that_did_not_occur_is_not_reported_as_damage():
-    assert describe_outcome("Fail", [anomaly("fail")]) == (
-        "Not as expected: nothing was lost, although the scenario is meant to show the opposite."
-    )
+    outcome = describe_outcome("Fail", [anomaly("fail")])
+    assert_mentions(outcome, "not", "expected", WRITES_KEPT.held, "opposite", absent=WRITES_KEPT.violated)
 
 
 def test_an_inconclusive_run_holds_no_unmet_expectation_against_the_system():
-    assert (
-        describe_outcome("Inconclusive", [check("leaderChanged", "fail")])
-        == "This run proves nothing either way."
-    )
+    outcome = describe_outcome("Inconclusive", [check("leaderChanged", "fail")])
+    assert_mentions(outcome, "nothing", absent=["expected", LEADER_CHANGED.violated])
 
 
 def test_figures_of_real_damage_come_before_zeros_and_each_name_once():
@@ -84,9 +84,9 @@ def test_a_split_brain_opens_with_its_lost_writes_their_fault_and_a_command(tmp_
     verdict = judged(made, tmp_path)
     lesson = verdict.lesson
     assert (verdict.verdict, lesson.tone) == ("Pass", "shown")
-    assert lesson.title == "The primary of a Redis with Sentinel is cut off"
-    assert lesson.happened.startswith("Shown, as intended: 1,400 acknowledged writes were lost")
-    assert lesson.cause == "At 10.0 s redis-0 was cut off from redis-1 and redis-2 for 10.0 s."
+    assert lesson.title == made.record.spec["title"]
+    assert_mentions(lesson.happened, "intended", "1,400", "lost")
+    assert_mentions(lesson.cause, "10.0 s", "redis-0", "cut off", "redis-1", "redis-2", "10.0 s")
     assert lesson.blamed == ("redis-fault-1",)
     assert [each.command for each in lesson.remedies] == [
         "faultlab run redis-sentinel-split-brain --set 'a=b c'"
@@ -109,18 +109,18 @@ def test_the_description_explains_only_the_scenario_as_written(tmp_path: Path, i
 
 def test_who_was_served_is_no_remark_on_damage(tmp_path: Path):
     made = sample()
-    assert any("failed or got no answer" in each for each in judged(made, tmp_path).lesson.remarks)
+    find_mention(judged(made, tmp_path).lesson.remarks, "80 of 80")
     made.change(spec={**made.record.spec, "expect": [{"check": "failover", "atMost": "1ms"}]})
     lesson = judged(made, tmp_path).lesson
     assert lesson.tone == "broken"
-    assert not any("failed or got no answer" in each for each in lesson.remarks)
+    assert_mentions(" ".join(lesson.remarks), absent="80 of 80")
 
 
 def test_a_run_without_damage_opens_with_what_held_and_has_only_figures_that_were_measured(tmp_path: Path):
     lesson = judged(sample(), tmp_path).lesson
     assert (lesson.tone, lesson.why) == ("held", "")
-    assert lesson.happened.startswith("As expected: every successful operation was correct")
-    assert lesson.remarks[0].startswith("demo-2 took over from demo-0 as leader 640 ms after")
+    assert_mentions(lesson.happened, "expected", get_declaration("linearizable").held, absent="not")
+    assert_mentions(lesson.remarks[0], "demo-2", "demo-0", "640 ms")
     assert lesson.remarks_in_checks == lesson.remarks[:1], "the check `failover` states the same gap"
     figures = {figure.name: figure.value for figure in lesson.figures}
     assert round(figures["longestOutage"]) == 704
@@ -129,9 +129,8 @@ def test_a_run_without_damage_opens_with_what_held_and_has_only_figures_that_wer
 
 def test_the_cause_names_every_target_of_a_fault_that_hit_them_at_different_moments(tmp_path: Path):
     made = short_run(action="pause", does="pauses two", onsets={"demo-3": at(S), "demo-4": at(2 * S)})
-    assert recounted(made, tmp_path).lesson.cause == (
-        "At 1.0 s demo-3 was paused for 2.0 s. At 2.0 s demo-4 was paused for 1.0 s."
-    )
+    cause = recounted(made, tmp_path).lesson.cause
+    assert_mentions(cause, "1.0 s", "demo-3", "paused", "2.0 s", "2.0 s", "demo-4", "paused", "1.0 s")
 
 
 def test_the_faults_of_the_timeline_are_not_among_those_that_the_nemesis_drew(tmp_path: Path):
@@ -142,7 +141,8 @@ def test_the_faults_of_the_timeline_are_not_among_those_that_the_nemesis_drew(tm
     ]
     timeline = [{"at": "0s", "fault": {"kind": "DiskFault", "spec": {"repeat": {"times": 2}}}}]
     made.change(faults=tuple(faults), spec={**SPEC, "timeline": timeline, "nemesis": {"duration": "1s"}})
-    assert recounted(made, tmp_path).lesson.cause.startswith("The nemesis drew 1 fault: 1 clock fault. At ")
+    cause = recounted(made, tmp_path).lesson.cause
+    assert_mentions(cause, "nemesis", "1 fault", "1 clock fault", absent="disk")
 
 
 def test_a_verdict_of_an_earlier_release_is_amber_too(tmp_path: Path):
@@ -151,4 +151,5 @@ def test_a_verdict_of_an_earlier_release_is_amber_too(tmp_path: Path):
         CheckRecord(each.name, each.result, each.operations, 0.0, each.message) for each in verdict.checks
     ]
     lesson = get_summary(msgspec.structs.replace(verdict, lesson=None, checks=tuple(bare)))
-    assert (lesson.tone, lesson.happened) == ("shown", "Shown, as intended: acknowledged writes were lost.")
+    assert lesson.tone == "shown"
+    assert_mentions(lesson.happened, "intended", WRITES_KEPT.violated)

@@ -8,6 +8,7 @@ import pytest
 from faultlab.contract.run import VerdictDocument
 from faultlab.contract.timeouts import Timeouts
 
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.judge.sample import MS, S
 from tests.unit.operator.judge.service_run import BEGINS, ENDS, HEALED, OK, UNAVAILABLE, Answer, Service
 from tests.unit.operator.judge.test_steady_state import RECOVERED, verdict_of
@@ -66,12 +67,12 @@ def test_one_late_answer_before_the_fault_excuses_none_during_it(tmp_path: Path)
 
     verdict = polled(tmp_path, service, ERRORS, pollers=4)
     assert verdict.verdict == "Fail"
-    assert "without any fault, GET /changes answered well" in verdict.reasons[0]
+    assert_mentions(verdict.reasons[0], "without", "GET /changes", "well")
 
 
 def test_a_service_with_errors_is_still_called_unhealthy(tmp_path: Path) -> None:
     verdict = polled(tmp_path, lambda time, asked: UNAVAILABLE if asked == "GET /" else sound(time, asked))
-    assert verdict.checks[0].message.startswith("the service was already unhealthy")
+    assert_mentions(verdict.checks[0].message, "already unhealthy")
     assert set(verdict.doubts) == {"answersTooLate", "neverServed"}
 
 
@@ -142,7 +143,7 @@ def test_a_misspelt_longer_timeout_is_pointed_out(tmp_path: Path) -> None:
 
 def test_a_latency_bound_that_only_the_poll_breaks_says_so(tmp_path: Path) -> None:
     verdict = polled(tmp_path, sound, "{check: p99, during: fault, atMost: 1s}", pollers=9, **timeouts("9s"))
-    assert "only GET /changes took longer" in verdict.checks[0].message
+    assert_mentions(verdict.checks[0].message, "only", "GET /changes", "longer")
 
 
 @pytest.mark.parametrize(

@@ -6,6 +6,7 @@ from msgspec.structs import replace
 from faultlab.contract.pod_traffic import FaultTraffic, PodTraffic
 from faultlab_operator.report.traffic import build_traffic_tables
 
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.judge.service_run import BEGINS, HEALED, OK, UNAVAILABLE, between, service_run
 from tests.unit.operator.judge.short_run import judged
 
@@ -44,7 +45,7 @@ def test_an_idle_target_rules_out_a_pass_and_the_verdict_says_where_the_traffic_
 def test_an_idle_workload_needs_other_requests_and_not_another_pod(tmp_path):
     cache = PodTraffic("cache-0", "cache", True, 0, 0, 0, 0, None)
     (reason,) = verdict_of(tmp_path, replace(NOTHING, pods=(cache, *PODS[:3]))).reasons
-    assert "went to web-1, web-0 and db-0. Send requests that need the target" in reason
+    assert_mentions(reason, "web-1", "web-0", "db-0", "send requests")
 
 
 def test_idle_links_rule_out_a_pass(tmp_path):

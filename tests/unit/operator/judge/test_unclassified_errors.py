@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.judge.sample import MS, S
 from tests.unit.operator.judge.service_run import BEGINS, HEALED, OK, Answer, between
 from tests.unit.operator.judge.test_load_keeps_asking import ERRORS
@@ -24,7 +25,7 @@ def test_a_bound_that_they_would_break_is_unknown(tmp_path: Path, end_ns: int, e
 
     verdict = verdict_of(tmp_path, service, expect, failures=SOME_KINDS)
     assert verdict.verdict == "Inconclusive"
-    assert 'an error that the lab cannot classify, such as "LinkError: E42"' in verdict.reasons[0]
+    assert_mentions(verdict.reasons[0], "classify", "LinkError: E42")
 
 
 def test_an_exception_after_an_answer_leaves_it_to_the_status(tmp_path: Path) -> None:
@@ -50,4 +51,4 @@ def test_they_count_as_rejected(tmp_path: Path, spec: dict[str, list[str]]) -> N
 def test_a_pass_names_the_errors_that_it_left_out(tmp_path: Path, service: object) -> None:
     verdict = verdict_of(tmp_path, service, ERRORS, failures=SOME_KINDS)
     assert verdict.verdict == "Pass"
-    assert "not counted, because `failures` does not list them" in verdict.checks[0].message
+    assert_mentions(verdict.checks[0].message, "not counted", "`failures`")

@@ -15,6 +15,7 @@ from faultlab_operator.judge.verdict import judge
 from faultlab_operator.runs.errors import RecordError, SpecError
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 
+from tests.support.sentences import assert_mentions, find_mention
 from tests.unit.operator.judge.sample import CUT_AT, HEALED_AT, MEMBERS, MS, SPEC, S, Sample, at, sample
 
 
@@ -73,7 +74,7 @@ def test_proof_counts_also_in_a_run_that_does_not(tmp_path: Path) -> None:
 def test_more_time_is_advised_only_after_a_timeout(tmp_path: Path, reason: str, advised: bool) -> None:
     made = sample()
     made.change(reasons=(reason,), phases=made.record.phases[:1], faults=())
-    advice = next(each for each in judged(made, tmp_path).reasons if "To try again" in each)
+    advice = find_mention(judged(made, tmp_path).reasons, "kubectl delete scenario")
     assert ("--set timeout" in advice) == advised
 
 
@@ -92,7 +93,7 @@ def test_members_that_applied_different_logs_fail(tmp_path: Path) -> None:
     made.say("Applied", 19 * S, subject="demo-1", term=3, index=900, digest="other", incarnation="a")
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Fail"
-    assert "applied different logs up to index 900" in verdict.reasons[0]
+    assert_mentions(verdict.reasons[0], "logMatching", "index 900")
 
 
 def test_a_member_that_reports_a_broken_invariant_fails(tmp_path: Path) -> None:
@@ -112,21 +113,22 @@ def test_a_member_that_reports_a_broken_invariant_fails(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("changes", "reason"),
+    ("changes", "doubt"),
     [
-        ({"observed_at": None}, "did not see it take effect"),
-        ({"heal_verified_at": None}, "heal of raft-fault-1 was not verified"),
-        ({"injected_at": None}, "was never injected"),
+        ({"observed_at": None}, "noEffect"),
+        ({"heal_verified_at": None}, "healUnverified"),
+        ({"injected_at": None}, "notInjected"),
     ],
 )
 def test_a_fault_without_its_proofs_is_inconclusive(
-    tmp_path: Path, changes: dict[str, None], reason: str
+    tmp_path: Path, changes: dict[str, None], doubt: str
 ) -> None:
     made = sample()
     made.change(faults=(msgspec.structs.replace(made.record.faults[0], **changes),))
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Inconclusive"
-    assert any(reason in sentence for sentence in verdict.reasons), verdict.reasons
+    assert verdict.doubts == (doubt,)
+    assert_mentions(verdict.reasons[0], "raft-fault-1")
 
 
 def test_too_few_operations_under_the_fault_are_inconclusive(tmp_path: Path) -> None:
@@ -137,7 +139,8 @@ def test_too_few_operations_under_the_fault_are_inconclusive(tmp_path: Path) -> 
     made.change(faults=(short,))
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Inconclusive"
-    assert any("operations were invoked during raft-fault-1" in sentence for sentence in verdict.reasons)
+    assert "tooFewOperations" in verdict.doubts
+    find_mention(verdict.reasons, "raft-fault-1", 500)
 
 
 def test_a_side_without_clients_is_inconclusive(tmp_path: Path) -> None:
@@ -147,7 +150,8 @@ def test_a_side_without_clients_is_inconclusive(tmp_path: Path) -> None:
             event.member = "demo-2"
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Inconclusive"
-    assert any("on the side of demo-0, demo-1" in sentence for sentence in verdict.reasons)
+    assert "sideWithoutLoad" in verdict.doubts
+    assert_mentions(verdict.reasons[0], "demo-0", "demo-1", absent="demo-2")
 
 
 def test_a_slow_warm_up_is_inconclusive(tmp_path: Path) -> None:
@@ -155,7 +159,8 @@ def test_a_slow_warm_up_is_inconclusive(tmp_path: Path) -> None:
     made.change(spec={**SPEC, "warmUp": {"duration": "5s", "minimumOperationsPerSecond": 5000}})
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Inconclusive"
-    assert any("while warming up; at least 5000" in sentence for sentence in verdict.reasons)
+    assert verdict.doubts == ("slowWarmUp",)
+    assert_mentions(verdict.reasons[0], 5000)
 
 
 def test_a_slow_failover_fails_a_run_that_counts(tmp_path: Path) -> None:
@@ -163,7 +168,7 @@ def test_a_slow_failover_fails_a_run_that_counts(tmp_path: Path) -> None:
     made.change(spec={**SPEC, "expect": [{"check": "failover", "atMost": "300ms"}]})
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Fail"
-    assert "at most 300 ms expected" in verdict.reasons[0]
+    assert_mentions(verdict.reasons[0], "failover", "704 ms", "300 ms")
 
 
 @pytest.mark.parametrize(("at_most", "result"), [("3s", "pass"), ("650ms", "unknown"), ("300ms", "fail")])
@@ -183,7 +188,7 @@ def test_an_expected_anomaly_that_does_not_occur_is_no_pass(tmp_path: Path) -> N
     made.change(spec={**SPEC, "expect": [{"anomaly": "nonLinearizable"}]})
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Fail"
-    assert "expected and did not occur" in verdict.reasons[0]
+    assert_mentions(verdict.reasons[0], "nonLinearizable", "not occur")
 
 
 def test_an_expected_anomaly_that_occurs_is_a_pass(tmp_path: Path) -> None:
@@ -215,8 +220,8 @@ def test_stale_reads_where_no_more_is_promised_are_a_pass(tmp_path: Path, by: st
     ]
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Pass"
-    assert f"judged by what reads: {setting} promises" in verdict.checks[0].message
-    assert "1 read returned a value that was out of date by up to 999 ms." in verdict.story
+    assert_mentions(verdict.checks[0].message, f"reads: {setting}")
+    find_mention(verdict.story, "1 read", "999 ms")
 
 
 def test_a_made_up_value_fails_even_where_reads_may_be_stale(tmp_path: Path) -> None:
@@ -233,12 +238,10 @@ def test_a_made_up_value_fails_even_where_reads_may_be_stale(tmp_path: Path) -> 
 
 def test_an_interrupted_run_keeps_its_reason(tmp_path: Path) -> None:
     made = sample()
-    made.change(reasons=("raft-fault-1 was interrupted: the operator was away",))
+    reason = "raft-fault-1 was interrupted: the operator was away"
+    made.change(reasons=(reason,))
     verdict = judged(made, tmp_path)
-    assert (verdict.verdict, verdict.reasons[0]) == (
-        "Inconclusive",
-        "raft-fault-1 was interrupted: the operator was away",
-    )
+    assert (verdict.verdict, verdict.reasons[0]) == ("Inconclusive", reason)
 
 
 def test_a_run_without_a_history_is_inconclusive(tmp_path: Path) -> None:
@@ -247,7 +250,7 @@ def test_a_run_without_a_history_is_inconclusive(tmp_path: Path) -> None:
     made.change(load_started_at=None, history_complete=False)
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Inconclusive"
-    assert "no operation was recorded" in verdict.reasons
+    assert "noOperations" in verdict.doubts
 
 
 def test_an_unknown_expectation_is_refused_with_what_exists(tmp_path: Path) -> None:
@@ -285,8 +288,8 @@ def test_each_system_is_judged_by_what_its_own_members_say(tmp_path: Path) -> No
     assert judged(made, tmp_path).verdict == "Pass"
     made.say("LeaderElected", 4 * S, subject="other-1", term=4, incarnation="a")
     verdict = judged(made, tmp_path)
-    assert (
-        verdict.reasons[0] == "electionSafety: other: two leaders were elected in term 4: other-0 and other-1"
+    assert_mentions(
+        verdict.reasons[0], "electionSafety", "other:", "term 4", "other-0", "other-1", absent=MEMBERS
     )
 
 
@@ -313,9 +316,7 @@ def test_acknowledged_writes_that_are_gone_fail_with_when_and_how_many(tmp_path:
     verdict = judged(made, tmp_path)
     kept, stale = verdict.checks[:2]
     assert (verdict.verdict, kept.result, stale.result) == ("Fail", "fail", "pass")
-    assert kept.message == (
-        "3 acknowledged writes are gone: from 15.0 s to 22.0 s, 2 of them after the network was healed"
-    )
+    assert_mentions(kept.message, "3 acknowledged writes", "15.0 s", "22.0 s", 2, "healed")
     assert [write["value"] for write in kept.evidence["gone"]] == ["1,", "2,", "3,"]
     assert kept.evidence["acknowledgedBy"] == {"demo-0": 3}
     assert stale.evidence["stale"][0]["newer"]["value"] == "1,"

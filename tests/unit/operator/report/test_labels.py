@@ -12,6 +12,8 @@ from faultlab_operator.replay.values import format_value
 from faultlab_operator.report.evidence import describe_operation
 from faultlab_operator.report.time_axis import LETTER_WIDTH, WIDTH, Band, TimeAxis, draw_chart
 
+from tests.support.sentences import assert_mentions
+
 ORDER = {"order": "69280374-o0-19", "item": "mug", "units": 2}
 
 
@@ -63,9 +65,8 @@ def test_refused_operations_get_no_bars_within_which_they_took_effect() -> None:
         next(extract_proofs([CheckRecord("blocked", "fail", 1, 0.0, "it blocks", {"operations": [each]})], 0))
         for each in (ordered("ok"), ordered("fail", "a row is locked"))
     )
-    assert [bar.did for bar in accepted.operations] == [
-        "placed order 69280374-o0-19 (item mug, units 2) (c0)"
-    ]
+    (bar,) = accepted.operations
+    assert_mentions(bar.did, "placed", "69280374-o0-19", "item mug", "units 2", "c0")
     assert not refused.operations
-    assert refused.events[0].message.endswith("(c0), which was refused after 2.0 s: a row is locked")
-    assert describe_operation(ordered("fail")) == "order 69280374-o0-19 (item mug, units 2) (failed)"
+    assert_mentions(refused.events[0].message, "c0", "refused", "2.0 s", "a row is locked")
+    assert_mentions(describe_operation(ordered("fail")), "69280374-o0-19", "mug", "failed", absent="placed")

@@ -15,6 +15,7 @@ from faultlab.contract.run import CheckRecord, VerdictDocument
 from faultlab.contract.web_ui import Change, Mark, Slice, Tick
 from faultlab.history.events import Event
 from faultlab_operator.api import Scenario
+from faultlab_operator.judge.check_registry import get_declaration
 from faultlab_operator.judge.linearizability import run_faultlab_checker
 from faultlab_operator.judge.loaded_run import RecordedRun, load_run
 from faultlab_operator.judge.summary.stored import get_summary
@@ -23,6 +24,7 @@ from faultlab_operator.replay.playback import build_replay
 from faultlab_operator.report.embedded_replay import EmbeddedReplay, Recording, embed_replay
 from faultlab_operator.report.page import render_report
 
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.judge.sample import MEMBERS, MS, S, sample
 
 MOST_BYTES = 2_000_000
@@ -111,12 +113,12 @@ def test_the_manifest_and_the_command_repeat_the_run(tmp_path: Path) -> None:
 
 def test_every_check_that_scenarios_may_expect_is_reported_plainly(tmp_path: Path) -> None:
     _, verdict = judged(tmp_path)
-    assert verdict.lesson.happened == (
-        "As expected: every successful operation was correct, another member took over and the failover "
-        "stopped writes for 704 ms."
-    )
+    linearizable, leader_changed = get_declaration("linearizable"), get_declaration("leaderChanged")
+    assert_mentions(verdict.lesson.happened, linearizable.held, leader_changed.held, "failover", "704 ms")
     released = msgspec.structs.replace(verdict, verdict="Fail", lesson=None)
-    assert get_summary(released).happened == "An expectation was not met."
+    assert_mentions(get_summary(released).happened, "not met", absent=linearizable.held)
     broken = CheckRecord("mutualExclusion of etcd", "fail", 1, 0.0)
     failed = msgspec.structs.replace(released, checks=(broken, broken, *verdict.checks))
-    assert get_summary(failed).happened == "Not as expected: a lock had two holders at once."
+    outcome, violated = get_summary(failed).happened, get_declaration("mutualExclusion").violated
+    assert_mentions(outcome, "not", "expected", violated, absent=linearizable.held)
+    assert outcome.count(violated) == 1

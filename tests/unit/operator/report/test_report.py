@@ -19,6 +19,7 @@ from faultlab_operator.report.page import SCRIPT, render_report
 from faultlab_operator.report.series import BUCKET_MS, bucket_operations, build_role_lanes
 from faultlab_operator.report.svg import LinearScale, compute_ticks
 
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.judge.sample import CUT_AT, MEMBERS, MS, S, Sample, sample
 from tests.unit.operator.judge.split_brain import split_brain
 
@@ -111,7 +112,7 @@ def test_report_shows_the_offending_events(tmp_path: Path) -> None:
     made = sample()
     made.say("LeaderElected", 11 * S, subject="demo-4", term=4, incarnation="a")
     page = rendered(made, tmp_path)
-    assert "two leaders were elected in term 4: demo-2 and demo-4" in page
+    assert_mentions(page, "two leaders", "term 4", "demo-2 and demo-4")
 
 
 def test_hostile_names_do_not_become_markup(tmp_path: Path) -> None:

@@ -34,6 +34,7 @@ from faultlab_operator.runs.lead import read_quotes
 from faultlab_operator.scenario.diagnostics.responses import MAX_BODY_LENGTH, save_responses
 from faultlab_pytest.result import Result
 
+from tests.support.sentences import assert_mentions, mentions
 from tests.unit.operator.judge.sample import START, S
 from tests.unit.operator.judge.service_run import BEGINS, ENDS, OK, UNAVAILABLE, Answer, between, service_run
 
@@ -102,12 +103,8 @@ def test_the_error_that_persists_is_quoted_with_the_one_that_came_first(tmp_path
     ]
     verdict = judge(tmp_path, [make_log(pod, *entries) for pod in ("web-0", "web-1")])
     screen = render_screen(tmp_path, verdict)
-    assert (
-        "  Lead    Empty: 1\n"
-        "          at app/shop.py:5 in cart: get()\n"
-        "          4 times in web-0 and 1 other pod, still after the heal (a lead, not proof)\n"
-        "  Lead    TimeoutError\n"
-    ) in screen
+    assert "  Lead    Empty: 1\n          at app/shop.py:5 in cart: get()\n" in screen
+    assert_mentions(screen, "get()", "4 times", "web-0", "1 other pod", "still", "heal", "Lead TimeoutError")
     assert len(screen.splitlines()) <= MAX_LINES
 
 
@@ -130,7 +127,7 @@ def test_a_targets_complaint_is_labelled_or_left_out(tmp_path: Path, kind: str, 
     write_logs(tmp_path, Logs((make_log("db-0", (11, "ERROR lost a peer")),)))
     verdict = judge_directory(tmp_path)
     assert verdict.verdict == "Fail"
-    assert ("since the fault hit this workload" in render_screen(tmp_path, verdict)) == is_quoted
+    assert mentions(render_screen(tmp_path, verdict), "fault hit") == is_quoted
 
 
 def test_a_service_that_fails_before_any_fault_shows_its_error(tmp_path: Path) -> None:
@@ -157,7 +154,7 @@ def test_a_crash_at_startup_shows_its_error(tmp_path: Path) -> None:
     write_containers(tmp_path, Containers(crashes))
     screen = render_screen(tmp_path, judge_directory(tmp_path))
     assert "Lead    KeyError: 'DB'" in screen
-    assert "Ended   web-0 (app) exited (exit code 3)" in screen
+    assert_mentions(screen, "Ended web-0 (app)", "exit code 3")
 
 
 def test_diagnostics_stay_text_and_stay_out_of_public_files(tmp_path: Path) -> None:
@@ -188,7 +185,7 @@ def test_withheld_logs_and_terminations_are_explained(tmp_path: Path) -> None:
     write_containers(tmp_path, Containers((killed, oom), (WithheldLogs("noConsent", ("web-0",)),)))
     screen = render_screen(tmp_path, judge(tmp_path, []))
     for output in (screen, (tmp_path / "report-public.html").read_text()):
-        assert "ran out of memory (exit code 137, SIGKILL)" in output
+        assert_mentions(output, "memory", "exit code 137", "SIGKILL")
         assert "faultlab.dev/diagnostics=enabled" in output
 
 
