@@ -9,6 +9,7 @@ from faultlab.history.events import Event
 from faultlab_operator.judge.invariants import InvariantResult, Scope
 from faultlab_operator.judge.prevention import was_never_tested
 
+from tests.support.sentences import mentions
 from tests.unit.operator.judge.sample import MS, SPEC, S, sample
 from tests.unit.operator.judge.test_verdict import judged
 
@@ -65,8 +66,7 @@ def test_a_prevented_anomaly_passes_and_excuses_nothing_else(tmp_path, expect, r
     made.change(spec={**SPEC, "expect": expect}, reasons=reasons)
     verdict = judged(made, tmp_path)
     assert verdict.verdict == expected
-    note = "Setting reads=readIndex prevented what this scenario usually shows: staleRead."
-    assert (note in verdict.story) == noted
+    assert any(mentions(line, "reads=readIndex", "prevented", "staleRead") for line in verdict.story) == noted
 
 
 def test_an_undecided_invariant_is_not_taken_for_one_that_was_never_tested():

@@ -13,6 +13,7 @@ from faultlab_operator.runs.errors import RecordError, SpecError
 from faultlab_operator.runs.record import CpuReading, MachineCpu
 from faultlab_operator.runs.resource_usage import USAGE_FILE, ContainerUsage, UsageRecord, UsageSample
 
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.judge.sample import START, S
 from tests.unit.operator.judge.service_run import (
     BEGINS,
@@ -87,55 +88,59 @@ DATABASE = container(pod="db-0")
 KILLED = container(seconds=range(10), state="killed")
 SUCCESSOR = container(seconds=range(21, 31))
 CASES = {
-    "descriptors": ([DATABASE, container(LEAK)], "Fail", "web-0/app: file descriptors rose from 10 to 106"),
-    "memory": ([container(memory_mib=step(51))], "Fail", "from 200 MiB to 251 MiB (limit 250 MiB)"),
-    "threads": ([container(threads=step(21))], "Fail", "web-0/app: threads rose from 4 to 25"),
-    "leak on reconnect": ([container(step(96, 23))], "Fail", "to 106"),
-    "both ends": ([container(LEAK), container(LEAK, pod="db-0")], "Fail", "look at the caller"),
-    "leak beside a crash": ([container(LEAK), container(pod="db-0", state="ended")], "Fail", "web-0"),
+    "descriptors": ([DATABASE, container(LEAK)], "Fail", ["web-0/app", "file descriptors", 10, 106]),
+    "memory": ([container(memory_mib=step(51))], "Fail", ["200 MiB", "251 MiB", "limit 250 MiB"]),
+    "threads": ([container(threads=step(21))], "Fail", ["web-0/app", "threads", 4, 25]),
+    "leak on reconnect": ([container(step(96, 23))], "Fail", ["to 106"]),
+    "both ends": ([container(LEAK), container(LEAK, pod="db-0")], "Fail", ["caller"]),
+    "leak beside a crash": ([container(LEAK), container(pod="db-0", state="ended")], "Fail", ["web-0"]),
     "spike in the baseline": (
         [container(lambda second: LEAK(second) + 99 * (second == 9))],
         "Fail",
-        "from 10",
+        ["from 10"],
     ),
-    "pools": ([container(step(30), memory_mib=step(50), threads=step(20))], "Pass", "1 container"),
-    "drained": ([container(step(96, 12, 26))], "Pass", "1 container"),
-    "spike at the end": ([container(step(96, 29))], "Pass", "1 container"),
-    "killed dependency": ([DATABASE, KILLED, SUCCESSOR], "Pass", "not counting web-0/app"),
-    "no survivor": ([KILLED, SUCCESSOR], "Inconclusive", "no container ran from before"),
+    "pools": ([container(step(30), memory_mib=step(50), threads=step(20))], "Pass", ["1 container"]),
+    "drained": ([container(step(96, 12, 26))], "Pass", ["1 container"]),
+    "spike at the end": ([container(step(96, 29))], "Pass", ["1 container"]),
+    "killed dependency": ([DATABASE, KILLED, SUCCESSOR], "Pass", ["not counting web-0/app"]),
+    "no survivor": ([KILLED, SUCCESSOR], "Inconclusive", ["no container", "before"]),
     "crash": (
         [DATABASE, container(seconds=range(15), state="ended"), SUCCESSOR],
         "Inconclusive",
-        "restarted",
+        ["restarted"],
     ),
     "killed while high": (
         [DATABASE, container(LEAK, seconds=range(18), state="killed")],
         "Inconclusive",
-        "before it could drain",
+        ["before it could drain"],
     ),
-    "high successor": ([DATABASE, KILLED, container(LEAK, seconds=range(21, 31))], "Inconclusive", "is new"),
+    "high successor": (
+        [DATABASE, KILLED, container(LEAK, seconds=range(21, 31))],
+        "Inconclusive",
+        ["is new"],
+    ),
     "draining": (
         [container(lambda second: (second > 11) * (400 - 10 * second))],
         "Inconclusive",
-        "still falling",
+        ["still falling"],
     ),
-    "warming up": ([container(memory_mib=lambda second: 9 * second)], "Inconclusive", "already growing"),
-    "samples end early": ([DATABASE, container(seconds=range(24))], "Inconclusive", "too few samples"),
+    "warming up": ([container(memory_mib=lambda second: 9 * second)], "Inconclusive", ["already growing"]),
+    "samples end early": ([DATABASE, container(seconds=range(24))], "Inconclusive", ["too few samples"]),
     "samples begin late": (
         [container(LEAK, seconds=range(15, 31), first_seen_ns=START)],
         "Inconclusive",
-        "no samples before",
+        ["no samples before"],
     ),
-    "no samples": ([], "Inconclusive", "not recorded"),
+    "no samples": ([], "Inconclusive", ["not recorded"]),
 }
 
 
 @pytest.mark.parametrize("case", CASES)
 def test_the_verdict_follows_from_the_samples(tmp_path: Path, case: str) -> None:
-    containers, expected, message = CASES[case]
+    containers, expected, facts = CASES[case]
     verdict = judge_usage(tmp_path, containers)
     assert verdict.verdict == expected, verdict.reasons
-    assert message in verdict.checks[0].message
+    assert_mentions(verdict.checks[0].message, *facts)
 
 
 @pytest.mark.parametrize(

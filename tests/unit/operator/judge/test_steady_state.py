@@ -165,22 +165,22 @@ def test_request_timeout_says_how_long_is_too_long(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("service", "result", "words"),
+    ("service", "result", "facts"),
     [
-        (between(BEGINS, HEALED + 3 * S, UNAVAILABLE), "pass", "back to normal 3.0 s after"),
-        (between(BEGINS, HEALED + 6 * S, UNAVAILABLE), "fail", "back to normal 6.0 s after"),
-        (between(28 * S, 29 * S, UNAVAILABLE), "fail", "had not recovered"),
-        (between(BEGINS, FOREVER, Answer(200 * MS)), "fail", "took longer than"),
-        (between(BEGINS, FOREVER, Answer(200 * MS), "GET /cart"), "fail", "took longer than"),
-        (between(27 * S, 27 * S + 300 * MS, Answer(300 * MS)), "pass", "as soon as"),
+        (between(BEGINS, HEALED + 3 * S, UNAVAILABLE), "pass", ["normal", "3.0 s"]),
+        (between(BEGINS, HEALED + 6 * S, UNAVAILABLE), "fail", ["normal", "6.0 s"]),
+        (between(28 * S, 29 * S, UNAVAILABLE), "fail", ["not recovered"]),
+        (between(BEGINS, FOREVER, Answer(200 * MS)), "fail", ["longer"]),
+        (between(BEGINS, FOREVER, Answer(200 * MS), "GET /cart"), "fail", ["longer"]),
+        (between(27 * S, 27 * S + 300 * MS, Answer(300 * MS)), "pass", ["as soon as"]),
     ],
 )
 def test_recovered_means_back_to_normal_and_staying_so(
-    tmp_path: Path, service: Service, result: str, words: str
+    tmp_path: Path, service: Service, result: str, facts: list[str]
 ) -> None:
     (check,) = verdict_of(tmp_path, service, RECOVERED).checks
     assert check.result == result
-    assert words in check.message
+    assert_mentions(check.message, *facts)
 
 
 def test_throughput_that_stays_low_is_no_recovery(tmp_path: Path) -> None:

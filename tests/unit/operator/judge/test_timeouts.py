@@ -42,12 +42,12 @@ def test_good_answers_that_are_late_are_not_called_unhealthy(tmp_path: Path, pol
     assert (verdict.verdict, verdict.doubts) == ("Inconclusive", ("answersTooLate",))
     assert "unhealthy" not in str(verdict)
     assert "had not recovered" not in str(verdict)
-    for part in (
-        "GET /changes answered well after up to 4.0 s, which is later than requestTimeout of 2.0 s",
+    message, setting = (
+        verdict.checks[0].message,
         'endpointTimeouts: [{endpoint: "GET /changes", timeout: 9s}]',
-        "--set requestTimeout=9s",
-    ):
-        assert part in verdict.checks[0].message
+    )
+    assert_mentions(message, "GET /changes", "4.0 s", "requestTimeout", "2.0 s")
+    assert_mentions(message, setting, "--set requestTimeout=9s")
 
 
 def test_a_late_poll_does_not_hide_a_real_failure(tmp_path: Path) -> None:

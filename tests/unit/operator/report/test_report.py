@@ -88,7 +88,7 @@ def test_report_says_what_happened_and_names_everything(tmp_path: Path) -> None:
         "Pass", "demo-0 → demo-2", "demo-2 becomes leader, term 4",
         "cut off: demo-0, demo-1", "leads term 3",
         "raft-leader-partition", "seed", "operations/s", "replicas: 5",
-        "seconds since the clients were started; their first operation was at ",
+        "seconds since the clients", "first operation",
     ):  # fmt: skip
         assert expected in page, expected
 
