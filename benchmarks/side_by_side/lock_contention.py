@@ -37,7 +37,7 @@ def contend(url: str, clients: int, seconds: float) -> Contention:
     lockers = [locker(url, LEASE_S, TIMEOUT_S) for _ in range(clients)]
     for lock in lockers:
         lock.release(lock.acquire("warm", LEASE_S, None))
-        lock.looks = 0
+        lock.attempts = 0
     waits: list[list[float]] = [[] for _ in range(clients)]
     start = threading.Barrier(clients + 1)
     over = threading.Event()
@@ -69,7 +69,7 @@ def contend(url: str, clients: int, seconds: float) -> Contention:
         raise BenchmarkError(f"{clients} clients of {url}: {error}") from error
     if not any(measured):
         raise BenchmarkError(f"none of {clients} clients of {url} got the lock in {seconds:g} s")
-    looks = sum(lock.looks for lock in lockers)
+    looks = sum(lock.attempts for lock in lockers)
     for lock in lockers:
         lock.close()
     ranked = sorted(wait for each in measured for wait in each)

@@ -34,7 +34,7 @@ class ProbingLab(NetworkLab):
     send_probes = Agents.send_probes
     collect_probes = Agents.collect_probes
 
-    async def _call(
+    async def _request(
         self, _method: str, node: str, path: str, body: Any, answer: Any, _timeout_s: float
     ) -> Any:
         return await self.post(node, path, body, answer)

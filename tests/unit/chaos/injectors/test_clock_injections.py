@@ -73,7 +73,7 @@ import os, sys
 from faultlab_chaos.tracing import processes, tracee, tracer, vdso
 from faultlab_chaos.tracing.effects.process import Pause
 process, ptrace = int(sys.argv[1]), tracee.ptrace
-own = vdso.vdso_of(process)
+own = vdso.read_vdso(process)
 def dying(request, *arguments, **named):
     global steps
     result = ptrace(request, *arguments, **named)
@@ -84,11 +84,11 @@ def dying(request, *arguments, **named):
 tracee.ptrace = dying
 for steps in range(1, 100):
     if not os.fork():
-        holder = tracer.Tracer(process, processes.started_ticks(process), print)
+        holder = tracer.Tracer(process, processes.read_start_ticks(process), print)
         holder.configure([Pause(process)])
         while not holder.all_stopped:
             holder.step()
-        scratch = own.address + vdso.scratch_in(own.image)
+        scratch = own.address + vdso.find_scratch(own.image)
         holder.edit({"process": process, "map": (1 << 40) + (steps << 16), "scratch": scratch})
         os._exit(0)
     print(os.wait()[1], flush=True)
@@ -99,11 +99,11 @@ CORRECTED = """
 import sys
 reader = {"__name__": "reader"}
 exec(open(%r).read(), reader)
-told = reader["true_ns"]
+told = reader["read_true_ns"]
 def true_ns(clock):
     now = told(clock)
     return now if clock else now + now %% 1_000_000_000 // 200
-reader["true_ns"] = true_ns
+reader["read_true_ns"] = true_ns
 reader["main"]()
 """
 """Looks at clocks while a time service speeds up the true wall clock by 5000 ppm, up to 5 ms."""
@@ -175,7 +175,7 @@ class Pods:
     def find(self, pods: Collection[PodRef]) -> dict[PodRef, Container | ContainerNotFound]:
         return {pod: self._container(pod.name) for pod in pods}
 
-    def running(self) -> Iterator[Container]:
+    def iter_running(self) -> Iterator[Container]:
         yield from map(self._container, self.processes)
 
 

@@ -138,7 +138,7 @@ def test_what_is_not_wanted_any_more_and_what_a_killed_agent_held_runs_again(pod
 import sys, time
 from faultlab_chaos.agent.containers import Container
 from faultlab_chaos.tracing.attachments import Attacher
-Attacher({TIMEOUT_S}).hold(Container("demo-0", {process}, {read_start_ticks(process)}), 60_000)
+Attacher({TIMEOUT_S}).attach(Container("demo-0", {process}, {read_start_ticks(process)}), 60_000)
 print("held", flush=True)
 time.sleep(60)
 """

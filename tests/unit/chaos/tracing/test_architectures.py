@@ -24,7 +24,7 @@ import os, signal, sys
 sys.path.append(sys.argv[1])
 from faultlab_chaos.tracing import syscalls, tracee, vdso
 process, steps, task = int(sys.argv[2]), int(sys.argv[3]), sys.argv[4]
-ptrace, own = tracee.ptrace, vdso.vdso_of(process)
+ptrace, own = tracee.ptrace, vdso.read_vdso(process)
 def dying(request, *arguments, **named):
     global steps
     result = ptrace(request, *arguments, **named)
@@ -47,7 +47,7 @@ if task == "fail":
 else:
     if task == "postpone":
         thread.postpone_call()
-    thread.map_pages((1 << 38) + (steps << 20), own.address + vdso.scratch_in(own.image))
+    thread.map_pages((1 << 38) + (steps << 20), own.address + vdso.find_scratch(own.image))
 """
 """Kills itself after so many of the steps that change the thread."""
 RUNS_CODE = """

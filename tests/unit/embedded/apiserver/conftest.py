@@ -214,7 +214,7 @@ class Watch:
         events = [await self.next() for _ in range(count)]
         return [(event["type"], event["object"]["metadata"]["name"]) for event in events]
 
-    async def wait_until_gone(self) -> bool:
+    async def ended(self) -> bool:
         return await asyncio.wait_for(self.answer.content.readline(), DEADLINE_S) == b""
 
 

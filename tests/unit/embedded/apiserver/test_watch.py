@@ -25,7 +25,7 @@ async def test_a_version_that_is_forgotten_gets_410_and_the_end(api: Any) -> Non
     assert event["type"] == "ERROR"
     assert event["object"]["code"] == 410
     assert event["object"]["reason"] == "Expired"
-    assert await watch.wait_until_gone()
+    assert await watch.ended()
 
 
 @pytest.mark.slow
@@ -37,7 +37,7 @@ async def test_bookmarks_come_only_to_those_who_ask(serve: Any) -> None:
     assert [first["type"], second["type"]] == ["BOOKMARK", "BOOKMARK"]
     assert first["object"]["kind"] == "ConfigMap"
     assert int(first["object"]["metadata"]["resourceVersion"]) == api.registry.version
-    assert await plain.wait_until_gone()
+    assert await plain.ended()
 
 
 async def test_a_bookmark_moves_on_with_writes_to_other_resources(serve: Any) -> None:
@@ -65,7 +65,7 @@ async def test_a_watcher_whose_filter_stops_matching_gets_the_last_state(api: An
 @pytest.mark.slow
 async def test_a_watch_ends_after_its_timeout(api: Any) -> None:
     watch = await api.watch(f"{CONFIGS}?timeoutSeconds=1")
-    assert await watch.wait_until_gone()
+    assert await watch.ended()
 
 
 async def test_a_stalled_reader_costs_no_memory_and_gets_410(serve: Any) -> None:
@@ -85,4 +85,4 @@ async def test_a_stalled_reader_costs_no_memory_and_gets_410(serve: Any) -> None
 async def test_open_watches_do_not_hold_the_servers_end(api: Any) -> None:
     watch = await api.watch(CONFIGS)
     await asyncio.wait_for(api.stop(), 5)
-    assert await watch.wait_until_gone()
+    assert await watch.ended()

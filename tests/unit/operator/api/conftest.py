@@ -36,7 +36,9 @@ class EmbeddedApi:
         registry_module = pytest.importorskip("faultlab_embedded.store.open")
         self._errors = pytest.importorskip("faultlab_embedded.store.errors")
         self._registry = registry_module.open_registry(None)
-        self._dry = pytest.importorskip("faultlab_embedded.store.registry").Write(dry_run=True, strict=True)
+        self._dry = pytest.importorskip("faultlab_embedded.store.registry").WriteOptions(
+            dry_run=True, strict=True
+        )
         for crd in load_crds():
             self._registry.create("customresourcedefinitions.apiextensions.k8s.io", crd)
 

@@ -80,14 +80,14 @@ class FakeAgents:
     mail: dict[str, list[str]] = field(default_factory=dict)
 
     async def put(self, node: str, wanted: WantedInjections) -> InjectionsStatus:
-        await self._last_sent_poll(node)
+        await self._asked(node)
         now = loop_time()
         self.puts.append((node, now))
         self.held[node] = {each.id: (now + each.lease_ms / 1000, each) for each in wanted.injections}
         return await self.active(node)
 
     async def active(self, node: str) -> InjectionsStatus:
-        await self._last_sent_poll(node)
+        await self._asked(node)
         now = loop_time()
         return InjectionsStatus(
             tuple(
@@ -101,13 +101,13 @@ class FakeAgents:
         )
 
     async def capabilities(self, node: str) -> Capabilities:
-        await self._last_sent_poll(node)
+        await self._asked(node)
         return Capabilities(
             "0.2.0", "6.1", (Capability("nftables", node not in self.unable, "not in this kernel"),)
         )
 
     async def open_probes(self, node: str, pods: tuple[PodRef, ...]) -> OpenedProbes:
-        await self._last_sent_poll(node)
+        await self._asked(node)
         here = [pod for pod in pods if pod.name not in self.gone]
         for pod in here:
             self.mail[pod.name] = []
@@ -121,7 +121,7 @@ class FakeAgents:
         )
 
     async def send_probes(self, node: str, datagrams: tuple[ProbeDatagram, ...]) -> None:
-        await self._last_sent_poll(node)
+        await self._asked(node)
         names = {address: name for known in (self.addresses, self.ipv6) for name, address in known.items()}
         for datagram in datagrams:
             target = names[datagram.address]
@@ -129,7 +129,7 @@ class FakeAgents:
                 self.mail[target].append(datagram.nonce)
 
     async def collect_probes(self, node: str, wanted: CollectProbes) -> CollectedProbes:
-        await self._last_sent_poll(node)
+        await self._asked(node)
         return CollectedProbes({name: tuple(self.mail.pop(name)) for name in wanted.socket_ids})
 
     def cut_on(self, node: str) -> bool:
@@ -148,7 +148,7 @@ class FakeAgents:
             for deaf in injection.deaf
         )
 
-    async def _last_sent_poll(self, node: str) -> None:
+    async def _asked(self, node: str) -> None:
         await asyncio.sleep(0)
         if node in self.down:
             raise AgentError(f"the agent of node {node} cannot be reached")

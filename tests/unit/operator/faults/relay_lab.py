@@ -53,7 +53,7 @@ class RelayAgents(FakeAgents):
         return await self.active(node)
 
     async def active(self, node: str) -> InjectionsStatus:
-        await self._last_sent_poll(node)
+        await self._asked(node)
         for key, state in self.states.items():
             self.states[key] = replace(
                 state, applied=not self.starting, relay=replace(state.relay, **self.figures)
@@ -61,7 +61,7 @@ class RelayAgents(FakeAgents):
         return InjectionsStatus(tuple(self.states.values()), ended=tuple(self.ended))
 
     async def capabilities(self, node: str) -> Capabilities:
-        await self._last_sent_poll(node)
+        await self._asked(node)
         names = ("http", "endConnections")
         return Capabilities(
             "", "", tuple(Capability(each, each not in self.unable, f"no {each}") for each in names)

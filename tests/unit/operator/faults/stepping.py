@@ -37,7 +37,7 @@ class ProcessAgents(FakeAgents):
         return InjectionsStatus(())
 
     async def active(self, node: str) -> InjectionsStatus:
-        await self._last_sent_poll(node)
+        await self._asked(node)
         states = []
         for _, each in self.held.get(node, {}).values():
             for pod in (*each.held, *each.killed):
@@ -47,7 +47,7 @@ class ProcessAgents(FakeAgents):
         return InjectionsStatus(tuple(states))
 
     async def capabilities(self, node: str) -> Capabilities:
-        await self._last_sent_poll(node)
+        await self._asked(node)
         return Capabilities("0.2.0", "6.1", (Capability("ptrace", True),))
 
 

@@ -35,7 +35,7 @@ class TracingAgents(FakeAgents):
     states = Agents.states
 
     async def active(self, node: str) -> InjectionsStatus:
-        await self._last_sent_poll(node)
+        await self._asked(node)
         states = [
             InjectionState(each.id, OWNER, pod, not self.problem, self.problem, 3000)
             for _, each in self.held.get(node, {}).values()
@@ -44,7 +44,7 @@ class TracingAgents(FakeAgents):
         return InjectionsStatus(tuple(states))
 
     async def capabilities(self, node: str) -> Capabilities:
-        await self._last_sent_poll(node)
+        await self._asked(node)
         return Capabilities("", "", (Capability("disk", True),))
 
 

@@ -163,7 +163,7 @@ async def test_a_fault_that_one_node_lost_is_withheld_from_the_others_until_that
     leases = Leases(agents, clock, lambda: wanted)  # type: ignore[arg-type]
     try:
         leases.sync()
-        assert not await leases.settle(FAULT.id, leases.nodes_of(FAULT.id), 5)
+        assert not await leases.settle(FAULT.id, leases.list_nodes(FAULT.id), 5)
         agents.of["far"].fails = AgentError("gone")
         clock.elapsed_s += LEASE_S - 0.1
         leases.sync()
@@ -175,12 +175,14 @@ async def test_a_fault_that_one_node_lost_is_withheld_from_the_others_until_that
         assert agents.sent("near") == [other.id]
         clock.elapsed_s += 10 * LEASE_S
         leases.sync()
-        assert [lease.node for lease in leases.overdue(FAULT.id)] == ["far"], "what is withheld is not lost"
+        assert [lease.node for lease in leases.list_overdue(FAULT.id)] == ["far"], (
+            "what is withheld is not lost"
+        )
         agents.of["far"].fails = None
         await leases.node("far").next_response
         assert agents.sent("far") == [FAULT.id]
         leases.sync()
-        assert not await leases.settle(FAULT.id, leases.nodes_of(FAULT.id), 5)
+        assert not await leases.settle(FAULT.id, leases.list_nodes(FAULT.id), 5)
         assert agents.sent("near") == [FAULT.id, other.id]
         assert leases.interrupted(FAULT.id)
     finally:

@@ -40,7 +40,7 @@ from faultlab.runtime.lies import LieSwitch
 switch = LieSwitch(["silent"])
 for _ in sys.stdin:
     if lie := switch.current():
-        switch.told()
+        switch.count_lie()
     print(lie and f"{lie.kind} {lie.liars}", flush=True)
 """
 

@@ -37,7 +37,7 @@ class Browser:
         self._waiting: dict[int, asyncio.Future[Any]] = {}
         self.complaints: list[str] = []
         self.loaded = asyncio.Event()
-        self._task = asyncio.create_task(self._update_subscriptions())
+        self._task = asyncio.create_task(self._listen())
 
     async def send(self, method: str, **params: Any) -> Any:
         number = next(self._ids)
@@ -68,7 +68,7 @@ class Browser:
         self._task.cancel()
         await asyncio.gather(self._task, return_exceptions=True)
 
-    async def _update_subscriptions(self) -> None:
+    async def _listen(self) -> None:
         async for message in self._socket:
             reply = message.json()
             if "id" in reply:

@@ -28,8 +28,8 @@ class FakeHub:
     """Members and loads at once; at first nobody answers."""
 
     def __init__(self) -> None:
-        self._list_members: dict[str, MemberView] = {}
-        self._get_load_status: LoadStatus | None = None
+        self._members: dict[str, MemberView] = {}
+        self._load: LoadStatus | None = None
         self._listeners: list[Callable[..., None]] = []
         self._hearing: list[Callable[[MemberEvent], None]] = []
         self.fast_poll_requests: list[tuple[object, ...]] = []
@@ -44,7 +44,7 @@ class FakeHub:
             commit_index=1, applied_index=1, last_index=1, peers={}, version="1",
             started_at=format_time(NOW), ready=True,
         )  # fmt: skip
-        self._list_members[member] = MemberView(member, True, status)
+        self._members[member] = MemberView(member, True, status)
         for listener in self._listeners:
             listener(Key("RaftCluster", "lab", "demo"))
 
@@ -52,18 +52,18 @@ class FakeHub:
         """The load says that it had so many answers in the last second, and each took 2 ms."""
         window = LoadWindow(ok, ok, ok, 0, 0, 1.0, 2.0)
         reported = LoadStatus("demo", "running", ok, 0, 0, 0, 20, window, 0, format_time(NOW), 0)
-        self._get_load_status = msgspec.structs.replace(
+        self._load = msgspec.structs.replace(
             reported, latencies=(0, ok, *[0] * 12), latency_sum_s=round(0.002 * ok, 3)
         )
 
     def get_views(self, _system: Key) -> dict[str, MemberView]:
-        return self._list_members
+        return self._members
 
-    def status(self, _namespace: str, _name: str) -> LoadStatus | None:
-        return self._get_load_status
+    def get_status(self, _namespace: str, _name: str) -> LoadStatus | None:
+        return self._load
 
-    def reachable(self, _namespace: str, _name: str) -> bool:
-        return self._get_load_status is not None
+    def is_reachable(self, _namespace: str, _name: str) -> bool:
+        return self._load is not None
 
     async def send_lab_events(self, _namespace: str, _name: str, news: LabUpdate) -> None:
         if not self.takes_news:

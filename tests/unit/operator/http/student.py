@@ -71,14 +71,14 @@ class Student:
     async def waits_for(self, script: str) -> None:
         await self._browser.until(script, TIMEOUT_S)
 
-    async def redirect_to_slash(self) -> None:
+    async def enter(self) -> None:
         await self._browser.send("Input.dispatchKeyEvent", type="keyDown", key="Enter", text="\r")
         await self._browser.send("Input.dispatchKeyEvent", type="keyUp", key="Enter")
 
     async def presses(self, selector: str) -> None:
         await self.sees(selector)
         await self._browser.run(f"document.querySelector({json.dumps(selector)}).focus()")
-        await self.redirect_to_slash()
+        await self.enter()
 
     async def answers(self, step: int, answer: int) -> None:
         await self.presses(f"[data-step='{step}'] .answers button:nth-of-type({answer + 1})")
@@ -90,7 +90,7 @@ class Student:
             seen.append(await self.sees(".caption > :last-child"))
             if await self._browser.run("!!document.querySelector(\"[data-step='4']\")"):
                 return seen
-            await self.redirect_to_slash()
+            await self.enter()
         raise AssertionError(f"the run does not end: {seen}")
 
     async def finishes(self) -> str:

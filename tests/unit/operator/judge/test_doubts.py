@@ -22,7 +22,7 @@ def test_every_doubt_is_found_somewhere_and_always_with_the_facts_of_its_words()
     for file in (ROOT / "operator/faultlab_operator/judge").rglob("*.py"):
         for call in ast.walk(ast.parse(file.read_text())):
             match call:
-                case ast.Call(ast.Attribute(ast.Attribute(ast.Name("doubts"), constant), "about")):
+                case ast.Call(ast.Attribute(ast.Attribute(ast.Name("doubts"), constant), "make_reason")):
                     doubt = getattr(doubts, constant)
                     places = {place for _, place, _, _ in string.Formatter().parse(doubt.template) if place}
                     assert {fact.arg for fact in call.keywords} == places - {"remedy"}, (file, call.lineno)

@@ -103,9 +103,7 @@ async def test_a_restarted_leader_does_not_lead_again_before_it_is_ready(
         ("2", True),
         ("2", False),
     ]:
-        reader.pods = {
-            FIRST: cast("Any", SimpleNamespace(ready=ready, started_at=started_at, describe_image="db"))
-        }
+        reader.pods = {FIRST: cast("Any", SimpleNamespace(ready=ready, started_at=started_at, image="db"))}
         roles.append((await reader.fetch_status(FIRST, "")).role)
     assert roles == ["leader", "leader", None, None, "leader", "leader"]
 

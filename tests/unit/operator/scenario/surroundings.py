@@ -86,7 +86,7 @@ class FakeHub:
     def get_views(self, _system: Key) -> dict[str, MemberView]:
         return self.views
 
-    def status(self, _namespace: str, name: str) -> LoadStatus | None:
+    def get_status(self, _namespace: str, name: str) -> LoadStatus | None:
         if self.phase is None:
             return None
         now = _monotonic_ns()

@@ -88,8 +88,8 @@ def test_the_phases_wait_before_the_load_and_before_the_judge():
     def bend(world):
         holds, waited_s = in_phase_s(world, "WarmUp") < 2, min(in_phase_s(world, "Check"), 100)
         assert not (holds and world.actions(ApplyLoad))
-        world.seen = replace(
-            world.seen,
+        world.observed = replace(
+            world.observed,
             awaits_head_start=holds,
             awaits_background_traffic=waited_s < 100,
             background_traffic_wait_s=waited_s,

@@ -32,7 +32,7 @@ class Members:
     """All of them hold the same and answer at once."""
 
     def __init__(self) -> None:
-        self._read_response = store()
+        self._answer = store()
         self.sent: list[str] = []
 
     def connect(self, _member: PeerAddress, _timeout_s: float) -> "Members":
@@ -43,7 +43,7 @@ class Members:
         if command[0] != "SESSION":
             self.sent.append(" ".join(command))
         reader = hiredis.Reader()
-        reader.feed(self._read_response([part.encode() for part in command]))
+        reader.feed(self._answer([part.encode() for part in command]))
         value, (member, term) = reader.gets()
         return Reply(value, member.decode(), term)
 

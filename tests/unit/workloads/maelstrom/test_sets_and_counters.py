@@ -243,9 +243,12 @@ def test_a_busy_machine_excuses_only_the_latency_that_it_can_explain(two_hops):
 
 def test_a_busy_machine_excuses_messages_only_if_it_held_the_load_back(two_hops):
     busy, bounds = Lateness(20 * MS, 40 * MS, 50 * MS), Bounds(0.5, 999, 999)
-    assert decided(bounded(two_hops, bounds, lateness=busy, turns=100)) == ("Inconclusive", "fewMessages")
+    assert decided(bounded(two_hops, bounds, lateness=busy, operation_count=100)) == (
+        "Inconclusive",
+        "fewMessages",
+    )
     assert bounded(two_hops, bounds, lateness=busy).verdict == "Fail"
-    assert bounded(two_hops, bounds, turns=100).verdict == "Fail"
+    assert bounded(two_hops, bounds, operation_count=100).verdict == "Fail"
 
 
 ADDS = [

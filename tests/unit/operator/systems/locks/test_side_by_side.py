@@ -60,7 +60,7 @@ class Locks:
         self._did(lock, "lost", name, [name], at_ms)
         self._process += 1
 
-    def durability(self, lock: str, opened: list[str], fenced: list[str]) -> None:
+    def kept(self, lock: str, opened: list[str], fenced: list[str]) -> None:
         """Read in the end."""
         registers = {"open": opened, "fenced": fenced}
         contents = {
@@ -203,7 +203,7 @@ def test_the_final_data_must_match_the_acknowledged_writes(
     locks.hold("etcd", "paused", 3, 400, 500, wrote_ms=700, taken=False)
     locks.hold("etcd", "next", 4, 510, 600)
     locks.guard_says("StaleWrite", 700, "etcd paused next refused")
-    locks.durability("etcd", opened.split(), fenced.split())
+    locks.kept("etcd", opened.split(), fenced.split())
     verdict = locks.judged(tmp_path, {"check": "mutualExclusion"})
     assert verdict.verdict == ("Inconclusive" if expected else "Pass"), verdict.reasons
     if expected:
@@ -226,7 +226,7 @@ def test_a_lower_token_in_the_register_that_compares_them_is_a_late_write_that_w
     locks.hold("etcd", "paused", 3, 400, 500, wrote_ms=700)
     locks.hold("etcd", "next", 4, 510, 600)
     ledger = ["e0", "e1", "e2", "next", "paused"]
-    locks.durability("etcd", ledger, ledger)
+    locks.kept("etcd", ledger, ledger)
     verdict = locks.judged(tmp_path, {"check": "staleWritesRefused", "of": "etcd"})
     assert verdict.verdict == "Inconclusive"
     assert "the write of paused after one with a greater token" in verdict.reasons[0]

@@ -90,7 +90,7 @@ def test_the_server_is_the_container_that_faults_hit_and_shares_its_user_with_th
 async def test_fencing_is_confirmed_once_the_pod_is_gone_and_spares_its_successor():
     pods = {"demo-db-0": {"metadata": {"uid": "old"}}}
     cache = SimpleNamespace(get=lambda _kind, _namespace, name: pods.get(name))
-    services = Mock(cache=cache, kube=AsyncMock(), announce=AsyncMock())
+    services = Mock(cache=cache, kube=AsyncMock(), post_event=AsyncMock())
     reconciler = ReplicatedStoreReconciler(services)
     reconciler._confirm_fencing = AsyncMock()
     fence, key = Fence(2, ("demo-db-0", "stranger")), Key("ReplicatedStore", "lab", "demo")

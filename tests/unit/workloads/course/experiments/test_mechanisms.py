@@ -93,7 +93,7 @@ def checked_members(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
             assert logs[name].position == f"commit {core.commit}"
             assert texts(step, "term")[name] == str(core.term)
             for index in range(1, core.synced_index + 1):
-                assert shown[index].term == core.seen.log.term(index)
+                assert shown[index].term == core.view.log.term(index)
             compared.append(name)
         return picture
 

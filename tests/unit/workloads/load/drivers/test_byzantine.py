@@ -23,13 +23,13 @@ class Connection:
     def __init__(self, answer: Any, over: Event) -> None:
         if answer is DOWN:
             raise NotSent("refused")
-        self._read_response, self._over = answer, over
+        self._answer, self._over = answer, over
 
     def request(self, _command: tuple[str, ...], timeout_s: float) -> Reply:
-        if self._read_response is SILENT:
+        if self._answer is SILENT:
             self._over.wait(timeout_s)
             raise Indefinite("timeout")
-        return Reply(self._read_response)
+        return Reply(self._answer)
 
     def close(self) -> None:
         pass

@@ -38,10 +38,10 @@ from faultlab.load.service.own_file import import_globals
 WATCHED_RUN = """
 root, file, left, libraries = sys.argv[1:]
 sys.path.append(libraries)
-source = Source(Path(root, file), Path(root))
+source = UserCode(Path(root, file), Path(root))
 watch = FileWatch(read_left_behind(left), source)
 watch.install()
-names_in(source, "")
+import_globals(source, "")
 print(msgspec.json.encode(watch.misses()).decode())
 """
 POD = ForkServer(IMPORTS, IMPORTS + WATCHED_RUN)

@@ -28,7 +28,7 @@ LEASE_S = 1.2
 class Lock:
     """Given once; extended as long as `answers` says so."""
 
-    looks = 1
+    attempts = 1
 
     def __init__(self, stopping: threading.Event, *, answers: bool) -> None:
         self.stopping, self.answers = stopping, answers
@@ -128,12 +128,12 @@ def _loses_its_lock(monkeypatch: pytest.MonkeyPatch, answers: bool, work_s: floa
 def test_a_client_reports_each_call_with_its_outcome(
     command: str, error: Any, expected: list[tuple[str, str]]
 ) -> None:
-    lock, guard = Mock(looks=0), Mock()
+    lock, guard = Mock(attempts=0), Mock()
     lock.acquire.return_value = Hold("x", "secret", time.monotonic() + 3600, 7)
     if command in ("acquire", "release"):
         getattr(lock, command).side_effect = error
     answers = {"CLOCK": 1, "WRITE": [1, 1], command: error}
-    guard.ask.side_effect = lambda name, *_: [answers.get(name, b"OK")]
+    guard.send.side_effect = lambda name, *_: [answers.get(name, b"OK")]
     config = LockersConfig("pod", "x", "", "", clients=1, work_ms=0, extend=False)
     contender = Client(0, config, lambda: lock, lambda _: guard, Recorder("x", "pod", 0), threading.Event())
     contender.on_call = on_call = Mock()

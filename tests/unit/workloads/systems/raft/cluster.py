@@ -35,7 +35,7 @@ def wait_for(what: str, condition: Callable[[], Any], deadline_s: float = TIMEOU
 
 
 class Client:
-    """One connection; `enqueue` never repeats a request."""
+    """One connection; `ask` never repeats a request."""
 
     def __init__(self, port: int, timeout_s: float = MAX_WAIT_S) -> None:
         self._socket = socket.create_connection(("127.0.0.1", port), timeout=timeout_s)
@@ -58,12 +58,12 @@ class Client:
             self._reader.feed(data)
         return reply
 
-    def enqueue(self, *args: str | bytes) -> Any:
+    def ask(self, *args: str | bytes) -> Any:
         self.send(*args)
         return self.reply()
 
     def error(self, *args: str | bytes) -> str:
-        reply = self.enqueue(*args)
+        reply = self.ask(*args)
         assert isinstance(reply, hiredis.ReplyError), reply
         return str(reply)
 
@@ -92,7 +92,7 @@ class Cluster:
         """What starts the members that run another version of the program."""
         self.processes: dict[int, Process] = {}
 
-    find_program = (sys.executable, "-c", PROGRAM)
+    program = (sys.executable, "-c", PROGRAM)
     wait_for = staticmethod(wait_for)
 
     def address(self, index: int) -> dict[str, Any]:
@@ -254,7 +254,7 @@ class Cluster:
 
 class Writers:
     """Clients that set keys of their own, each only once, on one member after another, and remember what was
-    acknowledged when. `enqueue` never repeats a request."""
+    acknowledged when. `ask` never repeats a request."""
 
     def __init__(self, cluster: Cluster, members: Sequence[int], count: int = 4, value: str = "") -> None:
         self._cluster, self._members, self._value = cluster, members, value
@@ -286,12 +286,12 @@ class Writers:
         times = sorted(at for mine in self.acknowledged for _, at in mine if at >= since)
         return max(b - a for a, b in pairwise(times))
 
-    def on_disconnected(self, client: Client) -> list[str]:
+    def lost(self, client: Client) -> list[str]:
         """Acknowledged writes that are not there."""
         keys = [f"w{n}-{number}" for n, mine in enumerate(self.acknowledged) for number, _ in mine]
         values: list[Any] = []
         for start in range(0, len(keys), 500):
-            values += client.enqueue("MGET", *keys[start : start + 500])
+            values += client.ask("MGET", *keys[start : start + 500])
         return [
             key
             for key, value in zip(keys, values, strict=True)
@@ -306,7 +306,7 @@ class Writers:
                 client = client or self._cluster.client(
                     self._members[at % len(self._members)], timeout_s=5 * SLOWDOWN
                 )
-                reply = client.enqueue("SET", f"w{n}-{number}", f"{number}{self._value}")
+                reply = client.ask("SET", f"w{n}-{number}", f"{number}{self._value}")
             except OSError as error:
                 self.errors.append(str(error))
                 client = None

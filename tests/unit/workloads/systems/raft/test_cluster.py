@@ -91,8 +91,8 @@ def test_redis_pys_transactions_work_on_every_member(shared_cluster: "Cluster", 
 def test_what_one_member_acknowledged_every_member_reads(shared_cluster: "Cluster") -> None:
     clients = [shared_cluster.client(index) for index in range(3)]
     for number in range(60):
-        assert clients[number % 3].enqueue("SET", "shared", str(number)) == b"OK"
-        assert clients[(number + 1) % 3].enqueue("GET", "shared") == b"%d" % number
+        assert clients[number % 3].ask("SET", "shared", str(number)) == b"OK"
+        assert clients[(number + 1) % 3].ask("GET", "shared") == b"%d" % number
 
 
 def test_meta_names_the_leader_and_its_term_on_every_member(shared_cluster: "Cluster") -> None:
@@ -100,17 +100,17 @@ def test_meta_names_the_leader_and_its_term_on_every_member(shared_cluster: "Clu
     answered_by = [f"demo-{leader}".encode(), shared_cluster.status(leader)["term"]]
     for index in range(3):
         with shared_cluster.client(index) as client:
-            assert client.enqueue("CLIENT", "META", "ON") == b"OK"
-            assert client.enqueue("SET", "m", "1") == [b"OK", answered_by]
-            assert client.enqueue("GET", "m") == [b"1", answered_by]
-            assert client.enqueue("CAS", "m", "0", "2") == [0, answered_by]
+            assert client.ask("CLIENT", "META", "ON") == b"OK"
+            assert client.ask("SET", "m", "1") == [b"OK", answered_by]
+            assert client.ask("GET", "m") == [b"1", answered_by]
+            assert client.ask("CAS", "m", "0", "2") == [0, answered_by]
 
 
 def test_the_lab_sees_status_readiness_events_and_metrics(shared_cluster: "Cluster") -> None:
     leader = shared_cluster.leader()
     with shared_cluster.client(0) as client:
         for number in range(200):
-            client.enqueue("SET", "k", str(number))
+            client.ask("SET", "k", str(number))
     statuses = [shared_cluster.status(index) for index in range(3)]
     assert all(status["ready"] and status["system"] == "raft" for status in statuses)
     assert [status["role"] for status in statuses].count("leader") == 1
@@ -144,14 +144,14 @@ def test_keys_and_values_over_the_limit_are_refused_and_the_connection_goes_on(
         with shared_cluster.client(index) as client:
             assert "longer than" in client.error("SET", b"k" * (MAX_KEY_BYTES + 1), b"v")
             assert "longer than" in client.error("SET", b"k", b"v" * (MAX_VALUE_BYTES + 1))
-            assert client.enqueue("SET", b"k" * MAX_KEY_BYTES, b"v" * MAX_VALUE_BYTES) == b"OK"
-            assert client.enqueue("GET", b"k" * MAX_KEY_BYTES) == b"v" * MAX_VALUE_BYTES
-            assert client.enqueue("DEL", b"k" * MAX_KEY_BYTES) == 1
+            assert client.ask("SET", b"k" * MAX_KEY_BYTES, b"v" * MAX_VALUE_BYTES) == b"OK"
+            assert client.ask("GET", b"k" * MAX_KEY_BYTES) == b"v" * MAX_VALUE_BYTES
+            assert client.ask("DEL", b"k" * MAX_KEY_BYTES) == 1
 
 
 def test_a_request_over_the_limit_closes_the_connection_with_an_error(shared_cluster: "Cluster") -> None:
     with shared_cluster.client(0) as client, pytest.raises((ConnectionError, hiredis.ReplyError)):
-        raise client.enqueue("SET", b"k", b"v" * 20_000_000)
+        raise client.ask("SET", b"k", b"v" * 20_000_000)
 
 
 @budget(20)
@@ -172,7 +172,7 @@ def test_garbage_on_any_port_leaves_the_member_serving(
         except ConnectionError:
             pass
     with shared_cluster.client(0) as client:
-        assert client.enqueue("SET", "alive", "yes") == b"OK"
+        assert client.ask("SET", "alive", "yes") == b"OK"
 
 
 @pytest.mark.skipif(shutil.which("redis-cli") is None, reason="redis-cli is not installed")
@@ -228,7 +228,7 @@ def test_no_acknowledged_write_is_lost_when_leaders_are_killed(make_cluster: Mak
     cluster.start()
     cluster.leader()
     with cluster.client(0) as client:
-        assert writers.on_disconnected(client) == []
+        assert writers.lost(client) == []
     assert writers.count > 400
 
 
@@ -253,7 +253,7 @@ def test_redirect_names_the_leaders_client_port(make_cluster: MakeCluster) -> No
     for index in range(3):
         with cluster.client(index) as client:
             if index == leader:
-                assert client.enqueue("SET", "k", "v") == b"OK"
+                assert client.ask("SET", "k", "v") == b"OK"
             else:
                 moved = f"MOVED 0 127.0.0.1:{cluster.client_ports[leader]}"
                 assert client.error("SET", "k", "v") == moved
@@ -267,7 +267,7 @@ def test_without_a_leader_reads_are_answered_only_where_they_may_be_stale(
     cluster = make_cluster(3, reads=reads)
     leader = cluster.leader()
     with cluster.client(leader) as client:
-        assert client.enqueue("SET", "k", "v") == b"OK"
+        assert client.ask("SET", "k", "v") == b"OK"
     left = (leader + 1) % 3
     applied = cluster.status(leader)["appliedIndex"]
     cluster.wait_for("applied there", lambda: cluster.status(left)["appliedIndex"] >= applied)
@@ -278,7 +278,7 @@ def test_without_a_leader_reads_are_answered_only_where_they_may_be_stale(
     with cluster.client(left) as client:
         assert client.error("SET", "k", "w").startswith("NOTLEADER no leader is known")
         if reads == "stale":
-            assert client.enqueue("GET", "k") == b"v"
+            assert client.ask("GET", "k") == b"v"
         else:
             assert client.error("GET", "k").startswith("NOTLEADER")
     with pytest.raises(OSError, match="503"):
@@ -291,8 +291,8 @@ def test_a_leader_without_a_majority_says_unknown_and_never_ok(make_cluster: Mak
     leader = cluster.leader()
     follower = (leader + 1) % 3
     with cluster.client(leader) as direct, cluster.client(follower) as forwarded:
-        assert direct.enqueue("SET", "k", "before") == b"OK"
-        assert forwarded.enqueue("SET", "k", "before") == b"OK"
+        assert direct.ask("SET", "k", "before") == b"OK"
+        assert forwarded.ask("SET", "k", "before") == b"OK"
         for index in range(3):
             if index != leader:
                 cluster.signal(index, signal.SIGSTOP)
@@ -308,7 +308,7 @@ def test_a_leader_without_a_majority_says_unknown_and_never_ok(make_cluster: Mak
             if index != leader:
                 cluster.signal(index, signal.SIGCONT)
         cluster.leader()
-        assert forwarded.enqueue("GET", "k") in (b"before", b"after")
+        assert forwarded.ask("GET", "k") in (b"before", b"after")
 
 
 def test_a_forwarded_write_whose_leader_is_stopped_is_unknown_in_bounded_time(
@@ -317,7 +317,7 @@ def test_a_forwarded_write_whose_leader_is_stopped_is_unknown_in_bounded_time(
     cluster = make_cluster(3)
     leader = cluster.leader()
     with cluster.client((leader + 1) % 3) as client:
-        assert client.enqueue("SET", "k", "before") == b"OK"
+        assert client.ask("SET", "k", "before") == b"OK"
         cluster.signal(leader, signal.SIGSTOP)
         assert client.error("SET", "k", "after").startswith("UNKNOWN")
         cluster.signal(leader, signal.SIGCONT)
@@ -338,7 +338,7 @@ def test_a_follower_that_was_stopped_for_a_while_does_not_depose_the_leader(
             cluster.signal(stopped, signal.SIGCONT)
             # If it was stopped while it waited for an acknowledgement, it refuses until it has reconnected.
             with cluster.client(stopped) as client:
-                cluster.wait_for("a write through it", lambda: client.enqueue("SET", "k", "v") == b"OK")
+                cluster.wait_for("a write through it", lambda: client.ask("SET", "k", "v") == b"OK")
         # A stall of the leader starts an election too, but not in every attempt.
         assert_in_time((cluster.leader(), cluster.status(stopped)["term"]) == (leader, term), "no election")
 
@@ -349,13 +349,13 @@ def test_a_cluster_of_one_serves(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(1)
     cluster.leader()
     with cluster.client(0) as client:
-        assert client.enqueue("SET", "k", "v") == b"OK"
-        assert client.enqueue("GET", "k") == b"v"
+        assert client.ask("SET", "k", "v") == b"OK"
+        assert client.ask("GET", "k") == b"v"
     cluster.kill(0)
     cluster.start(0)
     cluster.leader()
     with cluster.client(0) as client:
-        assert client.enqueue("GET", "k") == b"v"
+        assert client.ask("GET", "k") == b"v"
 
 
 def test_sigterm_ends_a_busy_member_cleanly(make_cluster: MakeCluster) -> None:

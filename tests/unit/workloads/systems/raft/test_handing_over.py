@@ -42,7 +42,7 @@ def test_a_transfer_is_a_short_wait_for_clients_and_no_error(make_cluster: MakeC
     assert writers.longest_gap_s() < ELECTION_TIMEOUT_S / 2
     assert writers.errors == []
     with cluster.client(leader) as client:
-        assert writers.on_disconnected(client) == []
+        assert writers.lost(client) == []
     events = [event for event in cluster.events(leader) if event["type"] == "LeadershipTransfer"]
     assert all(event["leader"].startswith("demo-") for event in events)
 
@@ -84,7 +84,7 @@ def test_a_leader_asked_to_end_hands_over_first(make_cluster: MakeCluster) -> No
         assert cluster.leader() in others
     assert writers.longest_gap_s(began) < ELECTION_TIMEOUT_S / 2
     with cluster.client(others[0]) as client:
-        assert writers.on_disconnected(client) == []
+        assert writers.lost(client) == []
 
 
 def test_the_last_member_asked_to_end_ends_without_a_successor(make_cluster: MakeCluster) -> None:

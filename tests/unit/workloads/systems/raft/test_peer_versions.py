@@ -49,7 +49,7 @@ def test_the_handshake_of_released_versions_announces_nothing():
 def test_two_of_three_serve_new_commands_when_the_third_never_started(make_cluster):
     cluster = make_cluster(3, started=(0, 1))
     with cluster.client(cluster.leader()) as client:
-        assert client.enqueue("LPUSH", "jobs", "a") == 1
+        assert client.ask("LPUSH", "jobs", "a") == 1
 
 
 @pytest.mark.slow
@@ -61,4 +61,4 @@ def test_the_first_new_command_is_served_after_the_leader_died(make_cluster):
     )
     cluster.kill(cluster.leader())
     with cluster.client(cluster.leader()) as client:
-        assert client.enqueue("LPUSH", "jobs", "a") == 1
+        assert client.ask("LPUSH", "jobs", "a") == 1

@@ -51,7 +51,7 @@ def test_peers_that_were_restarted_still_know_the_uuid(make_cluster: MakeCluster
     cluster = make_cluster(3)
     cluster.leader()
     with cluster.client(0) as client:
-        assert client.enqueue("SET", "k", "v") == b"OK"
+        assert client.ask("SET", "k", "v") == b"OK"
     lose_data(cluster, 2)
     for index in (0, 1):
         cluster.kill(index)
@@ -76,14 +76,14 @@ def test_a_replaced_member_joins_as_a_learner_and_gets_its_vote(make_cluster: Ma
     cluster.kill(0)
     leader = cluster.leader()  # it counts: the other one of three is gone
     with cluster.client(leader) as client:
-        assert writers.on_disconnected(client) == []
+        assert writers.lost(client) == []
 
 
 def test_by_hand_a_member_replaces_itself_and_restarts_under_its_new_id(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(3)
     cluster.leader()
     with cluster.client(0) as client:
-        assert client.enqueue("SET", "k", "v") == b"OK"
+        assert client.ask("SET", "k", "v") == b"OK"
     lose_data(cluster, 2)
     cluster.start(2, arguments=("--replace",))
 
@@ -98,7 +98,7 @@ def test_by_hand_a_member_replaces_itself_and_restarts_under_its_new_id(make_clu
     cluster.leader()
     assert cluster.status(2)["id"] == new_id
     with cluster.client(2) as client:
-        assert client.enqueue("GET", "k") == b"v"
+        assert client.ask("GET", "k") == b"v"
 
 
 def test_an_id_counts_only_once_it_cannot_be_lost_with_its_leader(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -128,7 +128,7 @@ def test_without_a_majority_of_the_others_nobody_is_replaced(make_cluster: MakeC
     cluster.config_path(2).write_text(cluster.config_path(0).read_text().replace("data-0", "data-2"))
     done = subprocess.run(
         [
-            *(cluster.find_program[:-1]),
+            *(cluster.program[:-1]),
             program,
             "raft",
             "--config",
@@ -156,7 +156,7 @@ def test_what_the_shortcut_would_lose(make_cluster: MakeCluster, rule: str | Non
     behind, loses = [index for index in range(3) if index != leader]
     cluster.kill(behind)
     with cluster.client(leader) as client:
-        assert client.enqueue("SET", "k", "acknowledged") == b"OK"
+        assert client.ask("SET", "k", "acknowledged") == b"OK"
     cluster.kill(leader)
     lose_data(cluster, loses)
     cluster.start(behind, loses)
@@ -166,8 +166,8 @@ def test_what_the_shortcut_would_lose(make_cluster: MakeCluster, rule: str | Non
         cluster.start(leader)
         assert cluster.leader() == leader
         with cluster.client(behind) as client:
-            assert client.enqueue("GET", "k") == b"acknowledged"
+            assert client.ask("GET", "k") == b"acknowledged"
     else:
         assert cluster.leader() in (behind, loses)
         with cluster.client(behind) as client:
-            assert client.enqueue("GET", "k") is None
+            assert client.ask("GET", "k") is None

@@ -64,7 +64,7 @@ def test_a_rollout_from_the_first_release_under_load(
         replace(cluster, first, NODE)
         with cluster.client(first) as client:
             assert f"BUSY demo-{last}, which leads, runs an older version" in client.error("APPEND", "k", "v")
-            assert client.enqueue("INCR", "n") == 1
+            assert client.ask("INCR", "n") == 1
         replace(cluster, second, NODE)
         status, _ = cluster.post(last, "/transfer", {"to": f"demo-{second}"})
         assert status == 200
@@ -77,8 +77,8 @@ def test_a_rollout_from_the_first_release_under_load(
                     ),
                 )
                 assert "nothing happened" in refusal
-                assert client.enqueue("MULTI") == b"OK"
-                assert client.enqueue("INCR", "n") == b"QUEUED"
+                assert client.ask("MULTI") == b"OK"
+                assert client.ask("INCR", "n") == b"QUEUED"
                 assert f"BUSY demo-{last} runs an older version" in client.error("EXEC")
         replace(cluster, last, NODE)
         writers.wait_for_more(500)
@@ -90,17 +90,17 @@ def test_a_rollout_from_the_first_release_under_load(
         replace(cluster, first, NODE)
 
         with cluster.client(first) as client:
-            assert client.enqueue("GET", "n") == b"1"
-            cluster.wait_for("new commands to be taken", lambda: client.enqueue("APPEND", "k", "v") == 1)
-            assert client.enqueue("SET", "t", "v", "EX", "900") == b"OK"
-            client.enqueue("MULTI")
-            client.enqueue("INCR", "n")
-            assert client.enqueue("EXEC") == [2]
+            assert client.ask("GET", "n") == b"1"
+            cluster.wait_for("new commands to be taken", lambda: client.ask("APPEND", "k", "v") == 1)
+            assert client.ask("SET", "t", "v", "EX", "900") == b"OK"
+            client.ask("MULTI")
+            client.ask("INCR", "n")
+            assert client.ask("EXEC") == [2]
         writers.wait_for_more(100)
 
     with cluster.client(second) as client:
-        assert writers.on_disconnected(client) == []
-        assert client.enqueue("TTL", "t") > 800
+        assert writers.lost(client) == []
+        assert client.ask("TTL", "t") > 800
     cluster.wait_for(
         "all to need this version", lambda: {cluster.status(i)["languageNeeded"] for i in range(3)} == {2}
     )

@@ -47,7 +47,7 @@ def test_three_become_five_and_three_again_under_load_and_nothing_is_lost(make_c
         writers.wait_for_more(300)
     assert leaders <= {f"demo-{i}" for i in range(5)}
     with cluster.client(leader) as client:
-        assert writers.on_disconnected(client) == []
+        assert writers.lost(client) == []
     # The removed leader handed over: one election, which it asked for, and no timeout.
     assert writers.longest_gap_s() < 4.0, writers.errors
     events = [event for index in range(3) for event in cluster.events(index)]

@@ -50,7 +50,7 @@ class Shop:
                 self._collect(name)
             self._deliver()
 
-    def call_procedure(self, command, wait_ms=0):
+    def ask(self, command, wait_ms=0):
         """Returns the answer, or None if there is none yet."""
         name, *arguments = command if isinstance(command, list) else command.encode().split()
         client = f"client {len(self.answers)}"
@@ -61,7 +61,7 @@ class Shop:
         return self.answers[client]
 
     def books(self, customer="ann"):
-        return msgspec.json.decode(self.call_procedure(f"AUDIT {customer}", 1500), type=Books)
+        return msgspec.json.decode(self.ask(f"AUDIT {customer}", 1500), type=Books)
 
     def broken(self):
         """The names of the rules that ann's books break."""

@@ -36,7 +36,7 @@ def release(shop, held):
 
 
 def states(shop):
-    return shop.call_procedure("ORDERS ann").decode()
+    return shop.ask("ORDERS ann").decode()
 
 
 def overtaken(rule=None, **settings):
@@ -44,7 +44,7 @@ def overtaken(rule=None, **settings):
     shop = Shop(rule, coordination="choreography", **settings)
     held = hold(shop, "payments-db-0", "o1")
     for name in ("o1", "o2", "o3"):
-        shop.call_procedure(f"ORDER ann {name} lamp 1", 300)
+        shop.ask(f"ORDER ann {name} lamp 1", 300)
     return shop, held
 
 
@@ -69,7 +69,7 @@ def test_a_worker_takes_no_more_than_its_limit(messages):
     names = [f"o{number}" for number in range(5)]
     held = hold(shop, "payments-db-0", *names)
     for name in names:
-        shop.call_procedure(f"ORDER ann {name} lamp 1", 200)
+        shop.ask(f"ORDER ann {name} lamp 1", 200)
     assert [call.command.values["id"] for call in held] == names[:3]
 
 
@@ -77,7 +77,7 @@ def test_a_worker_takes_no_more_than_its_limit(messages):
 def test_a_compensation_waits_for_its_orders_step(messages):
     shop = Shop(messages=messages, deduplicate=False)
     held = hold(shop, "payments-db-0", "o1")
-    shop.call_procedure("ORDER ann o1 lamp 1", 1200)
+    shop.ask("ORDER ann o1 lamp 1", 1200)
     assert ("StepTimedOut" in shop.events, len(held)) == (True, 1)
     release(shop, held)
     assert [entry.effect for entry in shop.books().ledger] == ["reserved", "released", "charged", "refunded"]
@@ -114,7 +114,7 @@ def test_at_most_once_repeats_nothing_that_has_overtaken(messages):
 
 def test_a_shop_with_an_unfinished_message_is_not_idle():
     shop, _ = overtaken()
-    assert shop.call_procedure("AUDIT ann", 3500) == "-TRYAGAIN payments-0 is still at work"
+    assert shop.ask("AUDIT ann", 3500) == "-TRYAGAIN payments-0 is still at work"
 
 
 def delivery(offset, origin="a"):

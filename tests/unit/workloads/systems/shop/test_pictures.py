@@ -25,7 +25,7 @@ def picture(shop, member):
 )
 def test_every_step_and_compensation_of_an_order_is_reported_once(settings):
     shop = Shop(**settings)
-    shop.call_procedure("ORDER ann o1 chair 3", 2000)
+    shop.ask("ORDER ann o1 chair 3", 2000)
     results = [step.result for work in summaries(shop) for step in work.steps if step.order == "o1"]
     assert sorted(results) == sorted(
         ["pending", "reserved", "charged", "undeliverable", "refunded", "released", "rejected"]
@@ -35,8 +35,8 @@ def test_every_step_and_compensation_of_an_order_is_reported_once(settings):
 @pytest.mark.parametrize(("messages", "offset"), [("log", 2), ("queue", None)])
 def test_consumers_take_what_publishers_counted_for_them(messages, offset):
     shop = Shop(coordination="choreography", messages=messages)
-    shop.call_procedure("ORDER ann o1 lamp 1")
-    shop.call_procedure("ORDER ann o2 mug 1", 3000)
+    shop.ask("ORDER ann o1 lamp 1")
+    shop.ask("ORDER ann o2 mug 1", 3000)
     published = sum((Counter(work.published) for work in summaries(shop)), Counter())
     assert published == dict.fromkeys(("inventory", "payments", "shipping", "orders"), 2)
     for role in published:
@@ -70,8 +70,8 @@ def test_a_consumer_says_once_that_it_has_caught_up():
 def test_participants_show_their_doubt_its_rows_and_who_gave_up():
     shop = Shop(transactions="twoPhaseCommit", counts={"coordinator": 2})
     shop.kill_at = ("coordinator-0", "prepared")
-    shop.call_procedure("ORDER ann o1 lamp 2", 1200)
-    shop.call_procedure("ORDER bob o2 lamp 1", 200)
+    shop.ask("ORDER ann o1 lamp 2", 1200)
+    shop.ask("ORDER bob o2 lamp 1", 200)
     doubt = {"order": "o1", "coordinator": "coordinator-0", "seconds": 1}
     assert picture(shop, "inventory-0") == {"inDoubt": ({**doubt, "row": "stock: lamp"},), "gaveUp": 1}
     assert picture(shop, "payments-0") == {"inDoubt": ({**doubt, "row": "account: ann"},)}
@@ -90,11 +90,11 @@ def test_participants_show_their_doubt_its_rows_and_who_gave_up():
 def test_only_an_order_that_needs_a_locked_row_is_shown_as_waiting():
     shop = Shop(transactions="twoPhaseCommit", counts={"coordinator": 2})
     shop.kill_at = ("coordinator-0", "prepared")
-    shop.call_procedure("ORDER ann o1 lamp 2", 600)
+    shop.ask("ORDER ann o1 lamp 2", 600)
     shop.unanswered = lambda call: call.to == "inventory-db-0" and isinstance(call.command, Transaction)
-    shop.call_procedure("ORDER bob mugs mug 1")
+    shop.ask("ORDER bob mugs mug 1")
     for number in range(6):
-        shop.call_procedure(f"ORDER bob lamps{number} lamp 1")
+        shop.ask(f"ORDER bob lamps{number} lamp 1")
     shop.run(200)
     assert [each["order"] for each in picture(shop, "inventory-0")["waiting"]] == [
         f"lamps{n}" for n in range(4)
@@ -103,7 +103,7 @@ def test_only_an_order_that_needs_a_locked_row_is_shown_as_waiting():
 
 def test_a_compensation_reports_that_it_overtook_its_step_and_only_then():
     shop = Shop(messages="queue", counts={"inventory": 2}, concurrency=1)
-    shop.call_procedure("ORDER ann o1 piano 1", 500)
+    shop.ask("ORDER ann o1 piano 1", 500)
     assert "CompensatedEarly" not in shop.events
     held = []
 
@@ -113,6 +113,6 @@ def test_a_compensation_reports_that_it_overtook_its_step_and_only_then():
         return call in held
 
     shop.unanswered = hold_first_reservation
-    shop.call_procedure("ORDER ann o2 lamp 1", 1500)
+    shop.ask("ORDER ann o2 lamp 1", 1500)
     assert shop.events.count("CompensatedEarly") == 1
     assert SagaAction("o2", "release") in [facts for _, facts in shop.facts]

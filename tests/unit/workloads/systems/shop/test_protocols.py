@@ -28,7 +28,7 @@ def effects(shop):
 
 def crash(shop, member, moment, command="ORDER ann o1 lamp 2", down_ms=600):
     shop.kill_at = (member, moment)
-    shop.call_procedure(command, down_ms)
+    shop.ask(command, down_ms)
     assert member not in shop.members, f"{member} never reached {moment}"
     shop.start(member)
     shop.run(500)
@@ -37,13 +37,13 @@ def crash(shop, member, moment, command="ORDER ann o1 lamp 2", down_ms=600):
 @pytest.mark.parametrize("settings", KINDS, ids=str)
 def test_an_order_is_paid_and_shipped_and_a_cancellation_undoes_that(settings):
     shop = Shop(**settings)
-    shop.call_procedure("ORDER ann o1 lamp 2", 500)
+    shop.ask("ORDER ann o1 lamp 2", 500)
     books = shop.books()
     assert (books.spent, books.units_taken, books.units_shipped) == (80, 2, 2)
-    assert json.loads(shop.call_procedure("ORDERS ann")) == {"o1": "confirmed"}
-    assert shop.call_procedure("CANCEL bob o1") == b"declined"
-    assert shop.call_procedure("CANCEL ann o1", 500) in (b"cancelling", b"cancelled")
-    assert shop.call_procedure("CANCEL ann o1", 500) == b"declined"
+    assert json.loads(shop.ask("ORDERS ann")) == {"o1": "confirmed"}
+    assert shop.ask("CANCEL bob o1") == b"declined"
+    assert shop.ask("CANCEL ann o1", 500) in (b"cancelling", b"cancelled")
+    assert shop.ask("CANCEL ann o1", 500) == b"declined"
     books = shop.books()
     assert (books.spent, books.units_taken, books.units_shipped, books.orders[0].state) == (
         0,
@@ -56,8 +56,8 @@ def test_an_order_is_paid_and_shipped_and_a_cancellation_undoes_that(settings):
 @pytest.mark.parametrize("settings", KINDS, ids=str)
 def test_a_declined_payment_leaves_no_trace_or_is_compensated(settings):
     shop = Shop(**settings)
-    shop.call_procedure("ORDER ann o1 piano 1", 500)
-    shop.call_procedure("ORDER ann o2 vase 1", 500)
+    shop.ask("ORDER ann o1 piano 1", 500)
+    shop.ask("ORDER ann o2 vase 1", 500)
     atomic = settings.get("transactions") == "twoPhaseCommit"
     assert effects(shop) == ([] if atomic else ["reserved", "released"])
     assert [row.state for row in shop.books().orders] == ([] if atomic else ["rejected"] * 2)
@@ -66,7 +66,7 @@ def test_a_declined_payment_leaves_no_trace_or_is_compensated(settings):
 @pytest.mark.parametrize("settings", KINDS, ids=str)
 def test_an_order_that_cannot_be_shipped_is_refunded(settings):
     shop = Shop(**settings)
-    shop.call_procedure("ORDER ann o1 chair 3", 500)
+    shop.ask("ORDER ann o1 chair 3", 500)
     assert ("refunded" in effects(shop)) == (settings.get("transactions") != "twoPhaseCommit")
     assert (shop.books().spent, shop.broken()) == (0, set())
 
@@ -74,8 +74,8 @@ def test_an_order_that_cannot_be_shipped_is_refunded(settings):
 @pytest.mark.parametrize("settings", KINDS, ids=str)
 def test_a_name_is_used_for_one_order_only(settings):
     shop = Shop(**settings)
-    shop.call_procedure("ORDER ann o1 lamp 1", 500)
-    assert shop.call_procedure("ORDER ann o1 mug 1", 500) == "-ERR an order of this name exists"
+    shop.ask("ORDER ann o1 lamp 1", 500)
+    assert shop.ask("ORDER ann o1 mug 1", 500) == "-ERR an order of this name exists"
     assert shop.books().spent == 40
 
 
@@ -92,7 +92,7 @@ def test_a_name_is_used_for_one_order_only(settings):
 )
 def test_a_bad_order_is_refused(arguments):
     shop = Shop()
-    assert shop.call_procedure([b"ORDER", *arguments.split()]).startswith("-ERR ")
+    assert shop.ask([b"ORDER", *arguments.split()]).startswith("-ERR ")
     assert not shop.books().orders
 
 
@@ -109,22 +109,22 @@ def test_the_coordinators_log_decides_after_a_crash(moment, expected):
 def test_a_transaction_in_doubt_blocks_only_its_own_rows_and_the_audit():
     shop = Shop(transactions="twoPhaseCommit", counts={"coordinator": 2})
     shop.kill_at = ("coordinator-0", "prepared")
-    shop.call_procedure("ORDER ann o1 lamp 1", 700)
-    assert shop.call_procedure("ORDER bob o2 lamp 1").startswith("-LOCKED")
-    assert shop.call_procedure("ORDER ann o3 mug 1").startswith("-LOCKED")
-    assert shop.call_procedure("ORDER bob o4 mug 1") == b"confirmed"
-    assert shop.call_procedure("AUDIT ann", 3500) == "-TRYAGAIN orders-0 is still at work"
+    shop.ask("ORDER ann o1 lamp 1", 700)
+    assert shop.ask("ORDER bob o2 lamp 1").startswith("-LOCKED")
+    assert shop.ask("ORDER ann o3 mug 1").startswith("-LOCKED")
+    assert shop.ask("ORDER bob o4 mug 1") == b"confirmed"
+    assert shop.ask("AUDIT ann", 3500) == "-TRYAGAIN orders-0 is still at work"
 
 
 def test_a_late_copy_of_an_orders_commit_does_not_answer_its_cancellation():
     shop = Shop(transactions="twoPhaseCommit")
     shop.kill_at = ("coordinator-0", "decided")
-    shop.call_procedure("ORDER ann o1 lamp 1")
+    shop.ask("ORDER ann o1 lamp 1")
     (name,) = shop.stored["coordinator-0"][1]
     shop.start("coordinator-0")
     shop.run(200)
     del shop.members["coordinator-0"]
-    assert shop.call_procedure("CANCEL ann o1") is None
+    assert shop.ask("CANCEL ann o1") is None
     shop.members["orders-0"].step(Decision("coordinator-0", "orders-0", name, None))
     shop.run(1000)
     assert list(shop.answers.values())[-1] == "-UNKNOWN the coordinator has not announced a decision"
@@ -134,7 +134,7 @@ def test_without_a_coordinator_an_order_is_refused_for_certain():
     shop = Shop(transactions="twoPhaseCommit")
     del shop.members["coordinator-0"]
     shop.run(200)
-    assert shop.call_procedure("ORDER ann o1 lamp 1").startswith("-TRYAGAIN no coordinator")
+    assert shop.ask("ORDER ann o1 lamp 1").startswith("-TRYAGAIN no coordinator")
 
 
 @pytest.mark.parametrize(
@@ -149,7 +149,7 @@ def test_the_same_crash_costs_money_only_without_transactions(transactions, whol
 @pytest.mark.parametrize(("deduplicate", "spent"), [(True, 0), (False, -80)])
 def test_a_refund_that_is_asked_for_twice_happens_once_only_with_an_inbox(deduplicate, spent):
     shop = Shop(deduplicate=deduplicate)
-    shop.call_procedure("ORDER ann o1 lamp 2", 500)
+    shop.ask("ORDER ann o1 lamp 2", 500)
     crash(shop, "coordinator-0", "refundSent", "CANCEL ann o1")
     assert shop.books().spent == spent
 
@@ -159,7 +159,7 @@ def test_a_step_that_comes_after_its_compensation_does_nothing(rule, broken):
     shop = Shop(rule, {"inventory": 2}, messages="queue", concurrency=1)
     del shop.members["inventory-1"]
     shop.kill_at = ("inventory-0", "beforeReserve")
-    shop.call_procedure("ORDER ann o1 lamp 2", 200)
+    shop.ask("ORDER ann o1 lamp 2", 200)
     shop.start("inventory-1")
     shop.run(1000)
     shop.start("inventory-0")
@@ -192,7 +192,7 @@ def test_a_consumers_crash_loses_or_repeats_a_message(messages, acknowledge, ded
 @pytest.mark.parametrize(("messages", "rebuilt"), [("log", {"o1": "confirmed"}), ("queue", {})])
 def test_only_a_log_rebuilds_a_read_model(messages, rebuilt):
     shop = Shop(read_model=True, messages=messages)
-    shop.call_procedure("ORDER ann o1 lamp 1", 800)
+    shop.ask("ORDER ann o1 lamp 1", 800)
     shop.start("projector-0")
     assert shop.books().read_models == {"projector-0": rebuilt}
 
@@ -200,7 +200,7 @@ def test_only_a_log_rebuilds_a_read_model(messages, rebuilt):
 @pytest.mark.parametrize(("rule", "mails"), [(None, 1), ("mailOnReplay", 2)])
 def test_a_replay_sends_no_mail(rule, mails):
     shop = Shop(rule, read_model=True)
-    shop.call_procedure("ORDER ann o1 lamp 1", 800)
+    shop.ask("ORDER ann o1 lamp 1", 800)
     shop.start("projector-0")
     assert shop.books().mails == {"o1": mails}
 
@@ -208,17 +208,17 @@ def test_a_replay_sends_no_mail(rule, mails):
 @pytest.mark.parametrize(("waits", "seen"), [(False, []), (True, ["o1"])])
 def test_a_read_shows_its_customers_order_only_if_it_waits(waits, seen):
     shop = Shop(read_model=True, wait_for_position=waits)
-    shop.call_procedure("ORDER ann o1 lamp 1")
-    assert list(json.loads(shop.call_procedure("ORDERS ann o1", 300))) == seen
+    shop.ask("ORDER ann o1 lamp 1")
+    assert list(json.loads(shop.ask("ORDERS ann o1", 300))) == seen
 
 
 def power_failure(shop):
     """o1 is on the broker's disk; o2 was confirmed and handled, and is lost from the logs."""
     broker = shop.servers["broker-0"]
-    shop.call_procedure("ORDER ann o1 lamp 1", 800)
+    shop.ask("ORDER ann o1 lamp 1", 800)
     broker.write_back()
     broker.write_back = lambda: None
-    shop.call_procedure("ORDER ann o2 lamp 1", 800)
+    shop.ask("ORDER ann o2 lamp 1", 800)
     return broker
 
 
@@ -230,9 +230,9 @@ def test_new_messages_at_offsets_that_a_reader_has_passed_are_handled_once(publi
     del shop.members["shipping-0"]
     broker.restart()
     for number in range(published_meanwhile):
-        shop.call_procedure(f"ORDER ann new{number} mug 1", 800)
+        shop.ask(f"ORDER ann new{number} mug 1", 800)
     shop.start("shipping-0")
-    shop.call_procedure("ORDER ann last mug 1", 800)
+    shop.ask("ORDER ann last mug 1", 800)
     assert [row.state for row in shop.books().orders] == ["confirmed"] * (3 + published_meanwhile)
     assert shop.broken() == set()
     assert shop.events.count("LogTruncated") == 4
@@ -243,7 +243,7 @@ def test_only_a_log_loses_a_confirmed_message_in_a_power_failure(messages, state
     shop = Shop(coordination="choreography", messages=messages)
     broker = power_failure(shop)
     del shop.members["shipping-0"]
-    shop.call_procedure("ORDER ann o3 lamp 1", 800)
+    shop.ask("ORDER ann o3 lamp 1", 800)
     broker.restart()
     shop.start("shipping-0")
     assert {row.id: row.state for row in shop.books().orders}["o3"] == state

@@ -151,11 +151,11 @@ class Client:
     def _wait_for_lock(self, locker: Locker, wait_s: float) -> Hold:
         """Waits for the lock, like `Locker.acquire`. Wake-ups are recorded as a separate operation that spans
         the wait, because they cost the servers work whatever the outcome."""
-        began, attempts_before = time.monotonic(), locker.looks
+        began, attempts_before = time.monotonic(), locker.attempts
         try:
             return locker.acquire(self._config.backend, self._lease_s, wait_s)
         finally:
-            wakes = locker.looks - attempts_before - 1
+            wakes = locker.attempts - attempts_before - 1
             if wakes > 0:
                 self._recorder.begin(self.number, WAIT, at=began).end("ok", wakes)
 

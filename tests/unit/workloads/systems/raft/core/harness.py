@@ -105,7 +105,7 @@ class Host:
             return
         ready = self.unsynced.popleft()
         if ready.snapshot is not None:
-            self._should_hold(ready.snapshot)
+            self._keep(ready.snapshot)
             self.disk_entries = []
         if ready.entries:
             first = ready.entries[0].index
@@ -130,13 +130,13 @@ class Host:
         data = self.files[last.index] = _write(self.applied)
         configuration = self.raft.configuration_at(last.index)
         meta = SnapshotMeta(last.index, last.term, configuration, len(data), crc32c(data))
-        self._should_hold(meta)
+        self._keep(meta)
         self.raft.compact(meta, last.index - tail)
         first_kept = bisect_left(self.disk_entries, self.raft.first_index, key=_index)
         del self.disk_entries[:first_kept]
         self.work()
 
-    def _should_hold(self, meta: SnapshotMeta) -> None:
+    def _keep(self, meta: SnapshotMeta) -> None:
         if meta.index > self.disk_snapshot.index:
             self.disk_snapshot = meta
             for index in sorted(self.files)[:-2]:
@@ -159,7 +159,7 @@ class Cluster:
     ) -> None:
         self.seed = seed
         self.rng = random.Random(seed)
-        self.delay_ms, self.sync_ms, self.disable, self.duplicate = delay_ms, sync_ms, drop, duplicate
+        self.delay_ms, self.sync_ms, self.drop, self.duplicate = delay_ms, sync_ms, drop, duplicate
         self.names = tuple(f"m{i}" for i in range(size))
         self._settings = {"election_ticks": 50, "heartbeat_ticks": 5, **settings}
         self.now = 0.0
@@ -174,7 +174,7 @@ class Cluster:
         self.highest_applied = 0
         self.reads: dict[int, tuple[str, int]] = {}
         self.answers: dict[int, int] = {}
-        self.on_disconnected: set[int] = set()
+        self.lost: set[int] = set()
         self._context = itertools.count(1)
         self.hosts: dict[str, Host] = {}
         for name in self.names:
@@ -225,7 +225,7 @@ class Cluster:
     # Network.
 
     def send(self, message: Message) -> None:
-        if (message.sender, message.to) in self.cut or self.rng.random() < self.disable:
+        if (message.sender, message.to) in self.cut or self.rng.random() < self.drop:
             return
         self.sent.append(message)
         wire = encode([message])
@@ -325,7 +325,7 @@ class Cluster:
                 self._violate(
                     f"stale read: {host.name} answers {index}, {self.reads[context][1]} was applied"
                 )
-        self.on_disconnected.update(ready.lost_reads)
+        self.lost.update(ready.lost_reads)
 
     def _check_leader(self, host: Host, term: int) -> None:
         leaders = self.leaders.setdefault(term, set())

@@ -137,8 +137,6 @@ def test_6_4_followers_and_learners_reads_are_answered_under_loss(seed: int) -> 
         asked += [cluster.read(host) for host in cluster.hosts.values() if host.raft.leader is not None]
         cluster.run(10)
     cluster.run(500)
-    assert {
-        context for context in asked if context is not None
-    } == cluster.answers.keys() | cluster.on_disconnected
+    assert {context for context in asked if context is not None} == cluster.answers.keys() | cluster.lost
     assert len(cluster.answers) > 100
     assert not cluster.violations

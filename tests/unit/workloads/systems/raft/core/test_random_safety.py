@@ -161,7 +161,7 @@ def start_all(cluster: Cluster) -> None:
 
 def heal(cluster: Cluster) -> None:
     cluster.heal()
-    cluster.disable = 0
+    cluster.drop = 0
     start_all(cluster)
 
 

@@ -143,4 +143,4 @@ def test_a_leader_cut_off_answers_no_read_and_gives_them_back_when_it_steps_down
     context = cluster.read(leader)
     cluster.run(600)
     assert context not in cluster.answers
-    assert context in cluster.on_disconnected
+    assert context in cluster.lost

@@ -341,7 +341,7 @@ def test_a_member_that_was_away_for_long_gets_the_snapshot_while_writes_go_on(se
     for number in range(200):
         cluster.propose(cluster.elect(), b"meanwhile %d" % number)
         cluster.run(5)
-    cluster.disable = 0
+    cluster.drop = 0
     cluster.run_until(lambda: away.raft.commit == cluster.elect().raft.last_index, within_ms=4000)
     assert [e.index for e in away.applied] == list(range(1, away.raft.commit + 1))
     assert [e for _, name, e in cluster.events if e.type == "SnapshotInstalled" and name == away.name]

@@ -138,7 +138,7 @@ def test_the_leader_says_when_it_is_time(make_trio: MakeTrio) -> None:
     trio = make_trio()
     leader = trio.lead()
     trio.run(10)
-    answer = trio.enqueue(leader, "SET", "k", "v", "PX", "100")
+    answer = trio.ask(leader, "SET", "k", "v", "PX", "100")
     trio.run(8)
     assert answer.results == ["+OK"]
     assert [len(node.store) for node in trio.nodes.values()] == [1, 1, 1]
@@ -155,11 +155,11 @@ def test_a_request_finds_no_key_whose_time_is_over(make_trio: MakeTrio, reads: s
     leader = trio.lead()
     trio.run(10)
     for request, answer in ((["GET", "k"], None), (["INCR", "k"], 1), (["TTL", "k"], -2)):
-        trio.enqueue(leader, "SET", "k", "5", "PX", "100")
+        trio.ask(leader, "SET", "k", "5", "PX", "100")
         trio.run(5)
-        assert 45 <= trio.enqueue(leader, "PTTL", "k").results[0] <= 60 if reads == "lease" else True
+        assert 45 <= trio.ask(leader, "PTTL", "k").results[0] <= 60 if reads == "lease" else True
         trio.loop.now_s += 0.2  # no timer has gone off yet
-        asked = trio.enqueue(leader, *request)
+        asked = trio.ask(leader, *request)
         trio.run(10)
         assert asked.results == [answer]
 
@@ -168,7 +168,7 @@ def test_a_deadline_outlives_its_leader(make_trio: MakeTrio) -> None:
     trio = make_trio()
     leader = trio.lead()
     trio.run(10)
-    trio.enqueue(leader, "SET", "k", "v", "PX", "300")
+    trio.ask(leader, "SET", "k", "v", "PX", "300")
     trio.run(5)
     trio.down.add(next(name for name, node in trio.nodes.items() if node is leader))
     later = trio.lead_among_the_living()
@@ -183,11 +183,11 @@ def test_how_long_a_key_stays_is_the_leaders_to_say(make_trio: MakeTrio) -> None
     trio = make_trio(reads="follower")
     leader = trio.lead()
     trio.run(10)
-    trio.enqueue(leader, "SET", "k", "v", "EX", "100")
+    trio.ask(leader, "SET", "k", "v", "EX", "100")
     trio.run(500)
     follower = next(node for node in trio.nodes.values() if node is not leader)
-    left = trio.enqueue(follower, "TTL", "k")
-    value = trio.enqueue(follower, "GET", "k")
+    left = trio.ask(follower, "TTL", "k")
+    value = trio.ask(follower, "GET", "k")
     trio.run(10)
     assert (left.results, value.results) == ([95], [b"v"])
     assert value.by == follower.member_id

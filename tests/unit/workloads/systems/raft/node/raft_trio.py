@@ -82,12 +82,12 @@ class Wire:
                 parts.append(partial(node.received, self._sender, channel, payload))
                 return
             if channel == RAFT_CHANNEL and self._trio.on_part is not None:
-                payload = self._watchers(payload, self._trio.on_part)
+                payload = self._changed(payload, self._trio.on_part)
             self._trio.loop.call_soon(node.received, self._sender, channel, payload)
 
     send_bulk = send_urgent
 
-    def _watchers(self, payload: bytes, change: Callable[[InstallSnapshot], InstallSnapshot]) -> bytes:
+    def _changed(self, payload: bytes, change: Callable[[InstallSnapshot], InstallSnapshot]) -> bytes:
         messages = decode(payload)
         return encode([change(m) if isinstance(m, InstallSnapshot) else m for m in messages])
 
@@ -202,7 +202,7 @@ class Trio:
             self.run(1)
         raise AssertionError("nobody leads")
 
-    def enqueue(self, node: RaftNode, *args: str) -> Answer:
+    def ask(self, node: RaftNode, *args: str) -> Answer:
         """Any command, as a client of that member sends it."""
         answer = Answer()
         spec = COMMANDS[args[0]]

@@ -203,7 +203,7 @@ def test_a_full_disk_ends_the_member_and_says_so(tmp_path: Path, make_cluster: M
         process = subprocess.Popen(
             [
                 *("unshare", *options, "sh", "-c", script, "sh", str(data)),
-                *(*cluster.find_program, "raft", "--config", str(config), "--member", "demo-0"),
+                *(*cluster.program, "raft", "--config", str(config), "--member", "demo-0"),
                 *("--listen", "127.0.0.1"),
             ],
             stderr=log,
@@ -212,7 +212,7 @@ def test_a_full_disk_ends_the_member_and_says_so(tmp_path: Path, make_cluster: M
     cluster.wait_for("it serves", lambda: cluster.status(0)["role"] == "leader")
     acknowledged = 0
     with cluster.client(0) as client, contextlib.suppress(ConnectionError):
-        while client.enqueue("SET", f"k{acknowledged}", b"v" * 900_000) == b"OK":
+        while client.ask("SET", f"k{acknowledged}", b"v" * 900_000) == b"OK":
             acknowledged += 1
     assert cluster.processes.pop(0).wait(10) == 74
     assert 0 < acknowledged < 10

@@ -75,9 +75,9 @@ def test_what_one_member_acknowledged_every_member_reads(make_cluster: MakeClust
     leader = cluster.leader()
     clients = [cluster.client(index) for index in range(3)]
     for number in range(60):
-        assert clients[number % 3].enqueue("SET", "k", str(number)) == b"OK"
-        assert clients[(number + 1) % 3].enqueue("GET", "k") == b"%d" % number
+        assert clients[number % 3].ask("SET", "k", str(number)) == b"OK"
+        assert clients[(number + 1) % 3].ask("GET", "k") == b"%d" % number
     follower = (leader + 1) % 3
-    assert clients[follower].enqueue("CLIENT", "META", "ON") == b"OK"
-    answered_by = clients[follower].enqueue("GET", "k")[1][0]
+    assert clients[follower].ask("CLIENT", "META", "ON") == b"OK"
+    answered_by = clients[follower].ask("GET", "k")[1][0]
     assert answered_by == f"demo-{follower if reads == 'follower' else leader}".encode()

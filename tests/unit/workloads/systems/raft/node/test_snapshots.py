@@ -29,7 +29,7 @@ KB = "x" * 1000
 def fill(client: "Client", prefix: str, count: int, value: str = KB) -> None:
     for start in range(0, count, 50):
         pairs = [part for n in range(start, min(start + 50, count)) for part in (f"{prefix}{n}", value)]
-        assert client.enqueue("MSET", *pairs) == b"OK"
+        assert client.ask("MSET", *pairs) == b"OK"
 
 
 def caught_up(cluster: "Cluster", behind: int, leader: int) -> bool:
@@ -45,7 +45,7 @@ def test_a_log_is_cut_behind_its_snapshots_and_a_restart_goes_on_from_there(
     with cluster.client(0) as client:
         for _ in range(30):
             fill(client, "k", 100)
-            client.enqueue("INCR", "n")
+            client.ask("INCR", "n")
     cluster.wait_for("a snapshot", lambda: cluster.status(0)["snapshotIndex"] > 40)
     before = cluster.status(0)
     assert 1 < before["firstIndex"] <= before["snapshotIndex"] + 1
@@ -57,9 +57,9 @@ def test_a_log_is_cut_behind_its_snapshots_and_a_restart_goes_on_from_there(
     cluster.wait_for("all applied", lambda: cluster.status(0)["appliedIndex"] >= before["appliedIndex"])
     assert "behind a snapshot of 0" not in cluster.log_text(0).splitlines()[-8:]
     with cluster.client(0) as client:
-        assert client.enqueue("GET", "n") == b"30"
-        assert client.enqueue("GET", "k99") == KB.encode()
-        assert client.enqueue("INCR", "n") == 31
+        assert client.ask("GET", "n") == b"30"
+        assert client.ask("GET", "k99") == KB.encode()
+        assert client.ask("INCR", "n") == 31
 
 
 @pytest.mark.slow
@@ -82,7 +82,7 @@ def test_who_was_away_is_brought_back_by_a_snapshot_while_clients_write(make_clu
     cluster.kill(others[0])
     survivor = cluster.leader()
     with cluster.client(survivor) as client:
-        assert writers.on_disconnected(client) == []
+        assert writers.lost(client) == []
     digests = [
         {event["index"]: event["digest"] for event in cluster.events(index) if event["type"] == "Applied"}
         for index in (away, others[1])
@@ -102,9 +102,9 @@ class Breaking:
         self.broke = threading.Event()
         self.carried = 0
         self._target = target
-        threading.Thread(target=self._acknowledge_snapshot, daemon=True).start()
+        threading.Thread(target=self._accept, daemon=True).start()
 
-    def _acknowledge_snapshot(self) -> None:
+    def _accept(self) -> None:
         while True:
             try:
                 near, _ = self.listener.accept()
@@ -155,11 +155,11 @@ def test_a_snapshot_goes_on_where_its_link_broke(
     cluster.leader()
     with cluster.client(0) as client:
         for n in range(12):
-            assert client.enqueue("SET", f"k{n}", "v" * 1_000_000) == b"OK"
+            assert client.ask("SET", f"k{n}", "v" * 1_000_000) == b"OK"
 
         def compacted() -> bool:
             # A slow disk's snapshots cover more at a time, and the rest is not enough for another.
-            assert client.enqueue("SET", "more", "v" * 100_000) == b"OK"
+            assert client.ask("SET", "more", "v" * 100_000) == b"OK"
             return bool(cluster.status(0)["firstIndex"] > 8)
 
         cluster.wait_for("compaction", compacted)
@@ -174,7 +174,7 @@ def test_a_snapshot_goes_on_where_its_link_broke(
     # From the beginning again it would have been 5 MB and at least 12 MB.
     assert 12_000_000 < proxy.carried < 15_500_000
     with cluster.client(1) as client:
-        assert client.enqueue("GET", "k11") == b"v" * 1_000_000
+        assert client.ask("GET", "k11") == b"v" * 1_000_000
 
 
 def behind(trio: Trio) -> tuple[RaftNode, RaftNode]:

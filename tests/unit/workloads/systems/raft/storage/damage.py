@@ -72,7 +72,7 @@ class Case:
         """As the member does."""
         return open_storage(self.files, DATA, "demo", "demo-0", BOOTSTRAP, settings=self.settings)
 
-    def describe_image(self) -> dict[str, bytes]:
+    def image(self) -> dict[str, bytes]:
         """All files."""
         return {
             name: self.files.read(MEMBER_DIR / folder / name)
@@ -119,7 +119,7 @@ class History:
         self.storage.start_sync(Now(), _done)
         place = self.storage._writer._position
         path = self.storage._writer._segments[-1].path
-        start = self.groups[-1].end if self.groups and self.groups[-1].path == path else self._fast_path(path)
+        start = self.groups[-1].end if self.groups and self.groups[-1].path == path else self._first(path)
         self.groups.append(Group(path, start, place.offset, list(self.log), self.state))
         return self.groups[-1]
 
@@ -166,7 +166,7 @@ class History:
         size = rng.choice([0, 1, 40, 700])
         return rng.choice([rng.randbytes(size), rng.randbytes(size), bytes(2 * size), MAGIC * (size // 4)])
 
-    def _fast_path(self, path: Path) -> int:
+    def _first(self, path: Path) -> int:
         data = self.files.read(path)
         at = SECTOR_BYTES
         while data[at : at + 4] != MAGIC:

@@ -22,13 +22,13 @@ def test_a_damaged_log_is_refused_or_cut_off_by_where_the_damage_lies(kind: str,
 
 
 def assert_refused_or_recovered(case: Case) -> None:
-    before = case.describe_image()
+    before = case.image()
     if case.refused:
         with pytest.raises(DamagedLog) as raised:
             case.open()
         assert raised.value.path == case.damaged
         assert f"byte {raised.value.offset}" in str(raised.value)
-        assert case.describe_image() == before, "a refused log must be left as it is"
+        assert case.image() == before, "a refused log must be left as it is"
         return
     storage, recovered = case.open()
     assert case.expected is not None

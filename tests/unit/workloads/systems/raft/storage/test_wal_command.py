@@ -56,9 +56,9 @@ def test_the_verdict_is_what_the_next_start_does(
     monkeypatch.setattr(inspection, "PAUSE_S", 0)  # nobody writes here
     for seed in range(4):
         case = make_case(kind, where, seed)
-        before = case.describe_image()
+        before = case.image()
         report = inspect_directory(case.files, MEMBER_DIR)
-        assert case.describe_image() == before, "looking changes nothing"
+        assert case.image() == before, "looking changes nothing"
         if case.refused:
             assert report.state == "damaged"
             assert report.file == str(case.damaged)

@@ -176,7 +176,7 @@ class World:
             endpoint.submit(spec.kind, command, answer)
         return answer
 
-    def send_internal(self, *words, at="n0", by_map=False):
+    def ask(self, *words, at="n0", by_map=False):
         answer = self.send(at, *words, by_map=by_map)
         self.wait(lambda: answer.results)
         return answer.results[0]

@@ -17,9 +17,7 @@ LETTERS = "abcdefghijklmnopqrstuvwxyz"
 def filled(request):
     """With 26 keys, whose values are 0 to 25."""
     world = World(shards=4, partitioning=BY_KEY if request.param == "range" else None)
-    assert (
-        world.send_internal("MSET", *[word for at, key in enumerate(LETTERS) for word in (key, at)]) == "+OK"
-    )
+    assert world.ask("MSET", *[word for at, key in enumerate(LETTERS) for word in (key, at)]) == "+OK"
     return world
 
 
@@ -36,46 +34,46 @@ def move(world, shard):
 
 @pytest.mark.slow
 def test_many_keys_are_answered_in_the_order_in_which_they_were_named(filled):
-    assert filled.send_internal("MGET", "z", "a", "nobody", "m", "a") == [b"25", b"0", None, b"12", b"0"]
-    assert filled.send_internal("EXISTS", "a", "nobody", "z", "z") == 3
-    assert filled.send_internal("MSET", "tmp1", 1, "tmp2", 2, "tmp1", 3, at="n2") == "+OK"
-    assert filled.send_internal("MGET", "tmp1", "tmp2") == [b"3", b"2"]
-    assert filled.send_internal("DEL", "tmp1", "tmp2", "tmp3", at="n3") == 2
+    assert filled.ask("MGET", "z", "a", "nobody", "m", "a") == [b"25", b"0", None, b"12", b"0"]
+    assert filled.ask("EXISTS", "a", "nobody", "z", "z") == 3
+    assert filled.ask("MSET", "tmp1", 1, "tmp2", 2, "tmp1", 3, at="n2") == "+OK"
+    assert filled.ask("MGET", "tmp1", "tmp2") == [b"3", b"2"]
+    assert filled.ask("DEL", "tmp1", "tmp2", "tmp3", at="n3") == 2
 
 
 def test_the_store_is_listed_as_if_it_had_no_shards(filled):
-    assert filled.send_internal("DBSIZE") == 26
-    assert sorted(filled.send_internal("KEYS", "[a-e]")) == [b"a", b"b", b"c", b"d", b"e"]
+    assert filled.ask("DBSIZE") == 26
+    assert sorted(filled.ask("KEYS", "[a-e]")) == [b"a", b"b", b"c", b"d", b"e"]
     cursor, seen = b"0", []
     while not seen or cursor != b"0":
-        cursor, keys = filled.send_internal("SCAN", cursor, "COUNT", 1)
+        cursor, keys = filled.ask("SCAN", cursor, "COUNT", 1)
         seen += keys
     assert sorted(seen) == [key.encode() for key in LETTERS]
 
 
 def test_a_range_comes_in_order_and_in_pages(filled):
-    assert filled.send_internal("RANGE", "e", "i") == [b"0", [b"e", b"f", b"g", b"h"]]
-    assert filled.send_internal("RANGE", "y", "", "VALUES") == [b"0", [b"y", b"24", b"z", b"25"]]
+    assert filled.ask("RANGE", "e", "i") == [b"0", [b"e", b"f", b"g", b"h"]]
+    assert filled.ask("RANGE", "y", "", "VALUES") == [b"0", [b"y", b"24", b"z", b"25"]]
     cursor, pages = b"0", []
     while not pages or cursor != b"0":
-        cursor, keys = filled.send_internal("RANGE", "", "", "LIMIT", 7, "CURSOR", cursor)
+        cursor, keys = filled.ask("RANGE", "", "", "LIMIT", 7, "CURSOR", cursor)
         assert len(keys) <= 7
         pages += keys
     assert pages == [key.encode() for key in LETTERS]
 
 
 def test_keys_and_their_numbers_are_summed_up(filled):
-    assert (filled.send_internal("COUNT"), filled.send_internal("COUNT", "c", "f")) == (26, 3)
-    assert (filled.send_internal("SUM"), filled.send_internal("SUM", "c", "f")) == (325, 2 + 3 + 4)
-    assert filled.send_internal("COUNT", "f", "c") == 0
+    assert (filled.ask("COUNT"), filled.ask("COUNT", "c", "f")) == (26, 3)
+    assert (filled.ask("SUM"), filled.ask("SUM", "c", "f")) == (325, 2 + 3 + 4)
+    assert filled.ask("COUNT", "f", "c") == 0
 
 
 def test_only_range_partitioning_answers_a_range_from_few_shards(filled):
     few = filled.nodes["n0"].maps.current.space.kind == "keys"
-    assert filled.send_internal("RANGE", "a", "c", "STATS")[1] == {"asked": 1 if few else 4, "shards": 4}
-    assert filled.send_internal("RANGE", "f", "o", "STATS")[1] == {"asked": 3 if few else 4, "shards": 4}
-    assert filled.send_internal("RANGE", "f", "o", "LIMIT", 1, "STATS")[1]["asked"] == (1 if few else 4)
-    assert filled.send_internal("SUM", "a", "c", "STATS") == [1, {"asked": 1 if few else 4, "shards": 4}]
+    assert filled.ask("RANGE", "a", "c", "STATS")[1] == {"asked": 1 if few else 4, "shards": 4}
+    assert filled.ask("RANGE", "f", "o", "STATS")[1] == {"asked": 3 if few else 4, "shards": 4}
+    assert filled.ask("RANGE", "f", "o", "LIMIT", 1, "STATS")[1]["asked"] == (1 if few else 4)
+    assert filled.ask("SUM", "a", "c", "STATS") == [1, {"asked": 1 if few else 4, "shards": 4}]
 
 
 @pytest.mark.parametrize(
@@ -90,7 +88,7 @@ def test_only_range_partitioning_answers_a_range_from_few_shards(filled):
     ],
 )
 def test_bad_words_are_refused(filled, words, code):
-    assert filled.send_internal(*words).startswith(code)
+    assert filled.ask(*words).startswith(code)
 
 
 def confined(world, *words):
@@ -115,10 +113,7 @@ def test_who_may_read_some_keys_alone_hears_of_no_others(filled):
 @pytest.mark.parametrize("seed", range(3))
 def test_nothing_is_missed_or_counted_twice_while_shards_move(seed):
     world, rng = World(shards=4, seed=seed), random.Random(seed)
-    assert (
-        world.send_internal("MSET", *[word for number in range(300) for word in (f"key:{number}", 1)])
-        == "+OK"
-    )
+    assert world.ask("MSET", *[word for number in range(300) for word in (f"key:{number}", 1)]) == "+OK"
     asked = 0
     for _ in range(3):
         is_over = move(world, rng.randint(1, 4))
@@ -135,13 +130,10 @@ def test_nothing_is_missed_or_counted_twice_while_shards_move(seed):
 
 def test_a_scan_meets_every_key_though_its_shard_moves():
     world = World(shards=4)
-    assert (
-        world.send_internal("MSET", *[word for number in range(300) for word in (f"key:{number}", 1)])
-        == "+OK"
-    )
+    assert world.ask("MSET", *[word for number in range(300) for word in (f"key:{number}", 1)]) == "+OK"
     is_over, cursor, seen, steps = move(world, 2), b"0", [], 0
     while steps == 0 or cursor != b"0":
-        cursor, keys = world.send_internal("SCAN", cursor, "COUNT", 5, at=f"n{steps % 4}")
+        cursor, keys = world.ask("SCAN", cursor, "COUNT", 5, at=f"n{steps % 4}")
         seen += keys
         steps += 1
         world.wait(lambda end=world.loop.now_s + 0.1: world.loop.now_s > end)
@@ -152,13 +144,13 @@ def test_a_scan_meets_every_key_though_its_shard_moves():
 
 def test_keys_that_were_in_one_shard_are_found_when_it_was_split():
     world = World(shards=1, nodes=3, partitioning=Partitioning("range"))
-    assert world.send_internal("MSET", "a", 1, "m", 2, "z", 3) == "+OK"
+    assert world.ask("MSET", "a", 1, "m", 2, "z", 3) == "+OK"
     world.order(lambda old: changes.begin_split(old, 1, b"k", old.shards[1].nodes, "a test"))
     while len(world.nodes["n0"].maps.current.shards) == 1:
-        assert world.send_internal("MGET", "a", "m", "z") == [b"1", b"2", b"3"]
-        assert world.send_internal("DEL", "a", "z") == 2
-        assert world.send_internal("MSET", "a", 1, "z", 3) == "+OK"
-    assert world.send_internal("RANGE", "", "", "STATS") == [
+        assert world.ask("MGET", "a", "m", "z") == [b"1", b"2", b"3"]
+        assert world.ask("DEL", "a", "z") == 2
+        assert world.ask("MSET", "a", 1, "z", 3) == "+OK"
+    assert world.ask("RANGE", "", "", "STATS") == [
         [b"0", [b"a", b"m", b"z"]],
         {"asked": 2, "shards": 2},
     ]
@@ -167,14 +159,14 @@ def test_keys_that_were_in_one_shard_are_found_when_it_was_split():
 def test_who_did_not_answer_is_named():
     world = World(shards=4, partitioning=BY_KEY)
     keys = [word for key in LETTERS for word in (key, 1)]
-    assert world.send_internal("MSET", *keys) == "+OK"
+    assert world.ask("MSET", *keys) == "+OK"
     lost = world.nodes["n0"].maps.current.shards[3].nodes
     world.down |= {*lost[:2]}
     at = next(name for name in world.names if name not in world.down)
-    answer = world.send_internal("COUNT", "o", "p", at=at)
+    answer = world.ask("COUNT", "o", "p", at=at)
     assert answer.startswith("-NOTLEADER 1 of 1 shards did not answer (shard 3: ")
-    assert world.send_internal("MGET", *LETTERS, at=at).startswith("-NOTLEADER ")
-    assert world.send_internal("DBSIZE", at=at).startswith("-NOTLEADER ")
+    assert world.ask("MGET", *LETTERS, at=at).startswith("-NOTLEADER ")
+    assert world.ask("DBSIZE", at=at).startswith("-NOTLEADER ")
 
 
 def test_a_write_that_happened_in_part_is_unknown():
@@ -187,6 +179,6 @@ def test_a_write_that_happened_in_part_is_unknown():
     key = "agnt"[whole - 1]
     world.down |= lost
     at = next(name for name in world.names if name not in lost)
-    answer = world.send_internal("MSET", "a", 1, key, 1, at=at)
+    answer = world.ask("MSET", "a", 1, key, 1, at=at)
     assert answer.startswith("-UNKNOWN it happened in part: 1 of 2 shards did not answer (shard 1: NOTLEADER")
-    assert world.send_internal("GET", key, at=at) == b"1"
+    assert world.ask("GET", key, at=at) == b"1"

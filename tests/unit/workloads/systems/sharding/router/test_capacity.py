@@ -92,8 +92,8 @@ def test_what_the_store_wants_for_itself_needs_no_capacity():
 def test_a_nodes_operations_are_measured_where_the_shard_is_led():
     world = World(shards=2, nodes=3)
     for _ in range(200):
-        world.send_internal("SET", "hot", "x" * 100, at="n1")
-        world.send_internal("GET", "hot", at="n2")
+        world.ask("SET", "hot", "x" * 100, at="n1")
+        world.ask("GET", "hot", at="n2")
     samples = [node.meter.sample(world.loop.now_s, {}) for node in world.nodes.values()]
     hot = [(shard, key) for sample in samples for shard in sample.shards for key in shard.hot]
     assert len(hot) == 1

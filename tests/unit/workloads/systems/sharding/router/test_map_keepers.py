@@ -21,14 +21,14 @@ class MapKeeper:
 
     def refresh(self):
         self.map = {}
-        for first, last, (host, port, *_), *_ in self.world.send_internal("CLUSTER", "SLOTS", by_map=True):
+        for first, last, (host, port, *_), *_ in self.world.ask("CLUSTER", "SLOTS", by_map=True):
             self.map |= dict.fromkeys(range(first, last + 1), self.names[f"{host.decode()}:{port}"])
 
-    def send_internal(self, *words):
+    def ask(self, *words):
         slot = TokenSpace().slot(str(words[1]).encode())
         to = self.map[slot]
         for _ in range(4):
-            answer = self.world.send_internal(*words, at=to, by_map=True)
+            answer = self.world.ask(*words, at=to, by_map=True)
             if not str(answer).startswith(("-MOVED ", "-ASK ")):
                 return answer
             how, moved_slot, address = answer.split()
@@ -47,7 +47,7 @@ def world():
 
 
 def test_each_slot_has_one_leader_whichever_node_is_asked(world):
-    answers = [world.send_internal("CLUSTER", "SLOTS", at=name) for name in world.names]
+    answers = [world.ask("CLUSTER", "SLOTS", at=name) for name in world.names]
     assert all(answer == answers[0] for answer in answers)
     slots = [slot for first, last, *_ in answers[0] for slot in range(first, last + 1)]
     assert sorted(slots) == list(range(SLOTS))
@@ -58,7 +58,7 @@ def test_each_slot_has_one_leader_whichever_node_is_asked(world):
 def test_an_old_map_is_corrected_and_answers_are_right_meanwhile(world):
     client = MapKeeper(world)
     keys = [f"key:{number}" for number in range(40)]
-    assert [client.send_internal("SET", key, 0) for key in keys] == ["+OK"] * 40
+    assert [client.ask("SET", key, 0) for key in keys] == ["+OK"] * 40
     slots = [TokenSpace().slot(key.encode()) for key in keys]
     assert client.followed == 0
     for shard in (1, 2):
@@ -69,38 +69,36 @@ def test_an_old_map_is_corrected_and_answers_are_right_meanwhile(world):
     while not right or any(client.map[slot] != right[slot] for slot in slots):
         count += 1
         assert count < 50, "the client's map stays old"
-        assert [client.send_internal("INCR", key) for key in keys] == [count] * 40
+        assert [client.ask("INCR", key) for key in keys] == [count] * 40
         if not world.nodes["n0"].maps.current.moves:
             right = MapKeeper(world).map
     assert client.followed > 5
 
 
 def test_what_every_node_is_asked_adds_up_to_the_store(world):
-    whole = world.send_internal("DBSIZE")
+    whole = world.ask("DBSIZE")
     assert whole > 0
-    assert sum(world.send_internal("DBSIZE", at=name, by_map=True) for name in world.names) == whole
-    assert sum(len(world.send_internal("KEYS", "*", at=name, by_map=True)) for name in world.names) == whole
+    assert sum(world.ask("DBSIZE", at=name, by_map=True) for name in world.names) == whole
+    assert sum(len(world.ask("KEYS", "*", at=name, by_map=True)) for name in world.names) == whole
 
 
 def test_who_keeps_no_map_is_never_sent_elsewhere(world):
     for number in range(100):
-        assert world.send_internal("SET", f"plain:{number}", 1, at=f"n{number % 4}") == "+OK"
+        assert world.ask("SET", f"plain:{number}", 1, at=f"n{number % 4}") == "+OK"
 
 
 def test_a_slot_can_be_inspected(world):
-    world.send_internal("MSET", "{tag}1", 1, "{tag}2", 2, "{tag}3", 3)
-    slot = world.send_internal("CLUSTER", "KEYSLOT", "{tag}9")
+    world.ask("MSET", "{tag}1", 1, "{tag}2", 2, "{tag}3", 3)
+    slot = world.ask("CLUSTER", "KEYSLOT", "{tag}9")
     assert slot == 8338
-    assert world.send_internal("CLUSTER", "COUNTKEYSINSLOT", slot) == 3
-    assert world.send_internal("CLUSTER", "COUNTKEYSINSLOT", SLOTS).startswith("-ERR Invalid slot")
+    assert world.ask("CLUSTER", "COUNTKEYSINSLOT", slot) == 3
+    assert world.ask("CLUSTER", "COUNTKEYSINSLOT", SLOTS).startswith("-ERR Invalid slot")
 
 
 def test_a_store_by_range_has_no_map_for_clients():
     world = World(shards=2, nodes=1, partitioning=Partitioning("range"))
-    assert world.send_internal("CLUSTER", "SLOTS").startswith(
-        "-ERR This instance has cluster support disabled"
-    )
-    assert world.send_internal("SET", "a", 1, by_map=True) == "+OK"
+    assert world.ask("CLUSTER", "SLOTS").startswith("-ERR This instance has cluster support disabled")
+    assert world.ask("SET", "a", 1, by_map=True) == "+OK"
 
 
 def test_a_client_gets_ask_for_a_moved_key_before_the_map_changes():
@@ -110,7 +108,7 @@ def test_a_client_gets_ask_for_a_moved_key_before_the_map_changes():
     source = current.make_shard_finder()(b"a")
     group, giver = current.shards[source].group, current.shards[source].nodes[0]
     into, taker = next((s, w.nodes[0]) for s, w in current.shards.items() if w.nodes[0] != giver)
-    world.send_internal("SET", "a", 1)
+    world.ask("SET", "a", 1)
     world.order(lambda old: changes.begin_merge(old, source, into, "a test"))
     world.wait(lambda: world.nodes[giver].groups[group].store.ownership.gone)
     assert world.nodes[giver].maps.current.make_shard_finder()(b"a") == source, "the map does not say so yet"

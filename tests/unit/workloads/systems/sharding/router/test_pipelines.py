@@ -25,7 +25,7 @@ class Client:
         self.sent += len(lines)
         self.connection.data_received("".join(f"{line}\n" for line in lines).encode())
 
-    def send_internal(self, *lines):
+    def ask(self, *lines):
         """All outstanding replies; of an error its code."""
         self.send(*lines)
         replies = []
@@ -53,26 +53,24 @@ def world():
 def test_every_request_at_the_wrong_node_is_redirected(world):
     for name in set(world.names) - {leader_of(world, b"price")}:
         client = Client(world, world.redirecting_endpoints[name])
-        assert client.send_internal("SET price old", "SET price new", "GET price") == ["MOVED"] * 3
-    assert world.send_internal("GET", "price") is None
+        assert client.ask("SET price old", "SET price new", "GET price") == ["MOVED"] * 3
+    assert world.ask("GET", "price") is None
 
 
 def test_a_replica_serves_reads_only_on_a_connection_that_asked_for_it(world):
     maps = world.nodes["n0"].maps
     endpoint = world.redirecting_endpoints[maps.members_of(maps.group_of(b"k"))[1]]
     client = Client(world, endpoint)
-    assert client.send_internal("READONLY", "GET k", "SET k v") == [b"OK", None, "MOVED"]
-    assert Client(world, endpoint).send_internal("GET k") == ["MOVED"]
-    assert client.send_internal("READWRITE", "GET k") == [b"OK", "MOVED"]
+    assert client.ask("READONLY", "GET k", "SET k v") == [b"OK", None, "MOVED"]
+    assert Client(world, endpoint).ask("GET k") == ["MOVED"]
+    assert client.ask("READWRITE", "GET k") == [b"OK", "MOVED"]
 
 
 @pytest.mark.parametrize("endpoints", ["endpoints", "redirecting_endpoints"])
 @pytest.mark.parametrize(("end", "reply"), [("EXEC", "EXECABORT"), ("DISCARD", b"OK")])
 def test_a_refused_transaction_has_not_happened(world, endpoints, end, reply):
     client = Client(world, getattr(world, endpoints)[leader_of(world, b"stock")])
-    replies = client.send_internal(
-        "SET stock 10", "MULTI", "DECR stock", "DECR stock", end, "GET stock", "EXEC"
-    )
+    replies = client.ask("SET stock 10", "MULTI", "DECR stock", "DECR stock", end, "GET stock", "EXEC")
     assert replies == [b"OK", b"OK", "ERR", "ERR", reply, b"10", "ERR"]
 
 
@@ -84,7 +82,7 @@ def test_writes_to_one_key_keep_their_order_when_they_are_retried_during_an_elec
     for _ in range(20):
         client.send("INCR k")
         rest(world, 0.007)
-    assert client.send_internal() == list(range(1, 21))
+    assert client.ask() == list(range(1, 21))
 
 
 def test_a_node_that_only_redirects_learns_of_a_new_leader():
@@ -96,9 +94,9 @@ def test_a_node_that_only_redirects_learns_of_a_new_leader():
     rest(world, 0.1)
     leader.changes.transfer_leadership([nodes[2]])
     rest(world, 0.05)
-    world.send_internal("GET", "k", at=outsider, by_map=True)
+    world.ask("GET", "k", at=outsider, by_map=True)
     rest(world, 0.05)
-    assert world.send_internal("GET", "k", at=outsider, by_map=True).endswith(f".{nodes[2][1:]}:17000")
+    assert world.ask("GET", "k", at=outsider, by_map=True).endswith(f".{nodes[2][1:]}:17000")
 
 
 @pytest.mark.slow
@@ -110,11 +108,11 @@ def test_each_node_lists_the_keys_that_it_leads(split_counter):
         world.order(lambda old: changes.set_rule(old, SubSharded(keys[0], 4)))
         rest(world, 0.5)
     for key in keys + keys[:1] * 20:
-        world.send_internal("INCR", key)
+        world.ask("INCR", key)
     for name in world.names:
         own = sorted(key for key in keys if leader_of(world, key) == name)
-        size, listed, (cursor, scanned) = Client(world, world.redirecting_endpoints[name]).send_internal(
+        size, listed, (cursor, scanned) = Client(world, world.redirecting_endpoints[name]).ask(
             "DBSIZE", "KEYS user:*", "SCAN 0 COUNT 10000"
         )
         assert (size, sorted(listed), cursor, sorted(scanned)) == (len(own), own, b"0", own)
-        assert world.send_internal("DBSIZE", at=name) == len(keys)
+        assert world.ask("DBSIZE", at=name) == len(keys)

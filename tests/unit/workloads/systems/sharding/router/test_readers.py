@@ -24,7 +24,7 @@ def test_reads_are_spread_over_leader_and_readers_and_see_every_write(world):
     nodes = world.nodes["n0"].maps.current.shards[1].nodes
     by = Counter()
     for count in range(1, 61):
-        assert world.send_internal("INCR", "count", at="n3") == count
+        assert world.ask("INCR", "count", at="n3") == count
         answer = world.send(world.names[count // 3 % 4], "GET", "count")
         world.wait(lambda answer=answer: answer.results)
         assert answer.results == [b"%d" % count]
@@ -45,6 +45,6 @@ def test_a_reader_that_is_down_costs_no_answer(world):
     reader = world.nodes["n0"].maps.current.shards[1].nodes[1]
     world.down.add(reader)
     at = next(name for name in world.names if name != reader)
-    value = world.send_internal("GET", "count", at=at)
-    assert [world.send_internal("GET", "count", at=at) for _ in range(10)] == [value] * 10
+    value = world.ask("GET", "count", at=at)
+    assert [world.ask("GET", "count", at=at) for _ in range(10)] == [value] * 10
     world.down.remove(reader)

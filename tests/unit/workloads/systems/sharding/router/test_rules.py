@@ -21,7 +21,7 @@ def leader_of(world, key):
     maps = world.nodes["n0"].maps
     group = maps.group_of(key)
     return next(
-        name for name, node in world.nodes.items() if group in node.groups and node.groups[group].leads
+        name for name, node in world.nodes.items() if group in node.groups and node.groups[group].is_leader
     )
 
 
@@ -46,22 +46,22 @@ def hold_back(world, name):
 class TestCached:
     def test_an_answer_is_never_older_than_the_rule_allows(self):
         world, rng = World(shards=2), random.Random(1)
-        world.send_internal("SET", "star", 0)
+        world.ask("SET", "star", 0)
         world.order(lambda old: changes.set_rule(old, Cached(b"star", 100)))
         rest(world, 0.1)
         written, stale = [(0, world.loop.now_s)], 0
         for value in range(1, 300):
-            world.send_internal("SET", "star", value)
+            world.ask("SET", "star", value)
             written.append((value, world.loop.now_s))
             asked_s = world.loop.now_s
-            read = int(world.send_internal("GET", "star", at=rng.choice(world.names)))
+            read = int(world.ask("GET", "star", at=rng.choice(world.names)))
             assert read >= max(at for at, done_s in written if at == 0 or done_s <= asked_s - 0.1)
             stale += read < value
         assert stale > 100
 
     def test_the_leader_hears_little_of_it(self):
         world = World(shards=2)
-        world.send_internal("SET", "star", 0)
+        world.ask("SET", "star", 0)
         world.order(lambda old: changes.set_rule(old, Cached(b"star", 100)))
         rest(world, 0.1)
         leader = leader_of(world, b"star")
@@ -125,7 +125,7 @@ class TestSubSharded:
             world.nodes["n0"].maps.group_of(b"likes")].store.value(b"likes")) < acknowledged  # fmt: skip
         world.order(lambda old: changes.set_rule(old, SubSharded(b"likes", 8, written=False)))
         go_on(20)
-        assert [world.send_internal("GET", "likes", at=name) for name in world.names] == [b"%d" % sent] * 4
+        assert [world.ask("GET", "likes", at=name) for name in world.names] == [b"%d" % sent] * 4
 
     @pytest.mark.slow
     @pytest.mark.parametrize("seed", range(3))
@@ -142,7 +142,7 @@ class TestSubSharded:
         world.order(lambda old: changes.set_rule(old, self.RULE))
         rest(world, 0.5)
         for _ in range(100):
-            assert isinstance(world.send_internal("INCR", "likes", at=leader), int)
+            assert isinstance(world.ask("INCR", "likes", at=leader), int)
         assert int(world.nodes[leader].groups[group].store.value(b"likes")) < 100
         world.nodes[leader].groups[group].node.core.transfer_leadership(ignorant)
         world.nodes[leader].groups[group].node.wake()
@@ -179,57 +179,57 @@ class TestSubSharded:
         outsider = next(name for name in world.names if name not in nodes)
         world.order(lambda old: changes.set_rule(old, self.RULE))
         for _ in range(80):
-            world.send_internal("INCR", "likes", at=outsider)
+            world.ask("INCR", "likes", at=outsider)
             rest(world, 0.02)
-        assert world.send_internal("INCR", "likes", at=outsider) < 40
-        assert world.send_internal("GET", "likes", at=outsider) == b"81"
+        assert world.ask("INCR", "likes", at=outsider) < 40
+        assert world.ask("GET", "likes", at=outsider) == b"81"
 
     @pytest.mark.slow
     def test_set_and_del_mean_all_of_it(self):
         world = World(shards=4)
         world.order(lambda old: changes.set_rule(old, self.RULE))
         rest(world, 0.1)
-        world.send_internal("INCR", "likes")
+        world.ask("INCR", "likes")
         rest(world, 0.1)
         for name in world.names * 4:
-            world.send_internal("INCR", "likes", at=name)
-        assert world.send_internal("MGET", "likes", "nobody") == [b"17", None]
-        assert world.send_internal("SET", "likes", 5) == "+OK"
-        assert world.send_internal("GET", "likes") == b"5"
-        assert world.send_internal("DECR", "likes") is not None
-        assert world.send_internal("MGET", "likes") == [b"4"]
-        assert world.send_internal("EXISTS", "likes", "nobody") == 1
-        assert world.send_internal("APPEND", "likes", "x").startswith("-BUSY this counter is kept in parts")
-        assert world.send_internal("DEL", "likes", "nobody") == 1
-        assert world.send_internal("GET", "likes") is None
+            world.ask("INCR", "likes", at=name)
+        assert world.ask("MGET", "likes", "nobody") == [b"17", None]
+        assert world.ask("SET", "likes", 5) == "+OK"
+        assert world.ask("GET", "likes") == b"5"
+        assert world.ask("DECR", "likes") is not None
+        assert world.ask("MGET", "likes") == [b"4"]
+        assert world.ask("EXISTS", "likes", "nobody") == 1
+        assert world.ask("APPEND", "likes", "x").startswith("-BUSY this counter is kept in parts")
+        assert world.ask("DEL", "likes", "nobody") == 1
+        assert world.ask("GET", "likes") is None
 
     @pytest.mark.slow
     @pytest.mark.parametrize("partitioning", [Partitioning(), Partitioning("range", ("g", "n", "t"))])
     def test_the_store_is_reported_as_if_it_were_one_key(self, partitioning):
         world = World(shards=4, partitioning=partitioning)
-        world.send_internal("MSET", "a", 1, "m", 2, "z", 3)
+        world.ask("MSET", "a", 1, "m", 2, "z", 3)
         world.order(lambda old: changes.set_rule(old, self.RULE))
         for at in range(60):
-            world.send_internal("INCR", "likes", at=world.names[at % 4])
+            world.ask("INCR", "likes", at=world.names[at % 4])
             rest(world, 0.005)
         names = list_sub_shard_names(world.nodes["n0"].maps.current.space, self.RULE)
         groups = [g for node in world.nodes.values() for g in node.groups.values() if g.group]
         assert sum(any(g.store.value(name) for g in groups) for name in names) == 8
         assert (
-            world.send_internal("DBSIZE"),
-            world.send_internal("COUNT", "a", "n"),
-            world.send_internal("COUNT", "a", "b"),
+            world.ask("DBSIZE"),
+            world.ask("COUNT", "a", "n"),
+            world.ask("COUNT", "a", "b"),
         ) == (4, 3, 1)
         assert (
-            world.send_internal("SUM"),
-            world.send_internal("SUM", "b", "n"),
-            world.send_internal("SUM", "m", ""),
+            world.ask("SUM"),
+            world.ask("SUM", "b", "n"),
+            world.ask("SUM", "m", ""),
         ) == (66, 62, 5)
-        assert world.send_internal("RANGE", "", "", "VALUES")[1] == [
+        assert world.ask("RANGE", "", "", "VALUES")[1] == [
             *(b"a", b"1", b"likes", b"60", b"m", b"2", b"z", b"3")
         ]
-        assert sorted(world.send_internal("KEYS", "*")) == [b"a", b"likes", b"m", b"z"]
-        assert world.send_internal("KEYS", "l*") == [b"likes"]
+        assert sorted(world.ask("KEYS", "*")) == [b"a", b"likes", b"m", b"z"]
+        assert world.ask("KEYS", "l*") == [b"likes"]
 
 
 FROM_100 = Scattered(b"order:", b"order:000100", 16)
@@ -238,7 +238,7 @@ FROM_100 = Scattered(b"order:", b"order:000100", 16)
 @pytest.fixture(scope="module")
 def orders():
     world = World(shards=4, partitioning=Partitioning("range", ("g", "n", "t")))
-    assert [world.send_internal("SET", f"order:{number:06}", number) for number in range(90)] == ["+OK"] * 90
+    assert [world.ask("SET", f"order:{number:06}", number) for number in range(90)] == ["+OK"] * 90
     ignorant = "n3" if world.nodes["n3"].leads_directory is False else "n2"
     let_go = hold_back(world, ignorant)
     world.order(lambda old: changes.set_rule(old, FROM_100))
@@ -248,7 +248,7 @@ def orders():
     world.wait(lambda: all(answer.results for answer in answers))
     assert [answer.results for answer in answers] == [["+OK"]] * 20
     for number in range(110, 200):
-        assert world.send_internal("SET", f"order:{number:06}", number, at=f"n{number % 4}") == "+OK"
+        assert world.ask("SET", f"order:{number:06}", number, at=f"n{number % 4}") == "+OK"
     return world
 
 
@@ -262,45 +262,43 @@ class TestScattered:
 
     def test_every_key_is_found_whoever_wrote_it(self, orders):
         keys = [f"order:{number:06}" for number in range(200)]
-        assert [orders.send_internal("GET", key, at="n2") for key in keys] == [
-            b"%d" % number for number in range(200)
-        ]
-        assert orders.send_internal("MGET", *keys) == [b"%d" % number for number in range(200)]
+        assert [orders.ask("GET", key, at="n2") for key in keys] == [b"%d" % number for number in range(200)]
+        assert orders.ask("MGET", *keys) == [b"%d" % number for number in range(200)]
 
     def test_commands_work_as_on_any_key(self, orders):
-        assert orders.send_internal("INCR", "order:000500") == 1
-        assert orders.send_internal("EXISTS", "order:000500", "order:000501") == 1
-        assert orders.send_internal("DEL", "order:000500") == 1
-        assert orders.send_internal("DEL", "order:000500") == 0
-        assert orders.send_internal("RPUSH", "order:000501", "a", "b") == 2
-        assert orders.send_internal("LRANGE", "order:000501", 0, -1) == [b"a", b"b"]
-        assert orders.send_internal("TYPE", "order:000501") == "+list"
-        assert orders.send_internal("DEL", "order:000501") == 1
+        assert orders.ask("INCR", "order:000500") == 1
+        assert orders.ask("EXISTS", "order:000500", "order:000501") == 1
+        assert orders.ask("DEL", "order:000500") == 1
+        assert orders.ask("DEL", "order:000500") == 0
+        assert orders.ask("RPUSH", "order:000501", "a", "b") == 2
+        assert orders.ask("LRANGE", "order:000501", 0, -1) == [b"a", b"b"]
+        assert orders.ask("TYPE", "order:000501") == "+list"
+        assert orders.ask("DEL", "order:000501") == 1
 
     def test_a_range_finds_them_in_order(self, orders):
         keys = [b"order:%06d" % number for number in range(200)]
         cursor, seen = b"0", []
         while not seen or cursor != b"0":
-            cursor, page = orders.send_internal("RANGE", "", "", "LIMIT", 30, "CURSOR", cursor)
+            cursor, page = orders.ask("RANGE", "", "", "LIMIT", 30, "CURSOR", cursor)
             assert len(page) <= 30
             seen += page
         assert seen == keys
-        assert orders.send_internal("RANGE", "order:000098", "order:000102", "VALUES")[1] == [
+        assert orders.ask("RANGE", "order:000098", "order:000102", "VALUES")[1] == [
             part for number in range(98, 102) for part in (b"order:%06d" % number, b"%d" % number)
         ]
 
     def test_they_are_counted_and_listed_under_their_own_names(self, orders):
         assert (
-            orders.send_internal("DBSIZE"),
-            orders.send_internal("COUNT"),
-            orders.send_internal("SUM"),
+            orders.ask("DBSIZE"),
+            orders.ask("COUNT"),
+            orders.ask("SUM"),
         ) == (200, 200, sum(range(200)))
-        assert orders.send_internal("COUNT", "order:000095", "order:000105") == 10
-        assert orders.send_internal("SUM", "order:000199", "order:1") == 199
-        assert orders.send_internal("COUNT", "0", "a") == 0
-        assert len(orders.send_internal("KEYS", "order:0001*")) == 100
+        assert orders.ask("COUNT", "order:000095", "order:000105") == 10
+        assert orders.ask("SUM", "order:000199", "order:1") == 199
+        assert orders.ask("COUNT", "0", "a") == 0
+        assert len(orders.ask("KEYS", "order:0001*")) == 100
         cursor, seen = b"0", []
         while not seen or cursor != b"0":
-            cursor, page = orders.send_internal("SCAN", cursor, "MATCH", "order:*5")
+            cursor, page = orders.ask("SCAN", cursor, "MATCH", "order:*5")
             seen += page
         assert sorted(seen) == [b"order:%06d" % number for number in range(5, 200, 10)]

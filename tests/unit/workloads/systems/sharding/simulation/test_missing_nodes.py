@@ -26,7 +26,7 @@ class Store:
         )
         for name in started:
             self.simulation.start(name)
-        self.record_outcome()
+        self.settle()
 
     def node(self, name):
         return self.simulation.machines[name].process.node
@@ -39,10 +39,10 @@ class Store:
                 return
         pytest.fail(f"still waiting after 10 s: {describe_unfinished_work(self.simulation)}")
 
-    def record_outcome(self):
+    def settle(self):
         self.wait(lambda: describe_unfinished_work(self.simulation) is None)
 
-    def send_internal(self, name, *words):
+    def ask(self, name, *words):
         spec, results = COMMANDS[words[0]], []
         slot = SimpleNamespace(resolve=lambda result, *_: results.append(result))
         self.simulation.submit(name, spec.kind, prepare(spec, [word.encode() for word in words], ""), slot)
@@ -57,10 +57,10 @@ class Store:
 
 def test_two_of_three_nodes_serve_and_the_third_joins_later():
     store = Store(started=("n1", "n2"))
-    assert store.send_internal("n1", "SET", "a", "1", "EX", "100") == "+OK"
+    assert store.ask("n1", "SET", "a", "1", "EX", "100") == "+OK"
     store.simulation.start("n3")
-    store.record_outcome()
-    assert store.send_internal("n3", "GET", "a") == b"1"
+    store.settle()
+    assert store.ask("n3", "GET", "a") == b"1"
 
 
 def test_a_node_without_a_majority_names_the_missing_nodes():
@@ -74,25 +74,25 @@ def test_a_node_without_a_majority_names_the_missing_nodes():
 
 def test_data_outlives_every_disk_and_new_groups_can_be_founded_afterwards():
     store = Store()
-    assert store.send_internal("n1", "SET", "a", "1") == "+OK"
+    assert store.ask("n1", "SET", "a", "1") == "+OK"
     for name in ("n1", "n2", "n3", "n1"):
         store.lose_disk(name)
         assert "lost its disk" in explain_not_ready(store.node(name))
-        store.record_outcome()
+        store.settle()
         ids = {member.node.member_id for member in store.node(name).groups.values()}
         assert ids == {f"{name}#{store.node(name).maps.current.replaced[name].version}"}
     leader = store.simulation.find_leader()
     split = changes.apply_order(leader.node.maps.current, MoveOrder("split", 1))
     leader.enter(leader.node.controller.change, split, lambda _: None)
     store.wait(lambda: len(store.simulation.observer.map.shards) == 3)
-    assert store.send_internal("n2", "GET", "a") == b"1"
+    assert store.ask("n2", "GET", "a") == b"1"
 
 
 def test_two_empty_nodes_do_not_outvote_the_one_with_the_data():
     store = Store()
     store.lose_disk("n1")
     store.lose_disk("n2")
-    assert store.send_internal("n1", "GET", "a").startswith("-")
+    assert store.ask("n1", "GET", "a").startswith("-")
     assert store.node("n1").groups == store.node("n2").groups == {}
     assert "needs a majority of n1, n2, n3" in explain_not_ready(store.node("n1"))
 
@@ -113,7 +113,7 @@ def test_the_map_keeps_its_old_encoding_until_every_node_is_upgraded():
     store.wait(lambda: "n2 runs an older version" in explain_not_ready(store.node("n3")))
     assert b"replacements" not in encode_map(store.simulation.observer.map)
     versions["n2"] = 1
-    store.record_outcome()
+    store.settle()
 
 
 @pytest.mark.parametrize("replaced_before", [False, True])
@@ -121,7 +121,7 @@ def test_a_disk_that_turns_up_again_learns_that_it_was_replaced(replaced_before)
     store = Store()
     if replaced_before:
         store.lose_disk("n3")
-        store.record_outcome()
+        store.settle()
     maps = store.node("n3").maps
     maps.adopt(encode_map(admit(maps.current, "n3", "replacement-other")))
     assert "n3 was retired" in store.simulation.violation
