@@ -23,7 +23,7 @@ from tests.support import ROOT
 
 OPERATOR = ROOT / "operator" / "faultlab_operator"
 CHAOS = ROOT / "chaos" / "faultlab_chaos"
-EARLIER_PATHS = ROOT / "workloads" / "faultlab" / "__init__.py"
+EARLIER_PATHS = ROOT / "workloads" / "faultlab" / "aliases.py"
 KNOW_A_SYSTEM = {
     "api/__init__.py": "goes on resolving the names that it has always exported",
 }
@@ -175,7 +175,7 @@ def test_a_small_protocol_is_a_folder_and_a_line_in_a_table() -> None:
         homes |= {package / "course" / part for part in ("experiments", "exercises", "sandbox")}
         modules = [path for path in package.rglob("*.py") if not homes & {*path.parents}]
         found = {str(path.relative_to(package)) for path in modules if named.search(path.read_text())}
-        assert found - {"load/drivers/__init__.py", "__init__.py"} == {"systems/__init__.py"}
+        assert found - {"load/drivers/__init__.py", "aliases.py"} == {"systems/__init__.py"}
 
 
 def test_the_operators_general_rooms_know_no_fault() -> None:

@@ -167,11 +167,11 @@ async def test_a_fault_that_one_node_lost_is_withheld_from_the_others_until_that
         agents.of["far"].fails = AgentError("gone")
         clock.elapsed_s += LEASE_S - 0.1
         leases.sync()
-        assert FAULT in leases.node("near").requested, "within the lease nothing is lost"
-        await leases.node("near").next_response
+        assert FAULT in leases.get_node("near").requested, "within the lease nothing is lost"
+        await leases.get_node("near").next_response
         clock.elapsed_s += 0.2
         leases.sync()
-        assert not await leases.settle(FAULT.id, [leases.node("near")], 5)
+        assert not await leases.settle(FAULT.id, [leases.get_node("near")], 5)
         assert agents.sent("near") == [other.id]
         clock.elapsed_s += 10 * LEASE_S
         leases.sync()
@@ -179,7 +179,7 @@ async def test_a_fault_that_one_node_lost_is_withheld_from_the_others_until_that
             "what is withheld is not lost"
         )
         agents.of["far"].fails = None
-        await leases.node("far").next_response
+        await leases.get_node("far").next_response
         assert agents.sent("far") == [FAULT.id]
         leases.sync()
         assert not await leases.settle(FAULT.id, leases.list_nodes(FAULT.id), 5)

@@ -62,8 +62,8 @@ async def test_a_dashboard_gets_the_full_state_again_after_a_restart(
     await news.publish()
     await news.publish()
     assert len(lab.hub.sent) == 1
-    restarted = msgspec.structs.replace(lab.hub.status("", ""), started_at_monotonic_ns=1)
-    monkeypatch.setattr(lab.hub, "status", lambda *_: restarted)
+    restarted = msgspec.structs.replace(lab.hub.get_status("", ""), started_at_monotonic_ns=1)
+    monkeypatch.setattr(lab.hub, "get_status", lambda *_: restarted)
     await news.publish()
     for sent in lab.hub.sent:
         (state,) = sent.changes

@@ -40,7 +40,7 @@ class FakeKube(CachedKube):
         super().__init__(cache)
         self.events: list[str] = []
 
-    async def version(self) -> str:
+    async def get_version(self) -> str:
         return "v1.34.4"
 
     async def validate(self, obj: Mapping[str, Any]) -> None:

@@ -359,7 +359,9 @@ async def test_a_load_that_fails_at_once_is_quoted_before_its_resource_has_caugh
     scenario = Scenario.parse(lab.cache.get(*key))
     load = lab.cache.get("LoadTest", NAMESPACE, get_load_name(scenario))
     load["status"] = {"phase": "Starting", "conditions": [{"type": "Ready", "message": "it is starting"}]}
-    status = msgspec.structs.replace(lab.hub.status("", "load"), phase="failed", message="the shape raised")
+    status = msgspec.structs.replace(
+        lab.hub.get_status("", "load"), phase="failed", message="the shape raised"
+    )
     assert observe_load(scenario, lab.cache, status).failed == "the shape raised"
 
 

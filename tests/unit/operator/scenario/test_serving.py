@@ -210,7 +210,7 @@ async def test_a_run_stops_at_a_member_that_is_ready_and_serves_nothing(
     skip_idle_time(asyncio.get_running_loop(), monkeypatch)
     lab = Lab(tmp_path)
     lab.hub.views = {f"demo-{index}": READY for index in range(3)}
-    get_status = lab.hub.status
+    get_status = lab.hub.get_status
 
     def add_outcomes(namespace: str, name: str) -> LoadStatus | None:
         status = get_status(namespace, name)
@@ -223,7 +223,7 @@ async def test_a_run_stops_at_a_member_that_is_ready_and_serves_nothing(
 
     monkeypatch.setattr("faultlab_operator.scenario.run.JudgeProcess", JudgeHere)
     monkeypatch.setattr("faultlab_operator.scenario.phases.RECOVERY_TIMEOUT_S", 0.5)
-    monkeypatch.setattr(lab.hub, "status", add_outcomes)
+    monkeypatch.setattr(lab.hub, "get_status", add_outcomes)
     monkeypatch.setattr(lab.hub, "refresh", refresh, raising=False)
     store = {"kind": "RaftCluster", "metadata": {"name": "demo"}, "spec": {"replicas": 3}}
     key = await lab.scenario(systems=[store], **faults)
