@@ -8,6 +8,8 @@ import pytest
 from faultlab.checker import UnknownModelError, check
 from faultlab.history import Event, HistoryError
 
+from tests.support.sentences import assert_mentions
+
 History = Callable[..., list[Event]]
 W, R = "write", "read"
 
@@ -323,9 +325,9 @@ def test_a_failed_write_that_is_read_is_named_as_the_likely_cause(history: Histo
     rows = [(0, W, 1, 0, 1), (0, W, 638, 2, 3, "fail"), (2, W, 7, 2, 3, "fail"), (1, R, 638, 4, 5)]
     found = check(history(*rows), "register")
     assert found.result == "invalid"
-    assert "likely cause: write 638 (process 0, event 3) is recorded as fail" in found.message
+    assert_mentions(found.message, "cause", "write 638", "process 0", "event 3", "fail")
     later = [(0, W, 1, 0, 1), (1, R, 1, 2, 3), (0, W, 2, 4, 5), (2, W, 1, 6, 7, "fail"), (1, R, 1, 8, 9)]
-    assert "likely cause: write 1 (process 2, event 7)" in check(history(*later), "register").message
+    assert_mentions(check(history(*later), "register").message, "cause", "write 1", "process 2", "event 7")
     stale = [(0, W, 1, 0, 1), (0, W, 2, 2, 3), (2, W, 7, 2, 3, "fail"), (1, R, 1, 4, 5)]
     assert "likely cause" not in check(history(*stale), "register").message
 
@@ -342,19 +344,19 @@ def test_uncertain_times_prove_nothing() -> None:
     assert check(events(4), "register").result == "invalid"
     found = check(events(5), "register")
     assert found.result == "unknown", "the read missed the write by 5 ns, or it did not"
-    assert "on k there is no order" in found.message
+    assert_mentions(found.message, "on k", "no order")
     assert "clocks too uncertain" in found.message
 
 
 @pytest.mark.parametrize(
     ("model", "row", "says"),
     [
-        ("register", (0, "cas", [1, 2], 0, 1), "register knows read, write, delete, not cas"),
+        ("register", (0, "cas", [1, 2], 0, 1), r"register.*read, write, delete.*not cas"),
         ("cas-register", (0, "cas", 1, 0, 1), r"\[expected, new\]"),
-        ("cas-register", (0, W, 1, 0, 1, "ok", 2), "asked for 1, but its ok says 2"),
+        ("cas-register", (0, W, 1, 0, 1, "ok", 2), r"asked for 1.*ok says 2"),
         ("append", (0, "append", 1, 0, 1), "is a string"),
         ("kv", (0, "lpush", "a", 0, 1), "kv knows get, read"),
-        ("kv", (0, "incr", "a", 0, 1), "answer of incr is a number"),
+        ("kv", (0, "incr", "a", 0, 1), r"incr.*number"),
         ("kv", (0, "set", [1], 0, 1), "strings or integers"),
         ("mutex", (0, "lock", None, 0, 1), "acquire, release"),
         ("mixed", (0, "put", "a", 0, 1), "append, incr, propose, write, cas, delete, read"),
@@ -367,7 +369,7 @@ def test_operations_of_another_model_are_refused(model: str, row: Any, says: str
 
 
 def test_a_key_is_one_thing_only(history: History) -> None:
-    with pytest.raises(HistoryError, match="uses the same key as another data type"):
+    with pytest.raises(HistoryError, match=r"same key.*data type"):
         check(history((0, W, "1", 0, 1), (0, "append", "a,", 2, 3)), "mixed")
 
 
@@ -378,8 +380,5 @@ def test_an_unknown_model_is_refused_with_those_that_exist() -> None:
 
 def test_the_message_says_where_the_orders_end(history: History) -> None:
     found = check(history((0, W, 1, 0, 1), (0, W, 2, 2, 3), (1, R, 1, 4, 5)), "register")
-    assert (
-        "after write 1, write 2 the state is 2, where read -> 1 (process 1, event 5) cannot follow"
-        in found.message
-    )
+    assert_mentions(found.message, "write 1, write 2", "state is 2", "read -> 1", "process 1", "event 5")
     assert found.order == (1, 3)

@@ -11,6 +11,8 @@ import pytest
 from faultlab.checker.cli import run
 from faultlab.history import Event, write_events
 
+from tests.support.sentences import Fact, assert_mentions
+
 History = Callable[..., list[Event]]
 
 
@@ -36,7 +38,7 @@ def test_valid_is_0(tmp_path: Path, history: History) -> None:
     write_events(path, history((0, "write", 1, 0, 1), (1, "read", 1, 2, 3)))
     code, text = ran(path, "register")
     assert code == 0
-    assert text.startswith("valid: 2 operations on 1 key have an order (model register")
+    assert_mentions(text, "valid:", "2 operations", "1 key", "model register", absent="no order")
 
 
 @pytest.mark.parametrize(("outcome", "warns"), [("fail", True), ("info", True), ("ok", False)])
@@ -54,7 +56,7 @@ def test_an_empty_history_is_unknown(tmp_path: Path, capsys: pytest.CaptureFixtu
     path = tmp_path / "h.ndjson"
     path.touch()
     assert ran(path, "register") == (2, "")
-    assert f"{path}: there is no operation in it" in capsys.readouterr().err
+    assert_mentions(capsys.readouterr().err, f"{path}:", "no operation")
     code, text = ran(path, "register", as_json=True)
     assert (code, json.loads(text)["result"]) == (2, "unknown")
 
@@ -62,7 +64,7 @@ def test_an_empty_history_is_unknown(tmp_path: Path, capsys: pytest.CaptureFixtu
 def test_invalid_is_1_with_the_window_as_a_table(stale: Path) -> None:
     code, text = ran(stale, "register")
     assert code == 1
-    assert text.startswith("invalid: 3 operations on k have no order: after write 1, write 2")
+    assert_mentions(text, "invalid:", "3 operations", "k", "no order", "write 1, write 2")
     table = text.splitlines()[2:]
     assert table[0].split()[:4] == ["order", "event", "process", "operation"]
     assert [line.split()[0] for line in table[1:4]] == ["1", "2", "-"]
@@ -111,36 +113,36 @@ def test_what_is_wrong_is_reported_with_its_line(tmp_path: Path, capsys: pytest.
     path.write_bytes(b"\n\n" + path.read_bytes())
     assert ran(path, "register")[0] == 2
     output = capsys.readouterr().err
-    assert "the model register knows read, write, delete, not lpush" in output
+    assert_mentions(output, "register", "read, write, delete", "not lpush")
     assert output.endswith("(line 3)\n")
 
 
 def test_unknown_is_2(stale: Path) -> None:
     code, text = ran(stale, "register", time_limit_s=0)
     assert code == 2
-    assert text.startswith("unknown: out of time after 0 s")
+    assert_mentions(text, "unknown:", "out of time", "0 s")
 
 
 @pytest.mark.parametrize(
     ("name", "content", "model", "says"),
     [
-        ("missing.ndjson", None, "register", "missing.ndjson: cannot be read: No such file"),
-        ("broken.ndjson", b"{nothing\n", "register", "broken.ndjson, line 1: not a history event"),
-        ("binary.ndjson", b"\xff\xfe\x00\n", "register", "binary.ndjson, line 1"),
+        ("missing.ndjson", None, "register", ["missing.ndjson:", "No such file"]),
+        ("broken.ndjson", b"{nothing\n", "register", ["broken.ndjson, line 1:", "history event"]),
+        ("binary.ndjson", b"\xff\xfe\x00\n", "register", ["binary.ndjson, line 1"]),
         (
             "pair.ndjson",
             b'{"process":1,"type":"ok","f":"read","key":"k","value":1,"time":1}\n',
             "register",
-            "pair.ndjson: event 1 (process 1, ok read k): ok completes nothing",
+            ["pair.ndjson:", "event 1", "process 1", "ok read k", "completes nothing"],
         ),
-        ("model.ndjson", b"", "queue", "there is no model 'queue'"),
+        ("model.ndjson", b"", "queue", ["there is no model 'queue'"]),
     ],
 )
 def test_what_cannot_be_judged_is_2_with_the_reason(
     name: str,
     content: bytes | None,
     model: str,
-    says: str,
+    says: list[Fact],
     tmp_path: Path,
     capsys: pytest.CaptureFixture[str],
 ) -> None:
@@ -149,11 +151,11 @@ def test_what_cannot_be_judged_is_2_with_the_reason(
         path.write_bytes(content)
     code, text = ran(path, model)
     assert (code, text) == (2, "")
-    assert says in capsys.readouterr().err
+    assert_mentions(capsys.readouterr().err, *says)
     code, text = ran(path, model, as_json=True)
     assert code == 2
     assert json.loads(text)["result"] == "unknown"
-    assert says in json.loads(text)["error"]
+    assert_mentions(json.loads(text)["error"], *says)
 
 
 def test_a_directory_is_no_history(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

@@ -9,6 +9,8 @@ import pytest
 from faultlab.checker import check
 from faultlab.history import Event
 
+from tests.support.sentences import assert_mentions
+
 History = Callable[..., list[Event]]
 
 
@@ -25,7 +27,7 @@ def test_out_of_time_is_unknown_and_says_so(history: History, monkeypatch: pytes
     started = time.monotonic()
     found = check(hopeless(history), "cas-register", time_limit_s=0.3)
     assert found.result == "unknown"
-    assert "out of time after 0.3 s, at k" in found.message
+    assert_mentions(found.message, "out of time", "0.3 s", "at k")
     assert time.monotonic() - started < 5
     assert found.window == ()
 
@@ -34,7 +36,7 @@ def test_out_of_time_is_unknown_and_says_so(history: History, monkeypatch: pytes
 def test_out_of_memory_is_unknown_and_says_so(history: History) -> None:
     found = check(hopeless(history), "cas-register", time_limit_s=60, memory_limit_mb=1)
     assert found.result == "unknown"
-    assert "out of memory: more than 1 MiB, at k" in found.message
+    assert_mentions(found.message, "out of memory", "1 MiB", "at k")
 
 
 @pytest.mark.slow

@@ -6,6 +6,8 @@ from faultlab.checker import check
 from faultlab.checker.cli import render
 from faultlab.history import Event, HistoryError
 
+from tests.support.sentences import assert_mentions
+
 
 def in_turn(script: str) -> list[Event]:
     """Operations that do not overlap, each written `PROCESS F [OUTCOME [ERROR]]`."""
@@ -51,8 +53,8 @@ def test_a_release_by_another_process_is_noted_by_mutex_and_refuted_with_owners(
     events = in_turn("0 acquire, 1 release, 2 acquire, 0 release")
     plain, owned = check(events, "mutex"), check(events, "owner-aware-mutex")
     assert (plain.result, owned.result) == ("valid", "invalid")
-    assert "process 1 released a lock that it had not acquired (event 3)" in plain.message
-    assert "held by process 0, where release (process 1, event 3)" in owned.message
+    assert_mentions(plain.message, "process 1", "released", "not acquired", "event 3")
+    assert_mentions(owned.message, "held by process 0", "release", "process 1", "event 3")
     assert "owner" not in check(in_turn("0 acquire, 0 release"), "mutex").message
 
 
@@ -71,5 +73,5 @@ def test_an_owner_may_continue_as_another_process_after_a_timeout(script: str, v
 
 def test_a_clash_after_many_sound_holds_is_named_and_shown() -> None:
     found = check(in_turn("0 acquire, 0 release, " * 50 + "1 acquire, 2 acquire"), "fenced-mutex")
-    assert "acquire (process 2, event 203) cannot follow" in found.message
+    assert_mentions(found.message, "acquire", "process 2", "event 203", "cannot follow")
     assert ["-", "203", "2"] in [line.split()[:3] for line in render(found).splitlines()]

@@ -1,6 +1,5 @@
 """A lesson's ending: what a file may say, and what the terminal shows."""
 
-import re
 from pathlib import Path
 
 import pytest
@@ -14,6 +13,7 @@ from faultlab_cli.learn.dialogue import Dialogue
 from faultlab_cli.library import SCENARIOS
 from faultlab_cli.main import app
 
+from tests.support.sentences import Fact, assert_mentions
 from tests.unit.workloads.course.course_example import written
 
 RELEASED = Path(__file__).with_name("released") / "stale-reads.toml"
@@ -84,32 +84,33 @@ def test_a_scenario_that_the_library_lacks_is_named_before_any_question(tmp_path
     file = tmp_path / "mine.toml"
     file.write_text(RELEASED.read_text() + ENDING.replace('"cap"', '"cap-rafts"'))
     result = CliRunner().invoke(app, ["learn", str(file)])
-    assert str(result.exception).startswith("mine.toml: ending.scenario: there is no scenario 'cap-rafts'")
+    assert_mentions(str(result.exception), "mine.toml: ending.scenario:", "'cap-rafts'")
     assert result.output == ""
 
 
 @pytest.mark.parametrize(
     ("old", "new", "message"),
     [
-        ("raft-vote", "raft-vot", "ending.exercise: 'raft-vot' is not a known exercise; did you mean"),
-        ("Two [/b] of them.", " ", "ending.task: it needs `ending.answer`"),
-        ("task = ", "# ", "ending.answer: it needs `ending.task`"),
-        ("node-0", "node-9", "ending.sandbox: there is no member"),
-        ("sandbox = {", 'sandbox_task = "Try." # {', "ending.sandbox_task: it needs"),
-        ('"cap"', '"cap; echo"', "ending.scenario:"),
-        ('"cap"', '"cap\\n"', "ending.scenario:"),
-        (', section = "section 2"', "", "`section`"),
-        ("https://", "http://", "ending.reading.url:"),
-        ("https://", "javascript://", "ending.reading.url:"),
-        ("example.org", "example.org@example.net", "ending.reading.url:"),
-        ("a#b", "a b", "ending.reading.url:"),
-        ("a#b", "a\\u001b[2J", "ending.reading.url:"),
+        ("raft-vote", "raft-vot", ["ending.exercise: 'raft-vot'", "did you mean"]),
+        ("Two [/b] of them.", " ", ["ending.task: it needs `ending.answer`"]),
+        ("task = ", "# ", ["ending.answer: it needs `ending.task`"]),
+        ("node-0", "node-9", ["ending.sandbox: there is no member"]),
+        ("sandbox = {", 'sandbox_task = "Try." # {', ["ending.sandbox_task: it needs"]),
+        ('"cap"', '"cap; echo"', ["ending.scenario:"]),
+        ('"cap"', '"cap\\n"', ["ending.scenario:"]),
+        (', section = "section 2"', "", ["`section`"]),
+        ("https://", "http://", ["ending.reading.url:"]),
+        ("https://", "javascript://", ["ending.reading.url:"]),
+        ("example.org", "example.org@example.net", ["ending.reading.url:"]),
+        ("a#b", "a b", ["ending.reading.url:"]),
+        ("a#b", "a\\u001b[2J", ["ending.reading.url:"]),
     ],
 )
-def test_a_wrong_ending_is_refused(tmp_path: Path, old: str, new: str, message: str) -> None:
+def test_a_wrong_ending_is_refused(tmp_path: Path, old: str, new: str, message: list[Fact]) -> None:
     assert old in ENDING
-    with pytest.raises(CourseError, match=f"^example.toml: .*{re.escape(message)}"):
+    with pytest.raises(CourseError, match=r"^example\.toml: ") as refused:
         catalogue.read(written(tmp_path, LAST_LINE, LAST_LINE + ENDING.replace(old, new)))
+    assert_mentions(str(refused.value), *message)
 
 
 def test_a_challenge_is_suggested_by_its_title(tmp_path: Path) -> None:

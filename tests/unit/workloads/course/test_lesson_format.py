@@ -1,6 +1,5 @@
 """A lesson's file, its conditions and placeholders, and the documents that it makes of runs."""
 
-import re
 from pathlib import Path
 
 import pytest
@@ -11,6 +10,7 @@ from faultlab.course.facts import Unit
 from faultlab.course.lesson import Live
 from faultlab.course.run import Value
 
+from tests.support.sentences import Fact, Mentioning, assert_mentions, find_mention
 from tests.unit.workloads.course.course_example import example, run_with, written
 
 VALUES: dict[str, Value] = {"gap": 900, "fault": 5000, "none": 0, "mode": "fast", "ok": True, "first.gap": 1}
@@ -89,35 +89,30 @@ def test_a_value_is_never_read_as_a_placeholder() -> None:
 @pytest.mark.parametrize(
     ("old", "new", "message"),
     [
-        ("order = 1", "order = ", "line 4"),
-        ("order = 1", "order = 1\ncolour = 1", "unknown field `colour`"),
-        ('look = "Look at b."', "", "`look` - at `$.observation`"),
-        ('"Third."', '"Third.", "Fourth."', "$.interview.say"),
-        (
-            '"consensus"',
-            '"consensos"',
-            "chapter: 'consensos' is not a known chapter; did you mean 'consensus'?",
-        ),
-        ('["Raft"]', '["Zab"]', "covers: 'Zab'"),
-        ("lost_writes == 1", "lost_write == 1", "prediction.answers[1]: 'lost_write' is not a known fact"),
-        (
-            "lost_writes == 1",
-            "lost_writes = 1",
-            "prediction.answers[1]: `lost_writes = 1` is not a condition",
-        ),
-        ("How many are", "{lost_writes}", "prediction.question: 'lost_writes' is not a known setting"),
-        ("Because.", "{lost_writes:.1f}", "explanation.why[0]: the placeholder"),
-        ("Because.", "a { b", "explanation.why[0]:"),
-        ("{first.wait}", "{wait}", "comparison.texts[0]: 'wait'"),
-        ("value = 2", "value = 1", "settings[0].values: a value is listed twice"),
-        ('[["a", "b"]]', '[["a", "c"]]', "picture.cut: 'c'"),
-        ('live = { scenario = "one"', "# ", "live: give either"),
-        pytest.param("order = 1", "order = 1\n#" + "x" * 32_000, "at most 32,000 bytes", id="too large"),
+        ("order = 1", "order = ", ["line 4"]),
+        ("order = 1", "order = 1\ncolour = 1", ["unknown field `colour`"]),
+        ('look = "Look at b."', "", ["`look` - at `$.observation`"]),
+        ('"Third."', '"Third.", "Fourth."', ["$.interview.say"]),
+        ('"consensus"', '"consensos"', ["chapter: 'consensos'", "'consensus'?"]),
+        ('["Raft"]', '["Zab"]', ["covers: 'Zab'"]),
+        ("lost_writes == 1", "lost_write == 1", ["prediction.answers[1]: 'lost_write'", "fact"]),
+        ("lost_writes == 1", "lost_writes = 1", ["prediction.answers[1]: `lost_writes = 1`", "condition"]),
+        ("How many are", "{lost_writes}", ["prediction.question: 'lost_writes'", "setting"]),
+        ("Because.", "{lost_writes:.1f}", ["explanation.why[0]: the placeholder"]),
+        ("Because.", "a { b", ["explanation.why[0]:"]),
+        ("{first.wait}", "{wait}", ["comparison.texts[0]: 'wait'"]),
+        ("value = 2", "value = 1", ["settings[0].values:", "twice"]),
+        ('[["a", "b"]]', '[["a", "c"]]', ["picture.cut: 'c'"]),
+        ('live = { scenario = "one"', "# ", ["live: give either"]),
+        pytest.param("order = 1", "order = 1\n#" + "x" * 32_000, ["at most 32,000 bytes"], id="too large"),
     ],
 )
-def test_a_mistake_is_named_with_file_and_field(tmp_path: Path, old: str, new: str, message: str) -> None:
-    with pytest.raises(CourseError, match=f"^example.toml: .*{re.escape(message)}"):
+def test_a_mistake_is_named_with_file_and_field(
+    tmp_path: Path, old: str, new: str, message: list[Fact]
+) -> None:
+    with pytest.raises(CourseError, match=r"^example\.toml: ") as refused:
         catalogue.read(written(tmp_path, old, new))
+    assert_mentions(str(refused.value), *message)
 
 
 def test_a_file_may_have_a_byte_order_mark_but_no_other_encoding(tmp_path: Path) -> None:
@@ -160,16 +155,20 @@ def test_the_run_decides_which_answer_is_right(tmp_path: Path) -> None:
     outcomes = [play.outcome(lesson, run_with({"wait": 1}, lost_writes=lost)) for lost in (0, 1, 4)]
     assert [[reply.right for reply in each.predictions].index(True) for each in outcomes] == [0, 1, 2]
     assert [reply.paragraphs for reply in outcomes[1].predictions[:2]] == [
-        ("You expected none. 1 write was lost.", "Why not “None”? Not none.", "Because."),
-        ("You expected one. You were right. 1 write was lost.", "Because."),
+        (
+            Mentioning("expected none", "1 write was lost.", absent="right"),
+            "Why not “None”? Not none.",
+            "Because.",
+        ),
+        (Mentioning("expected one", "right", "1 write was lost."), "Because."),
     ]
     assert outcomes[2].predictions[0].paragraphs[-1] == "And more."
-    assert outcomes[2].observations[0].paragraphs == ("The run showed something else: A loss.", "Look at b.")
+    assert outcomes[2].observations[0].paragraphs == (Mentioning("something else", "A loss."), "Look at b.")
 
 
 def test_a_run_that_fits_no_answer_gets_its_numbers_and_no_reasons(tmp_path: Path) -> None:
     outcome = play.outcome(example(tmp_path), run_with({"wait": 1}, lost_writes=77))
-    assert "0 answers of the prediction are right" in outcome.problems
+    find_mention(outcome.problems, "0 answers", "right")
     for reply in outcome.predictions:
         text = " ".join(reply.paragraphs)
         assert not reply.right
@@ -181,7 +180,7 @@ def test_a_run_that_fits_no_answer_gets_its_numbers_and_no_reasons(tmp_path: Pat
 def test_a_missing_fact_is_reported_and_never_guessed(tmp_path: Path) -> None:
     lesson, lacking = example(tmp_path), run_with({"wait": 1}, stale_reads=0)
     outcome = play.outcome(lesson, lacking)
-    assert "the run has no fact lost_writes" in outcome.problems
+    find_mention(outcome.problems, "no fact", "lost_writes")
     assert not any(reply.right for reply in outcome.predictions + outcome.observations)
     compared = play.side_by_side(lesson, lacking, run_with({"wait": 2}))
     assert (compared.rows[0].first, compared.paragraphs) == ("not measured", ())

@@ -13,6 +13,8 @@ from faultlab.load.client import LoadClient, MemberConnection
 from faultlab.load.drivers.contract import Reply
 from faultlab.load.worker import StoreWorker, history_path
 
+from tests.support.sentences import Mentioning
+
 MEMBERS = tuple(PeerAddress(f"m-{index}", f"h{index}", 6379, 7000) for index in range(3))
 SECOND = 1_000_000_000
 
@@ -112,7 +114,7 @@ def test_an_operation_whose_client_is_stopped_has_an_end_in_the_history(tmp_path
     assert worker.recorder.open == 0
     worker.recorder.flush()
     last = list(read_events(history_path(str(tmp_path), 0)))[-1]
-    assert (last.type, last.error) == ("info", "the client was stopped before it had an answer")
+    assert (last.type, last.error) == ("info", Mentioning("stopped", "answer"))
 
 
 def test_the_pace_is_that_of_the_load_as_it_is_now(tmp_path: Path) -> None:

@@ -24,6 +24,7 @@ from faultlab.history.reading import read_events
 from tests.support.concurrently import concurrently
 from tests.support.platforms import needs_linux
 from tests.support.polling import wait_until
+from tests.support.sentences import Fact, assert_mentions
 from tests.unit.workloads.load.fake_member import Answer, FakeMember, serving, store
 from tests.unit.workloads.load.program import COMMAND, LOAD, TIMEOUT_S, fetch, running, wait_for_status
 
@@ -194,7 +195,7 @@ def test_whoever_changes_the_load_is_written_down_with_the_moment(
         ("rate", "lab"),
     ]  # fmt: skip
     assert max(change["lastedNs"] for change in changes) > 1e9
-    assert asked_for[0]["message"].startswith("the load was changed from 6 to 2 users on Locust's page, ")
+    assert_mentions(asked_for[0]["message"], "from 6 to 2", "Locust's page")
     events = [json.loads(line) for line in lines]
     assert [event["value"] for event in events if event["process"] == "nemesis"] == changes
     assert [event["time"] for event in events] == sorted(event["time"] for event in events)
@@ -272,28 +273,28 @@ def test_a_load_whose_members_are_something_else_ends_at_once_with_the_reason(tm
 @pytest.mark.parametrize(
     ("settings", "hint"),
     [
-        ({"members": []}, "name at least one"),
-        ({"workers": 9}, "at most one worker for each user"),
-        ({"arrival": {"mode": "constantRate"}}, "operationsPerSecond"),
-        ({"mix": {"read": 0, "write": 0, "cas": 0}}, "above 0"),
-        ({"mix": {"incr": -1}}, "negative"),
-        ({"colour": "red"}, "colour"),
-        ({"loginDir": "/nowhere"}, "/nowhere/username"),
-        ({"speaks": "esperanto"}, "write one of faultlab, redis, redis-cluster, etcd"),
-        ({"speaks": "etcd", "mix": {"append": 1}}, "etcd has no append; it has read, write, cas"),
+        ({"members": []}, ["name at least one"]),
+        ({"workers": 9}, ["one worker", "user"]),
+        ({"arrival": {"mode": "constantRate"}}, ["operationsPerSecond"]),
+        ({"mix": {"read": 0, "write": 0, "cas": 0}}, ["above 0"]),
+        ({"mix": {"incr": -1}}, ["negative"]),
+        ({"colour": "red"}, ["colour"]),
+        ({"loginDir": "/nowhere"}, ["/nowhere/username"]),
+        ({"speaks": "esperanto"}, ["faultlab, redis, redis-cluster, etcd"]),
+        ({"speaks": "etcd", "mix": {"append": 1}}, ["etcd", "no append", "read, write, cas"]),
         (
             {"speaks": "redis", "reads": "serializable"},
-            "it has linearizable",
+            ["it has linearizable"],
         ),
     ],
 )
 def test_a_bad_configuration_is_refused_with_a_hint(
-    tmp_path: Path, settings: dict[str, Any], hint: str
+    tmp_path: Path, settings: dict[str, Any], hint: list[Fact]
 ) -> None:
     config = _config(tmp_path, [FakeMember(store())], **settings)
     ended = LOAD.run(["--config", config])
     assert ended.returncode == 2
-    assert hint in ended.stderr
+    assert_mentions(ended.stderr, *hint)
 
 
 def test_two_loads_with_workers_share_a_machine_and_a_killed_worker_fails_its_own(

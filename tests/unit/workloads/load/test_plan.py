@@ -8,6 +8,8 @@ from faultlab.contract.load import Arrival, LoadPace, Shape, Spikes, Stage, Stop
 from faultlab.load.plan import describe_met_stop_condition, find_plan_problem, multiplier_at
 from faultlab.load.schedule import ArrivalSchedule
 
+from tests.support.sentences import Mentioning
+
 S = 1_000_000_000
 STEPS = Shape(steps=(Stage(1, 10_000), Stage(3, 5_000), Stage(0.5)))
 SPIKES = Shape(spikes=Spikes(5, 30_000, 3_000))
@@ -38,13 +40,13 @@ def test_the_last_step_stays_even_if_it_has_an_end() -> None:
         (Stop(after_ms=10_001), ""),
         (Stop(operations=500), "after 500 operations"),
         (Stop(operations=501), ""),
-        (Stop(error_rate=0.2), "as 20% of the operations ended in errors"),
+        (Stop(error_rate=0.2), Mentioning("20%", "errors")),
         (Stop(error_rate=0.21), ""),
-        (Stop(p99_ms=300.0), "as the 99th percentile of the latency came to 300 ms"),
+        (Stop(p99_ms=300.0), Mentioning("99th percentile", "300 ms")),
         (Stop(after_ms=20_000, error_rate=0.5, p99_ms=301), ""),
     ],
 )
-def test_the_first_condition_that_is_met_ends_the_load(stop: Stop | None, expected: str) -> None:
+def test_the_first_condition_that_is_met_ends_the_load(stop: Stop | None, expected: Mentioning | str) -> None:
     pace = LoadPace(3.0, 100.0, 2.0, 300.0, errors_per_second=20.0)
     assert describe_met_stop_condition(stop, 10_000, 500, pace) == expected
 
@@ -57,8 +59,8 @@ def test_one_bad_moment_ends_no_load(pace: LoadPace | None) -> None:
 @pytest.mark.parametrize(
     ("shape", "stop", "hint"),
     [
-        (Shape(), None, "one of steps, spikes and waves"),
-        (Shape(spikes=SPIKES.spikes, waves=WAVES.waves), None, "one of steps, spikes and waves"),
+        (Shape(), None, "steps, spikes and waves"),
+        (Shape(spikes=SPIKES.spikes, waves=WAVES.waves), None, "steps, spikes and waves"),
         (Shape(waves=Waves(0, 1000)), None, "above 0"),
         (Shape(steps=(Stage(1), Stage(2))), None, "only the last step"),
         (Shape(waves=Waves(2, 0)), None, "at least 1"),

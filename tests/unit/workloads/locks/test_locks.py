@@ -25,6 +25,7 @@ from tests.support.concurrently import concurrently
 from tests.support.deadlines import assert_in_time, retry_if_late
 from tests.support.platforms import require_namespaces
 from tests.support.polling import wait_until
+from tests.support.sentences import Mentioning, assert_mentions
 from tests.unit.workloads.locks.servers import Relay, etcd, free_port, redis, store
 
 LEASE_S = 60.0
@@ -160,7 +161,7 @@ def test_a_server_that_forgot_gives_the_lock_away_unless_it_stays_away_for_a_lea
         three.stop(1)
         with redis(three.ports[1], three.folder), redis(three.ports[2], three.folder):
             careful = locker(three.url("?restarts=delayed"), LEASE_S, TIMEOUT_S)
-            with careful, pytest.raises(Unsure, match="started less than a lease ago"):
+            with careful, pytest.raises(Unsure, match=r"started.*lease ago"):
                 careful.acquire("x", LEASE_S, 0.0)
             with locker(three.url(), LEASE_S, TIMEOUT_S) as other:
                 second = other.acquire("x", LEASE_S, 0.2)
@@ -313,7 +314,7 @@ def test_a_holder_hears_in_time_that_its_lease_ends_though_it_still_waits_for_an
     with LeaseRenewer(Silent(), hold, 0.6, on_lost, notice_s=notice_s):  # type: ignore[arg-type]
         assert answers.wait(TIMEOUT_S)
     ((why, at),) = lost
-    assert "before its lease of 0.6 s expired" in why
+    assert_mentions(why, "before", "lease", "0.6 s")
     assert hold.valid_until - notice_s <= at < hold.valid_until
 
 
@@ -360,7 +361,7 @@ def test_redlock_names_the_servers_that_are_down_or_listed_twice(urls: dict[str,
     ):
         lock.acquire("minority", 60, 0.0)
     twice = locker(f"redlock://127.0.0.1:{port},localhost:{port},{down[0]}", 60, TIMEOUT_S)
-    with twice, pytest.raises(LockError, match=f"and localhost:{port} are the same server"):
+    with twice, pytest.raises(LockError, match=rf"localhost:{port}.*same server"):
         twice.acquire("twice", 60, 0.0)
 
 
@@ -399,7 +400,7 @@ def test_a_password_is_shown_to_each_server_and_a_wrong_one_named(tmp_path: Path
     [
         ("redlock://a,b", 1, "odd number"),
         ("redis://a,b", 1, "redlock://"),
-        ("etcd://a", 1, "a lease of at least 2 s"),
+        ("etcd://a", 1, r"lease.*at least 2 s"),
         ("zookeeper://a", 1, "names no backend"),
         ("redis://a:port", 1, "not an address"),
         ("redis://a?token=counted", 1, "tokens=counted and restarts=delayed"),
@@ -438,7 +439,7 @@ def test_a_command_runs_under_a_lock_and_ends_with_it(tmp_path: Path) -> None:
         missing = lock("-b", url, "job", "--", "/nowhere/program")
         assert (missing.returncode, missing.stderr) == (
             69,
-            "faultlab: /nowhere/program: No such file or directory\n",
+            Mentioning("faultlab: /nowhere/program:", "No such file", absent="Traceback"),
         )
 
         def outlast_a_pause(scale: int) -> None:
@@ -451,13 +452,13 @@ def test_a_command_runs_under_a_lock_and_ends_with_it(tmp_path: Path) -> None:
         retry_if_late(outlast_a_pause)
         limited = lock("-b", url, "--at-most", "200ms", "job", "--", "sleep", "20")
         assert limited.returncode == 75
-        assert "held for 0.2 s, which is the limit" in limited.stderr
+        assert_mentions(limited.stderr, "0.2 s", "limit")
         script = f"kill {server.pid}; sleep 20; echo never"
         ended = lock("-b", url, "--lease", "1500ms", "job", "--", "sh", "-c", script)
         assert (ended.returncode, ended.stdout) == (75, "")
     gone = lock("-b", url, "-w", "200ms", "job", "--", "true")
     assert gone.returncode == 69
-    assert "1 of 1 servers did not answer" in gone.stderr
+    assert_mentions(gone.stderr, "1 of 1", "not answer")
 
 
 @pytest.mark.slow

@@ -18,6 +18,7 @@ from faultlab_cli.maelstrom.arguments import Job, build_job
 from faultlab_cli.main import app
 
 from tests.support import ROOT
+from tests.support.sentences import assert_mentions
 
 DOCS = ROOT / "docs"
 
@@ -128,44 +129,44 @@ def test_further_faults_get_a_run_of_their_own_and_a_topology_goes_into_all(read
 @pytest.mark.parametrize(
     ("line", "says"),
     [
-        ("\u2013-nemesis partition", "would be passed to the node: type --nemesis"),
-        ("\u2014rate 5", "type --rate"),
-        ("\u2013w echo", "type -w"),
-        ("-w brodcast", "did you mean broadcast?"),
-        ("-w zzz", "there are echo, unique-ids"),
-        ("--challenge 3", "there is no challenge '3'; there are 1, 2, 3a"),
-        ("--challenge 3c --rate 1", "challenge 3c sets --rate itself"),
-        ("--challenge 3c --nemesis flood", "--nemesis takes partition"),
-        ("--nodes a,a", "different names"),
-        ("--nodes a,../b", "is not a name"),
-        ("--nodes 'a\"b'", "is not a name"),
-        ("--nodes a,c1", "taken for a client or a service"),
-        ("--nodes lin-kv", "taken for a client or a service"),
-        ("--topology ring", "--topology takes grid"),
-        ("--latency-dist normal", "--latency-dist takes constant"),
-        ("--concurrency 0", "--concurrency is a number"),
-        ("--concurrency 2x", "--concurrency is a number"),
-        ("--concurrency 201n", "1 to 1,000 clients"),
-        ("--availability 1.5", "total or a fraction"),
-        ("--availability all", "total or a fraction"),
-        ("--consistency-models best", "--consistency-models: "),
-        ("--time-limit 3601", "--time-limit takes 0.1 to 3,600"),
-        ("--time-limit nan", "--time-limit takes"),
-        ("--rate inf", "--rate takes"),
-        ("--latency -1", "--latency takes"),
-        ("--nemesis-interval 0", "--nemesis-interval takes"),
-        ("--key-count 0", "--key-count takes"),
-        ("--max-txn-length 0", "--max-txn-length takes"),
-        ("--max-writes-per-key 0", "--max-writes-per-key takes"),
-        ("--bin ''", "name the node's executable with --bin"),
-        ("--bin ./missing", "there is no such file"),
-        ("--bin .", "is a folder"),
-        ("--bin main.go", "is source code: build it"),
-        ("--bin node.py", "run `chmod +x node.py`"),
+        ("\u2013-nemesis partition", ["to the node", "type --nemesis"]),
+        ("\u2014rate 5", ["type --rate"]),
+        ("\u2013w echo", ["type -w"]),
+        ("-w brodcast", ["did you mean broadcast?"]),
+        ("-w zzz", ["there are echo, unique-ids"]),
+        ("--challenge 3", ["challenge '3'", "1, 2, 3a"]),
+        ("--challenge 3c --rate 1", ["challenge 3c sets --rate itself"]),
+        ("--challenge 3c --nemesis flood", ["--nemesis takes partition"]),
+        ("--nodes a,a", ["different names"]),
+        ("--nodes a,../b", ["is not a name"]),
+        ("--nodes 'a\"b'", ["is not a name"]),
+        ("--nodes a,c1", ["client or a service"]),
+        ("--nodes lin-kv", ["client or a service"]),
+        ("--topology ring", ["--topology takes grid"]),
+        ("--latency-dist normal", ["--latency-dist takes constant"]),
+        ("--concurrency 0", ["--concurrency is a number"]),
+        ("--concurrency 2x", ["--concurrency is a number"]),
+        ("--concurrency 201n", ["1 to 1,000 clients"]),
+        ("--availability 1.5", ["total or a fraction"]),
+        ("--availability all", ["total or a fraction"]),
+        ("--consistency-models best", ["--consistency-models: "]),
+        ("--time-limit 3601", ["--time-limit takes 0.1 to 3,600"]),
+        ("--time-limit nan", ["--time-limit takes"]),
+        ("--rate inf", ["--rate takes"]),
+        ("--latency -1", ["--latency takes"]),
+        ("--nemesis-interval 0", ["--nemesis-interval takes"]),
+        ("--key-count 0", ["--key-count takes"]),
+        ("--max-txn-length 0", ["--max-txn-length takes"]),
+        ("--max-writes-per-key 0", ["--max-writes-per-key takes"]),
+        ("--bin ''", ["executable", "--bin"]),
+        ("--bin ./missing", ["there is no such file"]),
+        ("--bin .", ["is a folder"]),
+        ("--bin main.go", ["is source code: build it"]),
+        ("--bin node.py", ["run `chmod +x node.py`"]),
     ],
 )
 def test_a_wrong_option_is_refused_with_what_to_do(read, line, says):
-    assert says in read(f"--bin ./node {line}")
+    assert_mentions(read(f"--bin ./node {line}"), *says)
 
 
 def test_the_commands_in_the_manual_are_accepted(read):

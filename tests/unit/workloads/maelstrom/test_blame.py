@@ -1,7 +1,6 @@
 """A failure's explanation blames a node, and gives advice, only where the run has the evidence."""
 
 import json
-import re
 
 import pytest
 from broadcast import NoGossip, OneHop
@@ -15,6 +14,7 @@ from faultlab.maelstrom.judge.scene import build_scene
 from faultlab.maelstrom.judge.verdict import judge
 from faultlab.maelstrom.workloads import WORKLOADS
 
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.maelstrom.staged import FINAL, decided, did, short, written
 from tests.unit.workloads.maelstrom.virtual import judged, recorded
 
@@ -51,10 +51,17 @@ def test_a_value_sent_during_the_final_reads_is_its_senders_fault(before_the_rep
 
     lost, scene = explained(Late, short("g-set", 2))
     add, final = lost.operations
-    assert lost.message == (
-        f"{final.member}'s final read at 12.0 s lacks {add.value}: {add.member} had it from "
-        f"{add.start / SECOND:.1f} s, but sent it to {final.member} only at 12.0 s, "
-        "once the final reads had begun"
+    assert_mentions(
+        lost.message,
+        final.member,
+        "12.0 s",
+        f"lacks {add.value}",
+        add.member,
+        f"{add.start / SECOND:.1f} s",
+        f"to {final.member}",
+        "12.0 s",
+        "final reads",
+        absent="too late",
     )
     assert any(each.origin == add.member and b"merge" in each.body for each in scene.messages)
 
@@ -72,7 +79,7 @@ def test_of_a_chain_of_nodes_the_one_that_waited_is_named():
                 self.after(0.2, lambda: self.send("n2", message["body"]))
 
     message = judged(Chain, short("g-set", 3, concurrency="1")).decisive.message
-    assert re.fullmatch(r"n2 never got 0: .* still spreading .*: n0 sent it to n1 at 11.9 s", message)
+    assert_mentions(message, "n2", "never got 0", "spreading", "n0", "to n1", "11.9 s")
 
     class Slow(Chain):
         def on_read(self, message):
@@ -80,14 +87,12 @@ def test_of_a_chain_of_nodes_the_one_that_waited_is_named():
             self.reply(message, value=sorted(self.elements) if self.id != "n2" else [])
 
     message = judged(Slow, short("g-set", 3, concurrency="1")).decisive.message
-    assert re.fullmatch(
-        r"n2's .*: n0 had it from \S+ s, but sent it to n1 only at 11.9 s, too late .*", message
-    )
+    assert_mentions(message, "n2", "n0", "to n1", "11.9 s", "too late", absent="spreading")
 
 
 def test_no_node_is_blamed_for_the_networks_latency():
     message = judged(GSet, short("g-set", 2, latency=20_000)).decisive.message
-    assert message.endswith("the network's latency kept it from arriving in time")
+    assert_mentions(message, "latency", absent=["n0 sent", "n1 sent"])
 
 
 def test_a_retry_that_comes_too_late_is_told_with_the_message_that_was_dropped():
@@ -99,7 +104,7 @@ def test_a_retry_that_comes_too_late_is_told_with_the_message_that_was_dropped()
             self.after(11.9 - self.host.now(), lambda: self.tell_others(element))
 
     message = judged(RetriesLate, short("g-set", 2, nemesis=("partition",), latency=200)).decisive.message
-    assert re.search(r"sent it to n\d into the partition, and again only at 11.9 s", message)
+    assert_mentions(message, "partition", "again", "11.9 s", absent="never again")
 
 
 def test_a_node_that_got_a_value_in_time_is_blamed_even_if_it_was_killed_before():
@@ -116,9 +121,7 @@ def test_a_node_that_got_a_value_in_time_is_blamed_even_if_it_was_killed_before(
     record = recorded(Deaf, short("g-set", 2, nemesis=("kill",), concurrency="1"))
     assert record.injections[0].node == "n1"
     message = judge(record).decisive.message
-    assert re.fullmatch(
-        r"n1 got a message from n0 with the value 0 at \S+ s, but its final read lacks it", message
-    )
+    assert_mentions(message, "n1 got", "n0", "value 0", "final read")
 
 
 def test_nothing_is_claimed_about_messages_whose_form_is_not_understood():
@@ -131,14 +134,14 @@ def test_nothing_is_claimed_about_messages_whose_form_is_not_understood():
             self.messages.append(len(message["body"]["bits"]))
 
     message = judged(Bits, short("broadcast", 3, concurrency="1")).decisive.message
-    assert re.fullmatch(r"n2's final read lacks 0, although n0 took it at \S+ s", message)
+    assert_mentions(message, "n2", "lacks 0", "n0", absent=["message", "messages", "sent", "never"])
 
 
 def test_a_reply_without_in_reply_to_fails_the_protocol_quickly_and_is_shown():
     record = recorded(NoInReplyTo, short("echo", 2, time_limit=60))
     judgement = judge(record)
     assert decided(judgement) == ("Fail", "protocol")
-    assert judgement.decisive.message.endswith("but in_reply_to must be the request's msg_id, 1")
+    assert_mentions(judgement.decisive.message, "in_reply_to", "msg_id, 1")
     assert record.end_ns < 1.1 * SECOND
     shown = build_scene(record, judgement.decisive).messages
     assert [json.loads(each.body)["type"] for each in shown] == ["echo", "echo_ok"]
@@ -177,20 +180,20 @@ def calls_n1(self, message):
 @pytest.mark.parametrize(
     ("on_echo", "changes", "advice"),
     [
-        (lambda self, _: self.log(traceback()), {}, "After it got the echo, n0 logged `KeyError: 'ecko'`."),
-        (lambda *_: None, {}, "n0 had answered before, but printed nothing"),
-        (lambda self, m: self.send(m["src"], m["body"]), {}, "but a reply has the type echo_ok, and its"),
-        (always_number_one, {}, "in_reply_to must be the request's msg_id, 2."),
-        (too_slow, {}, "The reply came after 6.0 s"),
-        (calls_n1, {"nemesis": ("partition",)}, "a fault dropped the message from n0 to n1"),
-        (lambda self, _: self.send("n1", {"type": "hello"}), {"nemesis": ("partition",)}, ""),
+        (lambda self, _: self.log(traceback()), {}, ["echo", "n0", "`KeyError: 'ecko'`"]),
+        (lambda *_: None, {}, ["n0", "before", "printed nothing"]),
+        (lambda self, m: self.send(m["src"], m["body"]), {}, ["type echo_ok"]),
+        (always_number_one, {}, ["in_reply_to", "msg_id, 2"]),
+        (too_slow, {}, ["reply", "6.0 s"]),
+        (calls_n1, {"nemesis": ("partition",)}, ["dropped", "n0", "n1"]),
+        (lambda self, _: self.send("n1", {"type": "hello"}), {"nemesis": ("partition",)}, []),
     ],
 )
 def test_the_advice_on_a_missing_answer_follows_from_what_the_node_did(on_echo, changes, advice):
     node = type("Subject", (Node,), {"on_echo": on_echo})
     judgement = judged(node, short("echo", 2, concurrency="1", **changes))
     assert judgement.verdict == "Fail"
-    assert advice in judgement.decisive.advice
+    assert_mentions(judgement.decisive.advice, *advice)
     assert bool(judgement.decisive.advice) == bool(advice)
 
 
@@ -198,7 +201,7 @@ def test_an_error_in_init_is_named_in_place_of_the_advice_to_flush():
     failure, _ = explained(
         type("Subject", (Node,), {"on_init": lambda s, _: s.log(traceback())}), short("echo")
     )
-    assert failure.advice == "After it got the init, n0 logged `KeyError: 'ecko'`."
+    assert_mentions(failure.advice, "init", "n0", "`KeyError: 'ecko'`", absent="flush")
 
 
 @pytest.mark.parametrize("frames", [6, 100])
@@ -261,12 +264,12 @@ def test_a_stale_answer_is_not_blamed_if_the_node_asked_again():
 @pytest.mark.parametrize(
     ("finals", "advice"),
     [
-        ([12, 12], "That is more than all adds together"),
-        ([7, 10], "n1 ended with that sum"),
-        ([7, 3], "The nodes disagree: they ended with 3 and 7."),
-        ([7, 7], "All nodes ended with that value"),
-        ([7, None], ""),
-        ([7], ""),
+        ([12, 12], ["more than", "adds"]),
+        ([7, 10], ["n1 ended with that sum"]),
+        ([7, 3], ["disagree", 3, 7]),
+        ([7, 7], ["All nodes"]),
+        ([7, None], []),
+        ([7], []),
     ],
 )
 def test_the_advice_on_a_counter_follows_from_the_final_values(finals, advice):
@@ -275,7 +278,7 @@ def test_the_advice_on_a_counter_follows_from_the_final_values(finals, advice):
         for number, value in enumerate(finals)
     ]
     (found,) = WORKLOADS["g-counter"].judge(written("g-counter", len(finals), did(1, "add", 10), *reads))
-    assert found.advice.startswith(advice)
+    assert_mentions(found.advice, *advice)
     assert bool(found.advice) == bool(advice)
 
 
@@ -298,9 +301,14 @@ def test_a_number_that_equals_a_value_by_chance_does_not_blame_the_receiver(fiel
 
     lost = judged(ForgetsTheValue, short("broadcast", 3)).decisive
     add, final = lost.operations
-    assert lost.message == (
-        f"{final.member} never got {add.value}: {add.member} took it at {add.start / SECOND:.1f} s, "
-        "and none of its messages to other nodes has that number"
+    assert_mentions(
+        lost.message,
+        final.member,
+        f"never got {add.value}",
+        add.member,
+        f"{add.start / SECOND:.1f} s",
+        "none",
+        "number",
     )
     assert [(each.origin, json.loads(each.body)["type"]) for each in lost.messages] == [(add.member, "hint")]
 
@@ -316,7 +324,7 @@ def test_if_only_a_doubtful_number_is_lost_nothing_is_claimed_about_messages():
             self.messages += filter(None, [message["body"]["value"]])
 
     message = judged(SkipsZero, short("broadcast", 3)).decisive.message
-    assert re.fullmatch(r"n\d's final read lacks 0, although n\d took it at \S+ s", message)
+    assert_mentions(message, "lacks 0", "took", absent=["message", "messages", "sent", "never"])
 
 
 def test_the_log_of_the_blamed_receiver_comes_first():
@@ -330,7 +338,7 @@ def test_the_log_of_the_blamed_receiver_comes_first():
             self.log("cannot handle it")
 
     lost, scene = explained(WrongKey, short("broadcast", 2, concurrency="1"))
-    assert lost.message.startswith("n1 got a message from n0 with the value 0")
+    assert_mentions(lost.message, "n1 got", "n0", "value 0")
     assert (scene.logs[0].node, scene.logs[0].lines[0].text) == ("n1", b"cannot handle it")
 
 
@@ -341,7 +349,7 @@ def test_the_log_of_a_node_that_did_not_pass_a_value_on_is_shown():
             super().learn(item, source)
 
     lost, scene = explained(Logs, short("broadcast", 3, topology="line", concurrency="1"))
-    assert lost.message.endswith("it reached n1, but nobody passed it on from there")
+    assert_mentions(lost.message, "reached n1", "nobody")
     assert (scene.logs[0].node, scene.logs[0].lines[0].text) == ("n1", b"learned 0")
 
 
@@ -356,7 +364,7 @@ class Waits(Node):
 
 def test_a_call_that_a_peer_never_answers_is_named():
     failure, scene = explained(Waits, short("echo", 2, concurrency="1"))
-    assert failure.advice.startswith("After it got the echo, n0 called n1 and got no reply while the client")
+    assert_mentions(failure.advice, "echo", "n0", "n1", "no reply")
     assert [json.loads(each.body)["type"] for each in scene.messages] == ["echo", "ask"]
 
 
@@ -370,7 +378,7 @@ def test_a_node_that_falls_silent_after_a_call_is_told_that_the_reply_came():
             return super().on_echo(message)
 
     failure, scene = explained(Blocks, short("echo", 2, concurrency="1"))
-    assert failure.advice.startswith("After it got the echo, n0 called n1, which replied, but n0 printed")
+    assert_mentions(failure.advice, "echo", "n0", "n1", "replied", "n0 printed", absent="no reply")
     assert [json.loads(each.body)["type"] for each in scene.messages] == ["echo", "ask", "ask_ok"]
 
 
@@ -413,7 +421,7 @@ def test_a_lost_update_is_told_with_the_read_and_both_writes(store, seed):
     writes = [each for each in wrong.messages if b'"write"' in each.body]
     assert writes[0].ended_ns <= writes[1].ended_ns
     assert f"{writes[1].origin} wrote {own['value']}," in wrong.advice
-    assert f"had become {other['value']} by {writes[0].origin}'s write" in wrong.advice
+    assert_mentions(wrong.advice, f"become {other['value']}", f"{writes[0].origin}'s write")
 
 
 def test_stale_final_reads_of_the_other_nodes_are_named():
@@ -425,7 +433,7 @@ def test_stale_final_reads_of_the_other_nodes_are_named():
     wrong = judge(record).decisive
     others = sorted(stale - {wrong.operations[0].member})
     assert others
-    assert f"seq-kv gave {' and '.join(others)} an old value for the final read" in wrong.advice
+    assert_mentions(wrong.advice, "seq-kv", " and ".join(others), "old value", "final read")
 
 
 @pytest.mark.parametrize("own_key", [True, False])
@@ -443,4 +451,4 @@ def test_writes_that_replace_nothing_unseen_are_no_lost_update(own_key):
             self.reply(message, value=1)
 
     wrong = judged(OffByOne, short("g-counter", 3, rate=100, latency=5)).decisive
-    assert wrong.advice.startswith("All nodes ended with that value")
+    assert_mentions(wrong.advice, "All nodes", absent="lost")

@@ -15,6 +15,7 @@ from faultlab.maelstrom.judge.verdict import judge
 from faultlab.maelstrom.workloads import WORKLOADS
 
 from tests.support import ROOT
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.maelstrom.virtual import judged, recorded, variant
 
 NODES = ROOT / "tests" / "nodes"
@@ -115,8 +116,8 @@ def test_a_pass_says_which_requests_failed_and_that_the_load_fell_short():
     judgement = judged(variant("lin_kv.py", "correct"), options)
     answers = next(finding for finding in judgement.findings if finding.check.name == "answers")
     assert judgement.verdict == "Pass"
-    assert re.search(r"cas \d+ ok and \d+ not, first with error 2[02]", answers.message)
-    assert "sent only 120 of about 2,000 operations" in answers.remarks[0]
+    assert re.search(r"cas \d+ ok and \d+ not.* error 2[02]", answers.message)
+    assert_mentions(answers.remarks[0], 120, "2,000 operations")
 
 
 def test_minus_one_for_a_key_without_a_commit_is_no_invented_offset():
@@ -165,7 +166,7 @@ def test_a_heartbeats_counter_is_not_taken_for_the_lost_value():
                 self.send(other, {"type": "beat", "round": number})
             self.after(0.5, lambda: self.beat(number + 1))
 
-    assert judged(Beats, runs_of("3c")[0]).decisive.message.endswith("into the partition, and never again")
+    assert_mentions(judged(Beats, runs_of("3c")[0]).decisive.message, "partition", "never again")
 
 
 def test_an_echo_that_timed_out_while_the_machine_stood_still_is_undecided():

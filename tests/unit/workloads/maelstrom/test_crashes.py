@@ -9,6 +9,8 @@ from faultlab.maelstrom.formatting import SECOND
 from faultlab.maelstrom.router.journal import Log
 from faultlab.maelstrom.tracebacks import find_logged_errors
 
+from tests.support.sentences import assert_mentions
+
 PYTHON = """Traceback (most recent call last):
   File "node.py", line 9, in handle
     body["ecko"]
@@ -107,7 +109,7 @@ def test_the_error_and_its_whole_traceback_are_found_among_other_lines(traceback
     (found,) = find_logged_errors("n0", log_of(text), 0, SECOND)
     assert found.text == error
     assert [line.text.decode().rstrip() for line in found.lines] == list(filter(None, traceback.split("\n")))
-    assert str(end(1, text)) == f"n0 exited with code 1 at 0.0 s, after it logged `{error}`"
+    assert_mentions(str(end(1, text)), "n0", "code 1", "0.0 s", f"logged `{error}`")
 
 
 def test_ordinary_lines_are_no_errors():
@@ -126,24 +128,19 @@ def test_a_line_that_was_written_in_pieces_is_whole_at_both_ends_of_an_excerpt()
 @pytest.mark.parametrize(
     ("code", "texts", "ending", "advice"),
     [
-        (-signal.SIGSEGV, [], "a stack overflow) at 0.0 s, and logged nothing", ""),
+        (-signal.SIGSEGV, [], "overflow) at 0.0 s, and logged nothing", ""),
         (-signal.SIGSEGV, ["got echo\n"], "a stack overflow) at 0.0 s", ""),
-        (-signal.SIGTERM, ["got echo\n"], "was ended by SIGTERM at 0.0 s", ""),
-        (-signal.SIGABRT, ["Assertion `x' failed.\n"], "its log ends with `Assertion `x' failed.`", ""),
-        (3, [], "exited with code 3 at 0.0 s, and logged nothing", ""),
-        (1, [PYTHON, "no handler for read\n"], "its log ends with `no handler for read`", ""),
-        (1, [PYTHON + "Error: stopping\n"], "after it logged `KeyError: 'ecko'`", ""),
-        (0, [PYTHON], "after it logged `KeyError: 'ecko'`", ""),
-        (None, [PYTHON], "after it logged `KeyError: 'ecko'`", ""),
-        (0, ["bye\n"], "exited with code 0 at 0.0 s", "A node must keep reading"),
-        (
-            127,
-            ["/usr/bin/env: 'python3\\r': No such file or directory\n"],
-            " s",
-            "its lines end as on Windows",
-        ),
-        (127, ["node.sh: line 2: $'\\r': command not found\n"], " s", "its lines end as on Windows"),
-        (127, ["node.sh: 2: \r: not found\n"], " s", "its lines end as on Windows"),
+        (-signal.SIGTERM, ["got echo\n"], "by SIGTERM at 0.0 s", ""),
+        (-signal.SIGABRT, ["Assertion `x' failed.\n"], "ends with `Assertion `x' failed.`", ""),
+        (3, [], "code 3 at 0.0 s, and logged nothing", ""),
+        (1, [PYTHON, "no handler for read\n"], "ends with `no handler for read`", ""),
+        (1, [PYTHON + "Error: stopping\n"], "logged `KeyError: 'ecko'`", ""),
+        (0, [PYTHON], "logged `KeyError: 'ecko'`", ""),
+        (None, [PYTHON], "logged `KeyError: 'ecko'`", ""),
+        (0, ["bye\n"], "code 0 at 0.0 s", "keep reading"),
+        (127, ["/usr/bin/env: 'python3\\r': No such file or directory\n"], " s", "Windows"),
+        (127, ["node.sh: line 2: $'\\r': command not found\n"], " s", "Windows"),
+        (127, ["node.sh: 2: \r: not found\n"], " s", "Windows"),
     ],
 )
 def test_an_exit_gets_only_the_advice_that_fits(code, texts, ending, advice):

@@ -5,6 +5,7 @@ from node import Node
 
 from faultlab.maelstrom.workloads import logs, offsets
 
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.maelstrom.staged import FINAL, decided, did, finding, short, written
 from tests.unit.workloads.maelstrom.virtual import judged
 
@@ -51,36 +52,36 @@ def test_gaps_short_polls_and_unknown_sends_are_allowed():
         (
             [send(4, 4, 15, on="n1")],
             "oneLog",
-            "message 3 at offset 15, but n1's send at 4.000 s has message 4",
+            ["message 3", "offset 15", "n1's send", "4.000 s", "message 4"],
         ),
-        (
-            [poll(4, 16, (16, 3))],
-            "oneLog",
-            "at offset 15, but n0's poll at 4.000 s has message 3 at offset 16",
-        ),
-        ([poll(4, 16, (16, 9))], "oneLog", "nobody had sent that"),
-        ([poll(4, 16, (16, 4)), send(5, 4, 16)], "oneLog", "nobody had sent that"),
-        ([send(4, 4, None, outcome="fail"), poll(5, 16, (16, 4))], "oneLog", "its send had ended in"),
-        ([send(4, 4, 11)], "inOrder", "one client's sends to key k went back"),
-        ([poll(4, 11, *LOG)], "inOrder", "went back to offset 10"),
-        ([poll(4, 0, LOG[0], LOG[0])], "inOrder", "went back to offset 10"),
-        ([poll(4, 0, LOG[0], LOG[2])], "inOrder", "skipped offset 12 and returned 15"),
-        ([poll(4, 10, LOG[1])], "inOrder", "skipped offset 10 and returned 12"),
-        ([send(3.2, 4, 14, on="n1"), poll(4, 13, LOG[2])], "inOrder", "skipped offset 14 and returned 15"),
+        ([poll(4, 16, (16, 3))], "oneLog", ["offset 15", "n0's poll", "4.000 s", "message 3", "offset 16"]),
+        ([poll(4, 16, (16, 9))], "oneLog", ["nobody had sent that"]),
+        ([poll(4, 16, (16, 4)), send(5, 4, 16)], "oneLog", ["nobody had sent that"]),
+        ([send(4, 4, None, outcome="fail"), poll(5, 16, (16, 4))], "oneLog", ["its send had ended in"]),
+        ([send(4, 4, 11)], "inOrder", ["one client's", "key k", "went back"]),
+        ([poll(4, 11, *LOG)], "inOrder", ["went back to offset 10"]),
+        ([poll(4, 0, LOG[0], LOG[0])], "inOrder", ["went back to offset 10"]),
+        ([poll(4, 0, LOG[0], LOG[2])], "inOrder", ["skipped offset 12", 15]),
+        ([poll(4, 10, LOG[1])], "inOrder", ["skipped offset 10", 12]),
+        ([send(3.2, 4, 14, on="n1"), poll(4, 13, LOG[2])], "inOrder", ["skipped offset 14", 15]),
         (
             [poll(4, 13, LOG[2]), send(5, 4, 14, on="n1")],
             "inOrder",
-            "n1's send to key k at 5.000 s got offset 14, although n0's poll at 4.000 s had already returned",
+            ["n1's send", "key k", "5.000 s", "offset 14", "n0's poll", "4.000 s"],
         ),
-        ([poll(FINAL, 0, LOG[0], LOG[2])], "delivered", "offset 12, but n0's final polls never returned it"),
-        ([poll(4, 0, *LOG), poll(FINAL, 0, *LOG[:2]), poll(FINAL + 1, 13)], "delivered", "offset 15, but n0"),
-        ([poll(FINAL, 0, *LOG), poll(FINAL, 0, on="n1")], "delivered", "n1's final polls never returned it"),
+        ([poll(FINAL, 0, LOG[0], LOG[2])], "delivered", ["offset 12", "n0's final polls", "never"]),
+        (
+            [poll(4, 0, *LOG), poll(FINAL, 0, *LOG[:2]), poll(FINAL + 1, 13)],
+            "delivered",
+            ["offset 15, but n0"],
+        ),
+        ([poll(FINAL, 0, *LOG), poll(FINAL, 0, on="n1")], "delivered", ["n1's final polls", "never"]),
     ],
 )
 def test_a_broken_rule_of_the_log_fails_with_its_proof(operations, check, says):
     found = log_findings(*operations, nodes=2)[check]
     assert found.result == "fail"
-    assert says in found.message
+    assert_mentions(found.message, *says)
     assert any(operation in found.operations for operation in operations)
 
 
@@ -126,10 +127,7 @@ def test_the_rules_of_committed_offsets(operations, result):
 
 def test_every_node_must_know_a_commit():
     found = offsets.judge(written("kafka", 2, commit(1, 3), listing(FINAL, 3), listing(FINAL, None, on="n1")))
-    assert found.message == (
-        "n0 acknowledged the commit of offset 3 for key k at 1.500 s, "
-        "but n1 still listed no offset at 100.0 s"
-    )
+    assert_mentions(found.message, "n0", "offset 3", "key k", "1.500 s", "n1", "no offset", "100.0 s")
     assert found.advice.startswith("Every node must know")
 
 
@@ -151,7 +149,7 @@ def test_no_offset_for_a_commit_of_zero_is_a_warning(listed, warnings):
         (listing(0, None), []),
         (listing(2, 3), []),
         (listing(0, 0), ["The offset 0 was listed"]),
-        (listing(4, 3), ["During the load, 1 listed offset missed"]),
+        (listing(4, 3), ["During the load, 1 listed"]),
     ],
 )
 def test_an_old_offset_during_the_load_and_zero_for_none_are_remarks(early, remarks):

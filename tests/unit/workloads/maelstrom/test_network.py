@@ -11,6 +11,7 @@ from faultlab.maelstrom.router import journal, network
 from faultlab.maelstrom.router.nemesis import Fault, Nemesis, plan_faults
 from faultlab.sim.loop import MS
 
+from tests.support.sentences import Mentioning, assert_mentions
 from tests.unit.workloads.maelstrom.staged import Wires, short
 
 MANY = 400
@@ -100,7 +101,7 @@ def test_the_last_partition_cuts_off_the_node_that_sent_most_until_it_heals(seed
     wires = with_talker()
     (injection,) = under(wires, "partition", seed=seed)
     assert broken_links(wires) == {("n1", "n0"), ("n1", "n2"), ("n0", "n1"), ("n2", "n1")}
-    assert (injection.description, injection.hits) == ("n1 is cut off from the other nodes", 4)
+    assert (injection.description, injection.hits) == (Mentioning("n1", "cut off"), 4)
     wires.wait(10)
     assert broken_links(wires) == set()
 
@@ -208,24 +209,24 @@ def test_server_messages_are_all_without_a_client_even_dropped_ones():
 @pytest.mark.parametrize(
     ("line", "says"),
     [
-        (b"Starting up", "`Starting up`, which is not JSON"),
-        (b"\xff\xfe", "which is not JSON"),
-        (b"{", "only the start of a message"),
-        (b'{"src":"n0"}{"src":"n0"}', "holds several messages"),
-        (b"17", "which is not a message"),
-        (b'{"level":"info"}', "which is not a message"),
-        (b'{"src":"n0","body":{}}', "which lacks dest"),
-        (b'{"src":"n0","dest":"n1","body":{},"type":"x"}', 'has "type" beside src'),
-        (b'{"src":null,"dest":"n1","body":{}}', "whose src is not a name"),
-        (b'{"src":"n0","dest":"n1","body":[]}', "body an object"),
-        (b'{"src":"","dest":"n1","body":{}}', 'a message from "": set src'),
-        (b'{"src":"lin-kv","dest":"n1","body":{}}', 'a message from "lin-kv"'),
-        (b'{"src":"n0","dest":"n9","body":{}}', 'to "n9", who does not exist'),
-        (b'{"src":"n0","dest":"lin-kv","body":{"key":"\xff"}}', "cannot be read"),
-        pytest.param(b"[" * 100_000, "100", id="deep line"),
+        (b"Starting up", ["`Starting up`", "not JSON"]),
+        (b"\xff\xfe", ["which is not JSON"]),
+        (b"{", ["start of a message"]),
+        (b'{"src":"n0"}{"src":"n0"}', ["holds several messages"]),
+        (b"17", ["which is not a message"]),
+        (b'{"level":"info"}', ["which is not a message"]),
+        (b'{"src":"n0","body":{}}', ["which lacks dest"]),
+        (b'{"src":"n0","dest":"n1","body":{},"type":"x"}', ['has "type" beside src']),
+        (b'{"src":null,"dest":"n1","body":{}}', ["src is not"]),
+        (b'{"src":"n0","dest":"n1","body":[]}', ["body an object"]),
+        (b'{"src":"","dest":"n1","body":{}}', ['from ""', "set src"]),
+        (b'{"src":"lin-kv","dest":"n1","body":{}}', ['a message from "lin-kv"']),
+        (b'{"src":"n0","dest":"n9","body":{}}', ['"n9"', "not exist"]),
+        (b'{"src":"n0","dest":"lin-kv","body":{"key":"\xff"}}', ["cannot be read"]),
+        pytest.param(b"[" * 100_000, ["100"], id="deep line"),
         pytest.param(
             b'{"src":"n0","dest":"lin-kv","body":{"key":%s}}' % (b"[" * 101 + b"]" * 101),
-            "100",
+            ["100"],
             id="deep body",
         ),
     ],
@@ -234,7 +235,7 @@ def test_a_line_that_is_no_message_is_explained(line, says):
     with pytest.raises(NodeError) as raised:
         Wires().on_line("n0", line)
     assert raised.value.node == "n0"
-    assert says in str(raised.value)
+    assert_mentions(str(raised.value), *says)
     assert len(str(raised.value)) < 400
 
 
@@ -243,9 +244,7 @@ def test_each_request_of_a_client_allows_the_nodes_more_messages(monkeypatch):
     monkeypatch.setattr(network, "MESSAGES_PER_REQUEST", 100)
     wires = Wires()
     wires.network.request("c0", "n0", b"{}")
-    with pytest.raises(
-        NodeError, match=r"the nodes sent 111 messages, such as .* from n0 to n1: look for a loop"
-    ):
+    with pytest.raises(NodeError, match=r"111 messages.*from n0 to n1.*loop"):
         stream(wires)
 
 

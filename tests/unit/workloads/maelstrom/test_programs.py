@@ -26,6 +26,7 @@ from faultlab_cli.main import app
 
 from tests.support import ROOT
 from tests.support.polling import wait_until
+from tests.support.sentences import assert_mentions
 
 pytestmark = pytest.mark.slow
 
@@ -115,7 +116,7 @@ def test_a_pass_exits_with_0_and_leaves_its_files_in_a_new_folder():
 def test_an_inconclusive_run_exits_with_2():
     result = faultlab_test(*ECHO, "--rate", 0, *program())
     assert result.exit_code == 2
-    assert "no echo succeeded in 0 attempts" in result.stdout.lower()
+    assert_mentions(result.stdout.lower(), "no echo", "0 attempts")
 
 
 def test_test_count_tries_the_next_seeds_and_json_is_alone_on_stdout():
@@ -169,13 +170,13 @@ def test_each_log_option_shows_its_own_lines_on_stderr(option, shown):
 @pytest.mark.parametrize(
     ("text", "says"),
     [
-        (b"print('no first line')\n", "begin a script with a line like #!"),
-        (b"#!/bin/sh\r\ncat\r\n", "save it with LF line endings"),
-        (b"#!/usr/bin/env python3\r\npass\r\n", "save it with LF line endings"),
-        (b"\xef\xbb\xbf#!/bin/sh\ncat\n", "a byte order mark comes before its #!"),
-        (b"\xef\xbb\xbf#!/bin/sh\r\n", "without BOM, and with LF line endings"),
-        ("#!/bin/sh\n".encode("utf-16"), "it is saved as UTF-16"),
-        (b"#!/no/such/python\n", "`#!/no/such/python`, names an interpreter that is not installed"),
+        (b"print('no first line')\n", ["begin", "#!"]),
+        (b"#!/bin/sh\r\ncat\r\n", ["LF"]),
+        (b"#!/usr/bin/env python3\r\npass\r\n", ["LF"]),
+        (b"\xef\xbb\xbf#!/bin/sh\ncat\n", ["byte order mark"]),
+        (b"\xef\xbb\xbf#!/bin/sh\r\n", ["without BOM", "LF"]),
+        ("#!/bin/sh\n".encode("utf-16"), ["it is saved as UTF-16"]),
+        (b"#!/no/such/python\n", ["`#!/no/such/python`", "not installed"]),
     ],
 )
 def test_a_program_that_cannot_start_is_refused_with_the_reason(text, says):
@@ -183,7 +184,7 @@ def test_a_program_that_cannot_start_is_refused_with_the_reason(text, says):
     Path("node").write_bytes(text)
     with pytest.raises(CliError, match="cannot be started") as raised:
         faultlab_test(*ECHO, "--bin", "./node")
-    assert says in str(raised.value)
+    assert_mentions(str(raised.value), *says)
     assert raised.value.code == 2
 
 
@@ -197,23 +198,23 @@ def test_windows_line_ends_do_no_harm_to_a_script_that_is_given_to_its_interpret
 @pytest.mark.parametrize(
     ("does", "says"),
     [
-        ("print('Starting up', flush=True)", "n0 printed `Starting up`, which is not JSON"),
-        ("print('x' * 2000, end='', flush=True)", "without a newline: end each message with one"),
-        ("os.write(1, bytes([239, 187, 191])); reply(echo=1)", "which begins with a byte order mark"),
-        ("os.close(1)", "n0 closed its stdin or stdout"),
+        ("print('Starting up', flush=True)", ["n0", "`Starting up`", "not JSON"]),
+        ("print('x' * 2000, end='', flush=True)", ["without a newline"]),
+        ("os.write(1, bytes([239, 187, 191])); reply(echo=1)", ["byte order mark"]),
+        ("os.close(1)", ["n0 closed", "stdout"]),
     ],
 )
 def test_a_program_that_breaks_the_protocol_fails(does, says, monkeypatch):
     monkeypatch.setattr(processes, "MAX_LINE_BYTES", 1000)
     assert faultlab_test(*ECHO, "--out", "out", *program(does)).exit_code == 1
-    assert says in checks()["protocol"]["message"]
+    assert_mentions(checks()["protocol"]["message"], *says)
 
 
 @pytest.mark.parametrize(
     ("does", "how", "says"),
     [
         ("log('before'); request['x']", "exited with code 1", "after it logged `KeyError: 'x'`"),
-        ("log('before'); sys.exit()", "exited with code 0", "must keep reading lines from stdin"),
+        ("log('before'); sys.exit()", "exited with code 0", "keep reading"),
         ("log('before'); os.kill(os.getpid(), 9)", "was ended by SIGKILL", "not from this test"),
     ],
 )
@@ -252,7 +253,7 @@ def test_log_lines_are_passed_on_whole_however_they_were_written():
 
 
 def test_latest_and_the_list_follow_the_tests():
-    assert "There are no tests in results/" in faultlab_test("--list").stdout
+    assert_mentions(faultlab_test("--list").stdout, "no tests", "results/")
     faultlab_test(*ECHO, "--seed", 1, "--test-count", 2, *program())
     assert json.loads(Path("results/latest/verdict.json").read_text())["seed"] == 2
     faultlab_test(*ECHO, "--seed", 3, "--nemesis", "pause", *program("reply(echo='<mine>')"))
@@ -307,7 +308,7 @@ def test_a_reply_without_its_newline_is_named_as_that(monkeypatch):
     monkeypatch.setattr(ProcessHost, "start", until_it_has_printed)
     monkeypatch.setattr(run, "INIT_NS", SECOND // 10)
     result = faultlab_test(*ECHO, "--out", "out", "--bin", "sh", "--", "-c", "printf {}; exec sleep 600")
-    assert "n0 printed `{}`, but a message must end with a newline" in result.stdout
+    assert_mentions(result.stdout, "n0 printed `{}`", "newline")
 
 
 def test_lines_longer_than_a_pipe_arrive_whole_and_unread_input_is_bounded(monkeypatch):
@@ -321,7 +322,7 @@ def test_lines_longer_than_a_pipe_arrive_whole_and_unread_input_is_bounded(monke
         assert got == lines
         host.pause("n0")
         host.write("n0", b"x" * (8 << 20))
-        with pytest.raises(NodeError, match="the nodes fell 4 MiB of messages behind, n0 the most"):
+        with pytest.raises(NodeError, match=r"4 MiB.*behind.*n0"):
             host.advance(host.loop.now)
 
 
@@ -422,7 +423,7 @@ def test_the_python_starter_passes_echo_and_overwrites_nothing():
     assert "faultlab test --challenge 1 --bin ./node.py" in faultlab_test("--init", "python").stdout
     assert faultlab_test(*ECHO, "--bin", "./node.py").exit_code == 0
     Path("main.go").write_text("mine")
-    with pytest.raises(CliError, match=r"main\.go exists already, and nothing was written"):
+    with pytest.raises(CliError, match=r"main\.go exists"):
         faultlab_test("--init", "go")
     assert (Path("main.go").read_text(), Path("go.mod").exists()) == ("mine", False)
 

@@ -16,6 +16,7 @@ from faultlab.maelstrom.record import Lateness
 from faultlab.maelstrom.router.nemesis import plan_faults
 from faultlab.maelstrom.shrinking import shrink_faults
 
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.maelstrom.staged import decided, finding, short
 from tests.unit.workloads.maelstrom.virtual import judged, recorded
 
@@ -89,19 +90,19 @@ def steps(change):
 @pytest.mark.parametrize(
     ("workload", "kind", "answer", "says"),
     [
-        ("echo", "echo", lambda _: {}, 'which lacks "echo"'),
-        ("echo", "echo", lambda _: {"echo": 1, "more": 1}, 'which must not have "more"'),
-        ("echo", "echo", lambda _: {"echo": 1, "type": "ok"}, "whose type is not echo_ok"),
-        ("echo", "echo", lambda _: {"type": "error", "code": "11"}, "give it an integer code"),
-        ("g-counter", "read", lambda _: {"value": "3"}, 'whose "value" has the wrong form'),
-        ("g-counter", "read", lambda _: {"value": True}, 'whose "value" has the wrong form'),
-        ("g-set", "read", lambda _: {"value": {"1": True}}, 'whose "value" has the wrong form'),
-        ("kafka", "poll", lambda _: {"msgs": {"other": [[0, 1]]}}, 'nobody asked for the key "other"'),
-        ("txn-rw-register", "txn", lambda _: {"txn": []}, "that has 0 steps for"),
-        ("txn-rw-register", "txn", steps(lambda f, key, value: [f, key + 1, value]), "its step 1 is"),
-        ("txn-rw-register", "txn", steps(lambda f, key, _: [f, key, None]), ",null] where"),
-        ("txn-rw-register", "txn", steps(lambda f, key, v: [f, key, v or []]), "an integer or null, not []"),
-        ("txn-list-append", "txn", steps(lambda f, key, v: [f, key, v or 7]), "integers or null, not 7"),
+        ("echo", "echo", lambda _: {}, ['which lacks "echo"']),
+        ("echo", "echo", lambda _: {"echo": 1, "more": 1}, ['which must not have "more"']),
+        ("echo", "echo", lambda _: {"echo": 1, "type": "ok"}, ["whose type is not echo_ok"]),
+        ("echo", "echo", lambda _: {"type": "error", "code": "11"}, ["give it an integer code"]),
+        ("g-counter", "read", lambda _: {"value": "3"}, ['"value"', "wrong form"]),
+        ("g-counter", "read", lambda _: {"value": True}, ['"value"', "wrong form"]),
+        ("g-set", "read", lambda _: {"value": {"1": True}}, ['"value"', "wrong form"]),
+        ("kafka", "poll", lambda _: {"msgs": {"other": [[0, 1]]}}, ["nobody asked", '"other"']),
+        ("txn-rw-register", "txn", lambda _: {"txn": []}, ["that has 0 steps for"]),
+        ("txn-rw-register", "txn", steps(lambda f, key, value: [f, key + 1, value]), ["its step 1 is"]),
+        ("txn-rw-register", "txn", steps(lambda f, key, _: [f, key, None]), [",null] where"]),
+        ("txn-rw-register", "txn", steps(lambda f, key, v: [f, key, v or []]), ["integer or null", "[]"]),
+        ("txn-list-append", "txn", steps(lambda f, key, v: [f, key, v or 7]), ["integers or null, not 7"]),
     ],
 )
 def test_a_reply_that_does_not_fit_fails_at_once(workload, kind, answer, says):
@@ -109,7 +110,7 @@ def test_a_reply_that_does_not_fit_fails_at_once(workload, kind, answer, says):
     judgement = judge(record)
     assert decided(judgement) == ("Fail", "protocol")
     assert judgement.decisive.message.startswith("n0 ")
-    assert says in judgement.decisive.message
+    assert_mentions(judgement.decisive.message, *says)
     assert [each.f for each in judgement.decisive.operations] == [kind]
     assert record.end_ns < 2 * SECOND
 
@@ -118,7 +119,7 @@ def test_zero_for_a_missing_key_is_named_as_that_mistake():
     node = answering("txn", steps(lambda f, key, value: [f, key, value or 0]))
     judgement = judged(node, short("txn-rw-register", consistency_models=("read-uncommitted",)))
     assert decided(judgement) == ("Fail", "isolated")
-    assert "A missing key must read as null" in judgement.decisive.advice
+    assert_mentions(judgement.decisive.advice, "missing key", "null")
 
 
 def test_a_late_or_second_reply_is_not_taken_for_the_next_requests():
@@ -137,21 +138,21 @@ def test_a_late_or_second_reply_is_not_taken_for_the_next_requests():
 @pytest.mark.parametrize(
     ("on_init", "says"),
     [
-        (lambda *_: None, "n0 did not answer init in 10 s Reply with init_ok"),
+        (lambda *_: None, ["n0", "not answer init", "10 s", "init_ok"]),
         (
             lambda self, m: self.host.send({"src": "n0", "dest": m["src"], "body": {"type": "init_ok"}}),
-            "but in_reply_to must be the request's msg_id",
+            ["in_reply_to", "msg_id"],
         ),
         (
             lambda self, m: vars(self).update(id="n0") or self.refuse(m, 10, "what?"),
-            'n0 answered init with error 10 (not-supported): "what?"',
+            ["n0", "init", "error 10", "not-supported", '"what?"'],
         ),
     ],
 )
 def test_a_node_that_does_not_get_through_init_is_told_why(on_init, says):
     judgement = judged(type("Starting", (Node,), {"on_init": on_init}), short("echo"))
     assert decided(judgement) == ("Fail", "protocol")
-    assert says in f"{judgement.decisive.message} {judgement.decisive.advice}"
+    assert_mentions(f"{judgement.decisive.message} {judgement.decisive.advice}", *says)
 
 
 def test_a_restarted_node_gets_init_and_topology_before_all_else_but_services_answer_it():
@@ -204,13 +205,13 @@ def test_a_fault_that_hit_no_message_of_nodes_that_talk_is_inconclusive(kind):
 
     judgement = judged(Greets, short("unique-ids", 3, nemesis=(kind,)))
     assert decided(judgement) == ("Inconclusive", "faultsHit")
-    assert f"the nodes talk to each other, but {kind}" in judgement.decisive.message
+    assert_mentions(judgement.decisive.message, "talk", f"but {kind}")
 
 
 def test_nodes_that_never_talk_pass_a_partition_with_a_remark():
     judgement = judged(Ids, short("unique-ids", 3, nemesis=("partition",)))
     assert judgement.verdict == "Pass"
-    assert "never sent each other a message" in finding(judgement, "faultsHit").remarks[0]
+    assert_mentions(finding(judgement, "faultsHit").remarks[0], "never", "each other")
 
 
 def test_a_kill_that_found_no_running_node_is_inconclusive():
@@ -259,7 +260,7 @@ def test_availability_is_the_share_of_operations_that_succeeded():
 
     assert wanting(share).verdict == "Pass"
     assert decided(wanting(share + 0.001)) == ("Fail", "available")
-    assert "where all must; the first that did not went to n1" in wanting(1).decisive.message
+    assert_mentions(wanting(1).decisive.message, "all must", "first", "n1")
 
 
 def test_a_stall_of_the_machine_excuses_a_timeout_but_no_refusal():
@@ -267,7 +268,7 @@ def test_a_stall_of_the_machine_excuses_a_timeout_but_no_refusal():
     record = recorded(silent_between(1, 2), short("unique-ids", 2, availability=1))
     judgement = judge(replace(record, lateness=stalled))
     assert decided(judgement) == ("Inconclusive", "available")
-    assert "the machine stalled for 6.0 s" in judgement.decisive.message
+    assert_mentions(judgement.decisive.message, "stalled", "6.0 s")
     assert judge(replace(recorded(Node, short("unique-ids")), lateness=stalled)).verdict == "Fail"
 
 

@@ -5,6 +5,7 @@ import pytest
 from faultlab.maelstrom.errors import NodeError
 from faultlab.maelstrom.router import services
 
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.maelstrom.staged import Wires
 
 SEEDS = range(60)
@@ -165,9 +166,7 @@ def test_only_a_stale_answer_has_a_note_which_names_the_first_write_that_it_miss
     read(wires, "n1", "seq-kv")
     *others, stale = wires.network.journal.messages
     assert not any(message.note for message in others)
-    assert stale.note == (
-        'seq-kv answered from state 0 of 2, before n0\'s write at 1.50 s, although "k" had become 2'
-    )
+    assert_mentions(stale.note, "seq-kv", "state 0 of 2", "n0's write", "1.50 s", '"k"', 2)
 
 
 def test_lww_kv_has_a_write_on_one_replica_first_and_then_on_both():

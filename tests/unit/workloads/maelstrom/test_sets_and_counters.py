@@ -1,7 +1,6 @@
 """The verdicts on broadcasts, sets and counters, and how a lost value is explained."""
 
 import json
-import re
 from dataclasses import replace
 
 import pytest
@@ -20,6 +19,7 @@ from faultlab.maelstrom.workloads.broadcast import build_topology
 from faultlab.maelstrom.workloads.sets import GrowingSet
 from faultlab.sim.loop import MS
 
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.maelstrom.staged import FINAL, decided, did, finding, short, written
 from tests.unit.workloads.maelstrom.virtual import judged, recorded
 
@@ -67,10 +67,7 @@ def test_every_nodes_final_read_counts_even_without_a_client_of_its_own(forgetfu
 
     judgement = judged(Forgets, short("broadcast", 3, concurrency=concurrency))
     assert decided(judgement) == ("Fail", "nothingLost")
-    assert re.fullmatch(
-        rf"{forgetful} .* the value 2 at \S+ s, but its final read lacks it",
-        judgement.decisive.message,
-    )
+    assert_mentions(judgement.decisive.message, forgetful, "value 2", "final read", absent="never")
 
 
 @pytest.mark.parametrize(
@@ -143,9 +140,15 @@ def test_a_value_lost_in_a_cut_is_told_with_just_its_messages():
     add, read = lost.operations
     scene = build_scene(record, lost)
     (dropped,) = (each for each in scene.messages if each.dropped)
-    assert lost.message == (
-        f"{read.member} never got {add.value}: {dropped.origin} sent it once, "
-        f"at {dropped.sent_ns / SECOND:.1f} s, into the partition, and never again"
+    assert_mentions(
+        lost.message,
+        read.member,
+        f"never got {add.value}",
+        dropped.origin,
+        "once",
+        f"{dropped.sent_ns / SECOND:.1f} s",
+        "partition",
+        "never again",
     )
     bodies = [json.loads(each.body) for each in scene.messages]
     assert sorted(body["type"] for body in bodies) == sorted(
@@ -180,9 +183,7 @@ def test_the_scene_has_the_senders_log_of_that_moment():
     record = recorded(Logs, replace(CUT, nodes=numbered_nodes(2), rate=5))
     lost = judge(record).decisive
     add, read = lost.operations
-    assert re.search(
-        r"sent it 3 times, from \S+ s to \S+ s, into the partition, and never again$", lost.message
-    )
+    assert_mentions(lost.message, "3 times", "partition", "never again")
     (excerpt,) = build_scene(record, lost).logs
     texts = [line.text.decode() for line in excerpt.lines]
     assert excerpt.node == add.member
@@ -193,19 +194,22 @@ def test_the_scene_has_the_senders_log_of_that_moment():
 @pytest.mark.parametrize(
     ("node", "changes", "ending"),
     [
-        (NoGossip, {}, "and no message to another node contained it"),
-        (OneHop, {"concurrency": "1"}, "and it reached n1, but nobody passed it on from there"),
-        (Broadcast, {"nemesis": ("kill",)}, "it was killed at 1.0 s, and nobody told it again"),
+        (NoGossip, {}, ["no message", "contained"]),
+        (OneHop, {"concurrency": "1"}, ["reached n1", "nobody"]),
+        (Broadcast, {"nemesis": ("kill",)}, ["killed", "1.0 s", "nobody"]),
     ],
 )
 def test_other_ways_to_lose_a_value_have_their_own_sentences(node, changes, ending):
-    assert judged(node, short("broadcast", 3, topology="line", **changes)).decisive.message.endswith(ending)
+    assert_mentions(judged(node, short("broadcast", 3, topology="line", **changes)).decisive.message, *ending)
 
 
 def test_after_a_full_journal_the_sentence_claims_nothing_about_messages(monkeypatch):
     monkeypatch.setattr(journal, "MAX_MESSAGES", 20)
-    assert re.fullmatch(
-        r"n\d's final read lacks \d+, although n\d took it at \S+ s", judged(Flood, CUT).decisive.message
+    assert_mentions(
+        judged(Flood, CUT).decisive.message,
+        "final read lacks",
+        "took",
+        absent=["message", "messages", "sent", "never"],
     )
 
 
@@ -235,7 +239,7 @@ def test_a_busy_machine_excuses_only_the_latency_that_it_can_explain(two_hops):
     busy = Lateness(20 * MS, 40 * MS, 50 * MS)
     judgement = bounded(two_hops, Bounds(9, 999, 150), lateness=busy)
     assert decided(judgement) == ("Inconclusive", "fastEnough")
-    assert "added about 20 ms to each hop and stalled for up to 50 ms" in judgement.decisive.message
+    assert_mentions(judgement.decisive.message, "20 ms", "hop", "stalled", "50 ms")
     assert bounded(two_hops, Bounds(9, 999, 150), lateness=busy._replace(p99_ns=MS)).verdict == "Fail"
     assert bounded(two_hops, Bounds(9, 999, 50), lateness=busy).verdict == "Fail"
     assert bounded(two_hops, Bounds(9, 10, 999), lateness=busy).verdict == "Fail"

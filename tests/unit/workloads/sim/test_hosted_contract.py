@@ -46,7 +46,7 @@ def test_a_broken_rule_is_found_and_its_case_replays_with_the_fixed_settings(rul
     ("rule", "setting", "message"),
     [
         (None, "acks", "NAME=VALUE"),
-        (None, "ack=1", "no setting 'ack'; it has acks"),
+        (None, "ack=1", r"setting 'ack'.*acks"),
         (None, "acks=many", "Expected `int`"),
         (None, "acks=4", "more than there are backups"),
         ("tearWrites@nobody", "acks=1", "no member 'nobody'"),

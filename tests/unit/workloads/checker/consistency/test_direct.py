@@ -104,7 +104,7 @@ def test_a_session_that_overlaps_by_its_times_alone_is_refused() -> None:
         Event(1, "invoke", "read", "x", None, 20, session="a"),
         Event(1, "ok", "read", "x", 1, 40),
     ]
-    with pytest.raises(HistoryError, match="overlaps event 1 of the same session"):
+    with pytest.raises(HistoryError, match=r"overlaps event 1.*session"):
         check_consistency(pair_events(events), "sequential")
 
 

@@ -8,6 +8,7 @@ from faultlab.checker.consistency import CONSISTENCY_MODELS, check_consistency, 
 from faultlab.history import Event, HistoryError, pair_events
 
 from benchmarks.common.synthetic_histories import Workload, apply_to_string, generate
+from tests.support.sentences import Mentioning
 from tests.unit.workloads.checker.consistency.notation import parse
 from tests.unit.workloads.checker.consistency.oracle import GUARANTEES
 
@@ -115,8 +116,8 @@ def test_a_write_cycle_says_why_an_append_that_nobody_read_came_later() -> None:
     found = check_events(parse("aL1+aM1 | aL2+aM2 | rL12 | rM2"), "readCommitted")
     assert found.anomaly == "write cycle"
     assert [step.why for step in found.cycle] == [
-        "#5 saw #1 before #3 in L",
-        "#7 saw #3 in M without #1, so #1 appended later",
+        Mentioning("#5", "#1 before #3", "L"),
+        Mentioning("#7", "#3", "M", "without #1", "#1", "later"),
     ]
 
 

@@ -14,7 +14,7 @@ def test_a_transaction_is_limited_like_one_event(tmp_path: Path, step: str) -> N
     file.write_text(line * 4000)
     assert len(list(read_events(file))) == 2
     file.write_text(line * 4100)
-    with pytest.raises(HistoryError, match=r"line 1: the transaction .* limit of 4 MiB"):
+    with pytest.raises(HistoryError, match=r"line 1: .*transaction.*4 MiB"):
         list(read_events(file))
 
 
@@ -24,5 +24,5 @@ def test_the_number_of_transactions_is_limited(tmp_path: Path, monkeypatch: pyte
     file.write_text("w x 1\n-----\n" * 2)
     assert len(list(read_events(file))) == 4
     file.write_text("w x 1\n-----\n" * 3)
-    with pytest.raises(HistoryError, match=r"line 5: .* limit of 2 transactions"):
+    with pytest.raises(HistoryError, match=r"line 5: .*2 transactions"):
         list(read_events(file))

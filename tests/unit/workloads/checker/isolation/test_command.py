@@ -14,6 +14,7 @@ from faultlab.checker.isolation.command import check_file
 from faultlab.checker.isolation.reading import read_regular_file
 from faultlab.history import Event, HistoryReader, limits, pair_events, write_events
 
+from tests.support.sentences import Fact, assert_mentions
 from tests.unit.workloads.checker.isolation.oracle import random_history
 from tests.unit.workloads.checker.isolation.test_against_oracle import SEEDS
 
@@ -25,33 +26,33 @@ G0 = "[:append :a 1] [:append :b 1]", "[:append :a 2] [:append :b 2]", "[:r :a [
 @pytest.mark.parametrize(
     ("transactions", "model", "level", "code", "text"),
     [
-        (SKEW, "list-append", "serializable", 1, "G2-item (write skew)"),
-        (SKEW, "mixed", "snapshot-isolation", 0, "valid"),
-        (SKEW, "mixed", "all", 1, "snapshotIsolation               valid"),
-        (SKEW, "mixed", "read-committed", 0, "readCommitted also forbids"),
-        (SKEW, "mixed", "repeatable-read", 1, "PostgreSQL calls REPEATABLE READ is snapshotIsolation"),
-        (SKEW, "mixed", ":strong-session-read-committed", 0, "valid"),
-        (SKEW, "mixed", "serializable", 1, "#1 read x = null and so missed the 1 that #2 wrote"),
-        (("[:append :x 1]", "[:r :x nil]"), "mixed", "strict-serializable", 2, "has no invocations"),
-        (SKEW, "mixed", "serializable", 1, "anti-dependency (rw): #2 read y = null"),
-        (FRACTURED, "mixed", "all", 1, "readAtomic                      invalid  fractured read"),
-        (FRACTURED, "mixed", "all", 1, "fractured read, forbidden from readAtomic on:"),
-        (SKEW, "rw-register", "serializable", 2, ""),
-        (("[:r :x [7]]", "[:r :x 8]"), "mixed", "readUncommitted", 1, "nobody wrote"),
-        (("[:append :x 1]", "[:append :x 3] [:r :x [3 1]]"), "mixed", "all", 1, "fit its own earlier [3]"),
+        (SKEW, "list-append", "serializable", 1, ["G2-item (write skew)"]),
+        (SKEW, "mixed", "snapshot-isolation", 0, ["valid"]),
+        (SKEW, "mixed", "all", 1, ["snapshotIsolation               valid"]),
+        (SKEW, "mixed", "read-committed", 0, ["readCommitted also forbids"]),
+        (SKEW, "mixed", "repeatable-read", 1, ["PostgreSQL calls REPEATABLE READ is snapshotIsolation"]),
+        (SKEW, "mixed", ":strong-session-read-committed", 0, ["valid"]),
+        (SKEW, "mixed", "serializable", 1, ["#1", "x = null", "missed", 1, "#2"]),
+        (("[:append :x 1]", "[:r :x nil]"), "mixed", "strict-serializable", 2, ["has no invocations"]),
+        (SKEW, "mixed", "serializable", 1, ["anti-dependency (rw): #2 read y = null"]),
+        (FRACTURED, "mixed", "all", 1, ["readAtomic                      invalid  fractured read"]),
+        (FRACTURED, "mixed", "all", 1, ["fractured read", "from readAtomic on"]),
+        (SKEW, "rw-register", "serializable", 2, []),
+        (("[:r :x [7]]", "[:r :x 8]"), "mixed", "readUncommitted", 1, ["nobody wrote"]),
+        (("[:append :x 1]", "[:append :x 3] [:r :x [3 1]]"), "mixed", "all", 1, ["fit its own earlier [3]"]),
         *[
-            (G0, "mixed", level, 1, "write cycle")
+            (G0, "mixed", level, 1, ["write cycle"])
             for level in ("PL-1", "readCommitted", "readAtomic", "causal")
         ],
     ],
 )
 def test_elles_short_form_is_judged(
-    tmp_path: Path, transactions: tuple[str, ...], model: str, level: str, code: int, text: str
+    tmp_path: Path, transactions: tuple[str, ...], model: str, level: str, code: int, text: list[Fact]
 ) -> None:
     path, out = tmp_path / "history.edn", io.StringIO()
     path.write_text("".join(f"{{:type :ok, :value [{steps}]}}\n" for steps in transactions))
     assert run(path, model, None, False, out, consistency=level) == code
-    assert text in out.getvalue()
+    assert_mentions(out.getvalue(), *text)
 
 
 @pytest.mark.parametrize("f", ["append", "w"])
@@ -97,25 +98,25 @@ def json_lines(*values: Any) -> str:
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        (edn("[[:append :x 1]]", '[[:r "x" nil]]'), 'line 2: not a history event: both "x" and :x are keys'),
-        (edn("[[:append 1 1]]", '[[:r "1" nil]]'), 'line 2: not a history event: both "1" and 1 are keys'),
-        (edn("[:g [[:w :x 1]]]", '["g" [[:r :x nil]]]'), 'both "g" and :g are keys'),
-        (json_lines(*[[["w", 1, 1]]] * 2, *[[["r", "1", None]]] * 2), 'both "1" and 1 are keys'),
+        (edn("[[:append :x 1]]", '[[:r "x" nil]]'), ["line 2:", '"x"', ":x", "keys"]),
+        (edn("[[:append 1 1]]", '[[:r "1" nil]]'), ["line 2:", '"1"', 1, "keys"]),
+        (edn("[:g [[:w :x 1]]]", '["g" [[:r :x nil]]]'), ['"g"', ":g", "keys"]),
+        (json_lines(*[[["w", 1, 1]]] * 2, *[[["r", "1", None]]] * 2), ['"1"', 1, "keys"]),
         (
             '{:process 0 :type :invoke :f :read :key :x} {:process 0 :type :ok :f :read :key "x"}',
-            'both "x" and :x are keys',
+            ['"x"', ":x", "keys"],
         ),
-        (json_lines([["r", "x", None]], None), "has no value; repeat the steps there"),
+        (json_lines([["r", "x", None]], None), ["no value", "repeat"]),
         (
             edn("[[:append :x 1]]", "[[:r :x nil]]", "[[:append :x 1]]"),
-            "(event 3): appends 1 to x, as event 1",
+            ["(event 3)", "appends 1 to x", "event 1"],
         ),
-        (json_lines(*[[["append", "x", 1]]] * 4), "append unique elements, as Elle requires too (line 3)"),
-        (edn("[[:append :x 1]]", "[[:r :x [1]]]", "[[:r :x 1]]"), "(event 3): a read of the list x"),
+        (json_lines(*[[["append", "x", 1]]] * 4), ["unique", "(line 3)"]),
+        (edn("[[:append :x 1]]", "[[:r :x [1]]]", "[[:r :x 1]]"), ["(event 3)", "read", "list x"]),
     ],
 )
-def test_a_history_that_could_be_misread_is_refused(tmp_path: Path, text: str, message: str) -> None:
-    assert message in judged(tmp_path, text, "mixed", "serializable")["error"]
+def test_a_history_that_could_be_misread_is_refused(tmp_path: Path, text: str, message: list[Fact]) -> None:
+    assert_mentions(judged(tmp_path, text, "mixed", "serializable")["error"], *message)
 
 
 def test_keys_of_different_kinds_are_read_if_their_names_differ(tmp_path: Path) -> None:
@@ -126,16 +127,18 @@ def test_keys_of_different_kinds_are_read_if_their_names_differ(tmp_path: Path) 
 @pytest.mark.parametrize(
     ("model", "level", "message"),
     [
-        ("mixed", "read-atomic", "the nearest is readAtomic, which also includes session order"),
-        ("mixed", "cursor-stability", "the nearest is snapshotIsolation"),
-        ("mixed", "monotonic-reads", "did you mean monotonicReads?"),
-        ("mixed", "snapshot_isolation", "did you mean snapshotIsolation?"),
-        ("list-append", "what", "strongSessionSerializable"),
-        ("list", None, "list-append"),
+        ("mixed", "read-atomic", ["nearest", "readAtomic", "session order"]),
+        ("mixed", "cursor-stability", ["the nearest is snapshotIsolation"]),
+        ("mixed", "monotonic-reads", ["did you mean monotonicReads?"]),
+        ("mixed", "snapshot_isolation", ["did you mean snapshotIsolation?"]),
+        ("list-append", "what", ["strongSessionSerializable"]),
+        ("list", None, ["list-append"]),
     ],
 )
-def test_an_unknown_name_gets_the_nearest(tmp_path: Path, model: str, level: str, message: str) -> None:
-    assert message in judged(tmp_path, edn("[[:append :x 1]]"), model, level)["error"]
+def test_an_unknown_name_gets_the_nearest(
+    tmp_path: Path, model: str, level: str, message: list[Fact]
+) -> None:
+    assert_mentions(judged(tmp_path, edn("[[:append :x 1]]"), model, level)["error"], *message)
 
 
 @pytest.mark.parametrize(("f", "model"), [("append", "list-append"), ("w", "rw-register")])

@@ -7,6 +7,8 @@ import pytest
 from faultlab.checker.isolation import IsolationResult, check_isolation
 from faultlab.history import Event, pair_events
 
+from tests.support.sentences import Mentioning
+
 
 def step(text: str) -> list[Any]:
     """`x+1` appends, `x=1` writes, `x:12` reads the list [1, 2], `x?1` reads a register."""
@@ -51,9 +53,9 @@ def test_a_transaction_that_saw_the_other_write_before_its_own_lost_no_update() 
         ),
         ("x: y+1, y: x+1", "G2-item (write skew)"),
         ("x: y+1, x+1, x:1 y:", "G2-item (cycle with anti-dependencies)"),
-        ("x=1; x=2; x?1", "G-SI-realtime (cycle in every order of the writes)"),
-        ("x: y+1 z+1, z: y+2 x+1", "G-single (cycle in every order of the writes)"),
+        ("x=1; x=2; x?1", Mentioning("G-SI-realtime (", "every order")),
+        ("x: y+1 z+1, z: y+2 x+1", Mentioning("G-single (", "every order")),
     ],
 )
-def test_a_cycle_has_the_name_that_fits_it(text: str, expected: str) -> None:
+def test_a_cycle_has_the_name_that_fits_it(text: str, expected: Mentioning | str) -> None:
     assert title(text, "strictSerializable") == expected

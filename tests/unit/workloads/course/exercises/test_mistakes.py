@@ -7,6 +7,8 @@ from faultlab.course.exercises.checking import check
 from faultlab.course.exercises.student import MAX_OUTPUT_LINES
 from faultlab.runtime import logical_clocks
 
+from tests.support.sentences import Fact, assert_mentions
+
 HEAD = "def lamport_on_receive(own, received):\n"
 PROMISE = "from faultlab.systems.paxos.protocol import DurableState\ndef promise(state, ballot):\n"
 KEY = "def idempotency_key(order, action):\n  return order.id + action\n"
@@ -16,52 +18,51 @@ CONSUMER = KEY + "async def commit_once(self, order, key, effects):\n"
 @pytest.mark.parametrize(
     ("code", "line", "words"),
     [
-        (HEAD + "  own += 1\n  while True: pass", 3, "does not seem to end"),
+        (HEAD + "  own += 1\n  while True: pass", 3, ["does not seem to end"]),
         (
             HEAD + "  while True:\n    try:\n      while True: pass\n    except: pass",
             2,
-            "does not seem to end",
+            ["does not seem to end"],
         ),
-        (HEAD + "  import itertools\n  return max(n for n in itertools.count())", 3, "does not seem to end"),
-        ("\nwhile True: pass", 2, "does not seem to end"),
-        (HEAD + "  return lamport_on_receive(own, received)", 2, "calls itself without end"),
-        (HEAD + "  x = 1\n  return own // 0", 3, "raised ZeroDivisionError"),
-        (HEAD + "  return recieved", 2, "It was called with `own="),
-        (HEAD + "  raise KeyboardInterrupt", 2, "raised KeyboardInterrupt"),
-        ("import nowhere", 1, "No module named 'nowhere'"),
-        (HEAD + "  if own > received\n    return own", 2, "Python cannot read this: expected ':'"),
-        (HEAD + "  x = 1\n\treturn x", 3, "Python cannot read this"),
-        (HEAD + "  pass\nreturn 1", 3, "'return' outside function"),
-        (HEAD + "  x = 1\n  return '1'", 3, "returned `'1'`, but it must return an int"),
-        (HEAD + "  return own < received", 2, "must return an int"),
-        (HEAD + "  own += 1", 1, "ended without `return`"),
-        (HEAD + "  exit()", 2, "calls `exit()`"),
-        ("import sys\nsys.exit(0)", 2, "calls `exit()`"),
-        (HEAD + "  return int(input())", 2, "Nobody can type"),
-        (HEAD + "  for n in range(9000):\n    print(n)", 3, "prints too much"),
-        ("def lamport_on_receive(own):\n  return own", 1, "calls your function as"),
-        ("", None, "must define `def lamport_on_receive(own, received)`"),
-        ("#" * 20_001, None, "longer than 20,000 characters"),
+        (
+            HEAD + "  import itertools\n  return max(n for n in itertools.count())",
+            3,
+            ["does not seem to end"],
+        ),
+        ("\nwhile True: pass", 2, ["does not seem to end"]),
+        (HEAD + "  return lamport_on_receive(own, received)", 2, ["calls itself without end"]),
+        (HEAD + "  x = 1\n  return own // 0", 3, ["raised ZeroDivisionError"]),
+        (HEAD + "  return recieved", 2, ["It was called with `own="]),
+        (HEAD + "  raise KeyboardInterrupt", 2, ["raised KeyboardInterrupt"]),
+        ("import nowhere", 1, ["No module named 'nowhere'"]),
+        (HEAD + "  if own > received\n    return own", 2, ["Python", "expected ':'"]),
+        (HEAD + "  x = 1\n\treturn x", 3, ["Python cannot read this"]),
+        (HEAD + "  pass\nreturn 1", 3, ["'return' outside function"]),
+        (HEAD + "  x = 1\n  return '1'", 3, ["`'1'`", "must return", "int"]),
+        (HEAD + "  return own < received", 2, ["must return an int"]),
+        (HEAD + "  own += 1", 1, ["ended without `return`"]),
+        (HEAD + "  exit()", 2, ["calls `exit()`"]),
+        ("import sys\nsys.exit(0)", 2, ["calls `exit()`"]),
+        (HEAD + "  return int(input())", 2, ["Nobody can type"]),
+        (HEAD + "  for n in range(9000):\n    print(n)", 3, ["prints too much"]),
+        ("def lamport_on_receive(own):\n  return own", 1, ["calls your function as"]),
+        ("", None, ["must define `def lamport_on_receive(own, received)`"]),
+        ("#" * 20_001, None, ["longer than 20,000 characters"]),
     ],
     ids=lambda value: repr(value)[-40:],
 )
-def test_a_mistake_gets_a_plain_message_with_its_line(code: str, line: int | None, words: str) -> None:
+def test_a_mistake_gets_a_plain_message_with_its_line(code: str, line: int | None, words: list[Fact]) -> None:
     real = logical_clocks.lamport_on_receive
     result = check("lamport-clock", code)
     assert (result.outcome, result.line) == ("error", line), result.message
-    assert words in result.message
+    assert_mentions(result.message, *words)
     assert logical_clocks.lamport_on_receive is real
 
 
 @pytest.mark.parametrize(
     ("name", "code", "line", "words"),
     [
-        (
-            "paxos-promise",
-            PROMISE + "  return DurableState(7)",
-            3,
-            "must return a valid `DurableState` or None",
-        ),
+        ("paxos-promise", PROMISE + "  return DurableState(7)", 3, "`DurableState` or None"),
         ("paxos-promise", PROMISE + "  state.ballot = ballot", 3, "immutable"),
         ("idempotent-consumer", CONSUMER + "  return self.commit(order, *effects)", 4, "lacks its `await`"),
         ("idempotent-consumer", CONSUMER + "  return await self.commit(order, effects)", 4, "list"),

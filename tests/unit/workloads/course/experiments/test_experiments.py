@@ -12,6 +12,8 @@ from faultlab.course.experiments.storyboard import MAX_STEPS, Snapshot, Storyboa
 from faultlab.course.run import Message, Run, Value
 from faultlab.sim.loop import Loop
 
+from tests.support.sentences import Mentioning, assert_mentions
+
 PAXOS: dict[str, Any] = {
     "system": "paxos",
     "members": {"proposer": 1, "acceptor": 3, "learner": 0},
@@ -125,12 +127,15 @@ def test_a_late_message_is_not_shown_with_its_round() -> None:
     for at_ns, source in ((0, "a"), (5, "b"), (50, "c")):
         loop.run(at_ns)
         story.add_to_round("yes", Message(source=source, target="z", label="yes"), describe_exchange)
-    assert [step.text for step in story.steps()] == ["a and b send yes to z.", "c sends yes to z."]
+    assert [step.text for step in story.steps()] == [
+        Mentioning("a and b", "yes", "to z", absent="c"),
+        "c sends yes to z.",
+    ]
 
 
 def test_lost_messages_are_named_by_who_misses_them() -> None:
     arrows = [Message(source=one, target=to, label="M", lost=to == "y") for one in "ab" for to in "xy"]
-    assert describe_exchange(arrows) == "a and b send M to x and y. Nothing arrives at y."
+    assert_mentions(describe_exchange(arrows), "a and b", "M", "x and y", "Nothing", "y")
 
 
 @pytest.mark.slow

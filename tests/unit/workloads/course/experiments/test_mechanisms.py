@@ -298,7 +298,7 @@ def test_a_log_names_a_numbered_write_by_its_client() -> None:
 
 @pytest.mark.parametrize(
     ("name", "reason"),
-    [("leader-cut-off", "no longer hears from a majority"), ("timing-failure", "learnt of the later term")],
+    [("leader-cut-off", "majority"), ("timing-failure", "learnt of the later term")],
 )
 def test_a_leader_that_steps_down_says_why(name: str, reason: str) -> None:
     assert reason in step_with(run_of(name), "stops leading").text

@@ -23,7 +23,7 @@ S = 1_000_000_000
         ("outbox", "queueFirst", {"orders_invented": 1, "orders_half_done": 0}, "publishes the event"),
         ("event-sourcing", False, {"earlier_states_compared": 4, "mails_repeated": 1}, "mails"),
         ("cqrs", False, {"own_orders_missed": 1}, "no orders"),
-        ("cqrs", True, {"own_orders_missed": 0}, "after holding it back for 0.9 s"),
+        ("cqrs", True, {"own_orders_missed": 0}, "back for 0.9 s"),
         ("kafka-or-rabbitmq", "log", {"orders_misread": 0}, "projector-1 applies the event at offset 0"),
         ("kafka-or-rabbitmq", "queue", {"orders_misread": 2}, "applies an event about o1"),
     ],

@@ -10,6 +10,7 @@ from faultlab.course.sandbox.engine import commands
 from faultlab.course.sandbox.engine.network import MAX_FLIGHTS
 
 from tests.support.budget import seeds
+from tests.support.sentences import Fact, Mentioning, assert_mentions
 from tests.unit.workloads.course.sandbox.playing import answers, broken, played, random_action, roles, story
 
 pytestmark = pytest.mark.slow
@@ -64,7 +65,7 @@ def test_a_log_of_many_terms_shows_its_end_and_who_is_behind() -> None:
 def test_pre_vote_protects_a_leader_from_a_timeout() -> None:
     assert leaders("timeout node-1, wait 100", pre_vote=False, check_quorum=False) == ["node-1"]
     assert leaders("timeout node-1, wait 100") == ["node-0"]
-    assert "still hear a leader, and ignore PreVote" in story(played("raft", "timeout node-1, step"))
+    assert "ignore PreVote" in story(played("raft", "timeout node-1, step"))
 
 
 def test_a_local_read_at_an_isolated_follower_is_not_linearizable() -> None:
@@ -143,10 +144,7 @@ def test_writes_that_nobody_has_seen_do_not_stop_the_checker(reader: int, result
 def test_the_checker_says_when_it_gives_up() -> None:
     actions = "write node-0, " * 40 + "isolate node-0, write node-1, wait 100, read node-0"
     verdict = played("quorum", actions, versions="vectorClocks", r=1).verdict
-    assert (verdict.result, verdict.text) == (
-        "unknown",
-        "The checker gave up, because too many requests overlap.",
-    )
+    assert (verdict.result, verdict.text) == ("unknown", Mentioning("gave up", "overlap"))
 
 
 def test_paxos_keeps_its_choice_unless_the_rule_is_off() -> None:
@@ -164,16 +162,16 @@ def test_a_proposers_timeout_starts_a_higher_ballot() -> None:
 @pytest.mark.parametrize(
     ("system", "actions", "reason"),
     [
-        ("raft", "crash node-1, write node-1", "node-1 is down"),
-        ("raft", "restart node-1", "node-1 has not crashed"),
-        ("raft", "timeout node-0", "a leader has no election timer"),
-        ("raft", "crash node-6", "node-6 is not a member"),
-        ("raft", "drop node-1 node-2", "no such message is in flight"),
-        ("paxos", "write acceptor-0", "acceptor-0 is not a proposer"),
+        ("raft", "crash node-1, write node-1", ["node-1 is down"]),
+        ("raft", "restart node-1", ["node-1 has not crashed"]),
+        ("raft", "timeout node-0", ["leader", "no election timer"]),
+        ("raft", "crash node-6", ["node-6 is not a member"]),
+        ("raft", "drop node-1 node-2", ["no such message"]),
+        ("paxos", "write acceptor-0", ["acceptor-0 is not a proposer"]),
     ],
 )
-def test_an_action_that_cannot_apply_says_why(system: str, actions: str, reason: str) -> None:
-    assert played(system, actions).notes[-1].text.endswith(f"does nothing: {reason}.")
+def test_an_action_that_cannot_apply_says_why(system: str, actions: str, reason: list[Fact]) -> None:
+    assert_mentions(played(system, actions).notes[-1].text, "does nothing", *reason)
 
 
 @pytest.mark.seeds

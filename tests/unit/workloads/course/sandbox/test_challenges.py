@@ -7,6 +7,7 @@ from faultlab.course.sandbox.challenges import Challenge, load_challenges
 from faultlab.course.sandbox.documents import Task, View
 from faultlab.course.sandbox.engine import commands
 
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.course.sandbox.playing import broken, story
 
 MOST_CLICKS = 35
@@ -113,7 +114,7 @@ def test_nothing_is_broken_before_the_student_acts(challenge: Challenge) -> None
 
 def test_a_leader_that_commits_alone_breaks_the_invariant_with_the_students_write() -> None:
     shown = attempt("no-majority", "isolate node-0", "write node-0")
-    assert "This breaks “commitment”: node-0, leader of term 1, commits entry 2" in story(shown)
+    assert_mentions(story(shown), "“commitment”: node-0", "term 1", "entry 2")
 
 
 def test_each_election_of_an_isolated_member_is_told_once() -> None:

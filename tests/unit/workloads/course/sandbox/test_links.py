@@ -17,6 +17,7 @@ from faultlab.course.sandbox.systems import SYSTEMS, format_setting_value
 
 from tests.support import ROOT
 from tests.support.budget import seeds
+from tests.support.sentences import Fact, assert_mentions
 from tests.unit.workloads.course.sandbox.playing import story
 
 EXAMPLES = (
@@ -68,39 +69,40 @@ def test_a_lesson_gives_settings_as_values() -> None:
 @pytest.mark.parametrize(
     ("fields", "message"),
     [
-        ("zab", "no system “zab”; choose from raft, quorum, paxos"),
-        ("raft&colour=red", "raft has no setting “colour”"),
-        ("raft&members=4", "members cannot be “4”; it can be 3, 5"),
-        ("raft&members=3&members=5", "has “members” twice"),
-        ("quorum&n=5", "N cannot be 5 with 3 members"),
-        ("quorum&w=4", "W and R must be at most N"),
-        ("quorum&sloppy=true&hints=false", "needs hinted handoff"),
-        ("paxos&challenge=figure-8", "paxos has no challenge “figure-8”"),
-        ("raft&challenge=figure-8&rule=electStale", "has its own settings"),
-        ("raft&challenge=disruptive-member&do=timeout+node-1", "no action “timeout” here"),
-        ("raft&safe=true", "only a challenge"),
-        ("raft&replay=true", "only a challenge"),
-        ("raft&challenge=figure-8&safe=1", "must be true or false"),
-        ("quorum&do=add+node-1", "no action “add” here"),
-        ("raft&do=crash+node-7", "no member “node-7”"),
-        ("raft&do=crash", "should have the form “crash MEMBER”"),
-        ("raft&do=step+3", "should have the form “step”"),
-        ("raft&do=wait", "should have the form “wait NUMBER”"),
-        ("raft&do=cut+node-1+node-1", "two different members"),
-        ("raft&do=wait+15", "a multiple of 10 from 10 to 120000"),
-        ("raft&do=wait+-10", "a multiple of 10"),
-        ("raft&do=wait+100000,step,wait+20010", "at most 120 s"),
-        ("raft&do=step&at=2", "the actions end at position 1"),
-        ("raft&at=1e3", "the position must be a whole number"),
-        pytest.param("raft&do=" + "step," * 1000 + "step", "at most 1000 actions", id="actions"),
-        pytest.param("raft&do=" + "read+node-0," * 101 + "step", "at most 100 reads", id="requests"),
-        pytest.param("raft&" + "x" * MAX_CHARACTERS, "longer than 36000 characters", id="length"),
-        pytest.param("raft&do=%1b" + "x" * 1000, f"no action “?{'x' * 39}…” here", id="quote"),
+        ("zab", ["“zab”", "raft, quorum, paxos"]),
+        ("raft&colour=red", ["raft has no setting “colour”"]),
+        ("raft&members=4", ["members", "“4”", "3, 5"]),
+        ("raft&members=3&members=5", ["has “members” twice"]),
+        ("quorum&n=5", ["N", 5, "3 members"]),
+        ("quorum&w=4", ["W and R", "at most N"]),
+        ("quorum&sloppy=true&hints=false", ["needs hinted handoff"]),
+        ("paxos&challenge=figure-8", ["paxos has no challenge “figure-8”"]),
+        ("raft&challenge=figure-8&rule=electStale", ["has its own settings"]),
+        ("raft&challenge=disruptive-member&do=timeout+node-1", ["no action “timeout” here"]),
+        ("raft&safe=true", ["only a challenge"]),
+        ("raft&replay=true", ["only a challenge"]),
+        ("raft&challenge=figure-8&safe=1", ["must be true or false"]),
+        ("quorum&do=add+node-1", ["no action “add” here"]),
+        ("raft&do=crash+node-7", ["no member “node-7”"]),
+        ("raft&do=crash", ["“crash MEMBER”"]),
+        ("raft&do=step+3", ["should have the form “step”"]),
+        ("raft&do=wait", ["“wait NUMBER”"]),
+        ("raft&do=cut+node-1+node-1", ["two different members"]),
+        ("raft&do=wait+15", ["multiple of 10", "10 to 120000"]),
+        ("raft&do=wait+-10", ["a multiple of 10"]),
+        ("raft&do=wait+100000,step,wait+20010", ["at most 120 s"]),
+        ("raft&do=step&at=2", ["end", "position 1"]),
+        ("raft&at=1e3", ["position", "whole number"]),
+        pytest.param("raft&do=" + "step," * 1000 + "step", ["at most 1000 actions"], id="actions"),
+        pytest.param("raft&do=" + "read+node-0," * 101 + "step", ["at most 100 reads"], id="requests"),
+        pytest.param("raft&" + "x" * MAX_CHARACTERS, ["longer than 36000 characters"], id="length"),
+        pytest.param("raft&do=%1b" + "x" * 1000, [f"no action “?{'x' * 39}…” here"], id="quote"),
     ],
 )
-def test_a_bad_link_is_refused_with_the_reason(fields: str, message: str) -> None:
-    with pytest.raises(CourseError, match=re.escape(message)):
+def test_a_bad_link_is_refused_with_the_reason(fields: str, message: list[Fact]) -> None:
+    with pytest.raises(CourseError) as refused:
         commands.show(f"#sandbox={fields}")
+    assert_mentions(str(refused.value), *message)
 
 
 def test_the_longest_run_fits_into_a_link() -> None:

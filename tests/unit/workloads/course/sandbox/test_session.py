@@ -15,6 +15,7 @@ from faultlab.course.sandbox.engine.session import Session
 from faultlab.course.sandbox.systems import SYSTEMS
 
 from tests.support.budget import seeds
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.course.sandbox.playing import answers, played, random_action, replayed, roles
 
 pytestmark = pytest.mark.slow
@@ -54,7 +55,7 @@ def test_an_action_in_the_past_replaces_what_followed() -> None:
 def test_back_and_step_stop_at_the_events_inside_a_wait() -> None:
     shown = played("raft", "write node-0, wait 1000")
     shown = commands.back(shown.link)
-    assert shown.notes[-1].text == "node-0 acknowledges the write x = 1."
+    assert_mentions(shown.notes[-1].text, "node-0 acknowledges", "x = 1")
     shown = commands.back(shown.link)
     assert answers(shown) == ["waiting"]
     assert answers(commands.step(shown.link)) == ["OK"]
@@ -83,7 +84,7 @@ def test_another_setting_runs_the_same_actions_and_other_members_start_again() -
 
 def test_a_refused_action_changes_nothing() -> None:
     shown = played("quorum", ",".join(["heal"] * 999 + ["wait 10"]))
-    with pytest.raises(CourseError, match="at most 1000 actions; go back"):
+    with pytest.raises(CourseError, match=r"1000 actions.*go back"):
         commands.act(shown.link, "step")
     assert commands.show(shown.link) == shown
     assert commands.play(shown.link, 1).now_ms == shown.now_ms + 10

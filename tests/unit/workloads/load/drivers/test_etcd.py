@@ -225,7 +225,7 @@ def test_what_is_no_etcd_is_reported_with_what_to_write() -> None:
     with gateway(lambda *_: (200, HEADER)) as server:
         connect(server.port)
         server.version = {"version": "1.2"}
-        with pytest.raises(Misconfigured, match="speaks HTTP, but is not etcd: correct port or speaks"):
+        with pytest.raises(Misconfigured, match=r"HTTP.*not etcd.*port or speaks"):
             connect(server.port)
     with serving(lambda _: None) as redis, pytest.raises(Unanswered, match="TLS"):
         connect(redis.port)

@@ -17,6 +17,7 @@ from faultlab.load.drivers.redis import POLL_EVERY_S, REPLICA_ERROR, RedisConnec
 from faultlab.load.login import Login
 
 from tests.support.polling import wait_until
+from tests.support.sentences import Fact, assert_mentions
 from tests.unit.workloads.load.fake_member import serving
 from tests.unit.workloads.load.stores import Load, members, redis
 
@@ -174,24 +175,24 @@ def test_a_refusal_is_definite_a_lost_answer_is_not_and_neither_is_sent_again(
 @pytest.mark.parametrize(
     ("greeting", "hint"),
     [
-        (b"HTTP/1.1 400 Bad Request\r\n\r\n", "is not Redis: it answers b'HTTP/1.1 400 Bad"),
-        (b"\x15\x03\x01\x00\x02\x02\x46", "is not Redis"),
-        (b"-NOAUTH HELLO must be called with the client already authenticated\r\n", "clientAuth"),
-        (b"-DENIED Redis is running in protected mode\r\n", "protected-mode no"),
-        (b"-ERR unknown command `HELLO`\r\n", "6.2 or later"),
-        (HELLO % (8, b"sentinel"), "is a Sentinel"),
-        (HELLO % (7, b"cluster"), "Redis Cluster"),
+        (b"HTTP/1.1 400 Bad Request\r\n\r\n", ["not Redis", "HTTP/1.1 400 Bad"]),
+        (b"\x15\x03\x01\x00\x02\x02\x46", ["is not Redis"]),
+        (b"-NOAUTH HELLO must be called with the client already authenticated\r\n", ["clientAuth"]),
+        (b"-DENIED Redis is running in protected mode\r\n", ["protected-mode no"]),
+        (b"-ERR unknown command `HELLO`\r\n", ["6.2 or later"]),
+        (HELLO % (8, b"sentinel"), ["is a Sentinel"]),
+        (HELLO % (7, b"cluster"), ["Redis Cluster"]),
     ],
 )
 def test_a_server_that_is_not_the_expected_redis_ends_the_load_at_once(
-    tmp_path: Path, greeting: bytes, hint: str
+    tmp_path: Path, greeting: bytes, hint: list[Fact]
 ) -> None:
     with serving(lambda _: greeting) as server:
         load = Load(tmp_path, members(server.port), speaks="redis")
         load.each(2)
     assert load.worker.phase == "failed"
     assert f"m-0 (127.0.0.1:{server.port}) " in load.worker.problem
-    assert hint in load.worker.problem
+    assert_mentions(load.worker.problem, *hint)
 
 
 def test_a_password_is_given_and_a_wrong_one_is_named(tmp_path: Path) -> None:

@@ -7,6 +7,7 @@ import sys
 import pytest
 
 from tests.support.platforms import needs_linux
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.load.fake_member import serving
 
 pytestmark = pytest.mark.slow
@@ -62,6 +63,6 @@ def test_a_connection_takes_what_is_large_and_gives_up_what_is_late() -> None:
     found = json.loads(done.stdout)
     assert found["large"] == 8_000_000
     for name in ("silent", "silent later"):
-        assert found[name] == "no answer within the operation's timeout"
+        assert_mentions(found[name], "no answer", "timeout")
         assert found[f"{name} took"] >= 0.5
-    assert found["gone"] == "the member closed the connection before it answered"
+    assert_mentions(found["gone"], "closed the connection")

@@ -10,6 +10,7 @@ from faultlab.load.service.masking import SECRETS
 
 from tests.e2e.recount.audits import without_quotations
 from tests.e2e.recount.files import Run
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.load.own_client.runs import check, run
 
 pytestmark = pytest.mark.slow
@@ -32,7 +33,7 @@ def test_a_failed_assertion_fails_the_run_with_its_message(tmp_path: Path) -> No
     assert without_quotations(Run(tmp_path, ()), verdict.headline[0]) == "Not as expected: ."
     record = check(verdict, "audit")
     assert record.name == "assert at client.py, line 5"
-    assert record.message.startswith(f"{MESSAGE} (failed 2 times, first in add at ")
+    assert_mentions(record.message, MESSAGE, "2 times", "add")
     assert [operation["outcome"] for operation in record.evidence["operations"]] == ["info", "info"]
 
 

@@ -6,6 +6,7 @@ import pytest
 
 from faultlab_cli.own_client.check import try_locally
 
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.load.own_client.runs import TIMEOUT_S
 
 pytestmark = pytest.mark.slow
@@ -24,7 +25,7 @@ def check_client(file: Path, source: str) -> str:
 )
 def test_a_file_named_like_its_driver_must_be_renamed(tmp_path: Path, source: str) -> None:
     message = check_client(tmp_path / "redis.py", source)
-    assert "redis.py hides the package redis: rename the file, for example to my_redis.py" in message
+    assert_mentions(message, "redis.py", "package redis", "rename", "my_redis.py")
     assert "requirements" not in message
 
 

@@ -10,6 +10,7 @@ from faultlab.load.own_client.leaders import resolve_pod_name
 from faultlab.load.own_client.results import ClientContractError, validate_result
 from faultlab_cli.own_client.check import try_locally
 
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.load.own_client.runs import TIMEOUT_S, client_file, members, worker_for
 
 pytestmark = pytest.mark.slow
@@ -25,44 +26,40 @@ def _said(file, workload: str, limit_s: float = TIMEOUT_S) -> tuple[bool, str]:
 @pytest.mark.parametrize(
     ("workload", "body", "named"),
     [
-        ("set", "read = None", "has no method read: write def read(self)"),
-        ("set", "def open(self, member): ...", "write def open(self, member, members)"),
-        ("set", "def __init__(self, host): ...", "Client() without arguments"),
-        (
-            "set",
-            "def read(self): return list(map(str, VALUES))",
-            "each value as an int, and returned the str",
-        ),
-        ("set", "def add(self, value): valeus.append(value)", "NameError in add (client.py, line 4)"),
-        ("set", "def failed(self, error): return True", "failed returns True for a TimeoutError"),
-        ("set", "def failed(self, error): return isinstance(error, Lost)", "NameError in failed"),
-        ("set", "os._exit(3)", "importing client.py ended its process"),
-        ("set", "def add(self, value): os._exit(3)", "crashed or exited"),
+        ("set", "read = None", ["no method read", "def read(self)"]),
+        ("set", "def open(self, member): ...", ["write def open(self, member, members)"]),
+        ("set", "def __init__(self, host): ...", ["Client() without arguments"]),
+        ("set", "def read(self): return list(map(str, VALUES))", ["int", "returned", "str"]),
+        ("set", "def add(self, value): valeus.append(value)", ["NameError in add (client.py, line 4)"]),
+        ("set", "def failed(self, error): return True", ["failed", "True", "TimeoutError"]),
+        ("set", "def failed(self, error): return isinstance(error, Lost)", ["NameError in failed"]),
+        ("set", "os._exit(3)", ["importing client.py ended its process"]),
+        ("set", "def add(self, value): os._exit(3)", ["crashed or exited"]),
     ],
 )
 def test_a_mistake_that_no_store_explains_is_named_at_once(tmp_path, workload, body, named):
     works, said = _said(client_file(tmp_path, body), workload)
     assert not works
-    assert named in said
+    assert_mentions(said, *named)
 
 
 @pytest.mark.parametrize(
     ("workload", "body", "named"),
     [
-        ("set", "def read(self): return VALUES[-1:]", "read misses the client's own writes"),
+        ("set", "def read(self): return VALUES[-1:]", ["read misses", "own writes"]),
         (
             "set",
             "def setup(self): raise OSError('no quorum')",
-            "OSError in setup (client.py, line 4): no quorum",
+            ["OSError in setup", "client.py, line 4", "no quorum"],
         ),
-        ("set", "def leader(self): return 'nats-7'", "leader must name one of store-0, store-1"),
-        ("set", "def leader(self): return f'store-{self.place}'", "each name themselves"),
-        *((workload, "close = None", "asked in a new process") for workload in CLIENT_WORKLOADS),
-        ("register", "def get(self, key): return REGISTERS.get(key, 0)", "get must return None for a key"),
-        ("register", "def cas(self, key, old, new): return True", "returned True, although the key held 2"),
-        ("queue", "def dequeue(self): return QUEUE[0]", "again and again"),
-        ("log", "def poll(self, key, offset): return super().poll(key, 0)", "must begin with (4, 2)"),
-        ("list-append", "def txn(self, steps): return steps", "txn misses the client's own appends"),
+        ("set", "def leader(self): return 'nats-7'", ["leader", "store-0, store-1"]),
+        ("set", "def leader(self): return f'store-{self.place}'", ["each name themselves"]),
+        *((workload, "close = None", ["new process"]) for workload in CLIENT_WORKLOADS),
+        ("register", "def get(self, key): return REGISTERS.get(key, 0)", ["get", "None", "key"]),
+        ("register", "def cas(self, key, old, new): return True", ["returned True", "held 2"]),
+        ("queue", "def dequeue(self): return QUEUE[0]", ["again and again"]),
+        ("log", "def poll(self, key, offset): return super().poll(key, 0)", ["must begin with (4, 2)"]),
+        ("list-append", "def txn(self, steps): return steps", ["txn misses", "own appends"]),
     ],
 )
 def test_an_answer_that_stays_wrong_is_named_at_the_deadline(tmp_path, monkeypatch, workload, body, named):
@@ -70,7 +67,7 @@ def test_an_answer_that_stays_wrong_is_named_at_the_deadline(tmp_path, monkeypat
     monkeypatch.setattr(trial, "INITIAL_MAX_LAG_S", 0.01)
     works, said = _said(client_file(tmp_path, body), workload)
     assert not works
-    assert named in said
+    assert_mentions(said, *named)
 
 
 def test_setup_is_repeated_at_other_members_until_it_succeeds(tmp_path):

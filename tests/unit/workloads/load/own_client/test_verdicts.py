@@ -9,6 +9,7 @@ from faultlab.load.own_client.workloads import first_value
 from faultlab_operator.judge.checks.levels import LEVEL_CHECKS
 
 from tests.support.polling import wait_until
+from tests.support.sentences import assert_mentions, mentions
 from tests.unit.workloads.load.own_client.runs import check, failed, judged, run, worker_for
 
 pytestmark = pytest.mark.slow
@@ -135,7 +136,7 @@ def test_stale_reads_are_measured_and_are_no_loss(tmp_path):
 def test_a_resent_write_is_counted_and_fails_a_run_only_on_request(tmp_path, workload, body):
     verdict = run(tmp_path, workload, body)
     assert verdict.verdict == "Pass"
-    assert any("1 value came more than once" in note for note in verdict.notes)
+    assert any(mentions(note, "1 value", "more than once") for note in verdict.notes)
     strict = judged(tmp_path, (tmp_path / "history-0.ndjson").read_bytes(), workload, ["noDuplicates"])
     assert strict.verdict == "Fail"
 
@@ -203,7 +204,7 @@ def test_a_dequeue_with_an_unknown_outcome_excuses_one_message(tmp_path, dropped
     """
     found = run(tmp_path, "queue", body)
     assert (found.verdict, found.lost_writes) == (verdict, lost)
-    assert "2 messages that dequeues with an unknown outcome" in check(found, KEPT).message
+    assert_mentions(check(found, KEPT).message, "2 messages", "unknown outcome")
 
 
 @pytest.mark.parametrize(
@@ -300,7 +301,7 @@ def test_calls_that_hang_do_not_pile_up_without_end(tmp_path, monkeypatch):
     verdict = run(
         tmp_path, "queue", body, timeout_ms=200, operations=12, before_final_reads=(tmp_path / "final").touch
     )
-    assert "more than 1 calls had not returned" in " ".join(verdict.reasons)
+    assert_mentions(" ".join(verdict.reasons), "more than 1", "not returned")
 
 
 def test_the_client_that_asks_for_the_leader_keeps_no_message_from_the_final_reads(tmp_path):

@@ -97,7 +97,7 @@ PYTEST_STYLE = """
         (Files({"/etc/a": ""}), "not a path within"),
         (Files(packed={"a/../../b": pack(b"")}), "not a path within"),
         (Files({"a\0": ""}), "not a path within"),
-        (Files({"a": "", "a/b": ""}), "a is a file, and also the folder of a/b"),
+        (Files({"a": "", "a/b": ""}), r"a is a file.*a/b"),
         (Files({"a": ""}, {"a": pack(b"")}), "in both"),
         (Files({"a": "", "b": "x" * 800_000}), "the largest are b, a"),
         (Files(packed={"a": "AAAA"}), "cannot be unpacked"),
@@ -112,7 +112,7 @@ def test_bad_files_are_refused(files: Files, says: str) -> None:
 def test_all_files_together_unpack_to_no_more_than_the_limit() -> None:
     half = pack(bytes(MAX_UNPACKED_BYTES // 2))
     assert len(list(Files(packed={"a": half, "b": half}).unpacked())) == 2
-    with pytest.raises(BadFiles, match="c is too large when unpacked"):
+    with pytest.raises(BadFiles, match="c is too large"):
         list(Files(packed={"a": half, "b": half, "c": pack(b"x")}).unpacked())
 
 

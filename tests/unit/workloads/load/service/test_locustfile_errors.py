@@ -9,6 +9,7 @@ import pytest
 
 from faultlab.contract.users import USER_STOPPED, UserClass, UsersReport
 
+from tests.support.sentences import Fact, assert_mentions
 from tests.unit.workloads.load.program import fetch, running, wait_for_status
 from tests.unit.workloads.load.service.fake_service import serving
 from tests.unit.workloads.load.service.test_own_locustfile import _config, _requests
@@ -180,7 +181,7 @@ BAD_CONSTRUCTOR = """
             super().__init__(environment)
             self.account = [].pop()
 """
-SHAPE_RAISED = "the LoadTestShape Stages raised an exception: locustfile.py, line 12: TypeError"
+SHAPE_RAISED = ["LoadTestShape Stages", "locustfile.py, line 12: TypeError"]
 
 
 @pytest.mark.parametrize(
@@ -188,18 +189,18 @@ SHAPE_RAISED = "the LoadTestShape Stages raised an exception: locustfile.py, lin
     [
         (BAD_SHAPE, 1, SHAPE_RAISED),
         pytest.param(BAD_SHAPE, 2, SHAPE_RAISED, marks=pytest.mark.soak),
-        (BAD_CONSTRUCTOR, 1, "a user could not be created: locustfile.py, line 12: IndexError"),
+        (BAD_CONSTRUCTOR, 1, ["not be created", "locustfile.py, line 12: IndexError"]),
     ],
     ids=["shape", "shape-in-master", "constructor"],
 )
 def test_an_exception_that_keeps_users_from_starting_fails_the_load(
-    tmp_path: Path, more: str, workers: int, message: str, unused_tcp_port: int
+    tmp_path: Path, more: str, workers: int, message: list[Fact], unused_tcp_port: int
 ) -> None:
     with serving() as service:
         config = _config(tmp_path, service.server_port, VISITOR + more, workers=workers)
         with running(config, unused_tcp_port) as base:
             status = wait_for_status(base, lambda status: status["phase"] == "failed")
-    assert status["message"].startswith(message)
+    assert_mentions(status["message"], *message)
     assert not status["ended"]
 
 

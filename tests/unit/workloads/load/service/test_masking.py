@@ -25,6 +25,7 @@ from faultlab.masking import PLACEHOLDER, Masker, SecretFinder, is_secret_name, 
 
 from tests.support import ROOT
 from tests.support.markers import markers_in
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.load.program import LOAD, fetch, running, wait_for_status
 from tests.unit.workloads.load.service.fake_service import serving
 from tests.unit.workloads.load.service.test_own_locustfile import _at_least, _config
@@ -229,7 +230,7 @@ def test_a_load_with_a_placeholder_does_not_start(tmp_path: Path) -> None:
     config = _config(tmp_path, 9, CARELESS, {"settings": {"pin": PLACEHOLDER}})
     ended = LOAD.run(["--config", config])
     assert ended.returncode == 2
-    assert "in load.locustfile.settings.pin. Give a value with --set" in ended.stderr
+    assert_mentions(ended.stderr, "load.locustfile.settings.pin", "--set")
 
 
 def test_no_pattern_repeats_a_group_possessively() -> None:

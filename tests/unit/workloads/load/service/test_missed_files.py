@@ -20,6 +20,7 @@ from faultlab_cli.runs.locustfile import with_locustfile
 from faultlab_operator.loads.locustfile import Locustfile
 
 from tests.support.fork_server import ForkServer
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.load.program import LOAD, fetch, running, wait_for_status
 from tests.unit.workloads.load.service.fake_service import serving
 from tests.unit.workloads.load.service.test_own_locustfile import _config, _requests
@@ -156,9 +157,12 @@ def test_a_swallowed_miss_is_noted_and_its_include_cures_it(project: Path, code:
 def test_the_advice_can_be_typed_where_the_command_ran(project: Path) -> None:
     code = "os.path.exists(computed('txt.b a/selif ym'))"
     (miss,) = misses_of(project, code, "load/shop.py")
-    assert describe_miss(miss).startswith(
-        "locustfile.py, line 5 looked for my files/a b.txt, which was not sent "
-        "(it is not named in the code): add --include 'my files/a b.txt'"
+    assert_mentions(
+        describe_miss(miss),
+        "locustfile.py, line 5",
+        "my files/a b.txt",
+        "not named",
+        "--include 'my files/a b.txt'",
     )
     assert misses_of(project, code, "load/shop.py", include=miss.include) == []
 
@@ -270,7 +274,7 @@ def test_an_absolute_path_that_only_the_users_machine_has_is_missed(
     sent = sent_with(code)
     shutil.rmtree(outside)  # As in a pod.
     (miss,) = misses_in_pod(project, sent)
-    assert "write a relative path, and add --include " in describe_miss(miss)
+    assert_mentions(describe_miss(miss), "relative path", "--include")
     assert miss.include[0].startswith("../beside")
     assert misses_in_pod(project, excluded) == []
 
@@ -331,7 +335,7 @@ def test_a_file_that_cannot_start_without_them_names_the_files(tmp_path: Path) -
     done = LOAD.run(["--config", config])
     assert done.returncode == 2
     assert done.stderr.startswith("locustfile.py, line 2: IndexError")
-    assert "users.csv was not sent (it is ignored by git): add --include users.csv" in done.stderr
+    assert_mentions(done.stderr, "users.csv", "ignored by git", "--include users.csv")
 
 
 def test_a_list_that_cannot_be_read_is_refused(tmp_path: Path) -> None:

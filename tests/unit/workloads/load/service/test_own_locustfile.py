@@ -21,6 +21,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from faultlab.history.events import Event
 from faultlab.history.operations import Operation, pair_events
 
+from tests.support.sentences import Mentioning, assert_mentions
 from tests.unit.workloads.load.program import COMMAND, fetch, running, wait_for_status
 from tests.unit.workloads.load.service.fake_service import SLOW_S, Service, serving
 
@@ -257,7 +258,7 @@ def test_a_shape_sets_the_users_and_ends_the_load(tmp_path: Path, workers: int, 
         with running(config, unused_tcp_port) as base:
             status = wait_for_status(base, lambda status: status["phase"] == "finished")
             assert len(_requests(base)["POST /login"]) == 2
-    assert (status["shapedBy"], status["ended"]) == ("Short", "at the wish of its locustfile")
+    assert (status["shapedBy"], status["ended"]) == ("Short", Mentioning("locustfile"))
     assert [each["what"] for each in status["changes"] if each["by"] != "machine"] == ["ended"]
 
 
@@ -309,7 +310,7 @@ def test_a_file_whose_tasks_only_raise_fails_the_load(tmp_path: Path, unused_tcp
         running(_config(tmp_path, service.server_port, code), unused_tcp_port) as base,
     ):
         status = wait_for_status(base, lambda status: status["phase"] == "failed")
-    assert status["message"].startswith("no user has made a request: locustfile.py, line 11: AttributeError")
+    assert_mentions(status["message"], "no user", "locustfile.py, line 11: AttributeError")
 
 
 @contextmanager

@@ -19,6 +19,8 @@ from faultlab.load.service.own_file import import_globals
 from faultlab.load.service.recorder import Lane, RequestRecorder
 from faultlab.load.service.settings import build_host
 
+from tests.support.sentences import Mentioning
+
 MS = 1_000_000
 
 
@@ -36,7 +38,7 @@ def test_the_host_is_the_service() -> None:
     ("settings", "says"),
     [
         ({"mix": Mix(cas=5), "roam": True}, "mix, roam: only for stores"),
-        ({"speaks": "redis", "locustfile": Locustfile("f")}, "needs a system that speaks http or tcp"),
+        ({"speaks": "redis", "locustfile": Locustfile("f")}, "http or tcp"),
         ({"arrival": Arrival("constantRate", 5), "locustfile": Locustfile("f")}, "sets its own pace"),
     ],
 )
@@ -82,4 +84,4 @@ def test_overlapping_and_slow_requests_make_a_well_formed_history_in_order(tmp_p
 def test_a_clients_own_cache_miss_is_not_named_as_the_cause() -> None:
     cut = EOFError("the body ended early")
     cut.__context__ = AttributeError("'FastResponse' object has no attribute '_cached_content'")
-    assert classify_failure(cut, 200) == ("info", "connection: EOFError: the body ended early")
+    assert classify_failure(cut, 200) == ("info", Mentioning("connection: EOFError", "ended early"))

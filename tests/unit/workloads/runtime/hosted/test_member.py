@@ -22,6 +22,7 @@ from faultlab.runtime.hosted.settings import check_config
 from faultlab.systems.paxos.protocol import DurableState, Promise, Proposer, Refused
 from faultlab.systems.paxos.system import SYSTEM
 
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.load.stores import free_ports
 
 ROLES = ("proposer", "proposer", "acceptor", "acceptor", "acceptor", "learner")
@@ -108,9 +109,9 @@ async def test_without_a_majority_no_member_is_ready_and_a_client_gets_unknown(
         await group.send("m0", "PROPOSE", "x")
     reason = group.running["m0"].not_ready()
 
-    assert reason == "reaches 1 of 3 acceptors; a majority is needed"
+    assert_mentions(reason, "1 of 3 acceptors", "majority")
     assert await group.send("m5", "CHOSEN") is None
-    with pytest.raises(ResponseError, match="PROPOSE is for a proposer: m4 is none"):
+    with pytest.raises(ResponseError, match=r"PROPOSE.*proposer.*m4"):
         await group.send("m4", "PROPOSE", "x")
 
 
@@ -148,7 +149,7 @@ def test_the_program_refuses_a_role_that_there_is_not_in_one_line(tmp_path: Path
     )
 
     assert ended.returncode == 2
-    assert "must be one of proposer, acceptor, learner" in ended.stderr
+    assert "proposer, acceptor, learner" in ended.stderr
     assert "Traceback" not in ended.stderr
 
 

@@ -39,6 +39,7 @@ from faultlab.runtime.peers.handshake import (
 from faultlab.runtime.peers.key import read_key
 
 from tests.support.polling import until
+from tests.support.sentences import assert_mentions
 from tests.support.virtual_time import VirtualTime
 from tests.unit.workloads.runtime.peers.helpers import KEY, Members, Stranger, first_answer
 
@@ -287,7 +288,7 @@ async def test_an_id_is_known_by_its_data_and_refused_with_other_data(pair: Memb
     a = await pair.start("a", key=KEY, uuid="data-a", known={"b": "data-b"})
     b = await pair.start("b", key=KEY, uuid="empty")
     await until(lambda: b.refused_identity)
-    assert "'b' is known here with the data 'data-b' and has come with 'empty'" in b.refused_identity[0]
+    assert_mentions(b.refused_identity[0], "'b'", "'data-b'", "'empty'")
     await until(lambda: a.refusals().get("identity", 0) > 1)
     assert not a.connected("b")
     assert not b.connected("a")

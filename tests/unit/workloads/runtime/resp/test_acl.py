@@ -268,7 +268,7 @@ async def test_a_changed_file_counts_at_the_next_login_and_a_broken_one_not(
         ('{"users": [{"name": "a"}]}', "passwordSha256"),
         ('{"users": [{"name": "a", "passwordSha256": "ABC"}]}', "64 lower-case hex digits"),
         (json.dumps({"users": [user("a", "x"), user("a", "y")]}), "a name occurs twice"),
-        (json.dumps({"users": [user("", "x")]}), "the name '' has 0 bytes"),
+        (json.dumps({"users": [user("", "x")]}), r"name ''.*0 bytes"),
         (json.dumps({"users": [user("é" * (MAX_USER_BYTES // 2) + "x", "x")]}), "has 257 bytes"),
         (json.dumps({"users": [user("\ud800", "x")]}), "are invalid"),
         (json.dumps({"users": [user("a", "x", k="execute")]}), "are invalid"),

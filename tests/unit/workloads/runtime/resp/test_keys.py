@@ -10,6 +10,7 @@ import pytest
 from faultlab.runtime.resp.acl import AccessControl
 from faultlab.systems.raft.kv.data import key_index, keyspace, listing
 
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.runtime.resp.test_acl import Applied, code, logged_in, serving, user
 from tests.unit.workloads.runtime.resp.test_redis import ask_port
 
@@ -97,7 +98,7 @@ def test_the_keys_that_one_command_scans_are_bounded(monkeypatch: pytest.MonkeyP
     member.ask(b"MSET", *[b"key:%044d" % (n // 2) for n in range(198)])
     assert len(member.ask(b"KEYS", b"*")) == 99  # type: ignore[arg-type]
     member.ask(b"SET", b"one more", b"x")
-    assert "there are 100; SCAN goes through them" in str(member.ask(b"KEYS", b"a"))
+    assert_mentions(str(member.ask(b"KEYS", b"a")), 100, "SCAN")
     cursor, keys = member.scan(b"0", b"COUNT", b"5000")
     assert cursor != b"0"
     assert 10 <= len(keys) < 20

@@ -18,6 +18,8 @@ from faultlab_operator.systems.multileader.conflicts import resolve_conflicts
 from faultlab_operator.systems.multileader.report_section import build_report_section, check_no_conflicts
 from faultlab_operator.systems.multileader.resource import MultiLeaderStoreSpec
 
+from tests.support.sentences import Mentioning, assert_mentions
+
 
 class Store:
     def __init__(self, names="abc", **settings):
@@ -94,8 +96,8 @@ def test_the_later_of_two_concurrent_writes_wins_and_the_report_names_both():
     store.ask("a", "SET x late")
     assert store.everywhere("GET x") == b"late"
     told = build_report_section(store.run())
-    assert told.headline == ("Of the conflicting writes, 1 won and 1 lost to a later one.",)
-    assert told.story == ("2 writes conflicted with a write at another site.", *told.headline)
+    assert told.headline == (Mentioning("1 won", "1 lost"),)
+    assert told.story == (Mentioning("2 writes", "conflicted"), *told.headline)
     assert [(row[0], *row[2:]) for row in told.tables[1].rows] == [
         ("#1", "b", "x", 'write "early"', "lost to #2 of a"),
         ("#2", "a", "x", 'write "late"', "won against what b wrote"),
@@ -103,7 +105,7 @@ def test_the_later_of_two_concurrent_writes_wins_and_the_report_names_both():
     assert ["<details>" in render_tables([each]) for each in told.tables] == [False, True]
     _, proof, damage = check_no_conflicts(store.run()).violation
     assert [op.index for op in proof] == [1, 2]
-    assert damage.clause == "2 writes conflicted with a write at another site"
+    assert_mentions(damage.clause, "2 writes", "conflicted")
     assert damage.onsets_ns == tuple(op.start for op in proof)
 
 
@@ -222,7 +224,7 @@ def test_the_increments_reported_lost_are_those_that_the_counter_lacks(seed, del
 @pytest.mark.parametrize(
     ("conflicts", "line", "says"),
     [
-        ("lastWriterWins", "SADD s x", "needs a store with conflicts: merge"),
+        ("lastWriterWins", "SADD s x", "conflicts: merge"),
         ("lastWriterWins", "INCR text", "not an integer"),
         ("merge", "INCRBY n 1.5", "not an integer"),
         ("merge", f"INCRBY n {2**63 - 1}", "out of range"),

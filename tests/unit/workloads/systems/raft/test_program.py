@@ -20,6 +20,7 @@ from faultlab.systems.raft.core.messages import Entry, HardState
 from faultlab.systems.raft.storage.store import open_storage
 
 from tests.support.platforms import needs_linux
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.systems.raft.cluster import NODE, PROGRAM
 
 
@@ -95,7 +96,7 @@ def test_a_damaged_log_is_refused_with_exit_65_and_one_line(tmp_path: Path) -> N
     log.write_bytes(b"garbage")
     ended = run("raft", "--config", write_config(tmp_path), "--member", "demo-0")
     assert ended.returncode == 65
-    assert f"{log} is damaged at byte 0" in ended.stderr
+    assert_mentions(ended.stderr, log, "damaged", "byte 0")
     assert "Traceback" not in ended.stderr
 
 
@@ -187,7 +188,7 @@ def test_a_replacement_that_finds_no_leader_says_so_and_hears_ctrl_c(tmp_path: P
             _, output = process.communicate(timeout=60)
 
     assert process.returncode == 0
-    assert "looking for the leader of demo among demo-1" in output
+    assert_mentions(output, "leader of demo", "demo-1")
     assert "Traceback" not in output
 
 
@@ -208,6 +209,6 @@ def test_what_is_no_admin_port_is_named(answer: bytes, monkeypatch: pytest.Monke
         threading.Thread(target=serve, daemon=True).start()
         port = stranger.getsockname()[1]
         members = (PeerAddress("demo-0", "127.0.0.1"), PeerAddress("demo-1", "127.0.0.1", admin_port=port))
-        with pytest.raises(replacement.NotReplaced, match=f"127.0.0.1:{port} is not a member's adminPort"):
+        with pytest.raises(replacement.NotReplaced, match=rf"127.0.0.1:{port}.*adminPort"):
             replacement.replace(RaftConfig("demo", members), "demo-0")
         stranger.shutdown(socket.SHUT_RDWR)

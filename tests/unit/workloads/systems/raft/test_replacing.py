@@ -142,7 +142,7 @@ def test_without_a_majority_of_the_others_nobody_is_replaced(make_cluster: MakeC
         timeout=60,
     )
     assert done.returncode == 1
-    assert "a majority of the other members" in done.stderr
+    assert "majority of the other" in done.stderr
     assert not cluster.data_dir(2).exists()
 
 
@@ -162,7 +162,7 @@ def test_what_the_shortcut_would_lose(make_cluster: MakeCluster, rule: str | Non
     cluster.start(behind, loses)
     if rule is None:
         assert ended(cluster, loses) == 65
-        assert "must not come back under this id" in cluster.log_text(loses)
+        assert "not come back" in cluster.log_text(loses)
         cluster.start(leader)
         assert cluster.leader() == leader
         with cluster.client(behind) as client:

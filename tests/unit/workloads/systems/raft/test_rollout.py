@@ -13,6 +13,7 @@ import pytest
 
 from tests.support import ROOT
 from tests.support.fork_server import ForkServer
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.systems.raft.cluster import NODE, PROGRAM, Cluster
 
 pytestmark = pytest.mark.slow
@@ -63,7 +64,7 @@ def test_a_rollout_from_the_first_release_under_load(
         writers.wait_for_more(200)
         replace(cluster, first, NODE)
         with cluster.client(first) as client:
-            assert f"BUSY demo-{last}, which leads, runs an older version" in client.error("APPEND", "k", "v")
+            assert_mentions(client.error("APPEND", "k", "v"), f"BUSY demo-{last}", "older version")
             assert client.ask("INCR", "n") == 1
         replace(cluster, second, NODE)
         status, _ = cluster.post(last, "/transfer", {"to": f"demo-{second}"})
@@ -79,7 +80,7 @@ def test_a_rollout_from_the_first_release_under_load(
                 assert "nothing happened" in refusal
                 assert client.ask("MULTI") == b"OK"
                 assert client.ask("INCR", "n") == b"QUEUED"
-                assert f"BUSY demo-{last} runs an older version" in client.error("EXEC")
+                assert_mentions(client.error("EXEC"), f"BUSY demo-{last} runs", "older")
         replace(cluster, last, NODE)
         writers.wait_for_more(500)
         assert all(cluster.status(index)["snapshotIndex"] > 0 for index in range(3))

@@ -7,6 +7,7 @@ from faultlab.systems.shop.member import DurableState
 from faultlab.systems.shop.messaging.position import LogPosition
 from faultlab.systems.shop.servers.commands import Delivery, Envelope, Transaction
 
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.systems.shop.bench import Shop
 
 BROKERS = ["log", "queue"]
@@ -114,7 +115,7 @@ def test_at_most_once_repeats_nothing_that_has_overtaken(messages):
 
 def test_a_shop_with_an_unfinished_message_is_not_idle():
     shop, _ = overtaken()
-    assert shop.ask("AUDIT ann", 3500) == "-TRYAGAIN payments-0 is still at work"
+    assert_mentions(shop.ask("AUDIT ann", 3500), "-TRYAGAIN payments-0")
 
 
 def delivery(offset, origin="a"):

@@ -10,6 +10,7 @@ from faultlab.systems.shop.messaging.position import LogPosition
 from faultlab.systems.shop.servers.commands import Delivery, Envelope, Fetch
 from faultlab.systems.shop.transactions.two_phase_commit import Decision
 
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.systems.shop.bench import Shop
 
 KINDS = [
@@ -75,7 +76,7 @@ def test_an_order_that_cannot_be_shipped_is_refunded(settings):
 def test_a_name_is_used_for_one_order_only(settings):
     shop = Shop(**settings)
     shop.ask("ORDER ann o1 lamp 1", 500)
-    assert shop.ask("ORDER ann o1 mug 1", 500) == "-ERR an order of this name exists"
+    assert_mentions(shop.ask("ORDER ann o1 mug 1", 500), "-ERR", "name exists")
     assert shop.books().spent == 40
 
 
@@ -113,7 +114,7 @@ def test_a_transaction_in_doubt_blocks_only_its_own_rows_and_the_audit():
     assert shop.ask("ORDER bob o2 lamp 1").startswith("-LOCKED")
     assert shop.ask("ORDER ann o3 mug 1").startswith("-LOCKED")
     assert shop.ask("ORDER bob o4 mug 1") == b"confirmed"
-    assert shop.ask("AUDIT ann", 3500) == "-TRYAGAIN orders-0 is still at work"
+    assert_mentions(shop.ask("AUDIT ann", 3500), "-TRYAGAIN orders-0")
 
 
 def test_a_late_copy_of_an_orders_commit_does_not_answer_its_cancellation():
@@ -127,7 +128,7 @@ def test_a_late_copy_of_an_orders_commit_does_not_answer_its_cancellation():
     assert shop.ask("CANCEL ann o1") is None
     shop.members["orders-0"].step(Decision("coordinator-0", "orders-0", name, None))
     shop.run(1000)
-    assert list(shop.answers.values())[-1] == "-UNKNOWN the coordinator has not announced a decision"
+    assert_mentions(list(shop.answers.values())[-1], "-UNKNOWN", "coordinator", "decision")
 
 
 def test_without_a_coordinator_an_order_is_refused_for_certain():

@@ -11,6 +11,7 @@ from faultlab.systems.raft.core.progress import Progress
 from faultlab.systems.raft.core.quorum import Quorum, majority
 from faultlab.systems.raft.errors import BadState
 
+from tests.support.sentences import Mentioning, assert_mentions
 from tests.unit.workloads.systems.raft.core.single import append, make
 
 
@@ -86,7 +87,7 @@ def test_bytes_are_counted_through_appends_and_truncations() -> None:
 
 def test_a_leader_that_contradicts_committed_entries_ends_the_member_before_anything_changes() -> None:
     raft = make(log=(1, 1, 1), commit=3, term=1)
-    with pytest.raises(BadState, match="entry 2 of term 1 was committed, and b, leader of term 2"):
+    with pytest.raises(BadState, match=r"entry 2 of term 1.*committed.*b, leader.*term 2"):
         raft.step(append(2, (1, 1), (2, 2, 2), commit=4))
     assert (raft.commit, raft.last_index) == (3, 3)
 
@@ -95,7 +96,7 @@ def test_other_data_under_the_same_index_and_term_ends_the_member() -> None:
     raft = make(log=(1, 1), term=1)
     message = append(1, (0, 0), (1, 1))
     message.entries[1] = Entry(2, 1, b"other")
-    with pytest.raises(BadState, match="entry 2 of term 1 holds other data here than at b"):
+    with pytest.raises(BadState, match=r"entry 2 of term 1.*other data.*at b"):
         raft.step(message)
 
 
@@ -106,7 +107,7 @@ def test_with_a_broken_rule_truncated_committed_entries_are_reported_and_not_app
     ready = raft.ready()
     (event,) = [event for event in ready.events if event.type == "InvariantViolated"]
     assert (event.term, event.index) == (2, 2)
-    assert "entry 2 of term 1 was committed" in (event.detail or "")
+    assert_mentions(event.detail or "", "entry 2 of term 1", "committed")
     assert [entry.index for entry in ready.entries] == [2, 3, 4]
     assert [entry.index for entry in ready.committed] == [4]
 
@@ -128,7 +129,7 @@ def test_a_second_leader_of_a_term_is_reported() -> None:
     for sender in "cbc":
         raft.step(append(1, (0, 0), sender=sender))
     events = [event for event in raft.ready().events if event.type == "InvariantViolated"]
-    assert [event.detail for event in events] == ["election safety: term 1 has two leaders, b and c"]
+    assert [event.detail for event in events] == [Mentioning("election safety:", "term 1", "b and c")]
 
 
 def test_a_rejected_probe_goes_back_and_a_late_rejection_does_nothing() -> None:

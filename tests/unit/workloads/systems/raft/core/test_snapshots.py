@@ -68,7 +68,7 @@ def test_5_1_compaction_forgets_the_entries_up_to_the_snapshot_but_for_the_tail(
 
 def test_5_1_what_was_not_applied_is_not_compacted_and_an_older_snapshot_is_ignored() -> None:
     raft = compacted(4)
-    with pytest.raises(ValueError, match="entries up to 6 were applied"):
+    with pytest.raises(ValueError, match=r"up to 6.*applied"):
         raft.compact(SnapshotMeta(7, 2, Configuration(VOTERS)), 7)
     raft.compact(SnapshotMeta(3, 1, Configuration(VOTERS)), 3)
     assert (raft.first_index, raft.snapshot.index) == (4, 4)

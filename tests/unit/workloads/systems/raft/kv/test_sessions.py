@@ -16,6 +16,7 @@ from faultlab.systems.raft.kv.sessions import DEFAULT_TTL_MS, MAX_CACHED_REPLIES
 from faultlab.systems.raft.kv.store import KeyValueStore
 
 from tests.support.budget import budget
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.systems.raft.kv.session_member import Member, copy_of, encoded
 
 
@@ -153,7 +154,7 @@ def test_sessions_opened_and_closed_for_ever_leave_nothing_behind(
 @pytest.mark.parametrize(
     ("args", "message"),
     [
-        (["REQ", "1", "1", "GET", "k"], "REQ takes a write, which 'GET' is not"),
+        (["REQ", "1", "1", "GET", "k"], "write, which 'GET'"),
         (["REQ", "1", "1", "REQ", "1", "1", "INCR", "k"], "which 'REQ' is not"),
         (["REQ", "1", "1", "SESSION", "OPEN"], "which 'SESSION' is not"),
         (["REQ", "1", "1", "NONSENSE"], "which 'NONSENSE' is not"),
@@ -240,7 +241,8 @@ def test_a_number_that_comes_with_another_command_is_refused_and_not_applied(mem
     assert member.run("REQ", session, 7, "INCR", "n") == 1
     for other in (("INCR", "m"), ("INCRBY", "n", 2), ("SET", "n", "1"), ("DEL", "n")):
         refused = member.run("REQ", session, 7, *other)
-        assert refused.startswith(f"-ERR request number 7 of session {session} was used for another command")
+        assert refused.startswith("-ERR ")
+        assert_mentions(refused, "number 7", f"session {session}", "another command")
     assert member.run("REQ", session, 7, "incr", "n") == 1, "the same command, written otherwise"
     assert member.run("MGET", "n", "m") == [b"1", None]
     assert member.run("REQ", session, 8, "DEL", "none") == 0

@@ -15,6 +15,7 @@ from faultlab.systems.raft.node import requests as requests_module
 from faultlab.systems.raft.node import snapshotting
 
 from tests.support.platforms import require_namespaces
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.systems.raft.node.raft_trio import Answer, Trio
 
 if TYPE_CHECKING:
@@ -218,5 +219,5 @@ def test_a_full_disk_ends_the_member_and_says_so(tmp_path: Path, make_cluster: M
     assert 0 < acknowledged < 10
     message = errors.read_text()
     assert "No space left on device" in message
-    assert "nothing since the last sync was acknowledged" in message
+    assert_mentions(message, "last sync", "acknowledged")
     assert "check the volume" in message

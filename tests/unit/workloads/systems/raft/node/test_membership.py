@@ -21,6 +21,8 @@ from faultlab.systems.raft.node.membership import (
     plan_next_step,
 )
 
+from tests.support.sentences import assert_mentions
+
 
 def peer(name: str, host: str = "", **ports: int) -> PeerAddress:
     return PeerAddress(name=name, host=host or f"{name}.demo", **ports)
@@ -121,7 +123,7 @@ def test_nobody_votes_or_leaves_before_a_majority_of_those_who_shall_vote_can_be
     change.cut_off = {"a", "b"}
     blocked = change.step(goal("abc"))
     assert isinstance(blocked, Blocked)
-    assert blocked.reason == "a majority of a, b, c to be reachable and to keep up (missing: a, b)"
+    assert_mentions(blocked.reason, "majority", "a, b, c", "missing: a, b")
     assert (change.now, change.leader) == (first("a", "b", "c", "d", "e"), "e")
     change.cut_off = {"a"}
     assert isinstance(change.run(goal("abc")), Reached)

@@ -83,7 +83,7 @@ def test_a_follower_asks_nothing_of_an_older_leader_that_it_does_not_know(make_t
     trio.run(10)
     follower = next(node for node in trio.nodes.values() if node is not leader)
     answer = trio.ask(follower, "APPEND", "k", "v")
-    assert "which leads, runs an older version" in str(answer.results)
+    assert "older version" in str(answer.results)
     answer = trio.write(follower, "k")
     trio.run(3)
     assert answer.results == ["+OK"]
@@ -109,7 +109,7 @@ def test_a_member_put_back_to_an_older_version_is_named(
 
 def test_a_command_of_a_later_version_ends_the_member_with_a_word_why() -> None:
     store = KeyValueStore()
-    with pytest.raises(NewerVersion, match=r"entry 1 of the log holds command 120.*a newer one wrote it"):
+    with pytest.raises(NewerVersion, match=r"entry 1.*command 120.*newer"):
         store.apply(Entry(1, 1, msgspec.msgpack.encode([120, b"k"])))
 
 

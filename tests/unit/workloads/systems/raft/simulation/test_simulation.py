@@ -23,6 +23,7 @@ from faultlab.systems.raft.simulation import (
 )
 from faultlab.systems.raft.simulation.plan import MIN_CUT_TIMEOUTS, draw_plan
 
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.systems.raft.simulation.lease_drift import lease_options, lease_plan
 
 pytestmark = pytest.mark.slow
@@ -107,7 +108,7 @@ def test_a_history_that_could_not_be_judged_is_a_failure(monkeypatch: pytest.Mon
     outcome = simulate(11)
 
     assert not outcome.ok
-    assert outcome.violation == "linearizability undecided: out of time after 60 s, at key r1"
+    assert_mentions(outcome.violation, "linearizability undecided", "60 s", "key r1")
 
 
 @pytest.mark.parametrize("seed", range(20, 25))

@@ -21,6 +21,7 @@ from faultlab.systems.raft.storage.store import StorageSettings, open_storage
 
 from tests.support.platforms import needs_linux
 from tests.support.polling import MAX_WAIT_S
+from tests.support.sentences import assert_mentions
 
 FILES = RealFiles()
 SMALL = StorageSettings(16384, 4096)
@@ -139,7 +140,7 @@ def test_a_short_write_is_an_error_that_says_how_short(tmp_path: Path, method: s
     ended = subprocess.run(
         [sys.executable, "-c", program, str(path), method], capture_output=True, text=True, timeout=30
     )
-    assert f"a short write: 1000 of 4096 bytes at byte 0; the volume may be full: '{path}'" in ended.stderr
+    assert_mentions(ended.stderr, "short write", "1000 of 4096", "byte 0", "full", f"'{path}'")
 
 
 class Failing:

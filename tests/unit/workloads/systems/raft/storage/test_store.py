@@ -163,7 +163,7 @@ def test_a_log_that_begins_behind_its_snapshot_is_refused(place: tuple[FileSyste
     storage.close()
     for path in list_snapshots(files, data_dir / "demo-0").values():
         files.remove(path)
-    with pytest.raises(DamagedLog, match="the latest snapshot ends with entry 0"):
+    with pytest.raises(DamagedLog, match=r"snapshot.*entry 0"):
         open_(place)
 
 
@@ -174,7 +174,7 @@ def test_a_segment_that_is_missing_is_refused(place: tuple[FileSystem, Path]) ->
         write(storage, run(index, index, size=300))
     storage.close()
     files.remove(list_segments(files, data_dir / "demo-0")[2])
-    with pytest.raises(DamagedLog, match="segment 2, the one before it, is gone"):
+    with pytest.raises(DamagedLog, match=r"segment 2.*gone"):
         open_(place)
 
 

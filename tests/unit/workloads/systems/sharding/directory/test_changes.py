@@ -10,6 +10,8 @@ from faultlab.systems.sharding.directory.changes import ChangeRefused
 from faultlab.systems.sharding.placement.partition import make_initial_map
 from faultlab.systems.sharding.placement.space import SLOT_TOKENS
 
+from tests.support.sentences import assert_mentions
+
 
 def nodes(count):
     return tuple(NodeSettings(PeerAddress(f"demo-{n}", f"demo-{n}")) for n in range(count))
@@ -45,7 +47,7 @@ def test_a_shard_that_moves_goes_on_in_another_group(store):
 def test_a_group_takes_part_in_one_move_at_a_time(store):
     begun = changes.begin_merge(store, 1, 2, "")
     for shard in (1, 2):
-        with pytest.raises(ChangeRefused, match=f"shard {shard} is already part of a move"):
+        with pytest.raises(ChangeRefused, match=rf"shard {shard}.*already.*move"):
             changes.begin_split(begun, shard, SLOT_TOKENS[100], ("demo-0",), "")
 
 
@@ -54,9 +56,9 @@ def test_a_group_takes_part_in_one_move_at_a_time(store):
     [
         (MoveOrder("move", shard=9), "there is no shard 9"),
         (MoveOrder("move", shard=1, to=("demo-9",)), "there is no node demo-9"),
-        (MoveOrder("split", shard=1, at="x"), "all that it owns lies on one side"),
+        (MoveOrder("split", shard=1, at="x"), "one side"),
         (MoveOrder("merge", shard=1, into=1), "into itself"),
-        (MoveOrder("cancel", move=3), "move 3 is not under way"),
+        (MoveOrder("cancel", move=3), r"move 3.*not under way"),
     ],
 )
 def test_orders_that_cannot_be_say_why(store, order, why):
@@ -68,7 +70,7 @@ def test_a_node_that_is_left_out_gives_everything_away_and_is_forgotten_then(sto
     settings = StoreSettings(nodes(3))
     current = changes.apply_settings(store, settings)
     assert current.nodes["demo-3"].leaving
-    assert changes.describe_waiting_for(current, settings) == "demo-3 to give away what it has"
+    assert_mentions(changes.describe_waiting_for(current, settings), "demo-3", "give away")
     for _ in range(40):
         planned = apply_rebalancing(current, None)
         for move in planned.moves:

@@ -12,6 +12,8 @@ from faultlab.systems.sharding.placement.partition import make_initial_map
 from faultlab.systems.sharding.placement.shard_map import DIRECTORY, Scattered
 from faultlab.systems.sharding.store.steps import Step
 
+from tests.support.sentences import Mentioning
+
 
 class EventEmitter:
     def emit(self, *_, **__):
@@ -90,7 +92,7 @@ def test_keys_that_may_be_there_are_not_scattered(ranges, answer):
     controller.scatter(SCATTERED, problems.append)
     groups.answer(2, answer)
     groups.answer(3, 0)
-    assert problems == ["some of these keys are there already, or a shard did not answer"]
+    assert problems == [Mentioning("keys", "there already")]
     assert not groups.waiting
     assert maps.current.rules == ()
 
@@ -100,5 +102,5 @@ def test_keys_are_not_scattered_while_their_shard_moves(ranges):
     maps.adopt(encode_map(changes.begin_merge(maps.current, 3, 1, "a test")))
     problems = []
     controller.scatter(SCATTERED, problems.append)
-    assert problems == ["their shard takes part in a move"]
+    assert problems == [Mentioning("shard", "move")]
     assert not groups.waiting

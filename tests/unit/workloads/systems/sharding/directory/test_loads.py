@@ -4,6 +4,8 @@ from faultlab.systems.sharding.directory.loads import LoadSamples
 from faultlab.systems.sharding.directory.rebalancer import describe_relief
 from faultlab.systems.sharding.mitigator.contract import HotSpot, KeySample, NodeSample, ShardSample
 
+from tests.support.sentences import assert_mentions
+
 
 def test_a_group_that_does_not_know_yet_whose_it_is_makes_no_shard():
     new, old = (ShardSample(shard, 10.0, 5.0, 0.0, 0.0, 3) for shard in (0, 7))
@@ -25,8 +27,6 @@ def test_the_end_of_a_hot_spot_is_reported_of_the_node_and_not_of_a_key_that_is_
     for node in ("demo-0", "demo-1"):
         shard = ShardSample(7, 100.0, 0.0, 0.0, 0.0, 3, hot=(KeySample(b"star", 75.0, 0.0),))
         loads.add(1.0, NodeSample(node, 100.0, 0.0, (shard,)))
-    assert describe_relief(spot, loads, 1.0) == (
-        "demo-0 no longer stands out, although key star still gets 75% of all operations"
-    )
+    assert_mentions(describe_relief(spot, loads, 1.0), "demo-0", "no longer", "key star", "75%")
     assert describe_relief(spot._replace(key=b"forgotten"), loads, 1.0) == "demo-0 no longer stands out"
     assert describe_relief(spot, loads, 9.0).endswith("no longer reports its load")

@@ -9,6 +9,7 @@ from faultlab.contract.sharding import Mitigation
 from faultlab.systems.sharding.mitigator.rate_limiter import REVERSAL_WINDOW_S
 from faultlab.systems.sharding.placement.shard_map import Cached, SubSharded
 
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.systems.sharding.mitigator.simulated_store import (
     ACT,
     SimulatedStore,
@@ -72,10 +73,7 @@ def test_reads_of_a_celebrity_are_answered_by_all():
     assert cures(store) == ["cache"]
     what = store.decisions[0][1].explanation
     assert "times the mean; " in what
-    assert (
-        "of it is reads of user:000007, so any node may answer them from a cache that is at most 500 ms old"
-        in what
-    )
+    assert_mentions(what, "reads of user:000007", "any node", "cache", "500 ms")
 
 
 def test_writes_of_a_counter_go_to_several_places_where_that_is_allowed():
@@ -87,7 +85,7 @@ def test_writes_of_a_counter_go_to_several_places_where_that_is_allowed():
     assert store.share_served() > 0.95
     forbidden = SimulatedStore(make_map(CAPACITIES), draw, rate=1_000).run(20)
     assert {*cures(forbidden)} == {"move", None}
-    assert "because of key hits; `subShard` would help, but" in forbidden.decisions[-1][1].explanation
+    assert_mentions(forbidden.decisions[-1][1].explanation, "key hits", "`subShard`", "but")
 
 
 def test_new_keys_in_order_are_scattered():

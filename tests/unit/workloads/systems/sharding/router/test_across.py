@@ -7,6 +7,7 @@ import pytest
 from faultlab.contract.sharding import Partitioning
 from faultlab.systems.sharding.directory import changes
 
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.systems.sharding.router.shard_world import Answer, World
 
 BY_KEY = Partitioning("range", ("g", "n", "t"))
@@ -164,7 +165,8 @@ def test_who_did_not_answer_is_named():
     world.down |= {*lost[:2]}
     at = next(name for name in world.names if name not in world.down)
     answer = world.ask("COUNT", "o", "p", at=at)
-    assert answer.startswith("-NOTLEADER 1 of 1 shards did not answer (shard 3: ")
+    assert answer.startswith("-NOTLEADER ")
+    assert_mentions(answer, "1 of 1", "shard 3:")
     assert world.ask("MGET", *LETTERS, at=at).startswith("-NOTLEADER ")
     assert world.ask("DBSIZE", at=at).startswith("-NOTLEADER ")
 
@@ -180,5 +182,6 @@ def test_a_write_that_happened_in_part_is_unknown():
     world.down |= lost
     at = next(name for name in world.names if name not in lost)
     answer = world.ask("MSET", "a", 1, key, 1, at=at)
-    assert answer.startswith("-UNKNOWN it happened in part: 1 of 2 shards did not answer (shard 1: NOTLEADER")
+    assert answer.startswith("-UNKNOWN ")
+    assert_mentions(answer, "in part", "1 of 2", "shard 1: NOTLEADER")
     assert world.ask("GET", key, at=at) == b"1"

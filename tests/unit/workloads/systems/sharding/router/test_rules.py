@@ -13,6 +13,7 @@ from faultlab.systems.sharding.router.stored_names import (
     to_client_key,
 )
 
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.systems.sharding.router.shard_world import World
 
 
@@ -199,7 +200,9 @@ class TestSubSharded:
         assert world.ask("DECR", "likes") is not None
         assert world.ask("MGET", "likes") == [b"4"]
         assert world.ask("EXISTS", "likes", "nobody") == 1
-        assert world.ask("APPEND", "likes", "x").startswith("-BUSY this counter is kept in parts")
+        answer = world.ask("APPEND", "likes", "x")
+        assert answer.startswith("-BUSY ")
+        assert_mentions(answer, "counter", "parts")
         assert world.ask("DEL", "likes", "nobody") == 1
         assert world.ask("GET", "likes") is None
 

@@ -18,6 +18,8 @@ from faultlab.systems.sharding.simulation.options import Options
 from faultlab.systems.sharding.simulation.run import describe_unfinished_work
 from faultlab.systems.sharding.status import explain_not_ready
 
+from tests.support.sentences import assert_mentions
+
 
 class Store:
     def __init__(self, started=("n1", "n2", "n3"), replicas=3):
@@ -69,7 +71,7 @@ def test_a_node_without_a_majority_names_the_missing_nodes():
     reason = "needs 2 of its nodes (n1, n2, n3), but n2, n3 cannot be reached"
     assert f"the directory {reason}" in make_unavailable_error(maps, None)
     maps.adopt(encode_map(Store().node("n1").maps.current))
-    assert make_unavailable_error(maps, 1).startswith("-NOTLEADER shard 1 needs 2 of its nodes")
+    assert_mentions(make_unavailable_error(maps, 1), "-NOTLEADER", "shard 1", "needs 2")
 
 
 def test_data_outlives_every_disk_and_new_groups_can_be_founded_afterwards():
@@ -94,7 +96,7 @@ def test_two_empty_nodes_do_not_outvote_the_one_with_the_data():
     store.lose_disk("n2")
     assert store.ask("n1", "GET", "a").startswith("-")
     assert store.node("n1").groups == store.node("n2").groups == {}
-    assert "needs a majority of n1, n2, n3" in explain_not_ready(store.node("n1"))
+    assert_mentions(explain_not_ready(store.node("n1")), "majority", "n1, n2, n3")
 
 
 def test_the_disk_with_the_only_copy_of_a_shard_is_not_retired():

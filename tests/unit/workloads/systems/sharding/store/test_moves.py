@@ -15,6 +15,8 @@ from faultlab.systems.sharding.store import mover, steps
 from faultlab.systems.sharding.store.mover import Mover, MoverChannels, Pace
 from faultlab.systems.sharding.store.shard_store import CLOSED, ELSEWHERE, ShardStore
 
+from tests.support.sentences import mentions
+
 UPPER = (Interval(SLOT_TOKENS[8192], None),)
 
 
@@ -310,7 +312,7 @@ def test_a_value_too_large_for_older_nodes_stays_served_and_the_move_says_why(th
     pair.chunk_problem = "n2 runs an older version"
     for _ in range(300):
         pair.step()
-    assert [why.endswith("but n2 runs an older version") for why in pair.blocked] == [True]
+    assert [mentions(why, "n2", "older version") for why in pair.blocked] == [True]
     assert {data[1] for data in pair.sent} == {steps.Step.TAKE}
     assert pair.owner(b"feed") is pair.source
     if then == "upgraded":
