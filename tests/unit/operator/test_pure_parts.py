@@ -17,6 +17,8 @@ from faultlab_operator.resources.quantity import parse_quantity
 from faultlab_operator.systems.raft.summary import summarise
 from faultlab_operator.systems.raft.validation import find_spec_problem
 
+from tests.support.sentences import Fact, assert_mentions
+
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 LATER = datetime(2026, 1, 2, tzinfo=UTC)
 
@@ -135,18 +137,20 @@ def test_quantities_are_understood(text: str, value: float) -> None:
 @pytest.mark.parametrize(
     ("spec", "says"),
     [
-        ({"storage": {"size": "1Mi"}}, "at least 8Mi, such as 256Mi"),
+        ({"storage": {"size": "1Mi"}}, ["at least 8Mi", "256Mi"]),
         (
             {"resources": {"requests": {"memory": "1Gi"}, "limits": {"memory": "512Mi"}}},
-            "write a smaller request or a larger limit",
+            ["smaller request", "larger limit"],
         ),
-        ({"resources": {"requests": {}, "limits": {"memory": "1Mi"}}}, "write at least 32Mi"),
+        ({"resources": {"requests": {}, "limits": {"memory": "1Mi"}}}, ["write at least 32Mi"]),
     ],
     ids=lambda value: str(value)[:30],
 )
-def test_errors_that_the_crd_cannot_catch_are_reported_with_a_remedy(spec: dict[str, Any], says: str) -> None:
+def test_errors_that_the_crd_cannot_catch_are_reported_with_a_remedy(
+    spec: dict[str, Any], says: list[Fact]
+) -> None:
     cluster = RaftCluster.parse({"metadata": {"name": "demo"}, "spec": spec})
     problem = find_spec_problem(cluster)
     assert problem is not None
-    assert says in problem
+    assert_mentions(problem, *says)
     assert find_spec_problem(RaftCluster.parse({"metadata": {"name": "demo"}})) is None

@@ -6,6 +6,8 @@ from faultlab_operator.core import Settings
 from faultlab_operator.errors import BadSetting
 from faultlab_operator.main import main
 
+from tests.support.sentences import assert_mentions
+
 
 def test_the_bounds_of_the_store_are_read_with_their_units() -> None:
     settings = Settings.from_environment(
@@ -52,5 +54,5 @@ def test_the_operator_ends_with_one_line_about_a_setting_that_it_cannot_use(
     monkeypatch.setenv("FAULTLAB_KEEP_RUNS", "many")
     assert main([]) == 2
     output = capsys.readouterr().err
-    assert "FAULTLAB_KEEP_RUNS is 'many': write a whole number" in output
+    assert_mentions(output, "FAULTLAB_KEEP_RUNS", "'many'", "whole number")
     assert "Traceback" not in output

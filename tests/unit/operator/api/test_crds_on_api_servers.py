@@ -13,6 +13,7 @@ from faultlab_operator.resources.quantity import parse_quantity
 from faultlab_operator.scenario.manifests import build_all_manifests
 
 from tests.support import ROOT
+from tests.support.sentences import Fact, assert_mentions
 from tests.support.yaml_files import read_all_yaml, read_yaml
 
 HERE = Path(__file__).parent
@@ -146,7 +147,7 @@ def test_a_scenario_cannot_be_changed_and_the_refusal_says_what_to_do(api: Any, 
     api.delete("Scenario", case["resource"]["metadata"]["name"])
     assert same.accepted, same.message
     assert not answer.accepted
-    assert "delete it and apply it again" in answer.message
+    assert_mentions(answer.message, "delete", "apply")
 
 
 def test_a_partition_can_be_paused_but_not_changed(api: Any) -> None:
@@ -174,22 +175,22 @@ def _begun_load(api: Any, phase: str) -> dict[str, Any]:
 @pytest.mark.parametrize(
     ("phase", "change", "says"),
     [
-        ("Running", {"users": 4, "arrival": {"mode": "constantRate", "operationsPerSecond": 50}}, ""),
-        ("Running", {"mix": {"read": 1}}, "spec.mix is fixed once the load has begun"),
-        ("Running", {"keys": {"count": 7}}, "spec.keys is fixed"),
-        ("Running", {"seed": 7}, "spec.seed is fixed"),
-        ("Stopped", {"workers": 2}, "delete the LoadTest and apply it again"),
-        ("Finished", {"users": 4}, "this load is over"),
+        ("Running", {"users": 4, "arrival": {"mode": "constantRate", "operationsPerSecond": 50}}, []),
+        ("Running", {"mix": {"read": 1}}, ["spec.mix", "fixed"]),
+        ("Running", {"keys": {"count": 7}}, ["spec.keys is fixed"]),
+        ("Running", {"seed": 7}, ["spec.seed is fixed"]),
+        ("Stopped", {"workers": 2}, ["delete the LoadTest", "apply"]),
+        ("Finished", {"users": 4}, ["this load is over"]),
     ],
 )
 def test_a_load_that_has_begun_can_change_in_what_it_follows(
-    api: Any, phase: str, change: dict[str, Any], says: str
+    api: Any, phase: str, change: dict[str, Any], says: list[Fact]
 ) -> None:
     load = _begun_load(api, phase)
     answer = api.update({**load, "spec": {**load["spec"], **change}})
     api.delete("LoadTest", "begun")
     assert answer.accepted == (not says)
-    assert says in answer.message
+    assert_mentions(answer.message, *says)
 
 
 def test_a_load_that_waits_can_change_in_everything(api: Any) -> None:

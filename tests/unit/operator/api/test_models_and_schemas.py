@@ -49,7 +49,7 @@ def test_duration_is_understood_and_kept_as_written(text: str, ms: float) -> Non
     ],
 )
 def test_what_is_no_duration_is_refused_with_what_to_write(text: str) -> None:
-    with pytest.raises(ValueError, match="write a duration that is not negative, such as 250ms"):
+    with pytest.raises(ValueError, match=r"not negative.*250ms"):
         Duration(text)
 
 

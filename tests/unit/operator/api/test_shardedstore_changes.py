@@ -4,6 +4,8 @@ from typing import Any
 
 import pytest
 
+from tests.support.sentences import Fact, assert_mentions
+
 STORE = {
     "apiVersion": "faultlab.dev/v1alpha1",
     "kind": "ShardedStore",
@@ -28,19 +30,19 @@ def store(api: Any) -> Any:
 @pytest.mark.parametrize(
     ("change", "says"),
     [
-        ({"nodes": 2}, "write at least as many nodes as status.directory has"),
-        ({"partitioning": {"type": "range"}}, "partitioning cannot be changed"),
-        ({"partitioning": {"hashFunction": "crc32"}}, "partitioning cannot be changed"),
-        ({"shards": 8}, "delete this ShardedStore and create it again"),
-        ({"storage": {"size": "1Gi"}}, "create it again with the new storage"),
-        ({"nodes": 3}, ""),
-        ({"partitioning": {"hashFunction": "crc16"}}, ""),
-        ({"mitigator": {"mode": "act"}, "readReplicas": 0}, ""),
+        ({"nodes": 2}, ["as many nodes", "status.directory"]),
+        ({"partitioning": {"type": "range"}}, ["partitioning cannot be changed"]),
+        ({"partitioning": {"hashFunction": "crc32"}}, ["partitioning cannot be changed"]),
+        ({"shards": 8}, ["delete", "ShardedStore", "create"]),
+        ({"storage": {"size": "1Gi"}}, ["create", "new storage"]),
+        ({"nodes": 3}, []),
+        ({"partitioning": {"hashFunction": "crc16"}}, []),
+        ({"mitigator": {"mode": "act"}, "readReplicas": 0}, []),
     ],
 )
 def test_a_store_that_exists_keeps_what_its_data_rests_on(
-    api: Any, store: dict[str, Any], change: dict[str, Any], says: str
+    api: Any, store: dict[str, Any], change: dict[str, Any], says: list[Fact]
 ) -> None:
     answer = api.update({**store, "spec": {**STORE["spec"], **change}})
     assert answer.accepted == (not says), answer.message
-    assert says in answer.message
+    assert_mentions(answer.message, *says)

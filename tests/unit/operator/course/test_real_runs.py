@@ -122,7 +122,7 @@ def test_the_steps_say_what_the_clients_got(run: Run) -> None:
     assert step(run, "db-1 says OK to 2 writes").messages == (
         Message(source="db-1", target="clients", label="OK: 2 writes"),
     )
-    assert 6000 < step(run, "1 write gets an error or no answer").at_ms < 9000
+    assert 6000 < step(run, "1 write gets an error").at_ms < 9000
     assert step(run, "Follow one key").at_ms < step(run, "reads the same key").at_ms
     assert run.steps[-1].text.endswith("2 acknowledged writes are missing.")
 

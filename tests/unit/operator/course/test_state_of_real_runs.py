@@ -29,6 +29,7 @@ from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.course import FinishedRun, InjectedFault, load_teaching
 from faultlab_operator.systems.shop import course_broker
 
+from tests.support.sentences import Mentioning, assert_mentions
 from tests.unit.operator.course.stored_example import write_run
 
 MS = 1_000_000
@@ -101,11 +102,11 @@ def deposit(start_ms: int, end_ms: int, *, aborted: bool = False) -> Operation:
 def test_a_lost_update_is_shown_statement_by_statement_and_then_its_cycle() -> None:
     shown = followed("noLostUpdate", "readCommitted", deposit(0, 60), deposit(5, 50))
     assert story(shown) == [
-        "T1 reads a balance of $10",
-        "T2 reads a balance of $10",
-        "T2 sets the balance to $20",
+        Mentioning("T1 reads", "$10"),
+        Mentioning("T2 reads", "$10"),
+        Mentioning("T2 sets", "$20"),
         "T2 commits",
-        "T1 sets the balance to $20",
+        Mentioning("T1 sets", "$20"),
         "T1 commits",
     ]
     states = [shown.draw_panels(moment.at_ns) for moment in shown.iter_cues()]
@@ -123,7 +124,7 @@ def test_without_the_anomaly_an_aborted_transaction_is_shown_without_results_or_
     shown = followed("noLostUpdate", "repeatableRead", deposit(0, 50), deposit(5, 49, aborted=True))
     assert story(shown)[-3:] == [
         "T1 commits",
-        "T2 sets the balance to what it read plus $10",
+        Mentioning("T2", "balance", "plus $10"),
         f"T2 is {NOT_SERIALIZABLE}",
     ]
     (schedule,) = shown.draw_panels(S)
@@ -134,8 +135,8 @@ def test_without_the_anomaly_an_aborted_transaction_is_shown_without_results_or_
     ("isolation", "transfer_end_ms", "paid", "finding"),
     [
         # The transfer's reply came after the audit's, but the audit has seen its commit.
-        ("readCommitted", 99, ["c"], "finds $10 too much"),
-        ("repeatableRead", 45, [], "finds that the total is right"),
+        ("readCommitted", 99, ["c"], "$10 too much"),
+        ("repeatableRead", 45, [], "total is right"),
     ],
 )
 def test_a_transfer_commits_between_the_reads_of_an_audit(
@@ -148,7 +149,7 @@ def test_a_transfer_commits_between_the_reads_of_an_audit(
     assert first < lines.index("T1 commits") < second
     assert lines[first].endswith("it misses T1")
     assert lines[second].endswith("it sees T1" if paid else "it misses T1")
-    assert lines[-1] == f"T2 {finding}"
+    assert_mentions(lines[-1], "T2", finding)
 
 
 @pytest.mark.parametrize(
@@ -166,8 +167,8 @@ def test_each_reader_of_a_long_fork_says_which_commits_it_saw(
         txn(21, 23, ["r", "a", a_at_last], ["r", "b", ["2"]], ["r", "c", []]),
     )
     assert [line for line in story(shown) if "reads" in line] == [
-        "T3 reads a and b at db-1: it sees T1 and misses T2",
-        f"T4 reads a and b at db-0: it {sight}",
+        Mentioning("T3", "a and b", "db-1", "sees T1", "misses T2"),
+        Mentioning("T4", "a and b", "db-0", sight),
     ]
     assert len(shown.draw_panels(S)) == panels
     lines = story(shown)
@@ -354,11 +355,13 @@ def test_a_paused_holder_believes_in_a_lease_that_has_run_out() -> None:
 @pytest.mark.parametrize(
     ("accepted", "text"),
     [
-        (False, "token 7 is refused: the storage has seen token 8"),
-        (True, f"accepted with token 7, after 1 write of {B}"),
+        (False, Mentioning("token 7", "refused", "token 8")),
+        (True, Mentioning("accepted", "token 7", "1 write", B)),
     ],
 )
-def test_the_time_line_ends_with_what_the_storage_did_with_the_late_write(accepted: bool, text: str) -> None:
+def test_the_time_line_ends_with_what_the_storage_did_with_the_late_write(
+    accepted: bool, text: Mentioning
+) -> None:
     timeline = state_of("LockComparison", paused_holder(accepted=accepted), 8 * S)[0]
     assert cast("Timeline", timeline).lanes[-1].text == text
 

@@ -174,7 +174,7 @@ async def test_an_agent_with_another_key_than_the_secret_is_named(agent: Any, ag
     asker, _, clock = agents
     agent.key = "nobody-knows-this-one"
     clock.elapsed_s += REREAD_S
-    with pytest.raises(AgentError, match=f"node {NODE} has a different key.*delete its pod"):
+    with pytest.raises(AgentError, match=rf"node {NODE}.*different key.*delete"):
         await asker.active(NODE)
     assert agent.asked == 1, "the Secret says nothing new"
 

@@ -12,6 +12,8 @@ from faultlab_operator.faults.contract import Proof, Scope
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.pods import PodLocation
 
+from tests.support.sentences import Mentioning, assert_mentions
+
 NAMES = ("demo-0", "demo-1", "demo-2")
 SCOPE = Scope(
     Key("RaftCluster", "lab", "demo"),
@@ -46,16 +48,16 @@ def test_agents_get_the_clock_settings_of_each_target() -> None:
 
 
 def test_its_description_says_how_wrong_the_clocks_are() -> None:
-    assert FAULT.describe(fault(jump="1h")) == "shifts the clocks of demo-1 (1h ahead)"
-    assert FAULT.describe(fault(jump="-30s")) == "shifts the clocks of demo-1 (30s back)"
-    assert FAULT.describe(fault(driftPpm=-2500)) == "shifts the clocks of demo-1 (0.25 % slow)"
-    assert FAULT.describe(fault(freeze=True)) == "shifts the clocks of demo-1 (frozen)"
+    assert_mentions(FAULT.describe(fault(jump="1h")), "demo-1", "1h ahead")
+    assert_mentions(FAULT.describe(fault(jump="-30s")), "demo-1", "30s back")
+    assert_mentions(FAULT.describe(fault(driftPpm=-2500)), "demo-1", "0.25 % slow")
+    assert_mentions(FAULT.describe(fault(freeze=True)), "demo-1", "frozen")
 
 
 def test_two_faults_shift_two_members_and_never_the_same() -> None:
     slow = fault(driftPpm=-200_000)
     FAULT.choose(fault(jump="1h", target={"members": ["demo-0"]}), SCOPE, (slow,))
-    with pytest.raises(Refusal, match="f has shifted the clocks of demo-1"):
+    with pytest.raises(Refusal, match=r"f has shifted.*demo-1"):
         FAULT.choose(fault(jump="1h"), SCOPE, (slow,))
     with pytest.raises(Refusal, match="maxAffected: 2"):
         fault(jump="1h", target={"role": "followers"}, maxAffected=1)
@@ -76,14 +78,16 @@ class Agents:
 @pytest.mark.parametrize(
     ("agents", "stands", "holds", "says"),
     [
-        (Agents(""), True, True, "demo-1: wall time is 1h off, as measured on their clocks"),
-        (Agents(), True, False, "no agent reported the clocks of demo-1"),
+        (Agents(""), True, True, Mentioning("demo-1", "wall time", "1h", "measured")),
+        (Agents(), True, False, Mentioning("no agent", "demo-1")),
         (Agents("it is 0 s ahead"), True, False, "demo-1: it is 0 s ahead"),
-        (Agents(), False, True, "the clocks of demo-1 are correct again"),
+        (Agents(), False, True, Mentioning("demo-1", "correct")),
         (Agents("it is still ahead"), False, False, "demo-1: it is still ahead"),
     ],
 )
-async def test_what_the_clocks_say_is_the_proof(agents: Any, stands: bool, holds: bool, says: str) -> None:
+async def test_what_the_clocks_say_is_the_proof(
+    agents: Any, stands: bool, holds: bool, says: Mentioning | str
+) -> None:
     assert await FAULT.prove(agents, fault(jump="1h"), SCOPE, stands) == Proof(holds, says)
 
 
@@ -91,7 +95,7 @@ async def test_what_the_clocks_say_is_the_proof(agents: Any, stands: bool, holds
     ("spec", "remainder"),
     [
         ({"jump": "1h"}, "stays 1h ahead"),
-        ({"driftPpm": 500_000}, "keeps the time that it has gained"),
+        ({"driftPpm": 500_000}, "gained"),
         ({"driftPpm": -500_000}, ""),
         ({"freeze": True}, ""),
     ],

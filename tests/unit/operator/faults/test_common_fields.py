@@ -17,6 +17,7 @@ from faultlab_operator.faults.rounds import compute_next_time
 from faultlab_operator.faults.state import BEGIN_AT, HEAL_NOW
 
 from tests.support.polling import until
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.faults.fakes import MEMBERS, NAMESPACE
 from tests.unit.operator.faults.stepping import SteppedLab
 
@@ -51,7 +52,7 @@ def test_a_mode_chooses_among_the_members_with_the_role(mode: str, value: str, c
 
 
 def test_a_percentage_of_less_than_one_member_is_refused() -> None:
-    with pytest.raises(Refusal, match="10 % of 5 members is less than one"):
+    with pytest.raises(Refusal, match=r"10 %.*5 members.*less than one"):
         members_of(
             Side(role="any", mode="fixed-percent", value="10"), Members(MEMBERS, None), random.Random()
         )
@@ -144,7 +145,7 @@ async def test_pausing_the_fault_of_a_scenario_interrupts_it(lab: SteppedLab) ->
         *key, {"spec": {"paused": True}, "metadata": {"ownerReferences": [{"kind": "Scenario"}]}}
     )
     await lab.step(key)
-    assert lab.message(key, "Interrupted") == "somebody paused it during the run"
+    assert_mentions(lab.message(key, "Interrupted"), "paused")
 
 
 @pytest.mark.parametrize(

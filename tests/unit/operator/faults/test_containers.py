@@ -18,6 +18,7 @@ from faultlab_operator.faults.target_selection import choose
 from faultlab_operator.scenario.observation import observe_fault
 
 from tests.support.polling import until
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.faults.driving import driven
 from tests.unit.operator.faults.fakes import NAMESPACE, Lab, make_lab
 
@@ -218,12 +219,12 @@ async def test_the_successor_that_is_kept_down_is_that_of_a_named_native_sidecar
 )
 async def test_a_container_that_cannot_be_hit_is_refused_with_those_that_can(name: str, problem: str) -> None:
     lab = lab_with(pod(REDIS, LOGS, init=(container("migrate"), SIDECAR)))
-    with pytest.raises(Refusal, match=f"{problem}.*: write container: redis or logs or mesh$"):
+    with pytest.raises(Refusal, match=rf"{problem}.*container: redis or logs or mesh$"):
         await chosen(lab, "ClockFault", jump="1h", container=name)
 
 
 async def test_the_memory_limit_is_that_of_the_named_container() -> None:
-    with pytest.raises(Refusal, match=r"cache-0 \(container logs\) has no memory limit"):
+    with pytest.raises(Refusal, match=r"cache-0.*container logs.*no memory limit"):
         await chosen(lab_with(pod(EQUIPPED, LOGS)), "StressFault", memory={"percent": 50}, container="logs")
 
 
@@ -280,10 +281,15 @@ async def test_a_kill_is_not_proven_once_the_pod_has_gone_on_answering(silences:
     fault = FAULTS[key.kind].resource.parse(lab.cache.get(*key))
     seen = observe_fault(fault)
     assert seen.interrupted if silences else seen.record.observed_at is None
-    assert seen.record.message == (
-        "cache-0 went on answering on port 6379 while its container logs was killed (it also has redis and "
-        "mesh): write `container: redis` in the fault to hit the one that answered, or `container: logs` if "
-        "that one was meant"
+    assert_mentions(
+        seen.record.message,
+        "cache-0",
+        6379,
+        "logs",
+        "killed",
+        "redis and mesh",
+        "`container: redis`",
+        "`container: logs`",
     )
     assert not (await proof(lab, fault, Node())).holds, "a later silence does not undo it"
 

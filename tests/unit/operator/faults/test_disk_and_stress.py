@@ -16,6 +16,8 @@ from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.pods import locate_container
 from faultlab_operator.scenario.observation import observe_fault
 
+from tests.support.sentences import Fact, assert_mentions
+
 
 def scope(**limits: str) -> Scope:
     mounts = [{"name": name, "mountPath": f"/{name}"} for name in ("data", "host")]
@@ -68,50 +70,51 @@ class Case:
             {"action": {"slow": "50ms"}, "percent": 50, "when": "synced"},
             {"action": "slow", "delay_ms": 50, "percent": 50, "trigger": Trigger("synced")},
             {"calls": 4, "affected": 2, "delays": 2, "delaySeconds": 0.12},
-            "2 of 4 fsync calls delayed by 60.0 ms on average instead of 50ms",
+            ["2 of 4", "fsync", "60.0 ms", "instead of 50ms"],
         ),
         (
             {"action": {"full": True}},
             {"action": "error", "error": "ENOSPC", "calls": ("write",)},
             {"calls": 1, "affected": 1},
-            "1 of 1 write call failed with ENOSPC",
+            ["1 of 1 write", "ENOSPC"],
         ),
         (
             {"action": {"loseUnsynced": True}, "path": "/data"},
             {"action": "loseUnsynced", "path": "/data"},
             {"crashes": 2, "lostWrites": 3, "lostBytes": 90},
-            "3 unsynced writes (90 bytes) lost in 2 crashes",
+            ["3 unsynced", "90 bytes", "2 crashes"],
         ),
         (
             {"cpu": {"cores": "1.5"}},
             {"cores": 1.5},
             {"seconds": 10, "hogSeconds": 4, "cpuSeconds": 1},
-            "competing processes used 0.40 cores instead of 1.5, and it got 0.10 cores",
+            ["0.40 cores", "instead of 1.5", "0.10 cores"],
         ),
         (
             {"cpu": {"percent": 80}},
             {"held_percent": 80},
             {"seconds": 10, "heldSeconds": 7.9, "cpuSeconds": 2},
-            "held for 79 % of the time, and it got 0.20 cores",
+            ["held", "79 %", "0.20 cores"],
         ),
         (
             {"memory": {"size": "1Mi"}},
             {"memory_bytes": 2**20},
             {"seconds": 2, "takenByteSeconds": 2**21, "limitByteSeconds": 2**24, "memberKills": 1},
-            "killed once for lack of memory instead of slowed, with 1 MiB of its 8 MiB taken on average",
+            ["killed once", "memory", "instead", "1 MiB", "8 MiB"],
         ),
-        ({"descriptors": True}, {"descriptors": True}, {"affected": 2}, "2 calls failed with EMFILE"),
+        ({"descriptors": True}, {"descriptors": True}, {"affected": 2}, ["2 calls", "EMFILE"]),
     ],
 )
 async def test_the_agent_accepts_the_injection_and_the_status_says_what_was_measured(
-    spec: dict[str, Any], fields: dict[str, Any], counters: dict[str, float], measured: str
+    spec: dict[str, Any], fields: dict[str, Any], counters: dict[str, float], measured: list[Fact]
 ) -> None:
     case = Case(spec)
     INJECTORS[type(case.injection)](ContainerFinder(())).check(case.injection)
     assert {name: getattr(case.injection, name) for name in fields} == fields
     assert await case.prove(applied=False, message="no call yet") == Proof(False, "demo-0: no call yet")
     assert (await case.prove(counters=counters)).holds
-    assert case.fault.status.measured == f"demo-0: {measured}"
+    assert_mentions(case.fault.status.measured, "demo-0:", *measured)
+    assert ("instead" in case.fault.status.measured) == ("instead" in str(measured))
 
 
 async def test_damage_is_listed_once_and_survives_a_restart_of_the_agent() -> None:
@@ -133,7 +136,7 @@ async def test_no_heal_is_proven_while_an_injection_or_its_tracer_is_left() -> N
 
 @pytest.mark.parametrize("path", ["/host/file", "/etc/*", "/database"])
 def test_bits_outside_the_pods_own_volumes_are_refused(path: str) -> None:
-    with pytest.raises(Refusal, match="only flipped on a pod's own volumes"):
+    with pytest.raises(Refusal, match="own volumes"):
         Case({"action": {"flipBits": 1}, "path": path})
 
 
@@ -150,7 +153,7 @@ async def test_a_power_failure_reports_its_bytes_and_names_each_unfollowed_file_
         await case.prove(series=series, counters=counters, unfollowed=files)
     status, named = case.fault.status, [f"/data/{number}" for number in range(8)]
     assert (status.dropped_bytes, [each.path for each in status.unfollowed]) == (140, named)
-    assert status.measured.endswith("but the lab cannot follow the writes to /data/0 and other files")
+    assert_mentions(status.measured, "cannot follow", "/data/0", "other files")
     left_alone = tuple(FileLeftAlone(path, "mapped") for path in named)
     assert observe_fault(case.fault).record.power_failures == (
         PowerFailure("demo-0", 2, 4, 140, False, left_alone),

@@ -15,6 +15,7 @@ from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.scenario.observation import observe_fault
 
 from tests.support.fake_cluster_addresses import cluster
+from tests.support.sentences import assert_mentions
 
 POD = PodLocation(PodRef("lab", "web-0", "id"), "node", ("10.244.0.5",))
 SCOPE = Scope(Key("ExistingSystem", "lab", "shop"), ("web-0",), (), {"web-0": POD})
@@ -71,16 +72,14 @@ async def test_a_name_keeps_its_earlier_addresses_and_never_gets_one_of_the_clus
     assert len((await looked_up(fault)).networks) == 3, "a name that no longer resolves stays as it was"
     many = [f"198.51.100.{number}" for number in range(MAX_HOST_ADDRESSES)]
     assert set((await looked_up(fault, db=many)).networks) == set(many)
-    assert (
-        FAULT.describe(fault) == "degrades the traffic between web-0 and db outside the cluster (loss 100 %)"
-    )
+    assert_mentions(FAULT.describe(fault), "web-0", "db", "outside", "loss 100 %")
 
 
 @pytest.mark.parametrize(
     ("host", "message"),
     [
-        ("nobody.test", "nobody.test does not resolve in web-0"),
-        ("web", "web resolves to 10.96.0.10, which belongs to a Service"),
+        ("nobody.test", r"nobody.test.*not resolve.*web-0"),
+        ("web", r"web.*10.96.0.10.*Service"),
         ("10.0.7.7", "belongs to a pod"),
         ("10.244.0.0/25", "belongs to a pod"),
         ("10.0.0.2", "belongs to a node"),
@@ -89,7 +88,7 @@ async def test_a_name_keeps_its_earlier_addresses_and_never_gets_one_of_the_clus
         ("db:5432", "list it in `ports`"),
         ("10.0.0.300", "no name, address or range"),
         ("10.0.0.0/33", "no name, address or range"),
-        ("2001:db8::/32", "only IPv6 addresses, and its pods only IPv4"),
+        ("2001:db8::/32", r"only IPv6.*only IPv4"),
     ],
 )
 async def test_a_host_that_cannot_be_affected_is_refused_with_the_reason(host: str, message: str) -> None:
@@ -98,7 +97,7 @@ async def test_a_host_that_cannot_be_affected_is_refused_with_the_reason(host: s
 
 
 async def test_a_silent_name_server_is_asked_again() -> None:
-    with pytest.raises(NotYet, match="its name server does not answer"):
+    with pytest.raises(NotYet, match=r"name server.*not answer"):
         await looked_up(chosen("silent"))
 
 

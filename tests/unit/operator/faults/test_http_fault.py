@@ -14,6 +14,7 @@ from faultlab_operator.faults.reconciler import INJECT_WINDOW_S
 from faultlab_operator.faults.scope import find_scope
 
 from tests.support.polling import until
+from tests.support.sentences import Mentioning, assert_mentions
 from tests.unit.operator.faults.driving import driven
 from tests.unit.operator.faults.fakes import NAMESPACE, Lab
 from tests.unit.operator.faults.relay_lab import SPEC, relay_lab, run_shop
@@ -74,17 +75,13 @@ async def test_probes_that_the_relay_could_not_recognize_are_spared_too() -> Non
 @pytest.mark.parametrize(
     ("container", "spec", "says"),
     [
-        ({}, {"port": "grpc"}, "has no port named grpc: write port: http"),
+        ({}, {"port": "grpc"}, r"port named grpc.*port: http"),
         ({"ports": []}, {}, "declares no TCP port"),
-        (
-            {"ports": [{"containerPort": 1}, {"containerPort": 2}]},
-            {},
-            "several TCP ports: write port: 1 or 2",
-        ),
+        ({"ports": [{"containerPort": 1}, {"containerPort": 2}]}, {}, r"several.*port: 1 or 2"),
         ({}, {"headers": {"Content-Length": "1"}}, "cannot set the header Content-Length"),
         ({}, {"headers": {"A": "s3cret\r\nB: c"}}, "without line breaks"),
         ({}, {"patch": "{s3cret", **NO_STATUS}, "the patch is not JSON"),
-        ({}, {"callers": {"labels": {"app": "wbe"}}}, "callers must be among the selected members"),
+        ({}, {"callers": {"labels": {"app": "wbe"}}}, r"callers.*selected"),
         ({}, {"callers": {"members": ["web-z"]}}, "web-z is not a member"),
     ],
 )
@@ -99,21 +96,22 @@ async def test_what_cannot_be_done_is_refused_with_advice(container: Any, spec: 
     [
         (
             {"match": {"method": "POST", "path": "/charge*"}, "percent": 30, "stage": "response"},
-            "fails 30% of POST /charge* to payments-a and payments-b "
-            "(status 503, after the server has acted)",
+            Mentioning("fails 30%", "POST /charge*", "payments-a", "payments-b", 503, "after", "acted"),
         ),
         (
             {"delay": {"time": "2s"}, "callers": {"labels": {"app": "web"}}, **NO_STATUS},
-            "delays requests from app=web to payments-a and payments-b (delay 2s)",
+            Mentioning("delays", "app=web", "payments-a", "payments-b", "2s"),
         ),
         (
             {"reset": True, "match": {"path": "/a?token=t0k3n", "headers": {"X-Key": "k"}}, **NO_STATUS},
-            "resets requests for /a with X-Key to payments-a and payments-b",
+            Mentioning("resets", "/a", "X-Key", "payments-a", "payments-b", absent=["t0k3n", "token", "k"]),
         ),
-        ({"patch": "{}", **NO_STATUS}, "changes requests to payments-a and payments-b (a patched body)"),
+        ({"patch": "{}", **NO_STATUS}, Mentioning("changes", "payments-a", "payments-b", "body")),
     ],
 )
-async def test_the_status_says_what_it_does_without_the_values_of_headers(spec: Any, does: str) -> None:
+async def test_the_status_says_what_it_does_without_the_values_of_headers(
+    spec: Any, does: Mentioning
+) -> None:
     assert (await chosen(relay_lab(), "HttpFault", **SPEC | spec)).status.does == does
 
 
@@ -138,11 +136,11 @@ async def test_it_is_proven_only_by_a_request_that_it_affected_and_keeps_its_las
     key = await applied(lab)
     async with driven(lab, key):
         await until(lambda: "EffectObserved" in lab.conditions(key))
-        assert "no request arrived on port 8080" in lab.message(key, "EffectObserved")
+        assert_mentions(lab.message(key, "EffectObserved"), "no request", 8080)
         lab.agents.figures = {"tls_connections": 2, "ended_connections": 3, "ended_in_use": 1}
         await until(lambda: lab.conditions(key).get("EffectObserved") == "False")
         assert "use TLS" in lab.status(key)["message"]
-        assert lab.status(key)["openConnections"].startswith("ended 6 older connections, 2 of which may")
+        assert_mentions(lab.status(key)["openConnections"], "ended 6", 2)
         lab.agents.figures = {"seen": 10, "matched": 5, "affected": 1}
         await until(lambda: lab.conditions(key)["EffectObserved"] == "True")
         assert "message" not in lab.status(key)

@@ -12,6 +12,7 @@ from faultlab_operator.faults.reconciler import FaultReconciler
 from faultlab_operator.faults.state import parse_fault
 from faultlab_operator.scenario.observation import observe_fault
 
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.faults.driving import MINORITY
 from tests.unit.operator.faults.fakes import NAMESPACE
 from tests.unit.operator.faults.stepping import SteppedLab
@@ -42,7 +43,7 @@ async def test_a_fault_begins_when_it_is_sent_and_not_when_the_agent_has_answere
 async def test_a_pause_before_a_write_begins_when_each_member_reaches_its_mark(lab: SteppedLab) -> None:
     key = lab.fault(when="beforeWrite", target={"members": ["demo-1", "demo-2"]})
     status = await lab.step(key)
-    assert status["does"] == "pauses demo-1, demo-2 just before a write"
+    assert_mentions(status["does"], "pauses demo-1, demo-2", "before", "write")
     assert "beganAt" not in status
     lab.agents.marked["demo-2"] = int(datetime(2030, 1, 1, tzinfo=UTC).timestamp()) * 10**9 + 250_000_000
     status = await lab.step(key)

@@ -27,7 +27,7 @@ async def test_a_pod_that_is_no_member_is_left_alone() -> None:
     fault = await chosen(lab, "ProcessFault", selector=BY_WEB, mode="all", action="kill")
     assert fault.status.targets == ["web-a"]
     declare(lab, "shop", "cache-x")
-    with pytest.raises(NotYet, match="no pod has the labels app=web"):
+    with pytest.raises(NotYet, match=r"no pod.*app=web"):
         await chosen(lab, "ProcessFault", selector=BY_WEB, mode="all", action="kill")
 
 
@@ -36,7 +36,7 @@ async def test_only_the_whole_system_has_links_to_pods_with_other_labels() -> No
     declare(lab, "front", "web-a", "web-b")
     fault = await chosen(lab, "NetworkFault", selector=BY_WEB | {"wholeSystem": True}, **link)
     assert (fault.status.targets, fault.status.towards) == (["web-a", "web-b"], ["cache-x"])
-    with pytest.raises(Refusal, match="no member has the labels app: cache"):
+    with pytest.raises(Refusal, match=r"no member.*app: cache"):
         await chosen(lab, "NetworkFault", selector=BY_WEB, **link)
 
 

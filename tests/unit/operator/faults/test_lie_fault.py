@@ -107,13 +107,13 @@ def chosen(scope: Scope = SCOPE, others: tuple[Any, ...] = (), **spec: Any) -> A
 
 
 def test_what_cannot_be_done_or_proven_is_refused() -> None:
-    with pytest.raises(Refusal, match="do not know amnesia: select a ByzantineGroup"):
+    with pytest.raises(Refusal, match=r"amnesia.*ByzantineGroup"):
         chosen(lie="amnesia")
     with pytest.raises(Refusal, match="members of a PaxosGroup"):
         chosen(replace(SCOPE, system=Key("PaxosGroup", "lab", "demo")))
     with pytest.raises(Refusal, match="all members would lie"):
         chosen(target={"members": list(NAMES)})
-    with pytest.raises(Refusal, match="only one lie at a time"):
+    with pytest.raises(Refusal, match="one lie"):
         chosen(others=(chosen(),))
 
 

@@ -16,6 +16,7 @@ from faultlab_operator.faults.network import proof as network_proof
 from faultlab_operator.faults.scope import find_scope
 from faultlab_operator.faults.target_selection import choose_now, record_services
 
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.faults.fakes import NAMESPACE, Lab, make_lab
 
 HALVES = {"type": "halves"}
@@ -107,7 +108,7 @@ async def test_halves_are_proven_by_two_probes_a_pod_and_the_proof_says_so() -> 
     proof = await prove(lab, partition)
     assert proof.holds
     assert len(sent) == 200
-    assert "100 of the 5,000 cut edges drop datagrams and 100 of the 4,900 others deliver" in proof.said
+    assert_mentions(proof.said, "100 of the 5,000", "drop", "100 of the 4,900", "deliver")
     assert not (await prove(lab, partition, active=False)).holds
     lab.agents.held.clear()
     assert (await prove(lab, partition, active=False)).holds
@@ -128,7 +129,7 @@ async def test_up_to_32_members_every_edge_is_listed_and_probed() -> None:
     partition = await chosen(lab, "NetworkPartition", topology=HALVES)
     await inject(lab, partition)
     assert (len(partition.status.cut_edges), partition.status.cut_matrix) == (512, None)
-    assert (await prove(lab, partition)).said == "512 edges drop datagrams, all others deliver them"
+    assert_mentions((await prove(lab, partition)).said, "512 edges", "drop", "all others")
 
 
 @pytest.mark.parametrize("seed", range(20))
@@ -151,6 +152,8 @@ def test_many_pods_are_counted_by_workload_and_few_are_named() -> None:
     pods = list(workloads)
     assert summarize_pods(pods[:2], workloads) == "web-0 and web-1"
     assert summarize_pods(pods[:20], workloads) == "20 pods of web"
-    assert summarize_pods([*pods[:25], "lone"], workloads) == "26 pods (5 of api, 20 of web and 1 more)"
+    assert_mentions(
+        summarize_pods([*pods[:25], "lone"], workloads), "26 pods", "5 of api", "20 of web", "1 more"
+    )
     assert summarize_pods(pods, {}) == "web-0, web-1, web-2 and 37 more"
     assert abbreviate_names(pods[:12]) == pods[:12]

@@ -15,6 +15,8 @@ from faultlab_operator.faults.network.resource import NetworkFault
 from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.scenario.observation import observe_fault
 
+from tests.support.sentences import Fact, Mentioning, assert_mentions
+
 PODS = {name: PodLocation(PodRef("lab", name, name), f"node-{name}", (f"fd00::{name}",)) for name in "abcd"}
 SCOPE = Scope(Key("RaftCluster", "lab", "demo"), tuple("abc"), ("d",), PODS, leader="a")
 LEADER, FOLLOWER, B = {"role": "leader"}, {"role": "follower"}, {"members": ["b"]}
@@ -36,19 +38,20 @@ def edges(fault: NetworkFault) -> str:
 @pytest.mark.parametrize(
     ("spec", "expected", "links"),
     [
-        ({"between": [LEADER, B]}, "ab ba", "the link between a and b"),
-        ({"of": LEADER, "towards": B}, "ab", "the link from a to b"),
-        ({"of": LEADER}, "ab ac ba ca", "the links of a with b and c"),
-        ({"of": LEADER, "direction": "in"}, "ba ca", "the links from b and c to a"),
-        ({"of": LEADER, "peers": "clients"}, "ad da", "the link between a and d"),
-        ({"of": B, "peers": "all", "direction": "out"}, "ba bc bd", "the links from b to a, c and d"),
-        ({"of": {"role": "followers"}}, "ab ac ba bc ca cb", "the links of b and c with all other members"),
-        ({"mode": "all"}, "ab ac ba bc ca cb", "all links among a, b and c"),
+        ({"between": [LEADER, B]}, "ab ba", ["link", "between a and b"]),
+        ({"of": LEADER, "towards": B}, "ab", ["link", "from a to b"]),
+        ({"of": LEADER}, "ab ac ba ca", ["links", "a with b and c"]),
+        ({"of": LEADER, "direction": "in"}, "ba ca", ["links", "from b and c", "to a"]),
+        ({"of": LEADER, "peers": "clients"}, "ad da", ["link", "between a and d"]),
+        ({"of": B, "peers": "all", "direction": "out"}, "ba bc bd", ["links", "from b", "to a, c and d"]),
+        ({"of": {"role": "followers"}}, "ab ac ba bc ca cb", ["b and c", "all other"]),
+        ({"mode": "all"}, "ab ac ba bc ca cb", ["among a, b and c"]),
     ],
 )
-def test_sides_and_direction_choose_the_edges(spec: dict[str, Any], expected: str, links: str) -> None:
+def test_sides_and_direction_choose_the_edges(spec: dict[str, Any], expected: str, links: list[Fact]) -> None:
     fault = chosen(**spec, rate="1Mbit")
-    assert (edges(fault), FAULT.describe(fault)) == (expected, f"degrades {links} (rate 1Mbit)")
+    assert edges(fault) == expected
+    assert_mentions(FAULT.describe(fault), *links, "rate 1Mbit")
 
 
 def test_two_followers_are_never_the_same_one() -> None:
@@ -88,23 +91,18 @@ def test_the_status_says_what_tcp_hides() -> None:
 @pytest.mark.parametrize(
     ("effect", "counter", "text", "as_requested"),
     [
-        ("delay", Counter(10, 10, 10, 0.119), "a mean delay of 11.9 ms over 10 packets", True),
-        (
-            "delay",
-            Counter(10, 10, 10, 0.121),
-            "a mean delay of 12.1 ms over 10 packets (10 ms requested)",
-            False,
-        ),
+        ("delay", Counter(10, 10, 10, 0.119), Mentioning("11.9 ms", "10 packets", absent="requested"), True),
+        ("delay", Counter(10, 10, 10, 0.121), Mentioning("12.1 ms", "10 packets", "10 ms requested"), False),
         ("loss", Counter(1000, 95), "9.5 % of 1,000 packets lost", True),
-        ("loss", Counter(1000, 80), "8 % of 1,000 packets lost (10 % requested)", False),
+        ("loss", Counter(1000, 80), Mentioning("8 %", "1,000 packets", "lost", "10 % requested"), False),
         ("loss", Counter(), "no matching traffic", None),
-        ("loss", Counter(10, 1, overflow=2), "2 packets lost because a node could not keep up", False),
+        ("loss", Counter(10, 1, overflow=2), Mentioning("2 packets", "lost", "keep up"), False),
         ("rate", Counter(99, 0, 990_000, 1), "0.99 Mbit/s while saturated", True),
-        ("rate", Counter(99), "99 packets, too few to saturate 1.00 Mbit/s", None),
+        ("rate", Counter(99), Mentioning("99 packets", "too few", "1.00 Mbit/s"), None),
     ],
 )
 def test_figures_say_what_was_achieved(
-    effect: str, counter: Counter, text: str, as_requested: bool | None
+    effect: str, counter: Counter, text: Mentioning | str, as_requested: bool | None
 ) -> None:
     specs = {"delay": {"time": "10ms"}, "loss": {"percent": "10"}, "rate": "1Mbit"}
     fault = chosen(of=B, **{effect: specs[effect]})

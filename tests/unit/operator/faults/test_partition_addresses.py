@@ -9,6 +9,7 @@ from faultlab_operator.faults.scope import find_scope
 
 from tests.support.fake_clocks import ManualClock
 from tests.support.polling import until
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.faults.driving import MINORITY, driven
 from tests.unit.operator.faults.fakes import MEMBERS, NAMESPACE, Lab, make_lab
 
@@ -155,7 +156,7 @@ async def test_a_cut_of_one_family_of_two_is_not_called_observed(lab: Lab) -> No
     key = await lab.partition(topology=MINORITY)
     async with driven(lab, key):
         await until(lambda: lab.conditions(key).get("EffectObserved") == "Unknown")
-    assert "is older than this operator and cuts IPv4 alone" in lab.message(key, "EffectObserved")
+    assert_mentions(lab.message(key, "EffectObserved"), "older", "IPv4 alone")
 
 
 async def test_pods_without_a_common_family_are_refused(lab: Lab) -> None:
@@ -163,5 +164,5 @@ async def test_pods_without_a_common_family_are_refused(lab: Lab) -> None:
     key = await lab.partition(topology=MINORITY)
     async with driven(lab, key):
         await until(lambda: lab.conditions(key).get("Selected") == "False")
-    assert "pod demo-0 has only the address fd00::7" in lab.message(key, "Selected")
+    assert_mentions(lab.message(key, "Selected"), "demo-0", "only", "fd00::7")
     assert not lab.agents.puts

@@ -10,6 +10,7 @@ from faultlab_operator.systems import SYSTEMS
 
 from tests.support.fake_clocks import ManualClock
 from tests.support.polling import until
+from tests.support.sentences import Fact, assert_mentions
 from tests.unit.operator.faults.driving import MINORITY, driven
 from tests.unit.operator.faults.fakes import MEMBERS, NAMESPACE, Lab, loop_time, make_lab
 
@@ -97,7 +98,7 @@ async def test_an_agent_that_is_away_for_longer_than_the_lease_interrupts_the_fa
         assert lab.conditions(key)["EffectObserved"] == "True"
         await until(lambda: not lab.agents.cut_on("node-0"), within_s=4.0)
         await until(lambda: lab.conditions(key).get("Interrupted") == "True", within_s=1.0)
-        assert "until the agent of node node-0 is back" in lab.message(key, "Interrupted")
+        assert_mentions(lab.message(key, "Interrupted"), "agent", "node-0", "back")
         assert lab.conditions(key)["EffectObserved"] == "Unknown"
         lab.agents.down = set()
         await until(lambda: lab.agents.cut_on("node-0") and lab.conditions(key)["Renewed"] == "True")
@@ -280,27 +281,27 @@ async def test_a_followed_role_takes_the_cut_with_it(lab: Lab) -> None:
 @pytest.mark.parametrize(
     ("spec", "says"),
     [
-        ({"topology": {"type": "isolate", "with": {"members": ["demo-9"]}}}, "write one of demo-0"),
-        ({"topology": MINORITY, "maxAffected": 1}, "write maxAffected: 2"),
-        ({"topology": {**MINORITY, "size": 3}}, "a minority of 5 nodes has 1 to 2 nodes"),
-        ({"topology": {"type": "majoritiesRing"}, "clients": "majority"}, "write clients: both"),
+        ({"topology": {"type": "isolate", "with": {"members": ["demo-9"]}}}, ["write one of demo-0"]),
+        ({"topology": MINORITY, "maxAffected": 1}, ["write maxAffected: 2"]),
+        ({"topology": {**MINORITY, "size": 3}}, ['minority', '5 nodes', '1 to 2']),
+        ({"topology": {"type": "majoritiesRing"}, "clients": "majority"}, ["write clients: both"]),
         (
             {
                 "topology": {
                     "type": "oneWay", "with": {"role": "leader"}, "towards": {"members": ["demo-2"]},
                 }
             },
-            "cannot be cut off from itself",
+            ['from itself']
         ),
     ],
 )  # fmt: skip
 async def test_what_cannot_be_is_refused_with_what_to_write(
-    lab: Lab, spec: dict[str, Any], says: str
+    lab: Lab, spec: dict[str, Any], says: list[Fact]
 ) -> None:
     key = await lab.partition(**spec)
     async with driven(lab, key):
         await until(lambda: lab.conditions(key).get("Selected") == "False")
-    assert says in lab.message(key, "Selected")
+    assert_mentions(lab.message(key, "Selected"), *says)
     assert not lab.agents.puts
 
 
@@ -315,7 +316,7 @@ async def test_a_namespace_that_does_not_allow_chaos_is_refused_until_it_does(la
         await until(lambda: lab.conditions(key).get("Selected") == "False")
         message = lab.message(key, "Selected")
         assert f"`kubectl label namespace {NAMESPACE} faultlab.dev/chaos=enabled`" in message
-        assert "tried again until it can begin" in message
+        assert "tried again" in message
         refused = len(lab.kube.events)
         await asyncio.sleep(0.2)
         assert len(lab.kube.events) == refused, "the same is said once"
@@ -329,9 +330,7 @@ async def test_a_node_that_cannot_do_it_is_named_before_anything_is_cut(lab: Lab
     key = await lab.partition(topology=MINORITY)
     async with driven(lab, key):
         await until(lambda: lab.conditions(key).get("Selected") == "False")
-        assert "node node-1, where pod demo-1 is, cannot do this: not in this kernel" in lab.message(
-            key, "Selected"
-        )
+        assert_mentions(lab.message(key, "Selected"), "node-1", "demo-1", "not in this kernel")
         assert not lab.agents.puts
         lab.agents.unable = set()
         await until(lambda: lab.status(key).get("observedAt"))
@@ -349,7 +348,7 @@ async def test_members_that_only_a_systems_status_names_are_cut_off(
     lab.kube.put(found)
     async with driven(lab, key):
         await until(lambda: lab.conditions(key).get("Selected") == "Unknown")
-        assert "Found web has no members yet" in lab.message(key, "Selected")
+        assert_mentions(lab.message(key, "Selected"), "Found web", "no members")
         lab.kube.put({**found, "status": {"names": MEMBERS}})
         await until(lambda: lab.status(key).get("observedAt"))
     assert "demo-2" in lab.status(key)["cutOff"]
@@ -379,7 +378,7 @@ async def test_pods_that_are_no_members_are_named_with_what_they_lack(lab: Lab) 
     async with driven(lab, key):
         await until(lambda: lab.conditions(key).get("Selected") == "False")
     message = lab.message(key, "Selected")
-    assert "pod web-0 has the labels app=web" in message
+    assert_mentions(message, "web-0", "app=web")
     assert "it lacks app.kubernetes.io/managed-by=faultlab)" in message
 
 

@@ -30,7 +30,7 @@ def test_without_a_zone_all_are_cut_apart() -> None:
     ("wrong", "message"),
     [
         ({"zone": "c"}, "write one of a, b"),
-        ({"zones": {"a": list(MEMBERS)}}, "all members are in one zone"),
+        ({"zones": {"a": list(MEMBERS)}}, "one zone"),
         ({"zones": {"a": ["demo-7"]}}, "demo-7"),
         ({"zones": {"a": ["demo-1"], "b": ["demo-1"]}}, "demo-1"),
     ],

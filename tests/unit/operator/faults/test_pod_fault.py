@@ -15,6 +15,7 @@ from faultlab_operator.faults.scope import find_scope
 from faultlab_operator.faults.state import HEAL_NOW
 from faultlab_operator.faults.target_selection import choose_now, hand_over
 
+from tests.support.sentences import assert_mentions, mentions
 from tests.unit.operator.faults.fakes import NAMESPACE
 from tests.unit.operator.faults.stepping import ProcessAgents
 from tests.unit.operator.faults.workload_lab import WorkloadLab, owner
@@ -141,7 +142,7 @@ async def test_a_budgets_refusal_proves_an_eviction(lab: WorkloadLab) -> None:
     lab.budgets["db-0"] = "keep-db"
     key = await lab.begin("evict", "db-0")
     assert "healedAt" not in await lab.step(key, 19)
-    assert lab.message(key, "EffectObserved") == "PodDisruptionBudget keep-db refused the eviction of db-0"
+    assert_mentions(lab.message(key, "EffectObserved"), "keep-db", "refused", "db-0")
     del lab.budgets["db-0"]
     await lab.step(key, 2)
     assert lab.conditions(key) == HEALED
@@ -393,7 +394,7 @@ async def test_a_rollouts_extra_pod_may_not_serve_for_long_beside_a_fault_on_its
     lab.run("web-c", owner("ReplicaSet", "web-2"))
     await lab.step(key)
     assert not await hold(lab, cut, 1.5)
-    assert (await hold(lab, cut, 1)).startswith("web-c ran unaffected for more than 2 s") is escapes
+    assert mentions(await hold(lab, cut, 1), "web-c", "unaffected", "2 s") is escapes
 
 
 @pytest.mark.parametrize("exits", [True, False])

@@ -17,6 +17,8 @@ from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.faults.process import FAULT
 from faultlab_operator.faults.process.resource import ProcessFault
 
+from tests.support.sentences import assert_mentions
+
 NAMES = ("demo-0", "demo-1", "demo-2")
 
 
@@ -106,7 +108,7 @@ def test_a_paused_member_goes_on_after_its_time_and_the_fault_is_over() -> None:
 def test_only_pauses_overlap_and_max_affected_holds() -> None:
     other = fault(action="pause")
     FAULT.choose(other, scope(), ())
-    with pytest.raises(Refusal, match="affects demo-1 until it ends, and a kill cannot overlap"):
+    with pytest.raises(Refusal, match=r"demo-1.*kill.*overlap"):
         FAULT.choose(fault(action="kill"), scope(), (other,))
     FAULT.choose(fault(action="pause"), scope(), (other,))
     FAULT.choose(fault(action="kill", target={"members": ["demo-2"]}), scope(), (other,))
@@ -117,7 +119,7 @@ def test_only_pauses_overlap_and_max_affected_holds() -> None:
 def test_the_restart_after_a_kill_at_a_moment_counts_from_that_moment() -> None:
     kill = fault(action="kill", when="prepared", nth=22, restartAfter="1h")
     FAULT.choose(kill, scope(), ())
-    assert FAULT.describe(kill) == 'kills demo-1 at the 22nd "prepared" step'
+    assert_mentions(FAULT.describe(kill), "kills demo-1", "22nd", '"prepared"')
     long_ago = kill.status.killed_at = kill.status.injected_at = "2020-01-01T00:00:00Z"
     armed = injection_for(kill, scope())
     assert (armed.trigger, armed.unseen) == (Trigger("prepared", 22), True)

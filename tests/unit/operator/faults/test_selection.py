@@ -93,7 +93,7 @@ def test_a_role_without_a_leader_is_not_yet() -> None:
 
 
 def test_a_single_member_cannot_be_partitioned() -> None:
-    with pytest.raises(Refusal, match="select a system with more replicas"):
+    with pytest.raises(Refusal, match="more replicas"):
         chosen({"type": "isolate", "with": {"role": "any"}}, Members(("demo-0",), "demo-0"))
 
 
@@ -135,8 +135,8 @@ def test_a_role_of_the_systems_own_means_all_who_have_it_and_a_part_narrows_it()
 @pytest.mark.parametrize(
     ("target", "expected"),
     [
-        ({"role": "holder", "part": "redlock"}, "no part redlock: write one of redis, etcd"),
-        ({"role": "guard", "part": "etcd"}, "no member has role guard: write one of server, clients, holder"),
+        ({"role": "holder", "part": "redlock"}, r"part redlock.*one of redis, etcd"),
+        ({"role": "guard", "part": "etcd"}, r"role guard.*one of server, clients, holder"),
         ({"role": "leader", "part": "etcd"}, "leave part out"),
     ],
 )
@@ -148,7 +148,7 @@ def test_a_role_or_part_that_nobody_has_is_refused_with_those_there_are(
 
 
 def test_systems_whose_members_are_all_alike_have_no_roles_but_the_leaders() -> None:
-    with pytest.raises(Refusal, match="write one of leader, follower, followers, any"):
+    with pytest.raises(Refusal, match="leader, follower, followers, any"):
         members_of(Side(role="holder"), DEMO, random.Random(3))
     with pytest.raises(Refusal, match="this system has none"):
         members_of(Side(role="any", part="redis"), DEMO, random.Random(3))

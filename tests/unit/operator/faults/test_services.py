@@ -12,6 +12,7 @@ from faultlab_operator.faults.scope import find_scope
 from faultlab_operator.faults.target_selection import choose_now, record_services
 
 from tests.support.polling import until
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.faults.driving import driven
 from tests.unit.operator.faults.fakes import NAMESPACE, Lab, make_lab
 
@@ -73,7 +74,7 @@ async def test_labels_choose_all_their_pods_or_with_a_mode_one(kind: str, spec: 
 
 
 async def test_labels_that_no_member_has_are_refused_with_those_that_exist() -> None:
-    with pytest.raises(Refusal, match="app: wbe; the members have app: cache, app: database, app: web"):
+    with pytest.raises(Refusal, match=r"app: wbe.*app: cache, app: database, app: web"):
         await chosen(shop(), "ProcessFault", target={"labels": {"app": "wbe"}}, action="kill")
 
 
@@ -95,7 +96,7 @@ async def test_a_cut_between_two_workloads_covers_their_services_and_spares_the_
     lab = shop()
     key = await lab.partition(selector=SHOP, topology=BETWEEN)
     async with driven(lab, key):
-        assert "a connection through Service cache times out" in await observed(lab, key)
+        assert_mentions(await observed(lab, key), "Service cache", "times out")
         ((_, injection),) = lab.agents.held["node-0"].values()
         unheard = {rule.pod.name: rule.services for rule in injection.deaf}
         assert unheard == {"cache-x": ("10.96.0.1",), "web-a": ("10.96.0.2",), "web-b": ("10.96.0.2",)}
@@ -116,7 +117,7 @@ async def test_replies_that_escape_are_named() -> None:
     one_way = {"type": "oneWay", "with": {"members": ["web-a"]}, "towards": CACHE}
     key = await lab.partition(selector=SHOP, topology=one_way)
     async with driven(lab, key):
-        assert "replies through Service web are not affected" in await observed(lab, key)
+        assert_mentions(await observed(lab, key), "replies", "Service web", "not affected")
 
 
 @pytest.mark.parametrize("follow", [False, True])

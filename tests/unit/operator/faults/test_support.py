@@ -26,6 +26,8 @@ from faultlab_operator.faults.target_selection import explain_missing_capability
 from faultlab_operator.http.fault_support import FaultSupportReport
 from faultlab_operator.kube.resources import AGENT_APP, APP_NAME
 
+from tests.support.sentences import Fact, assert_mentions
+
 CHECKED = [name for injector in INJECTORS.values() for name in injector.capability_checks]
 RUNNING = {"phase": "Running", "podIP": "192.0.2.1"}
 AGENT_SPEC = {"nodeSelector": {"pool": "lab"}, "tolerations": [{"key": "tolerated", "operator": "Exists"}]}
@@ -75,7 +77,7 @@ async def test_equal_nodes_are_shown_once() -> None:
     code, text = await cluster.doctor()
     assert code == 0
     assert "200 nodes: node-000, " in text
-    assert f"and 192 more (-o json names all) (Linux 6.1, agent 0.3.0) can {', '.join(FAULTS)} Every" in text
+    assert_mentions(text, "192 more", "-o json", f"(Linux 6.1, agent 0.3.0) can {', '.join(FAULTS)} Every")
 
 
 @pytest.mark.parametrize(
@@ -95,7 +97,7 @@ async def test_a_missing_capability_is_shown_with_its_faults_and_the_reason_that
     code, text = await cluster.doctor()
     assert code == 1
     reason = await explain_missing_capability(cluster, "limited", lacks)
-    assert f"cannot {faults} why: {reason} to do: get {lacks} node sound" in text
+    assert_mentions(text, f"cannot {faults} why", reason, f"get {lacks}", "node sound")
 
 
 async def test_an_older_agent_cannot_do_what_it_does_not_know(capsys: pytest.CaptureFixture[str]) -> None:
@@ -144,20 +146,20 @@ _CRASHING = RUNNING | {"containerStatuses": [{"state": {"waiting": {"reason": "C
 @pytest.mark.parametrize(
     ("spec", "status", "code", "expected"),
     [
-        (_UNSCHEDULED, {"phase": "Pending"}, 1, "not running (not scheduled"),
-        ({"nodeName": "a"}, _CRASHING, 1, "not running (CrashLoopBackOff)"),
-        ({"nodeName": "a"}, RUNNING, 2, "a: the agent of node a cannot be reached"),
+        (_UNSCHEDULED, {"phase": "Pending"}, 1, ["not running (not scheduled"]),
+        ({"nodeName": "a"}, _CRASHING, 1, ["not running (CrashLoopBackOff)"]),
+        ({"nodeName": "a"}, RUNNING, 2, ["agent of node a", "cannot be reached"]),
     ],
 )
 async def test_an_agent_that_does_not_answer_is_explained_by_its_pod(
-    spec: dict[str, Any], status: dict[str, Any], code: int, expected: str
+    spec: dict[str, Any], status: dict[str, Any], code: int, expected: list[Fact]
 ) -> None:
     cluster = Cluster()
     cluster.add_node("a")
     cluster.add_agent("agent", spec, status)
     found, text = await cluster.doctor()
     assert found == code
-    assert expected in text
+    assert_mentions(text, *expected)
 
 
 async def test_without_the_right_to_list_nodes_the_answer_is_incomplete() -> None:

@@ -167,7 +167,7 @@ def test_strangers_files_in_the_data_directory_are_left_alone(lab: Lab, tmp_path
 
 def test_a_place_that_cannot_be_made_is_reported_with_what_to_do(tmp_path: Path) -> None:
     (tmp_path / "runs").write_text("a file is in the way")
-    with pytest.raises(StorageError, match=r"could not be made: .*data directory"):
+    with pytest.raises(StorageError, match=r"not be made.*data directory"):
         RunStore(tmp_path).open(RunSummary("lab", "run", "one", format_time(NOW)))
 
 

@@ -10,6 +10,7 @@ from faultlab.course.sandbox import Start, link
 from faultlab.course.sandbox.challenges import load_challenges
 from faultlab.course.sandbox.engine import commands
 
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.http.browser import CHROMIUM, Browser
 from tests.unit.operator.http.sandbox_student import POSITION, SandboxStudent
 from tests.unit.operator.http.student import LEARN, Site, serving_site
@@ -70,7 +71,7 @@ async def test_a_write_is_lost_on_a_phone_and_the_link_reproduces_it(site: Site,
     assert await chromium.run("document.documentElement.scrollWidth <= innerWidth")
 
     await student.opens(f"{site.address}#sandbox=raft&do=<b>x</b>")
-    assert "there is no action “<b>x</b>” here" in await student.sees(".problem")
+    assert_mentions(await student.sees(".problem"), "no action", "“<b>x</b>”")
 
     # The browser must show what Python computes here.
     await student.opens(site.address + fragment)

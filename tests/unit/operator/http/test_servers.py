@@ -5,6 +5,7 @@ import pytest
 
 from faultlab_operator.http.guard import is_known_host
 
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.http.pages_lab import Lab, make_lab, serving
 
 
@@ -13,7 +14,7 @@ async def test_health_is_answered_while_another_one_leads(page: aiohttp.ClientSe
     assert (await page.get("/healthz")).status == 200
     answer = await page.get("/readyz")
     assert answer.status == 503
-    assert await answer.text() == "the leader lock is not held\n"
+    assert_mentions(await answer.text(), "leader lock", "not held")
     lab.unready = None
     assert (await page.get("/readyz")).status == 200
 

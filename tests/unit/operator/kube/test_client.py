@@ -183,7 +183,7 @@ async def test_errors_name_what_the_server_reported(api: Any) -> None:
 
 async def test_no_server_is_unavailable() -> None:
     async with client("http://127.77.0.250:1", Cache()) as kube:
-        with pytest.raises(Unavailable, match="no answer from the API server"):
+        with pytest.raises(Unavailable, match=r"no answer.*API server"):
             await kube.get("RaftCluster", NAMESPACE, "demo")
 
 

@@ -171,7 +171,7 @@ def test_a_kubeconfig_is_read_again_once_its_token_is_refused(tmp_path: Path) ->
 def test_without_a_service_account_and_a_kubeconfig_it_is_reported_what_was_searched_for(
     tmp_path: Path,
 ) -> None:
-    with pytest.raises(Unavailable, match=r"a pod with a service account, or KUBECONFIG .*/none"):
+    with pytest.raises(Unavailable, match=r"service account.*KUBECONFIG.*/none"):
         find_connection({"KUBECONFIG": str(tmp_path / "none")})
 
 

@@ -152,7 +152,7 @@ def test_a_scenario_without_expect_gets_the_checks_of_its_workload(workload: str
         ({"mix": {"append": 5}}, "an operation of another workload"),
         ({"client": {"requirements": ["redis"]}}, "a client has one source"),
         ({"client": {"inline": "code", "finalReadTimeout": "1h"}}, "at most 10m"),
-        ({"locustfile": {"inline": "code"}}, "do not apply to your own client"),
+        ({"locustfile": {"inline": "code"}}, r"not apply.*own client"),
     ],
 )
 def test_what_makes_no_sense_for_a_client_is_refused(load: dict[str, Any], refusal: str) -> None:

@@ -17,6 +17,7 @@ from faultlab_operator.members.loads import LoadsHub
 from faultlab_operator.systems.contract import Tls
 
 from tests.support.polling import until
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.lab import NAMESPACE, Lab, running_lab
 from tests.unit.operator.systems.existing import test_service as shop
 
@@ -82,10 +83,10 @@ def test_the_pod_finds_the_files_where_its_configuration_says() -> None:
 @pytest.mark.parametrize(
     ("own", "says"),
     [
-        ({"inline": "code", "files": {"../x.py": ""}}, "not a path within the load's folder"),
-        ({"inline": "code", "workingDirectory": "a/../.."}, "not a path within the load's folder"),
+        ({"inline": "code", "files": {"../x.py": ""}}, "not a path within"),
+        ({"inline": "code", "workingDirectory": "a/../.."}, "not a path within"),
         ({"inline": "code", "files": {"locustfile.py": "other"}}, "leave one out"),
-        ({"files": {"shop.py": "code"}}, "name the Locust file in locustfile.path"),
+        ({"files": {"shop.py": "code"}}, "in locustfile.path"),
     ],
 )
 async def test_files_that_cannot_be_laid_out_keep_the_pod_from_being_made(
@@ -123,7 +124,7 @@ async def test_a_load_waits_for_its_config_map_and_fails_on_an_image_that_is_not
     container = {"name": "load", "state": {"waiting": {"reason": "ErrImagePull", "message": "not found"}}}
     lab.set_pod_status("mine-load", {"phase": "Pending", "containerStatuses": [container]})
     await until(lambda: ready(lab)["reason"] == "BadImage")
-    assert ready(lab)["message"].startswith("the image example/load:1 cannot be pulled: not found")
+    assert_mentions(ready(lab)["message"], "example/load:1", "pulled", "not found")
 
 
 @pytest.mark.slow

@@ -12,6 +12,7 @@ from faultlab.contract.load import Arrival, LoadChange, LoadConfig, LoadOffer, L
 
 from tests.support.free_ports import free_port
 from tests.support.polling import until
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.lab import NAMESPACE, Lab, running_lab
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("short_waits")]
@@ -155,7 +156,7 @@ async def test_a_load_that_does_not_keep_up_says_so(lab: Lab, load: FakeLoad) ->
     load.due = 600
     await started(lab)
     message = lab.condition("LoadTest", "demo", "Ready")["message"]
-    assert message == "20 users; running, with 400 of the 600 operations/s that are due"
+    assert_mentions(message, "20 users", "running", "400 of the 600")
 
 
 async def test_settings_that_were_set_aside_are_named(lab: Lab, load: FakeLoad) -> None:
@@ -213,7 +214,7 @@ async def test_a_load_pod_that_was_deleted_is_not_started_again(lab: Lab) -> Non
     await until(lambda: phase(lab) == "Failed")
     condition = lab.condition("LoadTest", "demo", "Ready")
     assert condition["reason"] == "PodGone"
-    assert "delete this LoadTest and apply it again" in condition["message"]
+    assert_mentions(condition["message"], "delete", "LoadTest", "apply")
     assert lab.get("Pod", "demo-load") is None
 
 

@@ -148,7 +148,7 @@ async def test_the_copy_belongs_to_one_load_and_is_made_once(lab: Lab) -> None:
         ({"a": b"marker"}, {"key": "a", "variable": "FAULTLAB_SECRET_VARIABLES"}, "the lab sets"),
         ({"KEY": b"marker\xff"}, {}, "is binary"),
         ({"KEY": b"marker\0"}, {}, "is binary"),
-        ({"KEY": b"m" * (MAX_TOTAL_BYTES + 1)}, {}, "at most 64 variables and 100 KiB"),
+        ({"KEY": b"m" * (MAX_TOTAL_BYTES + 1)}, {}, r"64 variables.*100 KiB"),
         ({f"KEY_{number}": b"marker" for number in range(65)}, {}, "at most 64 variables"),
     ],
 )

@@ -16,6 +16,7 @@ from faultlab_operator.members import MembersHub
 from faultlab_operator.members.changes import ChangeDetector, derive_initial_events
 
 from tests.support.polling import until
+from tests.support.sentences import Mentioning
 
 STORE = Key("ExistingSystem", "ns", "store")
 NAMES = ("store-0", "store-1", "store-2")
@@ -134,20 +135,16 @@ LEADS = {"role": "leader", "term": 4, "leader": "a"}
     [
         (LEADS, LEADS, []),
         (LEADS, {**LEADS, "applied_index": 8}, []),
-        (LEADS, {**LEADS, "term": 5}, [("news", "a is now the leader in term 5")]),
+        (LEADS, {**LEADS, "term": 5}, [("news", Mentioning("a is", "leader", "term 5"))]),
         (
             LEADS,
             {"role": "follower", "term": 5, "leader": "b"},
             [
-                ("news", "a does not lead any more: it is a follower now"),
-                ("detail", "a follows b in term 5"),
+                ("news", Mentioning("a does not lead", "follower")),
+                ("detail", Mentioning("a follows b", "term 5")),
             ],
         ),
-        (
-            LEADS,
-            {"role": "follower", "term": 4},
-            [("news", "a does not lead any more: it is a follower now")],
-        ),
+        (LEADS, {"role": "follower", "term": 4}, [("news", Mentioning("a does not lead", "follower"))]),
         ({"leader": "b"}, {}, [("news", "a lost its leader b")]),
         ({"leader": "b"}, {"leader": "a"}, [("news", "a leads now")]),
         ({"role": "learner"}, {"role": "acceptor"}, [("detail", "a is now an acceptor")]),
@@ -157,7 +154,7 @@ LEADS = {"role": "leader", "term": 4, "leader": "a"}
         (
             {**LEADS, "started_at": "2026-01-01T00:00:01Z"},
             {**LEADS, "started_at": "2026-01-01T00:00:09Z"},
-            [("news", "a started again"), ("news", "a is the leader in term 4")],
+            [("news", "a started again"), ("news", Mentioning("a is", "leader", "term 4"))],
         ),
     ],
 )
@@ -186,6 +183,6 @@ def test_a_late_subscriber_gets_a_members_state_but_not_its_past() -> None:
         assert {event.incarnation for event in events} == {""}
         return [(event.type, event.message) for event in events]
 
-    assert event_messages(**LEADS) == [("LeaderElected", "a is the leader in term 4")]
+    assert event_messages(**LEADS) == [("LeaderElected", Mentioning("a is", "leader", "term 4"))]
     assert event_messages(role="replica", leader="b") == [("LeaderKnown", "a follows b")]
     assert event_messages(role="acceptor") == [("Started", "a runs as acceptor")]

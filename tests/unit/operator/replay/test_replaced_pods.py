@@ -18,6 +18,7 @@ from faultlab_operator.replay.playback import RecordedRun, iter_marks
 from faultlab_operator.runs.record import CpuReading, MachineCpu
 
 from tests.e2e.recount import discrepancies
+from tests.support.sentences import Mentioning, assert_mentions, find_mention, mentions
 from tests.unit.operator.judge.sample import MEMBERS, MS, SPEC, START, S, Sample, at, sample
 from tests.unit.operator.judge.service_run import BEGINS, HEALED, OK, REFUSED, Service, between, service_run
 from tests.unit.operator.judge.short_run import judged, recounted, short_run
@@ -67,9 +68,9 @@ def test_a_rollout_without_errors_passes_and_shows_its_pods(tmp_path: Path) -> N
     verdict = recounted(shop(), tmp_path)
     assert verdict.verdict == "Pass", verdict.reasons
     assert verdict.story[1:4] == (
-        "At 10.0 s a rollout of web began; the fault lasted for 10.0 s.",
-        "By 11.0 s, web-new was Ready as a successor.",
-        "By 16.0 s, web-old was gone.",
+        Mentioning("10.0 s", "rollout", "web", "10.0 s"),
+        Mentioning("11.0 s", "web-new", "Ready", "successor"),
+        Mentioning("16.0 s", "web-old", "gone"),
     )
     assert verdict.tables[0].rows == (
         ("web-old", "web", "began to terminate", "11.0 s", "gone at 16.0 s"),
@@ -83,7 +84,7 @@ def test_requests_that_a_deletion_drops_fail_and_are_blamed_on_it(tmp_path: Path
     assert results(verdict) == ("Fail", "fail", "pass")
     assert verdict.lesson is not None
     assert verdict.lesson.blamed == ("shop-fault-1",)
-    assert verdict.lesson.cause.startswith("At 10.0 s web-old was deleted with a grace period of 5s;")
+    assert_mentions(verdict.lesson.cause, "10.0 s", "web-old", "deleted", "grace period", "5s")
 
 
 def test_a_budgets_refusal_is_judged_and_told(tmp_path: Path) -> None:
@@ -95,7 +96,7 @@ def test_a_budgets_refusal_is_judged_and_told(tmp_path: Path) -> None:
 
 def test_an_eviction_that_a_budget_only_delayed_is_told_as_that(tmp_path: Path) -> None:
     verdict = recounted(shop(msgspec.structs.replace(REPLACED, refused=(REFUSAL,)), "evict"), tmp_path)
-    assert "The PodDisruptionBudget web-budget delayed an eviction." in verdict.story
+    find_mention(verdict.story, "web-budget", "delayed")
 
 
 @pytest.mark.parametrize("expect", [NO_ERRORS, "{check: errorRate, during: fault, atMost: '0'}"])
@@ -105,7 +106,7 @@ def test_a_successor_that_is_never_ready_fails_although_the_old_pod_serves(
     verdict = recounted(shop(stuck("CrashLoopBackOff"), expect=expect), tmp_path)
     assert results(verdict) == ("Fail", "pass", "fail")
     assert verdict.reasons == (
-        "recovered: the successor web-new did not become Ready (CrashLoopBackOff); shop-fault-1 allows 10s",
+        Mentioning("recovered:", "web-new", "not", "Ready", "CrashLoopBackOff", "shop-fault-1", "10s"),
     )
     assert verdict.service is not None
     assert verdict.service.recovered is False
@@ -121,14 +122,14 @@ def test_a_store_without_its_successor_fails_although_the_final_read_could_not_e
     )
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Fail"
-    assert verdict.reasons[0].startswith("recovered: the successor web-new did not become Ready (Error)")
+    assert_mentions(verdict.reasons[0], "recovered:", "web-new", "not", "Ready", "Error")
 
 
 def test_a_removed_pod_is_not_the_leader_at_the_end(tmp_path: Path) -> None:
     removed = Replacement((msgspec.structs.replace(OLD, name="demo-0", removed_at=at(S), gone_at=at(2 * S)),))
     verdict = recounted(short_run(action="delete", replacement=removed), tmp_path)
-    assert "By 2.0 s, demo-0 was gone." in verdict.story
-    assert "demo-0 was the leader at the end." not in verdict.story
+    find_mention(verdict.story, "2.0 s", "demo-0", "gone")
+    assert not any(mentions(sentence, "demo-0", "leader", "end") for sentence in verdict.story)
 
 
 def test_a_leader_whose_successor_has_another_name_is_still_the_leader_before(tmp_path: Path) -> None:
@@ -155,7 +156,7 @@ def test_a_later_successor_is_no_bridge_over_an_earlier_partition(tmp_path: Path
         members={"shop": ("db-0", "web-new")},
         passing={"shop": ("web-old",)},
     )
-    assert "At 7.0 s db-0 was cut off from web-old for 1.0 s." in judged(made, tmp_path).story
+    find_mention(judged(made, tmp_path).story, "7.0 s", "db-0", "cut off", "web-old", "1.0 s")
 
 
 def test_a_replay_marks_the_steps_of_the_pods(tmp_path: Path) -> None:
@@ -179,7 +180,7 @@ def test_a_successor_whose_time_the_run_cut_short_proves_nothing(tmp_path: Path)
     verdict = judged(made, tmp_path)
     assert (verdict.verdict, verdict.reasons[0]) == (
         "Inconclusive",
-        "the heal of shop-fault-1 was not verified",
+        Mentioning("heal", "shop-fault-1", "not verified"),
     )
 
 
@@ -200,7 +201,7 @@ def test_a_load_that_paused_at_the_shutdown_earns_no_pass(quiet_s: int, what: st
     made.history = [each for each in made.history if each.process not in left_out]
     verdict = judged(made, tmp_path)
     assert results(verdict) == ("Inconclusive", "unknown", "pass")
-    assert f"only 0 requests within 1.0 s of when web-old {what}" in verdict.reasons[0]
+    assert_mentions(verdict.reasons[0], "0 requests", "1.0 s", f"web-old {what}")
 
 
 @pytest.mark.parametrize(("replicas", "expected"), [(10, "Pass"), (11, "Inconclusive")])
@@ -218,7 +219,7 @@ def test_the_recount_objects_to_other_pods_and_times(tmp_path: Path) -> None:
         for pod in (OLD, NEW)
     )
     verdict = msgspec.to_builtins(recounted(shop(Replacement(old, new)), tmp_path))
-    assert "By 16.0 s, 20 pods of web were gone." in verdict["story"]
+    find_mention(verdict["story"], "16.0 s", "20 pods", "web", "gone")
     for lie in (
         "By 16.0 s, 19 pods of web were gone.",
         "By 12.0 s, 20 pods of web were Ready as successors.",

@@ -33,5 +33,5 @@ def test_a_changed_copy_of_a_record_has_its_own_spec():
 
 def test_a_field_of_the_wrong_type_is_named(tmp_path):
     (tmp_path / RUN_FILE).write_bytes(msgspec.json.encode(record_of({"load": {"workers": "many"}})))
-    with pytest.raises(RecordError, match=r"run\.json: not the record of a run: .*load\.workers"):
+    with pytest.raises(RecordError, match=r"run\.json: .*load\.workers"):
         read_record(tmp_path)

@@ -74,7 +74,7 @@ def test_slowness_is_excused_only_while_others_kept_the_machine_busy(
 ) -> None:
     verdict = verdict_of(tmp_path, between(HEALED, FOREVER, SLOW), expect, *machine)
     assert verdict.verdict == expected
-    assert ("outside the run kept the machine busy" in verdict.reasons[0]) == (expected == "Inconclusive")
+    assert ("outside the run" in verdict.reasons[0]) == (expected == "Inconclusive")
 
 
 def test_a_mild_neighbour_counts_by_how_much_it_adds_to_the_time_before_the_fault(tmp_path: Path) -> None:

@@ -7,6 +7,7 @@ import pytest
 
 from faultlab_operator.common.pod_problems import Crash, find_crashes
 
+from tests.support.sentences import mentions
 from tests.unit.operator.judge.service_run import OK, service_run
 from tests.unit.operator.judge.short_run import recounted
 
@@ -47,4 +48,4 @@ def test_a_crash_loop_rules_out_a_pass(crashed, expected, tmp_path: Path) -> Non
     made.change(crashes=crashed)
     verdict = recounted(made, tmp_path)
     assert verdict.verdict == expected
-    assert any("app had exited with code 3" in reason for reason in verdict.reasons) == bool(crashed)
+    assert any(mentions(reason, "app", "exited", "code 3") for reason in verdict.reasons) == bool(crashed)

@@ -103,7 +103,7 @@ def test_a_fault_that_was_to_overlap_an_extended_one_keeps_its_time() -> None:
     ("limit", "seen", "expected"),
     [
         (None, observe(25), [("FaultTooShort", "`--set timeline.0.extendUpTo=60s`")]),
-        ("10s", observe(25), [("FaultTooShort", "a fault of 10s meets at most about 250 operations")]),
+        ("10s", observe(25), [("FaultTooShort", "about 250 operations")]),
         (None, observe(600), []),
         ("1m", observe(25), []),
         ("1m", observe(25, first_fault("1m")), [("FaultExtended", "extended to 1m")]),

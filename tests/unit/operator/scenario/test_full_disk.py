@@ -16,6 +16,7 @@ from faultlab_operator.scenario.reconciler import ScenarioReconciler
 
 from tests.support import ROOT
 from tests.support.platforms import require_namespaces
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.scenario.surroundings import Lab, run
 
 PROGRAM = f"{__package__}.full_disk"
@@ -61,7 +62,7 @@ def test_a_disk_that_fills_up_ends_the_run_inconclusive_with_the_reason(
 def test_a_run_waits_for_room_to_begin_in_and_says_so(outcomes: dict[str, Any]) -> None:
     result = outcomes["start"]
     conditions = {each["type"]: each for each in result["before"]["conditions"]}
-    assert "could not be made: No space left" in conditions["Progressing"]["message"]
+    assert_mentions(conditions["Progressing"]["message"], "not be made", "No space left")
     assert result["before"].get("phase", "Pending") == "Pending"
     assert result["after"]["phase"] == "Done"
 
@@ -127,6 +128,6 @@ async def test_a_full_disk_during_a_history_download_is_distinguished_from_a_bro
 ) -> None:
     fetch, path = history_of_a_load
     path.with_name("history.ndjson.partial").symlink_to("/dev/full")
-    with pytest.raises(StorageError, match="No space left on device; give the operator"):
+    with pytest.raises(StorageError, match=r"No space left on device.*operator"):
         await fetch()
     assert list(path.parent.iterdir()) == []

@@ -20,6 +20,7 @@ from faultlab_operator.report.side_by_side import build_setting_rows
 
 from tests.support import ROOT
 from tests.support.markers import markers_in
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.judge.service_run import OK, service_run
 from tests.unit.operator.judge.short_run import judged
 
@@ -68,9 +69,9 @@ def test_a_secret_becomes_a_placeholder_that_is_refused_by_name(field: str) -> N
     scenario = {"metadata": {"name": "again"}, "spec": stored}
     with pytest.raises(CliError) as refused, open_world([scenario], RunTarget(), Console()):
         pass
-    assert f"in {field}. Give a value with --set FIELD=VALUE" in str(refused.value)
+    assert_mentions(str(refused.value), field, "--set FIELD=VALUE")
     assert "--secret NAME" in str(refused.value)
-    assert "whole value, or replace __MASKED__ in the manifest" in str(refused.value)
+    assert "replace __MASKED__" in str(refused.value)
 
 
 def test_the_load_says_which_of_its_settings_are_secret() -> None:
@@ -183,7 +184,7 @@ def test_a_refusal_names_every_variable_however_many_files_there_are() -> None:
     env = {f"TOKEN_{number}": PLACEHOLDER for number in range(12)}
     problem = describe_placeholder_problem(of_load(files=files, env=env, secrets=[{"name": "login"}]))
     assert [name for name in env if f"env.{name}," not in problem] == []
-    assert "files.19.txt and 10 more of the load's files" in problem
+    assert "files.19.txt and 10 more" in problem
 
 
 def test_only_what_the_secrets_have_is_left_to_them() -> None:

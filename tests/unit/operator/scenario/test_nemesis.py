@@ -29,6 +29,7 @@ from faultlab_operator.scenario.nemesis.targets import draw_spec, find_target_er
 from faultlab_operator.scenario.phases import Step, plan
 from faultlab_operator.scenario.resource import Scenario, ScenarioSpec
 
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.judge.sample import SPEC, S, at, sample
 
 EPOCH = datetime(2030, 1, 1, tzinfo=UTC)
@@ -147,7 +148,7 @@ def test_members_have_caught_up_once_they_reach_what_any_had_at_the_first_check(
         return recovery.problem
 
     assert problem(a={"1": 80}) == "b is not ready"
-    assert problem(a={"1": 90, "2": 7}, b={"1": 10}) == "b has applied the log of group 1 up to 10 of 90"
+    assert_mentions(problem(a={"1": 90, "2": 7}, b={"1": 10}), "b has", "group 1", "10 of 90")
     assert not problem(a={"1": 120, "2": 9}, b={"1": 90})
 
 

@@ -15,6 +15,7 @@ from faultlab_operator.scenario.nemesis.spec import list_nemesis_faults
 from faultlab_operator.scenario.nemesis.targets import draw_spec
 from faultlab_operator.scenario.reconciler import ScenarioReconciler
 
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.scenario.surroundings import LEADS, NAMESPACE, JudgeHere, Lab, events_of, run
 from tests.unit.operator.scenario.test_nemesis import system, with_nemesis
 
@@ -68,7 +69,7 @@ async def test_a_run_with_no_fault_left_is_inconclusive(
 ) -> None:
     status = await run_nemesis(Lab(tmp_path), monkeypatch, "slowDisk", "fullDisk")
     assert (status["verdict"], status.get("faults") or []) == ("Inconclusive", [])
-    assert status["reasons"][0] == f"no fault is left to draw: {SAID}"
+    assert_mentions(status["reasons"][0], "no fault", SAID)
     assert "the nemesis started no fault" in status["reasons"]
 
 

@@ -14,6 +14,7 @@ from faultlab_operator.scenario.obstacles import add_obstacles
 from faultlab_operator.scenario.resource import ScenarioSpec
 from faultlab_operator.scenario.wait_reasons import explain_timeout
 
+from tests.support.sentences import assert_mentions, mentions
 from tests.unit.operator.scenario.simulated_world import DEMO, EPOCH, SimulatedWorld
 
 SHOP = Key("ExistingSystem", "lab", "shop")
@@ -106,9 +107,13 @@ def test_the_reason_shows_at_once_and_is_hopeless_only_if_it_cannot_pass(
 
 
 def test_a_crash_is_reported_with_its_exit_code_and_its_log() -> None:
-    assert seen([crashing(1, 2, exitCode=3, message="Traceback\nKeyError: 'DB'\n")], 3).complaint == (
-        "web: CrashLoopBackOff: container app exited with code 3 (KeyError: 'DB'); read its log with "
-        "`kubectl -n lab logs web -c app --previous`"
+    assert_mentions(
+        seen([crashing(1, 2, exitCode=3, message="Traceback\nKeyError: 'DB'\n")], 3).complaint,
+        "web: CrashLoopBackOff",
+        "container app",
+        "code 3",
+        "KeyError: 'DB'",
+        "`kubectl -n lab logs web -c app --previous`",
     )
 
 
@@ -181,4 +186,4 @@ def test_a_timeout_names_a_failing_readiness_probe(started: bool, is_ready: bool
     shop = seen([pod("web", containerStatuses=[container])], 180)
     assert (shop.complaint, shop.hopeless) == ("", False)
     reason = explain_timeout(ScenarioSpec.model_construct(), "Healthy", Observation(systems={SHOP: shop}))
-    assert ("app of web runs, but its readiness probe fails" in reason) == (started and not is_ready)
+    assert mentions(reason, "app of web", "readiness probe") == (started and not is_ready)

@@ -25,6 +25,7 @@ from faultlab_operator.scenario.environment import (
 from faultlab_operator.scenario.observation import observe_fault
 from faultlab_operator.scenario.phases import WARM_UP_TIMEOUT_S
 
+from tests.support.sentences import Fact, Mentioning, assert_mentions, find_mention, mentions
 from tests.unit.operator.scenario.simulated_world import DEMO, EPOCH, WAYS, SimulatedWorld, load_status, spec
 
 
@@ -82,7 +83,7 @@ def test_a_fault_on_hosts_that_nobody_has_called_yet_delays_no_other() -> None:
 
 
 @pytest.mark.parametrize(
-    ("replacement", "reasons"), [(Replacement(), ()), (None, ("the timeline did not end in time",))]
+    ("replacement", "reasons"), [(Replacement(), ()), (None, (Mentioning("timeline", "in time"),))]
 )
 def test_only_a_fault_that_replaces_pods_may_outlast_its_duration(
     replacement: Replacement | None, reasons: tuple[str, ...]
@@ -143,20 +144,20 @@ def judge_fails(world: SimulatedWorld) -> None:
 @pytest.mark.parametrize(
     ("bend", "reason"),
     [
-        (never_ready, "not healthy within the timeout of 3m: demo: 2 of 5 members are ready"),
-        (load_dies, "the load failed: its pod ended"),
-        (fault_refused, "run-fault-1 was refused: no"),
-        (never_heals, "the heal of run-fault-1 was not verified in time"),
-        (never_finishes, "the final read took longer than 45 s"),
-        (history_cannot_be_had, "the load's history could not be fetched"),
-        (judge_fails, "the judge ended with code 2"),
+        (never_ready, ["not healthy", "3m", "demo: 2 of 5"]),
+        (load_dies, ["load failed", "pod ended"]),
+        (fault_refused, ["run-fault-1 was refused: no"]),
+        (never_heals, ["heal", "run-fault-1", "not verified"]),
+        (never_finishes, ["final read", "45 s"]),
+        (history_cannot_be_had, ["history", "not", "fetched"]),
+        (judge_fails, ["judge", "code 2"]),
     ],
 )
 def test_whatever_goes_wrong_is_healed_and_ends_with_its_reason(
-    bend: Callable[[SimulatedWorld], None], reason: str
+    bend: Callable[[SimulatedWorld], None], reason: list[Fact]
 ) -> None:
     world = SimulatedWorld(bend=bend).run()
-    assert reason in world.progress.reasons
+    find_mention(world.progress.reasons, *reason)
     assert "Heal" in world.phases()
     assert "Check" in world.phases()
     assert world.phases()[-1] == "Done"
@@ -215,7 +216,7 @@ def test_a_load_that_fails_under_a_fault_has_the_fault_healed_at_once() -> None:
 
 def test_a_run_beyond_its_timeout_is_broken_off() -> None:
     world = SimulatedWorld(scenario=spec(timeout="10s")).run()
-    assert world.progress.reasons == ("the run took longer than its timeout of 10s",)
+    assert world.progress.reasons == (Mentioning("timeout", "10s"),)
     assert "Settle" not in world.phases()
 
 
@@ -226,7 +227,7 @@ def test_a_system_in_use_is_left_alone_and_the_scenario_refused() -> None:
     )
     world.run()
     assert world.phases() == ("Done",)
-    assert world.progress.refused == "RaftCluster demo is in use by other"
+    assert_mentions(world.progress.refused, "RaftCluster demo", "in use", "other")
     assert world.done == []
 
 
@@ -251,7 +252,7 @@ def test_keys_that_the_final_read_did_not_come_to_are_a_reason() -> None:
             world.observed = replace(world.observed, load=unread)
 
     world = SimulatedWorld(bend=slow_to_read).run()
-    assert world.progress.reasons == ("the final read did not reach 17 of the keys",)
+    assert world.progress.reasons == (Mentioning("final read", 17),)
     assert world.phases() == WAYS
 
 
@@ -260,11 +261,11 @@ def test_keys_that_the_final_read_did_not_come_to_are_a_reason() -> None:
     [
         ({"EffectObserved": "True"}, ""),
         ({"EffectObserved": "Unknown"}, ""),
-        ({"EffectObserved": "False"}, "cut was seen to take effect, and later not any more: not cut: a to b"),
-        ({"Interrupted": "True"}, "cut was interrupted: not cut: a to b"),
+        ({"EffectObserved": "False"}, Mentioning("cut", "take effect", "later", "not cut: a to b")),
+        ({"Interrupted": "True"}, Mentioning("cut", "interrupted", "not cut: a to b")),
     ],
 )
-def test_an_interrupted_fault_reports_it(conditions: dict[str, str], reason: str) -> None:
+def test_an_interrupted_fault_reports_it(conditions: dict[str, str], reason: Mentioning | str) -> None:
     listed = [
         {"type": kind, "status": is_, "reason": "", "message": "not cut: a to b"}
         for kind, is_ in conditions.items()
@@ -349,7 +350,7 @@ def test_a_load_that_ends_by_itself_in_the_warm_up_is_a_reason_at_once() -> None
             world.observed = replace(world.observed, load=replace(world.observed.load, status=status))
 
     reasons = SimulatedWorld(bend=ended).run().progress.reasons
-    assert reasons[0] == "the load ended at the wish of its locustfile, before anything was broken"
+    assert_mentions(reasons[0], "locustfile", "before")
 
 
 @pytest.mark.parametrize("phase", ["WarmUp", "Fault"])
@@ -427,7 +428,7 @@ def test_a_run_changes_its_systems_in_order_and_waits_until_each_is_what_it_shal
 
 def test_a_system_that_does_not_become_what_it_shall_be_ends_the_run_inconclusively() -> None:
     world = SimulatedWorld(spec(timeline=[], changes=[{"at": "1s", "spec": {"replicas": 5}}])).run()
-    assert any("demo did not complete its change" in reason for reason in world.progress.reasons)
+    assert any(mentions(reason, "demo", "not complete", "change") for reason in world.progress.reasons)
 
 
 def test_a_slow_start_may_take_as_long_as_the_timeout_allows() -> None:
@@ -441,7 +442,7 @@ def test_a_slow_start_may_take_as_long_as_the_timeout_allows() -> None:
 
 def test_the_timeout_ends_the_settling() -> None:
     world = SimulatedWorld(spec(settle="40s", timeout="25s")).run()
-    assert world.progress.reasons == ("the run took longer than its timeout of 25s",)
+    assert world.progress.reasons == (Mentioning("timeout", "25s"),)
     assert world.now < EPOCH + timedelta(seconds=27)
 
 

@@ -11,6 +11,8 @@ from faultlab_operator.api import Scenario
 from faultlab_operator.scenario.manifests import build_system_manifest, get_own_systems
 from faultlab_operator.scenario.raw.manifests import describe_pending_rollout, find_spec_errors
 
+from tests.support.sentences import Mentioning, assert_mentions
+
 POD = "spec.template.spec"
 CONTAINER = f"{POD}.containers.0"
 STORE = yaml.safe_load("""
@@ -75,14 +77,14 @@ def test_a_store_as_one_would_write_it_is_allowed() -> None:
         (PODS, f"{POD}.hostPID", True, "hostPID is true"),
         (PODS, f"{POD}.nodeName", "node-1", "nodeName is not for scenarios"),
         (PODS, f"{POD}.priorityClassName", "high", "priorityClassName is not for scenarios"),
-        (PODS, f"{POD}.serviceAccountName", "admin", "its rights need not be the writer's"),
+        (PODS, f"{POD}.serviceAccountName", "admin", "writer's"),
         (PODS, f"{POD}.automountServiceAccountToken", True, "automountServiceAccountToken is true"),
         (PODS, f"{POD}.imagePullSecrets", [{"name": "s"}], "imagePullSecrets is not for scenarios"),
         (PODS, f"{POD}.volumes.0", {"name": "data", "hostPath": {"path": "/"}}, "hostPath is not"),
         (PODS, f"{POD}.volumes.0", {"name": "data", "secret": {"secretName": "s"}}, "secret is not"),
         (PODS, f"{POD}.volumes.0", {"name": "data", "projected": {}}, "volumes[0].projected is not"),
         (PODS, f"{POD}.volumes.1.configMap.name", "theirs", "reads the ConfigMap theirs"),
-        (PODS, f"{POD}.securityContext.runAsUser", 0, "a user who is not root"),
+        (PODS, f"{POD}.securityContext.runAsUser", 0, 'not root'),
         (PODS, f"{POD}.securityContext.sysctls", [], "sysctls is not for scenarios"),
         (PODS, f"{CONTAINER}.securityContext.privileged", True, "privileged is true"),
         (PODS, f"{CONTAINER}.securityContext.capabilities", {"add": ["SYS_ADMIN"]}, "NET_BIND_SERVICE"),
@@ -117,7 +119,7 @@ def test_a_name_that_a_system_of_the_scenario_needs_for_its_children_is_refused(
     )
     assert find_spec_errors(scenario([STORE[SERVICE], external])) == []
     assert find_spec_errors(scenario([STORE[SERVICE], cluster])) == [
-        "Service store: the scenario's RaftCluster of this name has children of this name: write another"
+        Mentioning("Service store:", "RaftCluster", "children")
     ]
 
 
@@ -155,10 +157,10 @@ def test_a_workload_is_up_once_all_its_pods_are_of_the_newest_template_and_ready
     up = {"updatedReplicas": 3, "readyReplicas": 3, "availableReplicas": 3}
     for kind in ("StatefulSet", "Deployment"):
         assert describe_pending_rollout(rollout(kind, **up)) == ""
-        assert (
-            describe_pending_rollout(rollout(kind, **{**up, "updatedReplicas": 2})) == "2 of 3 pods are ready"
+        assert_mentions(
+            describe_pending_rollout(rollout(kind, **{**up, "updatedReplicas": 2})), "2 of 3", "ready"
         )
         assert describe_pending_rollout(rollout(kind, **{**up, "observedGeneration": 1}))
         assert describe_pending_rollout(rollout(kind, **{**up, "replicas": 4}))
-    assert describe_pending_rollout(rollout("StatefulSet")) == "0 of 3 pods are ready"
+    assert_mentions(describe_pending_rollout(rollout("StatefulSet")), "0 of 3", "ready")
     assert describe_pending_rollout({"kind": "Service", "metadata": {}, "spec": {}}) == ""

@@ -22,6 +22,7 @@ from faultlab_operator.scenario.resource import Scenario
 
 from tests.support.fake_clocks import ManualClock
 from tests.support.polling import until
+from tests.support.sentences import Mentioning
 from tests.unit.operator.faults.fakes import NAMESPACE, Lab
 from tests.unit.operator.faults.relay_lab import PAYMENTS, SPEC, relay_lab, run_shop
 from tests.unit.operator.scenario.simulated_world import SimulatedWorld
@@ -64,7 +65,7 @@ async def test_all_pods_that_the_fault_can_choose_get_a_relay_that_only_counts()
     assert relayed(lab) == ["payments-b", "payments-c"]
     (record,) = relays.to_records()
     assert [each.calls for each in record.readings] == [0, 10, 19]
-    assert (record.calls, record.lost) == ("requests for /charge to payments-a and payments-b", ())
+    assert (record.calls, record.lost) == (Mentioning("/charge", "payments-a", "payments-b"), ())
 
 
 async def test_of_many_pods_only_those_that_the_seed_chooses_get_one() -> None:

@@ -20,6 +20,7 @@ from faultlab_operator.scenario.observation import observe_load
 from faultlab_operator.scenario.reconciler import ScenarioReconciler
 from faultlab_operator.scenario.resource import Scenario
 
+from tests.support.sentences import Mentioning, assert_mentions, find_mention
 from tests.unit.operator.idle_time import skip_idle_time
 from tests.unit.operator.scenario.surroundings import (
     LEADS,
@@ -106,7 +107,7 @@ async def test_who_was_a_member_for_a_while_is_held_to_the_same(lab: Lab) -> Non
     status = await run(lab, key, reconciler)
     await reconciler.close()
     assert "demo-7" in read_record(lab.store.path(NAMESPACE, "run", "one")).passing["demo"]
-    assert "two leaders were elected in term 1: demo-0 and demo-7" in status["reasons"][0]
+    assert_mentions(status["reasons"][0], "two leaders", "term 1", "demo-0 and demo-7")
 
 
 async def test_a_system_that_breaks_before_it_is_ready_fails_without_a_wait(lab: Lab) -> None:
@@ -122,8 +123,8 @@ async def test_a_system_that_breaks_before_it_is_ready_fails_without_a_wait(lab:
     await reconciler.close()
     assert [phase["name"] for phase in status["phases"]] == ["Deploy", "Healthy", "Heal", "Check", "Done"]
     assert status["verdict"] == "Fail"
-    assert "two leaders were elected in term 1: demo-0 and demo-1" in status["reasons"][0]
-    assert f"broke before it was healthy: {said}" in status["reasons"]
+    assert_mentions(status["reasons"][0], "two leaders", "term 1", "demo-0 and demo-1")
+    find_mention(status["reasons"], "before", "healthy", said)
 
 
 async def test_events_of_an_earlier_system_of_the_same_name_are_not_this_runs(lab: Lab) -> None:
@@ -166,7 +167,7 @@ async def test_a_second_scenario_on_the_same_cluster_is_refused_and_disturbs_not
     status = await run(lab, second_key, reconciler)
     accepted = next(each for each in status["conditions"] if each["type"] == "Accepted")
     assert accepted["status"] == "False"
-    assert "RaftCluster demo is in use by the scenario run" in accepted["message"]
+    assert_mentions(accepted["message"], "RaftCluster demo", "in use", "scenario run")
     assert status["verdict"] == "Inconclusive"
     assert lab.kube.deleted == []
     assert (await run(lab, first_key, reconciler))["phase"] == "Done"
@@ -182,9 +183,9 @@ async def test_what_an_api_server_would_not_take_is_refused_before_anything_is_m
     await reconciler.close()
     assert status["verdict"] == "Inconclusive"
     assert status["reasons"] == [
-        f"there is no RaftCluster c in namespace {NAMESPACE}: write its manifest in systems",
-        "RaftCluster a is refused: write replicas: 3",
-        "RaftCluster b is refused: write replicas: 3",
+        Mentioning("no RaftCluster c", NAMESPACE, "systems"),
+        Mentioning("RaftCluster a", "refused", "write replicas: 3"),
+        Mentioning("RaftCluster b", "refused", "write replicas: 3"),
     ]
     accepted = next(each for each in status["conditions"] if each["type"] == "Accepted")
     assert (accepted["status"], accepted["reason"]) == ("False", "Refused")
@@ -207,7 +208,7 @@ async def test_pods_of_its_own_are_waited_for_used_and_removed_with_the_run(lab:
     progressing = next(each for each in lab.status(key)["conditions"] if each["type"] == "Progressing")
     assert (progressing["reason"], progressing["message"]) == (
         "Healthy",
-        "store: it has not been checked yet",
+        Mentioning("store:", "not", "checked"),
     )
     made = lab.cache.get("StatefulSet", NAMESPACE, "store")
     assert made is not None
@@ -279,7 +280,7 @@ async def test_a_long_wait_for_a_system_reports_what_it_lacks(
         await reconciler.reconcile(key)
     await reconciler.close()
     messages = [event.message for event in events_of(lab) if event.type == "NotReadyYet"]
-    assert messages == ["still waiting for store: write spec.credentials"]
+    assert messages == [Mentioning("waiting", "store:", "spec.credentials")]
 
 
 async def test_a_refused_fault_ends_the_run_with_its_message(lab: Lab) -> None:

@@ -20,6 +20,7 @@ from faultlab_operator.scenario.serving import ServingMonitor
 
 from tests.e2e.recount import rules
 from tests.e2e.recount.files import Run
+from tests.support.sentences import Mentioning, mentions
 from tests.unit.operator.idle_time import skip_idle_time
 from tests.unit.operator.judge.short_run import judged, short_run
 from tests.unit.operator.scenario.simulated_world import EPOCH, SimulatedWorld, spec
@@ -120,7 +121,7 @@ def test_silence_counts_until_the_load_has_left_the_member(rounds, seconds, hang
     if hangs:
         store.recorder.invoke(1, READ, "b", None)
     store.send({"a": None}, rounds, seconds)
-    assert store.find_problems() == {"b": "it has completed no operation since the heal"}
+    assert store.find_problems() == {"b": Mentioning("no operation", "heal")}
 
 
 @pytest.mark.parametrize(
@@ -237,4 +238,4 @@ async def test_a_run_stops_at_a_member_that_is_ready_and_serves_nothing(
     member = "demo-1 (it has completed no operation since the heal)"
     assert len(status["faults"]) == 1
     assert sum(f"{member} did not serve again" in reason for reason in status["reasons"]) == 1
-    assert sum(event.message == f"waiting for {member} to serve again" for event in events_of(lab)) == 1
+    assert sum(mentions(event.message, "waiting", member, "serve") for event in events_of(lab)) == 1

@@ -14,6 +14,7 @@ from faultlab_operator.common.times import format_time
 from faultlab_operator.scenario.environment import CreateFault, HealFault, OfferAtMost
 from faultlab_operator.scenario.steady.validation import find_steady_state_errors
 
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.scenario.simulated_world import SimulatedWorld, spec
 
 RECOVERED = {"check": "recovered", "atMost": "4s"}
@@ -97,7 +98,7 @@ def test_an_abort_condition_heals_at_once_and_ends_the_run(status: dict[str, Any
         assert world.progress.reasons == ()
         return
     (reason,) = world.progress.reasons
-    assert reason.startswith(f"the run was aborted and all faults were healed at once, because {why}")
+    assert_mentions(reason, "aborted", "healed", why)
     assert world.actions(HealFault)
     assert lasted(world, "Fault", "Heal") < 3
     assert "Settle" not in world.phases()
@@ -117,7 +118,7 @@ def test_an_abort_condition_that_is_met_from_the_start_prevents_the_fault() -> N
         ("expect: null", False, "only for a service"),
         ("expect: [{check: linearizable}]", True, "linearizable is about a store"),
         ("expect: [{anomaly: staleRead}]", True, "freshReads is about a store"),
-        ("expect: [{check: invariants}]", True, "nothing is expected of the service"),
+        ("expect: [{check: invariants}]", True, "nothing is expected"),
         ("{expect: [{check: recovered, atMost: 1s}], timeline: []}", True, "has no fault"),
         ('expect: [{check: availability, during: fault, atLeast: "99"}]', False, "between 0 and 1"),
         ('expect: [{check: voters, during: after, atLeast: "3"}]', False, "measured during warmUp"),

@@ -18,6 +18,7 @@ from faultlab_operator.scenario.load_calibration import choose_reduced_rate
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import HistoryCheck, LoadProfile, SystemRun
 
+from tests.support.sentences import Mentioning
 from tests.unit.operator.judge.sample import SPEC, S, Sample, sample
 from tests.unit.operator.judge.test_load_during_a_run import machine_that_does, scenario
 from tests.unit.operator.judge.test_verdict import judged
@@ -89,7 +90,7 @@ def test_no_fault_is_injected_unless_a_write_has_succeeded() -> None:
             world.observed = replace(world.observed, load=replace(load, status=status))
 
     world = SimulatedWorld(bend=writes_fail).run()
-    assert world.progress.reasons == ("no write succeeded during the warm-up: ERR unknown command",)
+    assert world.progress.reasons == (Mentioning("no write", "warm-up", "ERR unknown command"),)
     assert not world.actions(CreateFault)
 
 

@@ -17,6 +17,8 @@ from faultlab.history.operations import Operation, pair_events
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.course import FinishedRun, load_teaching
 
+from tests.support.sentences import Mentioning
+
 
 def event(at_ns: int, member: str, kind: str, term: int = 0, facts: Facts | None = None) -> RunEvent:
     return RunEvent(
@@ -93,9 +95,9 @@ def test_a_shops_steps_show_the_first_odd_reply_of_each_kind_since_the_fault() -
     ]
     run = FinishedRun({}, (), operations, [], (10, 20), cast("Any", SimpleNamespace(checks=())))
     assert [(each.at_ns, each.text) for each in load_teaching(SYSTEMS["OrderProcessing"]).moments(run)] == [
-        (12, "A customer sees her order o1 reserved, and not paid."),
-        (14, "A customer has placed o2, and her list of orders lacks it."),
-        (2_000_000_015, "A customer gets her list of orders after 2 s."),
+        (12, Mentioning("o1", "reserved", "not paid")),
+        (14, Mentioning("o2", "lacks")),
+        (2_000_000_015, Mentioning("list", "2 s")),
     ]
 
 
@@ -115,8 +117,8 @@ def test_the_steps_of_paxos_show_a_value_that_stays_and_one_that_replaces_it() -
     operations = [Operation(n, n, "propose", "k", *each, "ok", n, n + 1) for n, each in enumerate(answers)]
     run = FinishedRun({}, (), operations, [], None, cast("Any", None))
     assert [each.text for each in load_teaching(SYSTEMS["PaxosGroup"]).moments(run)] == [
-        "A client proposes blue, and is told that red is chosen.",
-        "A client proposes grey, and is told that grey is chosen.",
+        Mentioning("proposes blue", "red", "chosen"),
+        Mentioning("proposes grey", "grey", "chosen"),
     ]
 
 

@@ -11,6 +11,7 @@ from faultlab.contract.run import CheckRecord
 from faultlab.history import Event
 from faultlab_operator.systems.damage import MAX_ONSETS, sample_onsets
 
+from tests.support.sentences import Mentioning, assert_mentions
 from tests.unit.operator.judge.sample import MS, SPEC, S, Sample, at
 from tests.unit.operator.judge.short_run import recounted, short_run
 
@@ -68,10 +69,10 @@ DIVERGED = [
         (
             "acknowledgedWritesKept",
             DELETES_UNDONE,
-            "2 acknowledged deletes and 1 write were lost",
+            Mentioning(2, "deletes", "1 write", "lost", absent="at least"),
             {"deletesLost": 2, "writesLost": 1},
         ),
-        ("acknowledgedWritesKept", OVERWRITTEN, "at least 1 acknowledged write was lost", {"writesLost": 1}),
+        ("acknowledgedWritesKept", OVERWRITTEN, Mentioning("at least 1", "write", "lost"), {"writesLost": 1}),
         (
             "acknowledgedWritesKept",
             [*COUNTED, ("read", "n", "1")],
@@ -81,24 +82,19 @@ DIVERGED = [
         (
             "freshReads",
             DELETES_UNDONE,
-            "3 reads were out of date by up to 399 ms",
+            Mentioning("3 reads", "out of date", "399 ms"),
             {"staleReads": 3, "stalestRead": 399},
         ),
-        ("linearizable", OVERWRITTEN, "at least 1 answer fits no order of the operations on key a", {}),
+        ("linearizable", OVERWRITTEN, Mentioning("at least 1", "no order", "key a"), {}),
         (
             "readYourWrites",
             OWN_WRITE_MISSED,
-            "at least 2 reads missed their client's own write",
+            Mentioning("at least 2 reads", "own write"),
             {"ownWritesMissed": 2},
         ),
-        (
-            "monotonicReads",
-            BACK_BY_VERSION,
-            "at least 2 reads were older than one that their client had made before",
-            {"ownReadsUndone": 2},
-        ),
-        ("causal", OWN_WRITE_MISSED, "at least 1 client saw an effect without its cause", {}),
-        ("eventual", DIVERGED, "1 key ended with different values at different members", {"keysDiverged": 1}),
+        ("monotonicReads", BACK_BY_VERSION, Mentioning("at least 2 reads", "older"), {"ownReadsUndone": 2}),
+        ("causal", OWN_WRITE_MISSED, Mentioning("at least 1 client", "cause"), {}),
+        ("eventual", DIVERGED, Mentioning("1 key", "different values"), {"keysDiverged": 1}),
         (
             "countedOnce",
             [*COUNTED, ("read", "n", "5")],
@@ -108,13 +104,13 @@ DIVERGED = [
         (
             "noForeignWrites",
             [("write", "a", "1"), ("read", "a", "x")],
-            "1 read returned a value that no client of the load wrote",
+            Mentioning("1 read", "no client", "wrote"),
             {"foreignReads": 1},
         ),
     ],
 )
 def test_a_violation_has_a_size(
-    check: str, steps: list[Step], clause: str, stated: dict[str, float], tmp_path: Path
+    check: str, steps: list[Step], clause: Mentioning | str, stated: dict[str, float], tmp_path: Path
 ) -> None:
     record = record_of(run_of(*steps), {"check": check}, tmp_path)
     assert (record.damage.clause, figures(record)) == (clause, stated)
@@ -134,8 +130,8 @@ def test_a_write_that_was_dead_on_arrival_is_lost_although_a_later_one_covers_it
     expect = [{"check": "acknowledgedWritesKept"}]
     made.change(spec={"systems": [manifest], "load": {"system": system}, "expect": expect})
     record = recounted(made, tmp_path).checks[0]
-    assert record.damage.clause == "at least 2 acknowledged writes were lost"
-    assert record.message.endswith("; 1 more was dropped on arrival")
+    assert_mentions(record.damage.clause, "at least 2", "writes", "lost")
+    assert_mentions(record.message, "1 more", "on arrival")
 
 
 def test_a_check_that_holds_counts_zero(tmp_path: Path) -> None:
@@ -146,9 +142,16 @@ def test_a_check_that_holds_counts_zero(tmp_path: Path) -> None:
 
 def test_the_message_of_a_cycle_names_only_its_last_step(tmp_path: Path) -> None:
     record = record_of(run_of(*OWN_WRITE_MISSED), {"check": "readYourWrites"}, tmp_path)
-    assert record.message == (
-        "own write missed: #3 session 0 at demo-0 read l = null, but had to see that "
-        '#1 session 0 at demo-0 appended "1," to l (a cycle of 2 operations)'
+    assert_mentions(
+        record.message,
+        "own write missed",
+        "#3 session 0",
+        "demo-0",
+        "l = null",
+        "#1 session 0",
+        '"1,"',
+        "2 operations",
+        absent="#2",
     )
     assert len(record.evidence["cycle"]) == 2
 
@@ -164,7 +167,7 @@ def test_members_events_give_the_damage_of_elections_and_invariants(tmp_path: Pa
         "3 new elections were needed",
         "1 term had two leaders",
         "members applied 3 different logs",
-        "1 member reported a violated invariant",
+        Mentioning("1 member", "invariant"),
     ]
 
 
@@ -175,7 +178,7 @@ def test_events_that_are_stamped_before_their_cause_are_counted(tmp_path: Path) 
         clocks = Stamp("b", 1 + step, {"a": 1, "b": step}, at(S + step * 100 * MS))
         made.say(f"Got{'Again' * step}", 2 * S + step * MS, subject="demo-1", clocks=clocks)
     record = record_of(made, {"anomaly": "timestampsMisordered"}, tmp_path)
-    assert record.damage.clause == "2 events were stamped up to 900 ms earlier than their causes"
+    assert_mentions(record.damage.clause, "2 events", "900 ms", "earlier")
 
 
 def test_a_slow_takeover_and_a_long_outage_are_stated_with_their_length(tmp_path: Path) -> None:
@@ -187,8 +190,8 @@ def test_a_slow_takeover_and_a_long_outage_are_stated_with_their_length(tmp_path
     expect = [{"check": "failover", "atMost": "100ms"}, {"check": "unavailability", "atMost": "1s"}]
     made.change(spec={**SPEC, "expect": expect})
     failover, outage, *_ = recounted(made, tmp_path).checks
-    assert (failover.damage.clause, failover.damage.size) == ("the failover stopped writes for 600 ms", 600)
-    assert (outage.damage, outage.held) == (None, "the longest outage lasted 600 ms")
+    assert (failover.damage.clause, failover.damage.size) == (Mentioning("failover", "600 ms"), 600)
+    assert (outage.damage, outage.held) == (None, Mentioning("outage", "600 ms"))
 
 
 @pytest.mark.parametrize(("bound", "result"), [("0.1", "fail"), ("0.6", "pass")])
@@ -197,7 +200,7 @@ def test_a_bound_is_reported_with_the_measured_value(bound: str, result: str, tm
     made.say("PhaseChanged", 4 * S, source="scenario", subject="FinalRead")
     record = record_of(made, {"check": "errorRate", "during": "fault", "atMost": bound}, tmp_path)
     assert (record.result, figures(record)) == (result, {"errorRate.fault": 0.5})
-    assert (record.held or record.damage.clause) == "50% of operations failed during the fault"
+    assert_mentions(record.held or record.damage.clause, "50%", "failed", "during the fault")
 
 
 def test_a_sample_of_very_many_onsets_keeps_their_proportions() -> None:

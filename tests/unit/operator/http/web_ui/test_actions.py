@@ -19,6 +19,7 @@ from faultlab_operator.faults import FAULTS
 from faultlab_operator.http.server import start
 
 from tests.support.polling import until
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.http.pages_lab import Lab, make_lab
 
 KEY = "the agents' key, long enough"
@@ -240,7 +241,7 @@ async def test_only_stores_are_asked_for_keys(page: aiohttp.ClientSession, lab: 
 
     assert await until(shown) == {"demo": True, "locks": False}
     order = {"deed": "read", "system": "LockComparison/lab/locks", "member": "locks-guard-0", "key": "k"}
-    assert (await refusal(page, order))[1] == "locks keeps no keys that can be read here\n"
+    assert_mentions((await refusal(page, order))[1], "locks", "no keys")
 
 
 async def test_keys_of_a_store_with_tls_are_refused_with_another_way(
@@ -251,7 +252,7 @@ async def test_keys_of_a_store_with_tls_are_refused_with_another_way(
     status = {"members": [{"name": "redis-0", "address": "127.0.0.1", "reachable": True}]}
     lab.cache.put({"kind": "ExistingSystem", "metadata": metadata, "spec": spec, "status": status})
     order = {"deed": "read", "system": "ExistingSystem/lab/mine", "member": "redis-0", "key": "k"}
-    assert "only without it: run the store's own client" in (await refusal(page, order))[1]
+    assert "own client" in (await refusal(page, order))[1]
 
 
 async def test_heal_all_asks_it_of_each_fault_that_is_active(

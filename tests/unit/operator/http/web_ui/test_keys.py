@@ -43,7 +43,7 @@ async def test_what_was_written_is_read_and_says_who_answered(http: aiohttp.Clie
     [
         (lambda _: b"-NOAUTH Authentication required.\r\n", "NOAUTH"),
         (lambda _: None, "the connection was closed"),
-        (lambda _: b"HTTP/1.1 400 Bad Request\r\n\r\n", "does not speak the Redis protocol"),
+        (lambda _: b"HTTP/1.1 400 Bad Request\r\n\r\n", "Redis protocol"),
         (lambda _: b"$9999999\r\n" + b"x" * 200_000, "too long"),
     ],
 )

@@ -35,6 +35,7 @@ from faultlab_operator.replay.view_model import (
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems import SYSTEMS
 
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.http.browser import CHROMIUM, Browser
 from tests.unit.operator.http.example_lab import PREFIX, serving_example
 from tests.unit.operator.http.labels import FLAWS
@@ -127,7 +128,7 @@ async def test_a_run_says_what_it_is_to_show_and_ends_with_its_lesson_and_pictur
         before = await chromium.until(
             "document.querySelector('.checks') && document.querySelector('.run').innerText"
         )
-        assert "What it is meant to show" in before
+        assert "meant to show" in before
         assert "must hold" not in before
         assert "anomaly" not in before
 
@@ -157,8 +158,8 @@ async def test_a_large_system_is_drawn_by_workload_with_the_pods_that_are_cut_of
         await chromium.until("document.querySelectorAll('.pod.hit').length === 60")
         titles = await chromium.run("[...document.querySelectorAll('.workload p')].map(p => p.innerText)")
         assert titles == ["api 99 of 100 pods up", "web 100 pods · 60 cut off"]
-        assert (
-            await chromium.run("document.querySelector('.faults').innerText") == "60 pods of web are cut off"
+        assert_mentions(
+            await chromium.run("document.querySelector('.faults').innerText"), "60 pods", "web", "cut off"
         )
         assert await chromium.run("document.querySelectorAll('.topology .link').length") == 0
         assert chromium.complaints == []

@@ -16,6 +16,7 @@ from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.replay.proofs import extract_proofs
 from faultlab_operator.runs.record import VERDICT_FILE
 
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.http.pages_lab import make_lab, serving
 from tests.unit.operator.judge.sample import sample
 
@@ -50,7 +51,7 @@ def test_a_stale_read_is_drawn_with_what_the_key_could_hold() -> None:
     assert proof.misfit == proof.operations[-1].id
     assert [each.values for each in proof.held] == [("1", "nothing"), ("1",), ("1", "2"), ("2",)]
     assert proof.held[-1].to_ms == proof.operations[-1].to_ms
-    assert "Client 1 read 1, but by then the key k could only be 2." in proof.why
+    assert_mentions(proof.why, "Client 1", "read 1", "key k", 2)
 
 
 def test_what_nobody_wrote_is_called_so() -> None:

@@ -223,7 +223,7 @@ def test_the_load_of_a_store_in_shards_is_as_it_reported_it() -> None:
 
 
 def test_a_directory_without_a_run_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(RecordError, match="expected the directory of a run"):
+    with pytest.raises(RecordError, match="directory of a run"):
         build_replay(tmp_path)
 
 

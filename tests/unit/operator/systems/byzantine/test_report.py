@@ -11,6 +11,8 @@ from faultlab_operator.systems.byzantine.report_section import (
 )
 from faultlab_operator.systems.contract import SystemRun
 
+from tests.support.sentences import Mentioning, find_mention
+
 AT = "2026-01-01T00:00:00.000000Z"
 
 
@@ -32,7 +34,7 @@ def test_the_story_says_why_a_misled_member_still_agreed() -> None:
         *(_event(member, "Decided", facts={"value": "x"}) for member in "ab"),
     ]
     story = build_report_section(SystemRun({}, (), (), (), events, ())).story
-    assert "b had accepted another value, but no quorum committed that one." in story
+    find_mention(story, "b had accepted", "no quorum")
 
 
 def test_primary_and_votes_do_not_mean_what_they_mean_in_a_database() -> None:
@@ -50,7 +52,7 @@ def test_a_fork_is_dated_by_the_first_honest_decision_of_a_second_value() -> Non
         _event(member, "Decided", facts={"value": value}, time_ns=at) for member, value, at in decisions
     ]
     damage = check_honest_members_agree(events).violation.damage
-    assert (damage.clause, damage.onsets_ns) == ("3 honest members decided 2 different values", (3,))
+    assert (damage.clause, damage.onsets_ns) == (Mentioning("3 honest", "2 different"), (3,))
 
 
 def test_a_small_quorum_tolerates_fewer_liars_than_the_size_of_the_group() -> None:

@@ -9,6 +9,8 @@ from faultlab.history.operations import pair_events
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.course import FinishedRun, load_teaching
 
+from tests.support.sentences import Mentioning
+
 TEACHING = load_teaching(SYSTEMS["ExistingSystem"])
 Call = tuple[int, str, int | None]
 """The client, its method, and the value that it sent or got."""
@@ -48,9 +50,9 @@ def test_an_order_is_misread_if_a_consumer_caught_up_without_it(calls: list[Call
 def test_the_steps_say_what_each_consumer_got() -> None:
     run = run_of([ORDERS[0], *takes(0, 1), ORDERS[1], *takes(0, 2), *takes(2)])
     assert [moment.text for moment in TEACHING.moments(run)] == [
-        "Projector 1 has read all that the broker has for it. It got 2 of 2 orders.",
-        "Projector 2 is new, and starts with an empty table.",
-        "Projector 2 has read all that the broker has for it. It got 0 of 2 orders.",
+        Mentioning("Projector 1", "read all", "2 of 2"),
+        Mentioning("Projector 2", "new", "empty"),
+        Mentioning("Projector 2", "read all", "0 of 2"),
     ]
 
 

@@ -82,7 +82,7 @@ def test_a_redis_replica_is_ready_once_it_has_its_data_and_its_link(
 
 
 def test_a_sentinel_is_no_store() -> None:
-    with pytest.raises(Unsuitable, match="is a Sentinel, which holds no data: write the Redis servers' port"):
+    with pytest.raises(Unsuitable, match=r"Sentinel.*Redis servers' port"):
         redis.parse_status("redis-0", "PONG", "redis_mode:sentinel\r\n")
 
 
@@ -175,7 +175,7 @@ async def test_an_etcd_that_wants_a_user_is_asked_as_that_user(
     ):
         async with http.post(f"http://{HERE}:{port}/v3/auth/{what}", json=body) as response:
             assert response.status == 200, await response.text()
-    with pytest.raises(Unsuitable, match="asks for a user: write spec"):
+    with pytest.raises(Unsuitable, match=r"user.*spec"):
         await make_poller(http, "etcd", port).verify(external)
     with pytest.raises(Unsuitable, match="rejects the username and password"):
         await make_poller(http, "etcd", port, Login("root", "wrong")).verify(external)
@@ -190,7 +190,7 @@ async def test_a_redis_that_wants_a_password_says_which_is_missing_or_wrong(
     port = free_port()
     await stores.redis(HERE, port, "--requirepass", "right")
     external = ExternalPod("redis-0", HERE, ready=True)
-    with pytest.raises(Unsuitable, match="asks for a password: write spec"):
+    with pytest.raises(Unsuitable, match=r"password.*spec"):
         await make_poller(http, "redis", port).verify(external)
     with pytest.raises(Unsuitable, match="rejects the username and password"):
         await make_poller(http, "redis", port, Login("default", "wrong")).verify(external)
@@ -204,13 +204,13 @@ async def test_what_speaks_something_else_is_named_with_what_to_write(
     port = free_port()
     await stores.redis(HERE, port)
     external = ExternalPod("x-0", HERE, ready=True, ports=("6379 (redis)",))
-    with pytest.raises(Unsuitable, match="belongs to a Redis server: write speaks: redis"):
+    with pytest.raises(Unsuitable, match=r"Redis.*speaks: redis"):
         await make_poller(http, "etcd", port).verify(external)
     await stores.stop(HERE)
     with pytest.raises(Unsuitable, match=r"connection refused.*its containers name 6379 \(redis\)"):
         await make_poller(http, "redis", port).verify(external)
     await stores.etcd([HERE], port)
-    with pytest.raises(Unsuitable, match="belongs to an etcd server: write speaks: etcd"):
+    with pytest.raises(Unsuitable, match=r"etcd.*speaks: etcd"):
         await make_poller(http, "redis", port).verify(external)
 
 

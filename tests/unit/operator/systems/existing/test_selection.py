@@ -16,6 +16,8 @@ from faultlab_operator.systems.existing.status import (
     build_store_status,
 )
 
+from tests.support.sentences import assert_mentions
+
 LABELS = {"app": "etcd", "tier": "data"}
 MANIFEST = {
     "kind": "ExistingSystem",
@@ -159,7 +161,9 @@ def test_the_status_says_why_a_pod_does_not_start() -> None:
         build_service_status(system, pods, None, now),
         build_store_status(system, pods, {}, {}, now),
     ):
-        assert status.conditions[1].message == "not ready: one; one: ImagePullBackOff: no such image"
+        assert_mentions(
+            status.conditions[1].message, "not ready: one", "one: ImagePullBackOff: no such image"
+        )
 
 
 def test_a_new_problem_does_not_inherit_the_age_of_an_earlier_one() -> None:

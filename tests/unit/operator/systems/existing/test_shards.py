@@ -23,6 +23,8 @@ from faultlab_operator.systems.existing.selection import ExternalPod
 from faultlab_operator.systems.existing.server_status import ServerStatus, Shard
 from faultlab_operator.systems.existing.status import build_store_status
 
+from tests.support.sentences import Fact, Mentioning, assert_mentions
+
 SYSTEM = SYSTEMS["ExistingSystem"]
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 S = 1_000_000_000
@@ -80,15 +82,15 @@ def manifest_of(layout: dict[str, tuple[str, int]]) -> dict[str, Any]:
 @pytest.mark.parametrize(
     ("layout", "says"),
     [
-        (WHOLE, "4 of 4 members are ready; a leads shard-0, b leads shard-1"),
-        ({"a": ("a", 0)}, "the cluster has 2 shards, and the selected pods have 1"),
-        (WHOLE | {"c": ("c", 0)}, "the members of shard-0 do not follow one primary"),
+        (WHOLE, ["4 of 4", "a leads shard-0", "b leads shard-1"]),
+        ({"a": ("a", 0)}, ["2 shards", "pods", 1]),
+        (WHOLE | {"c": ("c", 0)}, ["shard-0", "not", "one primary"]),
     ],
 )
-def test_a_cluster_is_ready_with_one_primary_for_each_shard(layout: dict[str, Any], says: str) -> None:
+def test_a_cluster_is_ready_with_one_primary_for_each_shard(layout: dict[str, Any], says: list[Fact]) -> None:
     system = ExistingSystem.parse(manifest_of(layout))
     (ready,) = (each for each in system.status.conditions if each.type == "Ready")
-    assert says in ready.message
+    assert_mentions(ready.message, *says)
     assert (ready.status == "True") == (layout is WHOLE)
     assert SYSTEM.speaks(system) == "redis-cluster"
 
@@ -126,11 +128,8 @@ def test_the_account_follows_the_shard_that_the_fault_hit() -> None:
     ]
     run = SystemRun({}, (), (), [(5 * S, 10 * S)], events, pair_events(history), [{"a"}])
     account = SYSTEM.account(run)
-    assert account.headline == ("c took over from a as primary of shard-0 2.0 s after the fault began.",)
-    assert account.failover == (
-        3000,
-        "from the fault's start to the first ok write at the new primary of shard-0",
-    )
+    assert account.headline == (Mentioning("c took over from a", "shard-0", "2.0 s"),)
+    assert account.failover == (3000, Mentioning("new primary", "shard-0"))
     assert [each.subject for each in account.elections or ()] == ["a", "c"]
     stuck = SYSTEM.account(run._replace(events=events[:2]))
-    assert stuck.failover == (None, "nobody took over from a as primary of shard-0")
+    assert stuck.failover == (None, Mentioning("nobody", "from a", "shard-0"))

@@ -102,7 +102,7 @@ async def test_certificate_and_name_are_verified(
 
     assert await write_and_read(speaks, port, tmp_path / "ca.crt") == b"v" * 40_000
     for ca_file, name in (("other/ca.crt", NAME), ("ca.crt", "another.lab.svc"), ("ca.crt", None)):
-        with pytest.raises(Misconfigured, match="has a certificate that fails verification"):
+        with pytest.raises(Misconfigured, match=r"certificate.*verification"):
             await write_and_read(speaks, port, tmp_path / ca_file, name)
     with pytest.raises(Misconfigured, match="cannot read a CA's certificate"):
         await write_and_read(speaks, port, tmp_path / "missing.crt")

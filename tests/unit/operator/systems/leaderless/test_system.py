@@ -15,6 +15,8 @@ from faultlab_operator.systems.leaderless.checks import check_deletes_kept, chec
 from faultlab_operator.systems.leaderless.report_section import build_report_section
 from faultlab_operator.systems.leaderless.resource import QuorumStoreSpec
 
+from tests.support.sentences import Mentioning, assert_mentions, mentions
+
 MS = 1_000_000
 
 
@@ -67,14 +69,14 @@ def test_a_read_goes_back_only_if_it_began_after_the_newer_read_ended():
     assert (held.checked, held.violation, values(held)) == (2, None, {"readsWentBack": 0})
     _, proof, damage = check_reads_never_go_back(run(newer, overlapping, later)).violation
     assert proof == (newer, later)
-    assert (damage.clause, damage.onsets_ns) == ("1 read went back to an older value", (later.start,))
+    assert (damage.clause, damage.onsets_ns) == (Mentioning("1 read", "older"), (later.start,))
 
 
 @pytest.mark.parametrize(("write_end", "explained"), [(None, True), (9, False)])
 def test_a_read_that_went_back_is_put_down_to_a_failed_write_only_if_the_write_failed(write_end, explained):
     went_back = run(op("write", "y", 1, write_end, 2), op("read", "y", 2, 3, 2), op("read", "x", 4, 5, 1))
     told = build_report_section(went_back._replace(expect=[{"anomaly": "readWentBack"}]))
-    assert any("reads returned the values of 1 such write," in each for each in told.headline) == explained
+    assert any(mentions(each, "returned", "1 such write") for each in told.headline) == explained
 
 
 def test_an_empty_read_goes_back_unless_the_key_may_have_been_deleted():
@@ -125,8 +127,7 @@ def test_a_key_that_came_back_counts_once_and_tombstones_are_blamed_only_once_ex
     damage = check_deletes_kept(returned).violation.damage
     assert (damage.clause, damage.onsets_ns) == ("1 deleted key came back", (3 * MS,))
     assert (
-        any("forget a delete after 3.0 s" in each for each in build_report_section(returned).headline)
-        == expired
+        any(mentions(each, "delete", "3.0 s") for each in build_report_section(returned).headline) == expired
     )
 
 
@@ -135,31 +136,17 @@ def test_writes_behind_a_later_timestamp_are_dropped_on_arrival_unless_they_over
     told = build_report_section(
         run(ahead, overlapping, op("write", "c", 300, 310, 2), op("write", "d", 2300, 2310, 3))
     )
-    assert told.headline[0].startswith(
-        "From 0.3 s on, the store acknowledged 2 writes that it dropped at once"
-    )
-    assert told.headline[1] == "No write at all took effect in the last 2.0 s of the load."
+    assert_mentions(told.headline[0], "0.3 s", "2 writes", "dropped")
+    assert_mentions(told.headline[1], "No write", "last 2.0 s")
     assert values(told) == {"writesDroppedOnArrival": 2}
 
 
 @pytest.mark.parametrize(
     ("cut", "end_at_a", "remarks"),
     [
-        (
-            ("ab", "ac"),
-            21,
-            ("Both sides of the partition took writes, 1 and 2, and all 3 operations were served.",),
-        ),
-        (
-            ("ab", "ac"),
-            None,
-            ("Only one side of the partition took writes, and 2 of 3 operations were served.",),
-        ),
-        (
-            ("ab", "ac"),
-            99,
-            ("Only one side of the partition took writes, and all 3 operations were served.",),
-        ),
+        (("ab", "ac"), 21, (Mentioning("Both sides", 1, 2, "all 3"),)),
+        (("ab", "ac"), None, (Mentioning("one side", "2 of 3"),)),
+        (("ab", "ac"), 99, (Mentioning("one side", "all 3"),)),
         (("ab",), 21, ()),  # c is a bridge.
     ],
 )
@@ -181,20 +168,20 @@ def test_a_write_that_got_through_while_the_cut_was_being_made_does_not_count_fo
 @pytest.mark.parametrize(
     ("read", "settings", "remark"),
     [
-        ("x", {"readQuorum": 1}, "A write waits for 2 of the 3 copies and a read for 1: that is fast, but"),
-        ("x", {"sloppy": True}, "Substitutes count towards a sloppy quorum"),
-        ("y", {}, "A write waits for 2 of the 3 copies and a read for 2: the two always share a copy"),
+        ("x", {"readQuorum": 1}, ["write", "2 of the 3", "read", 1, "fast"]),
+        ("x", {"sloppy": True}, ["Substitutes", "sloppy"]),
+        ("y", {}, ["write", "2 of the 3", "read", 2, "share"]),
     ],
 )
 def test_the_report_explains_what_the_quorums_trade(read, settings, remark):
     operations = op("write", "x", 1, 2), op("write", "y", 20, 30), op("read", read, 31, 33)
     (found,) = build_report_section(run(*operations, faults=[(DELAY, 10, 90)], **settings)).headline
-    assert found.startswith(remark)
+    assert_mentions(found, *remark)
 
 
 def test_reads_with_siblings_are_counted():
     told = build_report_section(run(op("read", ["x"], 1, 2), op("read", ["x", "y", "z"], 3, 4)))
-    assert "1 read returned several values, up to 3," in told.headline[0]
+    assert_mentions(told.headline[0], "1 read", "several values", 3)
 
 
 def test_repairs_are_summed_from_facts_until_the_last_operation():

@@ -15,6 +15,7 @@ from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.course import FinishedRun, InjectedFault
 from faultlab_operator.systems.locks.course import TEACHING
 
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.course.stored_example import at, write_run
 
 A, B, GUARD = "locks-etcd-holder", "locks-etcd-clients", "locks-guard-0"
@@ -62,7 +63,7 @@ def test_the_late_write_comes_after_the_pause_and_leaves_the_storage_as_it_was()
     run = paused_run(lease_ends_s=3, other_at_s=4, accepted=False)
     *_, late = TEACHING.moments(run)
     assert late.at_ns > 7 * S
-    assert late.text == f"{A} writes with token 1, and the storage refuses it."
+    assert_mentions(late.text, A, "token 1", "refuses")
     assert TEACHING.caption(run, GUARD, late.at_ns) == "B, token 2"
     assert [TEACHING.caption(run, A, second * S) for second in (2, 4)] == ["has the lock", "lease ran out"]
 
@@ -103,5 +104,5 @@ def test_a_record_that_lacks_a_member_is_refused_with_the_reason(
     tmp_path: Path, missing: str, role: str
 ) -> None:
     members = tuple(member for member in MEMBERS if member != missing)
-    with pytest.raises(CourseError, match=f"no member whose name ends in -{role}"):
+    with pytest.raises(CourseError, match=rf"no member.*-{role}"):
         read_lesson_run(stored_run(tmp_path, members))

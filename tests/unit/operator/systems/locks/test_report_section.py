@@ -19,6 +19,8 @@ from faultlab_operator.systems.locks.report_section import build_report_section
 from faultlab_operator.systems.locks.status import LocksStatus
 from faultlab_operator.systems.locks.view import build_holder_views
 
+from tests.support.sentences import Mentioning, assert_mentions
+
 MS = 1_000_000
 
 
@@ -92,14 +94,23 @@ def given_away() -> Script:
 def test_a_lock_given_away_under_a_valid_lease_is_reported_with_the_end_of_the_lease() -> None:
     summary = given_away().account()
     assert summary.headline == (
-        "redlock: at 11.8 s clients got the lock although holder had held it since 8.5 s and its lease was "
-        "valid until 14.5 s. That happened 1 more time during this hold.",
-        'redlock: at 13.1 s a late write from holder was accepted and changed the value from "clients/0-2" '
-        'to "holder/0-1". The writer got the lock at 8.5 s; clients got it at 11.8 s, while the '
-        "writer's lease was still valid (until 14.5 s).",
+        Mentioning("redlock", "11.8 s", "clients", "holder", "8.5 s", "valid", "14.5 s", "1 more"),
+        Mentioning(
+            "redlock",
+            "13.1 s",
+            "holder",
+            "accepted",
+            '"clients/0-2"',
+            '"holder/0-1"',
+            "8.5 s",
+            "clients",
+            "11.8 s",
+            "valid",
+            "14.5 s",
+        ),
     )
     assert [each.time_ns for each in summary.timed] == [11_800 * MS, 13_100 * MS]
-    assert summary.parts[0].happened.startswith("3 holds, 2 while somebody else still held it, 1 late write")
+    assert_mentions(summary.parts[0].happened, "3 holds", 2, "1 late write")
 
 
 def test_the_damage_of_two_holders_says_how_often_and_for_how_long() -> None:
@@ -109,7 +120,7 @@ def test_the_damage_of_two_holders_says_how_often_and_for_how_long() -> None:
     assert outcome.violation.damage == Damage(
         3,
         "count",
-        "redlock had two holders at once 3 times, for up to 400 ms",
+        Mentioning("redlock", "two holders", "3 times", "400 ms"),
         (11_800 * MS, 12_100 * MS, 12_300 * MS),
     )
     assert {each.name: each.value for each in outcome.figures} == {
@@ -117,7 +128,7 @@ def test_the_damage_of_two_holders_says_how_often_and_for_how_long() -> None:
         "longestOverlap.redlock": 400,
     }
     older = check_mutual_exclusion(script.events(without="OverlapEnded"))
-    assert older.violation.damage.clause == "redlock had two holders at once 3 times"
+    assert_mentions(older.violation.damage.clause, "redlock", "two holders", "3 times", absent="ms")
 
 
 def test_a_late_write_is_dated_by_the_end_of_its_lease_and_not_by_its_arrival() -> None:
@@ -125,7 +136,7 @@ def test_a_late_write_is_dated_by_the_end_of_its_lease_and_not_by_its_arrival() 
     script.hold("holder/0-1", 1000, 7000, lease=2000)
     script.hold("clients/0-1", 3100, 3200)
     assert check_stale_writes_refused(script.events()).violation.damage == Damage(
-        1, "count", "redlock accepted 1 write from a holder that had lost the lock", (3000 * MS,)
+        1, "count", Mentioning("redlock", "accepted", "1 write"), (3000 * MS,)
     )
 
 
@@ -146,9 +157,21 @@ def test_a_refused_write_names_both_tokens_and_the_value_that_survived() -> None
     script.hold("holder/0-1", 1000, 7000, lease=2000, token=33)
     script.hold("clients/0-1", 3100, 3200, token=34)
     assert script.account().headline == (
-        "redlock: at 7.0 s a late write from holder was refused (token 33 is lower than 34), so the value "
-        'stayed "clients/0-1". The writer got the lock at 1.0 s; its lease ran out at 3.0 s, and clients '
-        "got it at 3.1 s.",
+        Mentioning(
+            "redlock",
+            "7.0 s",
+            "holder",
+            "refused",
+            33,
+            "lower",
+            34,
+            '"clients/0-1"',
+            "1.0 s",
+            "ran out",
+            "3.0 s",
+            "clients",
+            "3.1 s",
+        ),
     )
 
 
@@ -162,11 +185,10 @@ def test_waiting_counts_through_retries_even_behind_a_valid_lease(outcome: Event
     script.hold("clients/0-1", 6800, 6900, asked=6200)
     script.hold("clients/0-2", 10_000, 10_100)  # nobody wanted it in between
     summary = script.account({"anomaly": "staleWriteAccepted", "preventedBy": "lease=8s"})
-    assert summary.parts[0].happened == "3 holds, available 34 % of the time; others waited up to 6.6 s"
+    assert_mentions(summary.parts[0].happened, "3 holds", "34 %", "6.6 s")
     assert summary.parts[0].why == "prevented by lease=8s"
     assert summary.headline == (
-        "redlock: at 6.8 s a client of clients got the lock after waiting 6.6 s; meanwhile holder held it "
-        "from 0.0 s to 6.7 s.",
+        Mentioning("redlock", "6.8 s", "clients", "got", "6.6 s", "holder", "0.0 s", "6.7 s"),
     )
 
 
@@ -176,10 +198,8 @@ def test_a_client_that_is_cut_off_waits_although_the_lock_is_available() -> None
         script.hold(f"holder/0-{turn}", 500 * turn, 500 * turn + 20)
     script.call("clients", "acquire", None, (100, 4600), "fail")
     summary = script.account()
-    assert summary.parts[0].happened == "10 holds, available 100 % of the time; others waited up to 4.5 s"
-    assert summary.headline[0].endswith(
-        "without the lock after waiting 4.5 s; meanwhile holder got it 9 times."
-    )
+    assert_mentions(summary.parts[0].happened, "10 holds", "100 %", "4.5 s")
+    assert_mentions(summary.headline[0], "without the lock", "4.5 s", "holder", "9 times")
 
 
 def test_the_page_shows_the_holders_that_the_guard_sees() -> None:

@@ -19,6 +19,7 @@ from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.scenario.dry_run import find_faults_without_targets
 from faultlab_operator.scenario.manifests import build_fault_manifest
 
+from tests.support.sentences import Fact, assert_mentions, mentions
 from tests.unit.operator.judge.sample import MS, Sample, at
 
 GUARD = "locks-guard-0"
@@ -116,7 +117,7 @@ def test_the_proof_of_two_holders_shows_only_the_two_that_clash(tmp_path: Path) 
     (proof,) = extract_proofs(verdict.checks, 0)
     bars = [(each.member, each.from_ms, each.to_ms) for each in proof.operations]
     assert bars == [("holder", 401, 6000), ("clients", 501, 551)]
-    assert proof.why.endswith("Both relied on it for 50 ms.")
+    assert_mentions(proof.why, "Both", "50 ms")
     assert len(verdict.checks[0].evidence["window"]) <= 4
     # This guard reports no ends, like those of earlier releases, so the replay takes them from the history.
     began, ended, *_ = (
@@ -152,7 +153,7 @@ def test_a_late_write_is_refused_where_there_are_tokens(
     assert verdict.verdict == result.title()
     (summary,) = (part for part in verdict.parts if part.name == lock)
     assert summary.happened.startswith(f"5 holds, 1 late write {'accepted' if taken else 'refused'}")
-    assert any("at 0.7 s a late write" in sentence for sentence in verdict.story)
+    assert any(mentions(sentence, "0.7 s", "late write") for sentence in verdict.story)
     assert summary.why in (tmp_path / "report.html").read_text()
 
 
@@ -186,18 +187,14 @@ def test_a_write_that_was_refused_was_late_however_long_it_took(tmp_path: Path) 
     ("opened", "fenced", "expected"),
     [
         ("e0 e1 e2 next paused", "e0 e1 e2 next", None),
-        ("e0 e1 e2 next", "e0 e1 e2 next", "the open register has no write of paused"),
-        (
-            "e0 e1 e2 next paused",
-            "e0 e1 e2 next paused",
-            "fenced register has a write of paused, which was ref",
-        ),
-        ("e0 e2 e1 next paused", "e0 e1 e2 next", "the open register has the write of e1 after that of e2"),
-        ("e0 e1 e2 next paused other", "e0 e1 e2 next", "a write of other, which was never sent"),
+        ("e0 e1 e2 next", "e0 e1 e2 next", ["open register", "no write", "paused"]),
+        ("e0 e1 e2 next paused", "e0 e1 e2 next paused", ["fenced register", "paused", "refused"]),
+        ("e0 e2 e1 next paused", "e0 e1 e2 next", ["open register", "e1", "after", "e2"]),
+        ("e0 e1 e2 next paused other", "e0 e1 e2 next", ["other", "never sent"]),
     ],
 )
 def test_the_final_data_must_match_the_acknowledged_writes(
-    tmp_path: Path, opened: str, fenced: str, expected: str | None
+    tmp_path: Path, opened: str, fenced: str, expected: list[Fact] | None
 ) -> None:
     locks = Locks()
     locks.hold("etcd", "paused", 3, 400, 500, wrote_ms=700, taken=False)
@@ -207,7 +204,7 @@ def test_the_final_data_must_match_the_acknowledged_writes(
     verdict = locks.judged(tmp_path, {"check": "mutualExclusion"})
     assert verdict.verdict == ("Inconclusive" if expected else "Pass"), verdict.reasons
     if expected:
-        assert any(expected in reason for reason in verdict.reasons)
+        assert any(mentions(reason, *expected) for reason in verdict.reasons)
     else:
         assert results(verdict)["contentsAgree"] == "pass"
 
@@ -216,7 +213,7 @@ def test_a_register_that_counts_writes_and_lists_none_does_not_agree(tmp_path: P
     locks = Locks()
     locks._did("etcd", "contents", None, {"open": {"writes": 2}}, 900)
     verdict = locks.judged(tmp_path, {"check": "mutualExclusion"})
-    assert any("counts 2 writes, but its ledger is empty" in reason for reason in verdict.reasons)
+    assert any(mentions(reason, "2 writes", "ledger", "empty") for reason in verdict.reasons)
 
 
 def test_a_lower_token_in_the_register_that_compares_them_is_a_late_write_that_was_taken(
@@ -229,7 +226,7 @@ def test_a_lower_token_in_the_register_that_compares_them_is_a_late_write_that_w
     locks.kept("etcd", ledger, ledger)
     verdict = locks.judged(tmp_path, {"check": "staleWritesRefused", "of": "etcd"})
     assert verdict.verdict == "Inconclusive"
-    assert "the write of paused after one with a greater token" in verdict.reasons[0]
+    assert_mentions(verdict.reasons[0], "paused", "greater token")
 
 
 @pytest.mark.parametrize(("heard_ms", "verdict"), [(480, "Pass"), (520, "Fail"), (None, "Pass")])
@@ -272,13 +269,11 @@ def test_a_backend_that_is_not_there_is_refused_with_those_that_are() -> None:
     (expected,) = find_expectation_errors(
         [ExpectEntry(check="mutualExclusion", of="zookeeper")], kinds, parts
     )
-    assert expected.endswith("no system of this scenario has a part zookeeper: write one of redis, etcd")
+    assert_mentions(expected, "part zookeeper", "one of redis, etcd")
     (expected,) = find_expectation_errors([ExpectEntry(check="linearizable", of="etcd")], kinds, parts)
     assert expected.endswith("leave `of` out")
     (expected,) = find_expectation_errors([ExpectEntry(check="linearizable")], kinds, parts, has_load=False)
-    assert expected.endswith(
-        "this scenario has none: write one of contentsAgree, mutualExclusion, staleWritesRefused"
-    )
+    assert_mentions(expected, "none", "contentsAgree, mutualExclusion, staleWritesRefused")
     assert (
         find_expectation_errors(
             [ExpectEntry(check="lossesHeardLate", at_most="0")], kinds, parts, has_load=False

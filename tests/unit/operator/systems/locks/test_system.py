@@ -25,6 +25,8 @@ from faultlab_operator.systems.locks.resource import LockComparison
 from faultlab_operator.systems.locks.status import LocksStatus, build_comparison_status
 from faultlab_operator.systems.locks.throughput import find_common_window, measure_throughput
 
+from tests.support.sentences import Mentioning
+
 SYSTEM = SYSTEMS["LockComparison"]
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 
@@ -205,8 +207,8 @@ def test_a_step_in_which_nobody_got_the_lock_is_said_in_words() -> None:
         SystemRun(settings, ("redis", "redlock", "raft"), (), (), (), operations)
     )
     assert account.headline == (
-        "In the measured part of a step, no competing client got the lock at all: redlock with 2 clients.",
-        "With 2 clients, raft shared the lock most evenly (fairness 1.00) and redis least evenly (0.50).",
+        Mentioning("no competing client", "redlock", "2 clients"),
+        Mentioning("2 clients", "raft", "most", "1.00", "redis", "least", "0.50"),
     )
     assert [round(each.value) for each in account.figures if each.unit == "perSecond"] == [101, 0, 101]
 

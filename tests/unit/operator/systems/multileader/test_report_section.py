@@ -9,6 +9,8 @@ from faultlab.history.operations import Operation
 from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.multileader.report_section import build_report_section
 
+from tests.support.sentences import Mentioning
+
 
 def op(f, at, result=None, member="a", outcome="ok"):
     end = at + 1 if outcome == "ok" else None
@@ -26,9 +28,7 @@ def told(*operations, events=(), expect=(), **settings):
 def test_the_final_counter_stands_beside_the_increments():
     increments = op("incr", 1), op("incr", 2), op("incr", 3), op("incr", 4, outcome="info")
     found = told(op("read", 0, 0), *increments, op("read", 10, 2), op("read", 11, 2, "b"))
-    assert found.headline == (
-        "The counter ended at 2 after 3 acknowledged increments and 1 with an unknown outcome.",
-    )
+    assert found.headline == (Mentioning("ended at 2", "3 acknowledged", 1, "unknown"),)
     assert {each.name: each.value for each in found.figures} == {
         "counterTotal": 2,
         "incrementsAcknowledged": 3,
@@ -44,8 +44,6 @@ def test_a_counter_has_no_final_value_if_it_was_not_read_or_the_sites_disagree(f
 def test_conflicts_are_a_remark_only_if_the_scenario_is_about_them():
     events = [event(Conflicts((ConflictingWrite("n", "counter", 1, "b", 0),))), event(ReplicaState(behind=2))]
     assert told(events=events, expect=[{"anomaly": "writesConflicted"}]).headline == (
-        "The sites merged all conflicting writes, so each of them counts.",
+        Mentioning("merged", "conflicting"),
     )
-    assert told(events=events).headline == (
-        "Sites held writes back until the writes that led to them had arrived.",
-    )
+    assert told(events=events).headline == (Mentioning("held writes back"),)

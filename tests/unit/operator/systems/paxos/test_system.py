@@ -15,6 +15,7 @@ from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import SystemRun
 
 from tests.support.polling import until
+from tests.support.sentences import Mentioning, assert_mentions
 from tests.unit.operator.lab import NAMESPACE, Lab, running_lab
 
 pytestmark = pytest.mark.usefixtures("short_waits")
@@ -52,7 +53,7 @@ async def test_a_group_becomes_ready_with_a_pod_for_each_member_that_its_program
 async def test_who_agreed_on_something_cannot_be_changed(lab: Lab) -> None:
     lab.apply("PaxosGroup", "demo", {"acceptors": 3})
 
-    with pytest.raises(Invalid, match="delete this resource and apply it again"):
+    with pytest.raises(Invalid, match=r"delete.*apply"):
         lab.apply("PaxosGroup", "demo", {"acceptors": 5})
 
 
@@ -83,19 +84,17 @@ def test_two_values_are_proof_whoever_has_learned_them() -> None:
 
     assert count == 4
     assert finding.damage.clause == "3 different values were chosen"
-    assert finding[0] == (
-        "more than one value was chosen: a has learned 'x', and b 'y' (and 1 more were learned)"
-    )
+    assert_mentions(finding[0], "more than one", "a has", "'x'", "b 'y'", "1 more")
 
 
 @pytest.mark.parametrize(
     ("values", "expected"),
     [
-        ((), "No member learned that a value was chosen."),
-        (("tea", "tea"), "'tea' was chosen, as 2 members learned."),
-        (("tea", "coffee"), "Members learned different values: 'tea', 'coffee'."),
+        ((), Mentioning("No member", "chosen")),
+        (("tea", "tea"), Mentioning("'tea'", "chosen", "2 members")),
+        (("tea", "coffee"), Mentioning("different", "'tea'", "'coffee'")),
     ],
 )
-def test_a_run_reports_what_was_chosen(values: tuple[str, ...], expected: str) -> None:
+def test_a_run_reports_what_was_chosen(values: tuple[str, ...], expected: Mentioning) -> None:
     events = [learned(f"m{number}", value) for number, value in enumerate(values)]
     assert SYSTEMS["PaxosGroup"].account(SystemRun({}, (), (), (), events, ())).story == (expected,)

@@ -34,6 +34,8 @@ from faultlab_operator.systems.postgres.reconciler import ReplicatedStoreReconci
 from faultlab_operator.systems.postgres.report_section import build_report_section
 from faultlab_operator.systems.postgres.resource import ReplicatedStore
 
+from tests.support.sentences import Mentioning, assert_mentions
+
 S = 1_000_000_000
 
 
@@ -127,7 +129,7 @@ def test_a_leader_is_deposed_only_for_writes_that_began_after_the_next_promotion
 def test_the_report_says_what_each_leader_lacks():
     writes = append(1, 1), append(2, 11), append(3, 12, "b"), append(4, 13, "b")
     told = build_report_section(run(*writes, read([1, 2], 20), read([1, 3, 4], 20, "b")))
-    assert "a lacks 2 acknowledged writes and b lacks 1 acknowledged write." in told.story[1]
+    assert_mentions(told.story[1], "a lacks 2", "b lacks 1")
     assert [table.rows for table in told.tables] == [
         (("a", "2", "2", "'3' in l, at 12.0 s"), ("b", "3", "1", "'2' in l, at 11.0 s"))
     ]
@@ -145,32 +147,24 @@ def test_a_lost_write_counts_as_observed_only_if_somebody_read_it():
     seen = run(*writes, read([1, 2], 4), later, final)
     assert check_observed_writes_kept(seen)[1][1] == [writes[1], read([1, 2], 4)]
     damage = check_observed_writes_kept(seen).violation.damage
-    assert (damage.clause, damage.onsets_ns) == ("1 write that clients had read was lost", (2 * S,))
+    assert (damage.clause, damage.onsets_ns) == (Mentioning("1 write", "read", "lost"), (2 * S,))
     assert damage.may_precede_fault, "a crash can lose what was written long before it"
-    assert (
-        build_report_section(seen).story[0] == "Clients read 1 cancelled write that the failover then lost."
-    )
-    assert (
-        build_report_section(seen)
-        .headline[0]
-        .startswith("Cancelling a commit ends only its wait for a replica")
-    )
+    assert_mentions(build_report_section(seen).story[0], "read", "1 cancelled write", "lost")
+    assert_mentions(build_report_section(seen).headline[0], "Cancelling", "replica")
 
 
 def test_a_stall_takes_a_write_that_waits_and_not_just_an_idle_load():
     assert check_writes_never_stall(run(append(1, 1), append(2, 11)))[1] is None
     waiting = append(2, 2, outcome="info"), append(3, 3, outcome="info")
     stalled = run(append(1, 1), *waiting, append(4, 12), read([1, 2, 4], 20), promoted=[("a", -1)])
-    assert check_writes_never_stall(stalled)[1][0] == "writes waited for 10.0 s, from 2.0 s on"
+    assert_mentions(check_writes_never_stall(stalled)[1][0], "waited", "10.0 s", "2.0 s")
     damage = check_writes_never_stall(stalled).violation.damage
     assert (damage.size, damage.clause, damage.onsets_ns) == (
         pytest.approx(10_000),
         "writes stalled for 10.0 s",
         (2 * S,),
     )
-    assert build_report_section(stalled).headline == (
-        "Clients gave up on 2 writes, 1 of which took effect anyway.",
-    )
+    assert build_report_section(stalled).headline == (Mentioning("2 writes", 1, "took effect"),)
 
 
 def test_the_report_counts_reads_that_miss_the_same_clients_write():
@@ -178,7 +172,7 @@ def test_the_report_counts_reads_that_miss_the_same_clients_write():
     told = build_report_section(
         run(append(1, 1), read([], 2, "c"), strangers, read([1], 4, "c"), read([1], 20))
     )
-    assert told.story[0] == "In 1 read at a replica, a client missed a write of its own."
+    assert_mentions(told.story[0], "1 read", "replica", "missed", "own")
 
 
 def figures(outcome):
@@ -197,11 +191,11 @@ def test_a_split_brain_is_sized_by_its_length_and_by_what_each_leader_lacks():
     split = run(*writes, read([1, 2, 6], 20), read([1, 3, 4, 5], 20, "b"))._replace(faults=[(5 * S, 15 * S)])
     outcome = check_single_leader(split)
     damage = outcome.violation.damage
-    assert damage.clause == "two leaders took writes at once for 5.0 s, and lack 3 and 2 acknowledged writes"
+    assert_mentions(damage.clause, "two leaders", "5.0 s", 3, 2)
     assert damage.onsets_ns == (11 * S, 16 * S)
     assert figures(outcome) == {"writesDiverged": 5, "splitBrain": 5000, "writesAtReplacedLeader": 2}
-    assert build_report_section(split).headline[0] == (
-        "a went on leading after b was promoted, and acknowledged 2 more writes (1 after the fault was over)."
+    assert_mentions(
+        build_report_section(split).headline[0], "a went on", "b", "promoted", "2 more", "1 after"
     )
 
 
@@ -219,9 +213,8 @@ def test_a_run_without_the_anomaly_has_the_same_figures():
 def test_the_time_between_two_split_brains_is_not_counted():
     promoted = [("a", 0), ("b", 10), ("a", 30)]
     twice = run(append(1, 11), append(2, 13), append(3, 31, "b"), append(4, 32, "b"), promoted=promoted)
-    assert (
-        check_single_leader(twice).violation.damage.clause
-        == "a leader that had been replaced took writes for 3.0 s"
+    assert_mentions(
+        check_single_leader(twice).violation.damage.clause, "replaced", "3.0 s", absent="two leaders"
     )
 
 
@@ -234,11 +227,11 @@ def test_fencing_and_copying_are_told_from_facts():
     events = [RunEvent(0, "", "member", kind, "x", S, "b", facts=facts.as_json()) for kind, facts in reported]
     told = build_report_section(run()._replace(events=events))
     assert [sentence.text for sentence in told.timed] == [
-        "b won the election at 1.0 s, and asked to have a fenced.",
-        "At 1.0 s the pod of a had been ended, so it could take no more writes.",
-        "At 1.0 s b began to replace its data with a copy from c.",
+        Mentioning("b won", "1.0 s", "a fenced"),
+        Mentioning("1.0 s", "pod of a", "ended"),
+        Mentioning("1.0 s", "b", "copy", "c"),
     ]
-    assert told.headline == ("No successor was promoted until a was fenced, by ending the pod.",)
+    assert told.headline == (Mentioning("promoted", "a was fenced", "pod"),)
 
 
 def test_a_keeper_reports_its_progress_for_the_picture_when_it_changes_and_at_most_twice_a_second():

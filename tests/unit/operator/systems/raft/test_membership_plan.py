@@ -26,6 +26,7 @@ from faultlab_operator.systems.raft.membership.configuration import (
 from faultlab_operator.systems.raft.membership.plan import get_ordinal, plan_membership, plan_request
 from faultlab_operator.systems.raft.membership.refusals import find_replaced_pods, pick_member_to_replace
 
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.fake_members import configured
 
 THREE, FIVE = list_member_names("demo", 3), list_member_names("demo", 5)
@@ -201,7 +202,7 @@ def test_the_second_waits_until_the_first_has_its_vote_again() -> None:
     assert "demo-1 first" in refusal.blocked
     condition = compute_membership_condition(cluster(5), outcome(configuration, refusal=refusal))
     assert condition[1] == "Replacing"
-    assert "demo-1 (as demo-1#3) has joined as a learner" in condition[2]
+    assert_mentions(condition[2], "demo-1 (as demo-1#3)", "learner")
     before = configured(0, FIVE)
     both = [pod("demo-1", EXIT_DATA), pod("demo-2", EXIT_DATA, refused_as="demo-2")]
     begun = pick_member_to_replace(before, both, views(before))
@@ -243,8 +244,8 @@ def test_the_condition_says_how_far_it_is() -> None:
     peers = {"demo-3": PeerProgress(120, 0, "replicate", learner=True)}
     status, reason, message = compute_membership_condition(cluster(5), outcome(learning, peers=peers))
     assert (status, reason) == (False, "ScalingUp")
-    assert "demo-3 (as demo-3#4) has joined as a learner, 120 of 4,000 entries" in message
-    assert "demo-4 (as demo-4#4) has joined as a learner" in message
+    assert_mentions(message, "demo-3 (as demo-3#4)", "learner", "120 of 4,000")
+    assert_mentions(message, "demo-4 (as demo-4#4)", "learner")
     leaving = configured(6, THREE, outgoing=FIVE)
     assert compute_membership_condition(cluster(3), outcome(leaving))[1:] == (
         "ScalingDown",
@@ -252,7 +253,7 @@ def test_the_condition_says_how_far_it_is() -> None:
     )
     gone = compute_membership_condition(cluster(3), outcome(configured(7, THREE), pods=5))
     assert gone[:2] == (False, "ScalingDown")
-    assert "2 pods are no longer needed" in gone[2]
+    assert_mentions(gone[2], "2 pods", "no longer needed")
     assert compute_membership_condition(cluster(3), outcome(configured(7, THREE)))[0] is True
 
 

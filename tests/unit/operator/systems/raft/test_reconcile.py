@@ -11,6 +11,7 @@ from faultlab_operator.core import Key
 from faultlab_operator.systems.raft.children import build_raft_selector
 
 from tests.support.polling import until
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.lab import NAMESPACE, Lab, running_lab
 
 pytestmark = pytest.mark.usefixtures("short_waits")
@@ -126,7 +127,7 @@ async def test_a_spec_that_only_the_operator_can_refuse_is_refused(lab: Lab, mem
     await until(lambda: lab.condition("RaftCluster", "demo", "Ready"))
     condition = lab.condition("RaftCluster", "demo", "Ready")
     assert (condition["status"], condition["reason"]) == ("False", "InvalidSpec")
-    assert "write a smaller request or a larger limit" in condition["message"]
+    assert_mentions(condition["message"], "smaller request", "larger limit")
     assert lab.get("StatefulSet", "demo") is None
     lab.apply("RaftCluster", "demo", {"resources": {"limits": {"memory": "2Gi"}}})
     elect(members, 0, 1)

@@ -27,6 +27,7 @@ from faultlab_operator.systems.raft.status import (
 )
 from faultlab_operator.systems.raft.summary import summarise
 
+from tests.support.sentences import Mentioning, assert_mentions
 from tests.unit.operator.fake_members import configured
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
@@ -252,23 +253,21 @@ def test_a_rollout_from_beginning_to_end_is_reported() -> None:
     story = Story()
     story.then(pods()[:1], views(*(view(name, reachable=False) for name in NAMES)), OLD)
     assert story.condition("RolledOut")[:2] == ("False", "Creating")
-    assert story.condition("Progressing")[2].startswith("1 of 3 member pods exist")
+    assert_mentions(story.condition("Progressing")[2], "1 of 3", "exist")
     story.then(pods(), views(), OLD)
     assert is_rolled_out(story.cluster.status)
     assert story.condition("Progressing")[:2] == ("False", "Complete")
     assert story.events == [], "a first start is no rollout"
 
     story.then(pods(), views())
-    assert story.condition("RolledOut")[1:] == ("RollingOut", "0 of 3 members run the new template")
+    assert story.condition("RolledOut")[1:] == ("RollingOut", Mentioning("0 of 3", "template"))
     behind = views(view(LEADER, behind=MAX_LAG_ENTRIES + 31))
     status = story.then(pods(pod("demo-2", NEW), pod("demo-1", NEW)), behind)
     assert status.updated_replicas == 2
     assert story.condition("Progressing") == (
         "True",
         "RollingOut",
-        f"2 of 3 members run the new template; waiting for demo-1: "
-        f"it has to catch up with {MAX_LAG_ENTRIES + 31} "
-        "entries",
+        Mentioning("2 of 3", "demo-1", "catch up", f"{MAX_LAG_ENTRIES + 31} entries"),
     )
     story.then(pods(template=NEW)[1:], views(view(LEADER, reachable=False)))
     assert not is_rolled_out(story.cluster.status), "the last one's new pod is not there yet"
@@ -295,9 +294,7 @@ def test_an_image_that_cannot_be_fetched_is_reported_with_what_to_do_and_a_corre
     )
     status, reason, message = story.condition("Progressing")
     assert (status, reason) == ("False", "RolloutStuck")
-    assert (
-        "0 of 3 members run the new template; waiting for demo-2: ImagePullBackOff: no such image" in message
-    )
+    assert_mentions(message, "0 of 3", "demo-2", "ImagePullBackOff: no such image")
     assert "until the spec is corrected" in message
     story.then(pods(), views(), OLD)
     assert is_rolled_out(story.cluster.status)

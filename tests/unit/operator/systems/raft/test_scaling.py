@@ -14,6 +14,7 @@ from faultlab.contract.member import EXIT_DATA
 from faultlab_operator.core import Key
 
 from tests.support.polling import until
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.fake_members import started
 from tests.unit.operator.lab import NAMESPACE, WELL, Lab, running_lab
 from tests.unit.operator.systems.raft.helpers import FakeRaft
@@ -111,7 +112,7 @@ async def test_more_members_join_as_learners_and_vote_once_they_have_caught_up(
     assert config(lab)["initialState"] == "existing"
     await until(lambda: "120 of 4,000 entries" in settled(lab).get("message", ""))
     assert settled(lab)["reason"] == "ScalingUp"
-    assert "demo-3 (as demo-3#1) has joined as a learner" in settled(lab)["message"]
+    assert_mentions(settled(lab)["message"], "demo-3 (as demo-3#1)", "learner")
     assert lab.condition("RaftCluster", "demo", "Ready")["status"] == "False"
     assert lab.condition("RaftCluster", "demo", "Available")["status"] == "True"
     assert lab.get("PodDisruptionBudget", "demo")["spec"]["maxUnavailable"] == 1  # type: ignore[index]

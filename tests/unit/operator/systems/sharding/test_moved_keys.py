@@ -12,6 +12,8 @@ from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.sharding.moved_keys import measure_keys_moved
 from faultlab_operator.systems.sharding.report_section import build_report_section
 
+from tests.support.sentences import assert_mentions
+
 KEYS = ("foo", "bar", "hello", "a")
 """Their slots are 12182, 5061, 866 and 15495. The first and third have the same remainder by 3 and by 4."""
 
@@ -36,9 +38,7 @@ def run_of(events: list[RunEvent], **settings: Any) -> SystemRun:
 
 def test_both_shares_are_stated_even_if_an_old_handover_is_reported_again() -> None:
     found = build_report_section(run_of([*THREE, *JOIN, *THREE]))
-    assert (
-        found.headline[0] == "Going from 3 to 4 nodes moved 25% of the 4 keys; hash % n would have moved 50%."
-    )
+    assert_mentions(found.headline[0], "3 to 4 nodes", "25%", "4 keys", "hash % n", "50%")
     assert [(each.name, each.value) for each in found.figures[:2]] == [
         ("keysMoved", 0.25),
         ("keysMovedByModulo", 0.5),

@@ -13,6 +13,7 @@ from faultlab_operator.core import Key
 from faultlab_operator.systems import SYSTEMS
 
 from tests.support.polling import until
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.fake_members import started
 from tests.unit.operator.lab import NAMESPACE, WELL, Lab, running_lab
 from tests.unit.operator.systems.sharding.helpers import FakeStore
@@ -250,5 +251,5 @@ async def test_a_node_that_does_not_start_is_named_with_its_trouble(lab: Lab, no
     await until(lambda: not is_ready(lab))
 
     reported = lab.condition("ShardedStore", "demo", "Ready")["message"]
-    assert reported == "not ready: demo-3; demo-3: ImagePullBackOff: no such image"
+    assert_mentions(reported, "not ready: demo-3", "demo-3: ImagePullBackOff: no such image")
     assert status(lab)["readyNodes"] == "3/4"

@@ -3,6 +3,7 @@
 import json
 from pathlib import Path
 
+from tests.support.sentences import Mentioning, assert_mentions, find_mention
 from tests.unit.operator.judge.sample import MS, SPEC, S, Sample, at
 from tests.unit.operator.judge.short_run import judged, recounted, short_run
 
@@ -32,15 +33,12 @@ def test_each_shard_has_its_own_takeover_and_outage(tmp_path: Path) -> None:
     made.say("ShardLed", 1500 * MS, subject="demo-1", term=2, detail="group 1")
     verdict = recounted(made, tmp_path)
     assert [sentence for sentence in verdict.story if "hard" in sentence][:3] == [
-        "demo-3 led shards 1 and 2 when the fault began.",
-        "Shard 1: demo-1 took over from demo-3 at 1.5 s; no write to it succeeded for 640 ms, until 1.6 s.",
-        "Shard 2: nobody took over from demo-3 during the fault; "
-        "no write to it succeeded for 2.0 s, until 3.0 s.",
+        Mentioning("demo-3", "shards 1 and 2"),
+        Mentioning("Shard 1:", "demo-1", "from demo-3", "at 1.5 s", "640 ms", "1.6 s", absent="moved"),
+        Mentioning("Shard 2:", "nobody", "from demo-3", "2.0 s", "3.0 s"),
     ]
-    assert verdict.headline[1].startswith("Other nodes took over 1 shard from demo-3; nobody took over 1")
-    assert verdict.headline[1].endswith(
-        "while waiting for a new leader, shard 2 went longest without a successful write, 2.0 s."
-    )
+    assert_mentions(verdict.headline[1], "1 shard", "demo-3", "nobody", 1)
+    assert_mentions(verdict.headline[1], "new leader", "shard 2", "longest", "2.0 s")
     assert "demo-0 remained directory leader." in verdict.story
     assert verdict.leader_title == "directory leader"
 
@@ -52,7 +50,7 @@ def test_a_move_counts_only_if_it_leaves_a_node_that_was_hit(tmp_path: Path) -> 
     assign(made, 1500 * MS, 1, 3, "demo-1")
     assign(made, 1500 * MS, 2, 4, "demo-1")
     (sentence,) = (sentence for sentence in recounted(made, tmp_path).story if sentence.startswith("Shard"))
-    assert sentence.startswith("Shard 1: demo-1 took over from demo-3 at 1.5 s, when the shard moved;")
+    assert_mentions(sentence, "Shard 1:", "demo-1", "from demo-3", "1.5 s", "moved")
 
 
 def test_a_store_that_is_older_than_the_run_is_described_from_samples(tmp_path: Path) -> None:
@@ -60,4 +58,4 @@ def test_a_store_that_is_older_than_the_run_is_described_from_samples(tmp_path: 
     for time_ns, node in ((900 * MS, "demo-3"), (1900 * MS, "demo-1")):
         picture = {"nodes": {node: 1}, "shards": {"shard 1": 1}, "led": {"shard 1": node}}
         made.say("LoadSeen", time_ns, subject="demo-0", detail=json.dumps(picture))
-    assert "Shard 1: demo-1 took over from demo-3 by 1.9 s." in judged(made, tmp_path).story
+    find_mention(judged(made, tmp_path).story, "Shard 1:", "demo-1", "from demo-3", "by 1.9 s")

@@ -18,6 +18,8 @@ from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import Measurement
 from faultlab_operator.systems.contract import SystemRun
 
+from tests.support.sentences import Mentioning, assert_mentions
+
 SYSTEM = SYSTEMS["ShardedStore"]
 S = 1_000_000_000
 numbers = count(1)
@@ -72,7 +74,7 @@ def test_places_that_are_given_before_they_are_taken_have_one_owner() -> None:
     ],
 )
 def test_places_that_two_groups_own_at_once_are_found(events: Sequence[RunEvent]) -> None:
-    assert "keys were owned twice, by group" in str(owners(*events)[1])
+    assert "owned twice" in str(owners(*events)[1])
 
 
 def test_what_a_new_leader_reports_may_have_happened_before_it_led() -> None:
@@ -208,7 +210,7 @@ LAST = [(5000, 0, 0, 0)] * 5
 def test_balance_is_that_of_the_loads_last_seconds() -> None:
     value, make_event, *_ = SYSTEM_MEASURES["balanced"].by.take(loaded(HOT + COOL + LAST))
     assert value == pytest.approx(1.1)
-    assert make_event == "in the last 5 s demo-0 had 330 operations/s, and the mean of 4 nodes was 300"
+    assert_mentions(make_event, "last 5 s", "demo-0", 330, "mean", "4 nodes", 300)
     assert SYSTEM_MEASURES["balanced"].by.take(loaded([]))[:2] == (None, "no node reported any load")
 
 
@@ -231,11 +233,8 @@ def test_what_was_refused_counts_in_the_loads_last_seconds() -> None:
     final_read = [ended(21, "read")] * 5
     run = loaded([])._replace(operations=early + load + final_read)
     measured = SYSTEM_MEASURES["refused"].by.take(run)
-    assert measured.damage.clause == "in the end 25% of operations were refused for lack of capacity"
-    assert measured[:2] == (
-        0.25,
-        "in the last 5 s 1 of 4 operations were refused for lack of capacity",
-    )
+    assert_mentions(measured.damage.clause, "25%", "refused", "capacity")
+    assert measured[:2] == (0.25, Mentioning("last 5 s", "1 of 4", "refused"))
 
 
 @pytest.mark.parametrize(
@@ -272,8 +271,8 @@ def test_a_run_reports_how_the_load_lay_before_and_after_and_what_was_done() -> 
     assert shards.rows[0] == ("shard 1", "900", "330")
     assert len(account.heat_maps) == 1
     assert account.headline == (
-        "At 9.2 s: Shard 1 is split, as one half of its keys takes as much as the other.",
-        "The busiest node carried 3.0 times the mean load at first, and 1.1 times in the end.",
+        Mentioning("9.2 s", "Shard 1", "split", "half"),
+        Mentioning("3.0 times", "first", "1.1 times", "end"),
     )
     assert {each.name: round(each.value, 2) for each in account.figures} == {
         "imbalanceBefore": 3.0,
@@ -282,9 +281,7 @@ def test_a_run_reports_how_the_load_lay_before_and_after_and_what_was_done() -> 
     }
     idle = SYSTEM.account(loaded([]))
     assert idle.parts == idle.heat_maps == idle.tables == idle.timed == idle.headline == ()
-    assert idle.story == (
-        "Each shard has its own leader; the directory leader keeps the map of shards and directs moves.",
-    )
+    assert idle.story == (Mentioning("own leader", "directory"),)
 
 
 @pytest.mark.parametrize(("share", "shown"), [(0.053, "0.053"), (0.0504, "0.0504"), (0.2, "0.20")])

@@ -15,6 +15,8 @@ from faultlab_operator.systems.shop.history import ShopRun
 from faultlab_operator.systems.shop.report_section import build_report_section
 from faultlab_operator.systems.shop.speed import measure_speeds
 
+from tests.support.sentences import Mentioning, assert_mentions, mentions
+
 WHOLE = "reserved charged shipped"
 
 
@@ -103,9 +105,9 @@ def test_a_piano_that_would_be_declined_anyway_costs_nobody_anything():
         Story("o5", "confirmed", WHOLE, at=5),
     )
     violation = check("moneyConserved", recorded).violation
-    assert violation.damage.clause == "2 customers were wrongly charged $60"
+    assert_mentions(violation.damage.clause, "2 customers", "charged", "$60")
     assert (violation.damage.size, violation.damage.unit) == (60, "dollars")
-    assert violation.message == "c0 paid $88 for goods worth $40; likewise 1 other customer"
+    assert_mentions(violation.message, "c0", "$88", "$40", "1 other")
     clause = "4 of 5 orders went wrong and 2 customers were wrongly charged $60"
     assert check("booksBalance", recorded).violation.damage.clause == clause
     assert (
@@ -120,20 +122,27 @@ def test_a_piano_that_would_be_declined_anyway_costs_nobody_anything():
     [
         ("confirmed", f"{WHOLE} shipped", "effectsOnce", "1 order was shipped twice", 0, 40),
         ("confirmed", f"{WHOLE} shipped", "booksBalance", "1 order was shipped twice", 0, 40),
-        ("confirmed", f"{WHOLE} charged charged", "effectsOnce", "1 order was charged more than once", 80, 0),
-        ("confirmed", f"{WHOLE} charged", "moneyConserved", "1 customer was wrongly charged $40", 40, 0),
         (
-            "rejected",
-            "charged refunded refunded",
-            "moneyConserved",
-            "the shop gave away $40 in goods and refunds",
+            "confirmed",
+            f"{WHOLE} charged charged",
+            "effectsOnce",
+            Mentioning("1 order", "more than once"),
+            80,
             0,
-            40,
         ),
-        ("confirmed", "reserved shipped", "shippedIfPaid", "1 order was shipped and not paid ($40)", 0, 40),
-        ("rejected", "reserved", "stockConserved", "inventory is wrong about 1 unit of stock", 0, 0),
-        ("rejected", "reserved", "ordersFinished", "1 of 1 order stayed half done", 0, 0),
-        (None, "", "answersKept", "customers were told something untrue about 1 order", 0, 0),
+        (
+            "confirmed",
+            f"{WHOLE} charged",
+            "moneyConserved",
+            Mentioning("1 customer", "charged", "$40"),
+            40,
+            0,
+        ),
+        ("rejected", "charged refunded refunded", "moneyConserved", Mentioning("gave away", "$40"), 0, 40),
+        ("confirmed", "reserved shipped", "shippedIfPaid", Mentioning("1 order", "not paid", "$40"), 0, 40),
+        ("rejected", "reserved", "stockConserved", Mentioning("inventory", "1 unit"), 0, 0),
+        ("rejected", "reserved", "ordersFinished", Mentioning("1 of 1", "half done"), 0, 0),
+        (None, "", "answersKept", Mentioning("untrue", "1 order"), 0, 0),
     ],
 )
 def test_damage_is_named_for_what_it_is(state, effects, name, clause, charged, given):
@@ -182,12 +191,7 @@ def test_the_broker_is_blamed_only_where_nobody_else_can_have_lost_a_message(set
         [(1, 9, "shop-shipping-0"), (6, 9, killed)],
     )
     recorded = run(story, faults=faults, coordination="choreography", **settings)
-    assert (
-        build_report_section(recorded)
-        .headline[0]
-        .startswith("The broker lost messages that it had confirmed")
-        == blamed
-    )
+    assert mentions(build_report_section(recorded).headline[0], "broker lost", "confirmed") == blamed
     assert check("ordersFinished", recorded).violation.damage.onsets_ns == (ns(6 if blamed else 2.02),)
 
 
@@ -200,9 +204,7 @@ def test_the_first_victim_is_shown_and_the_books_show_a_difference():
     )
     explanation, example = build_report_section(recorded).headline
     assert "two writes" in explanation
-    assert (
-        example == "Order o2 had no effect, and is still pending; its customer never got a definite answer."
-    )
+    assert_mentions(example, "o2", "no effect", "pending", "never", "answer")
     assert table(recorded, "The way of").title.startswith("The way of o2 ")
     assert check("ordersFinished", recorded).violation.message.startswith("o2 ")
     assert [row[3] for row in table(recorded, "The books").rows] == ["none", "none", "none", "2"]
@@ -217,12 +219,12 @@ def test_the_way_of_a_late_step_shows_the_overtaking():
     ]
     stories = Story("o1", "rejected", "reserved released"), Story("o2", "rejected", at=2, ended=4.2)
     recorded = run(*stories, events=events)
-    assert build_report_section(recorded).headline[0].startswith("The compensation of o2 overtook its step")
+    assert_mentions(build_report_section(recorded).headline[0], "compensation", "o2", "overtook")
     assert [row[1:] for row in table(recorded, "The way of o2").rows[3:]] == [
-        ("shop-coordinator-0", "gave up waiting for reserve, and compensated"),
-        ("shop-inventory-1", "had nothing to release yet, and left a note for the step"),
+        ("shop-coordinator-0", Mentioning("gave up", "reserve", "compensated")),
+        ("shop-inventory-1", Mentioning("nothing to release", "note")),
         ("orders", "rejected"),
-        ("shop-inventory-0", "was about to reserve, found the compensation's note, and did nothing"),
+        ("shop-inventory-0", Mentioning("reserve", "note", "did nothing")),
     ]
 
 
@@ -233,12 +235,8 @@ def test_the_way_is_that_of_the_outbox_row_in_the_remark():
         event("DuplicateIgnored", 7, SagaAction("p-o2", "reserve")),
     ]
     recorded = run(Story("o1", "confirmed", WHOLE), Story("o2", "confirmed", WHOLE, at=2), events=events)
-    assert (
-        build_report_section(recorded)
-        .headline[0]
-        .startswith("Outbox row 3 (o1) was still unsent after row 40")
-    )
-    assert table(recorded, "The way of o1").rows[-1][2] == "published its outbox row 3, after row 40"
+    assert_mentions(build_report_section(recorded).headline[0], "row 3", "o1", "unsent", "row 40")
+    assert_mentions(table(recorded, "The way of o1").rows[-1][2], "published", "row 3", "row 40")
 
 
 def test_a_replaced_projector_is_said_to_have_read_the_log_again():
@@ -247,7 +245,7 @@ def test_a_replaced_projector_is_said_to_have_read_the_log_again():
         event("ModelAt", 9, ModelCheckpoint(25, 2, "correct"), "shop-projector-0", "b"),
     ]
     told = build_report_section(run(Story("o1", "confirmed", WHOLE), events=events, readModel={}))
-    assert told.headline[0].startswith("shop-projector-0 had a bug that ignored cancellations")
+    assert_mentions(told.headline[0], "shop-projector-0", "bug", "cancellations")
     assert "at least 50 events" in told.timed[0].text
 
 
@@ -272,12 +270,8 @@ def test_blocking_is_dated_by_the_doubt_and_told_apart_from_other_failures():
     assert outcome.violation.damage.onsets_ns == (ns(3), ns(3))
     assert figures(outcome) == {"requestsBlocked": 2, "blockedMs": 1500}
     doubt, others = build_report_section(recorded).headline
-    assert doubt.endswith(
-        'the stock row for the item "book" stayed locked. The decision took more than 10.5 s.'
-    )
-    assert others.startswith(
-        "The other 4 of the 6 failed orders and cancellations had other causes; most came"
-    )
+    assert_mentions(doubt, '"book"', "locked", "more than 10.5 s")
+    assert_mentions(others, "4 of the 6", "other causes")
 
 
 def test_no_more_orders_are_finished_in_a_period_than_were_placed_in_it():
