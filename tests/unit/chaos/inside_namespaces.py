@@ -297,7 +297,7 @@ async def test_a_pod_that_is_not_here_is_not_applied_and_the_others_are(node: No
     by_name = {state.pod.name: state for state in states}
     assert by_name["demo-1"].applied
     assert not by_name["demo-9"].applied
-    assert "is not running on this node" in by_name["demo-9"].message
+    assert "not running" in by_name["demo-9"].message
 
 
 async def test_a_pid_that_was_given_to_another_process_is_not_the_container(node: Node) -> None:

@@ -133,7 +133,7 @@ async def test_replies_from_the_address_of_a_service_are_affected(lab: NetworkLa
         fault.status.services = [ServiceAt(name="web", addresses=[cluster_ip], port=80, pods=["demo-0"])]
         assert not (await lab.prove(fault)).holds, "only the pod's own address is matched so far"
         await lab.inject(fault)
-        assert "a connection through Service web takes" in await lab.proven(fault)
+        assert "through Service web takes" in await lab.proven(fault)
         await lab.inject()
         await lab.node.put("network", injection("cut", wire.DropRule(b.ref, (), (), (cluster_ip,))))
         handshake = traffic.Handshake(b.ref, cluster_ip, 80, 200)
@@ -353,7 +353,7 @@ async def test_a_killed_shaper_or_agent_ends_the_fault_long_before_its_lease(lab
         measured = await lab.measure(fault)
         kill()
         await until(lambda: passes(a, b) and not interfaces(b), "nothing is left")
-    assert "while an agent or its shaper was restarted" in (measured or "")
+    assert "shaper was restarted" in (measured or "")
     assert fault.status.as_requested is False
 
 

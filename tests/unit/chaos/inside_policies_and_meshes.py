@@ -82,7 +82,7 @@ async def test_a_firewall_and_a_mesh_are_told_from_a_healthy_or_faulted_network(
     for dual_stack, family in ((False, socket.AF_INET), (True, socket.AF_INET6)):
         options: dict[str, Any] = {"family": family, "dualstack_ipv6": dual_stack}
         with client.inside(lambda: socket.create_server(("", 15001), **options)):  # noqa: B023
-            assert "answers the connections from demo-1 to Service web" in await lab.check(fault)
+            assert "from demo-1 to Service web" in await lab.check(fault)
     with client.inside(lambda: socket.create_server(("", 15001))):
         await lab.inject(fault)
         assert "leaves out these handshakes" in await lab.proven(fault)

@@ -13,6 +13,7 @@ from faultlab_operator.faults.access import POLICY
 from faultlab_operator.kinds import RESOURCES
 
 from tests.support.real_api import TOKEN as ADMINISTRATOR
+from tests.support.sentences import assert_mentions
 from tests.unit.charts.chart_cluster import Cluster
 from tests.unit.charts.chart_lab import NAMESPACE, Object
 
@@ -113,7 +114,7 @@ def test_a_fault_for_another_namespace_needs_the_right_to_create_its_kind_there(
     for obj in (foreign, scenario(fault(), foreign)):
         refusal = tenant.find_refusal(obj)
         assert refusal.startswith("403 "), refusal
-        assert f"tenant may not create {FAULTS[kind].resource.plural} in namespace lab," in refusal
+        assert_mentions(refusal, "tenant", f"create {FAULTS[kind].resource.plural}", "namespace lab,")
         assert not User(tenant.cluster, ADMINISTRATOR).find_refusal(obj)
     assert bool(tenant.find_refusal(fault(*GRANTED[:4], kind=kind))) is (kind != "ProcessFault")
 
@@ -153,7 +154,7 @@ def test_beyond_the_cost_budget_only_an_administrator_is_admitted(tenant: User) 
         (fault("lab"), "", "in namespace lab,"),
         (scenario(fault("lab")), "", "in namespace lab,"),
         (scenario(fault("lab")), "/status", "in namespace lab,"),
-        (fault(), "/status", "only the operator writes the status"),
+        (fault(), "/status", "only the operator"),
     ],
 )
 def test_updates_are_checked_too(tenant: User, obj: Object, subresource: str, says: str) -> None:

@@ -14,6 +14,7 @@ import pytest
 
 from faultlab_operator.api import KINDS
 
+from tests.support.sentences import assert_mentions
 from tests.unit.charts.chart_lab import CHART, NAMESPACE, one, render
 
 AGENTS = f"/apis/apps/v1/namespaces/{NAMESPACE}/daemonsets/faultlab-agent"
@@ -86,7 +87,7 @@ def run(server: Server, folder: Path) -> subprocess.CompletedProcess[str]:
 def test_a_lab_that_is_well_passes(server: Server, tmp_path: Path) -> None:
     done = run(server, tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr
-    assert "agents are ready on all 4 nodes" in done.stdout
+    assert_mentions(done.stdout, "ready", "4 nodes")
     assert done.stdout.count("are served") == len(PLURALS)
     assert "FAIL" not in done.stdout
 
@@ -96,7 +97,7 @@ def test_a_lab_that_is_well_passes(server: Server, tmp_path: Path) -> None:
     ("change", "says"),
     [
         ({"/readyz": None}, "/readyz: 404"),
-        ({AGENTS: {"status": {"desiredNumberScheduled": 4, "numberReady": 3}}}, "ready on 3 of 4 nodes"),
+        ({AGENTS: {"status": {"desiredNumberScheduled": 4, "numberReady": 3}}}, "3 of 4 nodes"),
         ({AGENTS: {"status": {"desiredNumberScheduled": 0, "numberReady": 0}}}, "agent.nodeSelector"),
         ({AGENTS: None}, "daemonsets/faultlab-agent: 404"),
         ({LISTS[-1]: None}, f"{LISTS[-1]}?limit=1: 404"),

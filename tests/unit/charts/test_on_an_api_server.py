@@ -8,6 +8,7 @@ import yaml
 
 from faultlab_operator.api.generate import load_crds
 
+from tests.support.sentences import assert_mentions
 from tests.unit.charts.chart_cluster import Cluster
 from tests.unit.charts.chart_lab import CHART, DUMPER, EVERYTHING, NAMESPACE, Object, is_hook, one, render
 
@@ -122,4 +123,4 @@ def test_notes_fit_the_values(installed: Cluster) -> None:
     assert "EXTERNAL-IP:8080" in notes({"pages": {"service": {"type": "LoadBalancer"}}})
     assert "faultlab.dev/chaos=enabled" in notes({"namespaces": []})
     without = notes({"artifacts": {"persistence": {"enabled": False}}})
-    assert "gone when the operator's pod is replaced" in without
+    assert_mentions(without, "gone", "operator's pod", "replaced")

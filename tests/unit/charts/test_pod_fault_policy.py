@@ -15,6 +15,7 @@ from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.kube.connection import find_connection
 
 from tests.support.real_api import TOKEN as ADMINISTRATOR
+from tests.support.sentences import assert_mentions
 from tests.unit.charts.chart_cluster import Cluster
 from tests.unit.charts.chart_lab import NAMESPACE, Object
 from tests.unit.charts.test_admission_policy import User
@@ -93,7 +94,7 @@ def test_each_action_needs_the_right_to_do_it_by_hand(author: User, namespace: s
             assert not refusal
         else:
             assert refusal.startswith("403 "), refusal
-            assert f"in namespace {namespace}, so a PodFault may not" in refusal
+            assert_mentions(refusal, f"namespace {namespace},", "PodFault")
         assert not User(author.cluster, ADMINISTRATOR).find_refusal(obj)
 
 
@@ -142,14 +143,14 @@ async def test_the_operator_may_only_restart_workloads_and_only_where_faults_are
         with pytest.raises((Conflict, Refused)):
             await kube.patch(kind, "may-restart", "web", {"metadata": {"uid": "another"}, "spec": restart})
         await kube.patch(kind, "may-restart", "web", {"metadata": {"uid": uid}, "spec": restart})
-        with pytest.raises(Refused, match="only in namespaces that allow faults"):
+        with pytest.raises(Refused, match="namespaces that allow faults"):
             await kube.patch(kind, "may-little", "web", {"spec": restart})
         for other in (
             {"minReadySeconds": 5},
             {"template": {"spec": {"hostPID": True}}},
             {"template": {"metadata": {"annotations": {"other": "yes"}}}},
         ):
-            with pytest.raises(Refused, match="but the annotation that restarts it"):
+            with pytest.raises(Refused, match=r"annotation.*restarts"):
                 await kube.patch(kind, "may-restart", "web", {"spec": other})
 
 

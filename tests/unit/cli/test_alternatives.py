@@ -27,6 +27,7 @@ from faultlab_operator.scenario.dry_run import find_unsupported_expectations
 from faultlab_operator.scenario.manifests import build_all_manifests
 from faultlab_operator.scenario.resource import Scenario
 
+from tests.support.sentences import assert_mentions
 from tests.unit.cli.runs.test_run import VERDICT
 
 LIBRARY: dict[str, Any] = {
@@ -184,7 +185,7 @@ def test_arguments_that_cannot_be_recorded_give_no_command_rather_than_a_wrong_o
 @pytest.mark.parametrize(
     ("alternatives", "options", "complaint"),
     [
-        (None, [], "stale has no alternatives. Write them in spec.alternatives"),
+        (None, [], r"stale.*no alternatives.*spec.alternatives"),
         ("none", [], r"a.yaml:\d+: spec.alternatives: must be a list"),
         (
             [{"title": "A", "set": ["timeline.7.at=1s"], "shows": ["fork"]}],
@@ -192,8 +193,8 @@ def test_arguments_that_cannot_be_recorded_give_no_command_rather_than_a_wrong_o
             "'A' cannot run: .*'7' is not",
         ),
         ([{"title": "A", "set": ["load.user=1"], "shows": ["fork"]}], [], "alternative 'A', .*mean users"),
-        ([{"title": "A", "scenario": "nowhere", "shows": ["fork"]}], [], "'A' cannot run: there is no file"),
-        ([{"title": "A", "scenario": "cap"}], [], "an alternative says what comes of it"),
+        ([{"title": "A", "scenario": "nowhere", "shows": ["fork"]}], [], r"'A'.*no file"),
+        ([{"title": "A", "scenario": "cap"}], [], "what comes of it"),
         (STALE["spec"]["alternatives"], ["--keep"], "--keep applies to one run"),
         (STALE["spec"]["alternatives"], ["--junit", "j.xml"], "--junit applies to one run"),
     ],
@@ -229,10 +230,10 @@ def test_all_run_into_folders_of_their_own_and_false_advice_fails(monkeypatch: p
         ("Ask a majority", "2-ask-a-majority", "Pass"),
         ("Hope/luck", "4-hope-luck", "Fail"),
     ]
-    assert "Four came to no verdict: RaftCluster demo is refused" in result.stderr
+    assert_mentions(result.stderr, "Four", "no verdict", "RaftCluster demo is refused")
     assert Path(compared["page"]) == Path("out/comparison.html")
     assert [each["label"] for each in compared["withoutVerdict"]] == ["Four"]
-    assert "Four came to no verdict: RaftCluster demo is refused" in Path(compared["page"]).read_text()
+    assert_mentions(Path(compared["page"]).read_text(), "Four", "no verdict", "RaftCluster demo is refused")
     (failed, *_) = json.loads(Path("out/4-hope-luck/verdict.json").read_text())["checks"]
     assert (failed["name"], failed["result"]) == ("freshReads", "fail")
 

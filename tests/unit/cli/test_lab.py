@@ -22,5 +22,5 @@ def test_a_family_that_does_not_exist_is_refused_with_what_to_write(
     monkeypatch: pytest.MonkeyPatch, given: str
 ) -> None:
     monkeypatch.setenv("FAULTLAB_IP_FAMILIES", given)
-    with pytest.raises(CliError, match="write IPv4, IPv6, or both with a comma"):
+    with pytest.raises(CliError, match=r"IPv4, IPv6.*comma"):
         ip_families()

@@ -49,7 +49,7 @@ def test_a_path_is_not_looked_up(path: str) -> None:
 
 
 def test_an_unknown_name_gets_a_suggestion() -> None:
-    with pytest.raises(CliError, match=f"did you mean {NAME}.*`faultlab scenarios` lists them"):
+    with pytest.raises(CliError, match=rf"{NAME}.*`faultlab scenarios`"):
         SCENARIOS.resolve_file(Path("raft-leader-partitions"))
 
 

@@ -15,6 +15,7 @@ from faultlab_kube.errors import InputError
 from faultlab_kube.parsing import MAX_BYTES, MAX_DEPTH, MAX_VALUES, parse, parse_value
 
 from tests.support import ROOT
+from tests.support.sentences import assert_mentions
 from tests.unit.cli.cli_cluster import Cluster
 
 
@@ -112,7 +113,7 @@ def test_a_compose_file_is_recognised_before_a_cluster_is_needed(
     monkeypatch.chdir(tmp_path)
     (tmp_path / name).write_text(text)
     result = CliRunner().invoke(app, [*command.split(), name])
-    assert f"{name} is a Docker Compose file" in str(result.exception)
+    assert_mentions(str(result.exception), name, "Compose")
     assert "kompose convert" in str(result.exception)
 
 

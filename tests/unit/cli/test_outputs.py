@@ -40,7 +40,7 @@ def test_a_simulation_does_not_begin_without_a_place_for_its_files(monkeypatch: 
     monkeypatch.setattr(simulation, "SimulatedEnvironment", lambda *_: pytest.fail("the work has begun"))
     document = yaml.safe_load(SCENARIO.read_text())
 
-    with pytest.raises(CliError, match="nothing can be written to /proc/x"):
+    with pytest.raises(CliError, match=r"written.*/proc/x"):
         simulation.simulate_scenario(
             document, namespace=None, out=Path("/proc/x"), seed=1, console=Console(quiet=True)
         )

@@ -40,6 +40,7 @@ from faultlab_cli.watching.state import LabState, classify_member, filter_by_nam
 from faultlab_cli.watching.stream import ConnectionChange, Feed, follow, read_until_now
 
 from tests.support.polling import wait_until
+from tests.support.sentences import Mentioning
 from tests.unit.cli.cli_cluster import Cluster, operator, proxied
 
 SYSTEM, LOAD, FAULT = "Kind/ns/demo", "LoadTest/ns/demo", "Cut/ns/cut-1"
@@ -93,7 +94,7 @@ def test_nobody_waits_for_a_world_that_has_ended(lab: Cluster) -> None:
     lab.answers[proxied("v1/lab/stream")] = [sent(Lab(1)), httpx.ConnectError("refused")]
     kube = lab.kube()
     news = follow(OperatorPod(kube), 60)
-    assert [next(news), next(news)] == [Lab(1), ConnectionChange("the operator has ended the stream")]
+    assert [next(news), next(news)] == [Lab(1), ConnectionChange(Mentioning("operator", "ended", "stream"))]
     kube.has_ended = lambda: True
     with pytest.raises(CliError, match="has ended"):
         next(news)

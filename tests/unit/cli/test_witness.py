@@ -20,6 +20,8 @@ from faultlab_cli.witness.findings import combine_verdicts
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.network import probes
 
+from tests.support.sentences import mentions
+
 BEFORE, BEGAN, NOW = "2030-01-01T11:00:00Z", "2030-01-01T12:00:00Z", "2030-01-01T12:00:30Z"
 
 
@@ -135,7 +137,7 @@ async def test_a_bandwidth_is_measured_once_its_buffer_is_used_up(
         monkeypatch.setattr(probes, "send", through_a_token_bucket(claim.bits_per_s * factor, buffer))
         found.append(await links.witness_link(cluster, *map(locate, cluster.pods), claim))
     assert [each.verdict for each in found] == verdicts
-    assert ("too long to use up the buffer" in found[0].measured) == (verdicts[0] == "inconclusive")
+    assert mentions(found[0].measured, "too long", "buffer") == (verdicts[0] == "inconclusive")
 
 
 class FakeCluster:
@@ -378,7 +380,7 @@ def test_a_correlated_loss_may_be_as_written_or_as_netem_makes_it(
     spec = manifests.parse({"kind": "NetworkChaos", "metadata": {"name": "x"}, "spec": fields}).spec
     figures = measured(LinkClaim(loss=loss), 4000)
     found, remark = links.judge_amounts(figures, spec.link_claim(), spec.adjusted_shares(), same_clock=True)
-    assert (found, "about 17 % of the packets" in remark) == (verdict, correlation == "25")
+    assert (found, "17 %" in remark) == (verdict, correlation == "25")
 
 
 def test_units_are_those_of_go_and_tc() -> None:

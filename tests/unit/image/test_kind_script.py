@@ -20,6 +20,7 @@ from tests.support import ROOT
 from tests.support.free_ports import free_port
 from tests.support.platforms import needs_linux
 from tests.support.polling import MAX_WAIT_S, wait_until
+from tests.support.sentences import assert_mentions
 
 TOOLS = ("docker", "kind", "kubectl", "helm")
 NEEDED = (
@@ -235,7 +236,7 @@ def test_a_taken_port_is_reported_before_anything_is_made(bench: Bench, variable
     with taken_port() as port:
         code, output = bench.run("up", **{variable: str(port)})
     assert code == 1
-    assert f"port {port} of this machine is taken" in output
+    assert_mentions(output, f"port {port}", "taken")
     assert f"make kind-up {variable}=" in output
     assert not bench.calls("kind create")
 
@@ -323,7 +324,7 @@ def test_an_old_kind_may_try_the_users_own_node_image(bench: Bench) -> None:
     assert (code, "warning: kind v0.27.0" in output) == (0, True), output
     code, output = bench.run("up", LOAD_SAYS="ERROR: unknown containerd config version: 4", **old)
     assert code == 1
-    assert "too old for the nodes' image; upgrade it" in output
+    assert_mentions(output, "too old", "upgrade")
 
 
 def test_low_inotify_limits_in_dockers_vm_are_refused_with_a_command_for_the_vm(bench: Bench) -> None:

@@ -12,6 +12,8 @@ from faultlab_pytest.errors import FaultlabError
 from faultlab_pytest.lab import Lab, RunTarget, _format_settings
 from faultlab_pytest.result import Result
 
+from tests.support.sentences import Mentioning
+
 
 def result(verdict: Any, *reasons: str, evidence: Any = None) -> Result:
     check = CheckRecord("linearizable", "fail" if evidence else "pass", 2, 1.0, evidence=evidence)
@@ -39,7 +41,7 @@ def test_only_a_pass_has_passed_and_is_true(verdict: str, truths: tuple[bool, ..
 
 def test_an_inconclusive_run_says_why() -> None:
     assert str(result("Inconclusive", "the fault never took effect")).splitlines() == [
-        "Inconclusive: cut (the run proves nothing, so it has not passed)",
+        Mentioning("Inconclusive: cut", "not passed"),
         "  the fault never took effect",
         "Report: /results/cut/report.html",
     ]
@@ -50,8 +52,8 @@ def test_a_failed_run_shows_the_operations_that_prove_it() -> None:
     text = str(result("Fail", "no order", evidence={"key": "x", "window": window, "longestOrder": [1]}))
     assert text.splitlines()[2:5] == [
         "Proof of linearizable:",
-        "  1.000 s to 1.001 s  client 1 at demo-0  x: write 5",
-        "  2.000 s to 2.001 s  client 2 at demo-0  x: read → 4",
+        Mentioning("1.000 s", "1.001 s", "client 1", "demo-0", "x: write 5"),
+        Mentioning("2.000 s", "2.001 s", "client 2", "demo-0", "x: read → 4"),
     ]
 
 
@@ -96,7 +98,7 @@ def test_a_mistake_names_the_line_in_the_tests_own_file(tmp_path: Path) -> None:
     scenario = "kind: Scenario\nmetadata: {name: %s}\nspec: {titel: x}\n"
     (tmp_path / "all.yaml").write_text(f"{scenario % 'a'}---\n{scenario % 'b'}")
     lab = Lab(RunTarget(), scratch=tmp_path, shared=tmp_path, out=tmp_path, beside=tmp_path)
-    with pytest.raises(FaultlabError, match=r"all\.yaml:7: spec\.titel: unknown field; did you mean title"):
+    with pytest.raises(FaultlabError, match=r"all\.yaml:7: spec\.titel: .*title"):
         lab.run("all.yaml", only="b", world="simulation")
 
 

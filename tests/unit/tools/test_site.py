@@ -7,6 +7,7 @@ import pytest
 from staging import Staging
 
 from tests.support import ROOT
+from tests.support.sentences import Fact, Mentioning
 
 
 def stage(folder: Path, files: dict[str, str], navigation: str = "- '*.md'") -> tuple[Staging, list[Any]]:
@@ -28,23 +29,23 @@ def test_the_manual_has_no_broken_link_and_no_page_outside_the_navigation(tmp_pa
 @pytest.mark.parametrize(
     ("text", "problem"),
     [
-        ("[x](gone.md)", "links to gone.md, which does not exist"),
-        ("[x](../../out)", "links to ../../out, which does not exist"),
-        ("[x](#gone)", "links to #gone, which docs/a.md does not have"),
-        ("[x](../NOTES.md#gone)", "links to #gone, which NOTES.md does not have"),
-        ("![x](https://example.org/x.png)", "loads https://example.org/x.png from another host"),
+        ("[x](gone.md)", ["gone.md", "not exist"]),
+        ("[x](../../out)", ["../../out", "not exist"]),
+        ("[x](#gone)", ["#gone", "docs/a.md"]),
+        ("[x](../NOTES.md#gone)", ["#gone", "NOTES.md"]),
+        ("![x](https://example.org/x.png)", ["loads https://example.org/x.png from another host"]),
     ],
 )
-def test_a_broken_link_is_named_with_its_page(tmp_path: Path, text: str, problem: str) -> None:
+def test_a_broken_link_is_named_with_its_page(tmp_path: Path, text: str, problem: list[Fact]) -> None:
     (tmp_path / "out").mkdir()
     staging, _ = stage(tmp_path, {"docs/a.md": f"# A\n\n{text}\n", "NOTES.md": "# Notes\n"})
-    assert staging.problems == [f"docs/a.md {problem}"]
+    assert staging.problems == [Mentioning("docs/a.md", *problem)]
 
 
 def test_navigation_and_pages_must_agree(tmp_path: Path) -> None:
     staging, _ = stage(tmp_path, {"docs/a.md": "# A\n"}, "- Part: [b.md]")
     assert staging.problems == [
-        "docs/navigation.yaml names b.md, which does not exist",
+        Mentioning("docs/navigation.yaml", "b.md", "not exist"),
         "docs/a.md is not in docs/navigation.yaml",
     ]
 

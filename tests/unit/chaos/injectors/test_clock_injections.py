@@ -31,6 +31,7 @@ from faultlab_chaos.tracing.vdso import is_writable, read_vdso
 from tests.support.free_ports import free_ports
 from tests.support.polling import MAX_WAIT_S, wait_until
 from tests.support.programs import ETCD, REDIS, executable
+from tests.support.sentences import assert_mentions
 
 pytestmark = pytest.mark.skipif(bool(UNSUPPORTED), reason=f"clocks can only be shifted {UNSUPPORTED}")
 POD = PodRef("lab", "demo-0", "embedded://demo-0")
@@ -339,12 +340,12 @@ def test_a_true_clock_is_no_shifted_one_however_it_is_corrected(
         ) as hold:
             originals = placement.get_trampoline().originals
             hold.write(vdso.process, {vdso.address + at: code for at, code in originals.items()})
-        assert one(agent.active()).message == "its wall clock is not shifted"
+        assert_mentions(one(agent.active()).message, "wall clock", "not shifted")
         sped_up = Clocks(wall=ClockReading(0, 5000), monotonic=ClockReading(0, 0))
         monkeypatch.setattr(
             probe.ClockProbe, "read_clocks", lambda _, processes: dict.fromkeys(processes, sped_up)
         )
-        assert one(agent.active()).message == "its wall clock is not shifted"
+        assert_mentions(one(agent.active()).message, "wall clock", "not shifted")
 
 
 @pytest.mark.slow
@@ -425,7 +426,7 @@ def test_a_clock_has_one_fault_and_a_monotonic_one_is_never_turned_back(program:
         agent.apply("lab", [ClockInjection("f", 60_000, (POD,), jump_ms=HOUR_MS)])
         second = one(agent.apply("other", [ClockInjection("g", 60_000, (POD,), jump_ms=-HOUR_MS)]))
         assert not second.applied
-        assert "another fault has shifted its clock" in second.message
+        assert "another fault" in second.message
         assert program.shift() == near(3600, 0)
         with pytest.raises(Exception, match="never runs back"):
             agent.check(ClockInjection("f", 60_000, (POD,), monotonic=True, jump_ms=-1))

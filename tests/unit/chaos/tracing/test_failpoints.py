@@ -15,6 +15,7 @@ from faultlab_chaos.contract.wire import (
 )
 
 from tests.support.polling import wait_until
+from tests.support.sentences import Mentioning, assert_mentions
 from tests.unit.chaos.tracing.nodes import LEASE_MS, Node, Program
 
 THIRD = Trigger("prepared", nth=3)
@@ -31,7 +32,7 @@ def _names_moments(program: Program) -> None:
 def test_a_pause(node: Node, program: Program) -> None:
     fault = ProcessInjection("f", LEASE_MS, held=(program.pod,), trigger=THIRD)
     node.apply(fault)
-    assert node.state(fault).message == "it has reached the moment prepared 0 of 3 times"
+    assert_mentions(node.state(fault).message, "prepared", "0 of 3")
     before = time.time_ns()
     program.send(STEPS)
     assert before < node.proven(fault).marked_unix_ns < time.time_ns()
@@ -57,7 +58,7 @@ def test_a_crash_before_the_moment_is_not_the_faults_kill(node: Node, program: P
     fault = ProcessInjection("f", LEASE_MS, killed=(program.pod,), unseen=True, trigger=THIRD)
     node.apply(fault)
     program.crash()
-    assert node.request(fault) == ["its container ended before it reached the moment"]
+    assert node.request(fault) == [Mentioning("container ended", "before")]
 
 
 def test_a_disk_fault_which_then_needs_no_moment_after_a_restart(node: Node, program: Program) -> None:

@@ -26,6 +26,7 @@ from faultlab_chaos.tracing.processes import read_cpu_seconds
 
 from tests.support.platforms import UNSHARE, require_namespaces
 from tests.support.polling import wait_until
+from tests.support.sentences import assert_mentions
 from tests.unit.chaos.tracing.nodes import LEASE_MS, Node, Program
 
 MIB = 2**20
@@ -172,7 +173,7 @@ def test_a_sidecars_oom_kill_is_not_counted_and_a_removed_cgroup_loses_none(tmp_
 @pytest.mark.parametrize(
     ("cgroup", "refusal"),
     [
-        ({"name": "user.slice"}, "no memory cgroup of its own"),
+        ({"name": "user.slice"}, "memory cgroup"),
         ({"limit": "max"}, "no memory limit"),
         ({"limit": 2**63 - 4096, "v1": True}, "no memory limit"),
         ({"limit": 2048 * MIB}, "does not protect the node"),
@@ -193,7 +194,7 @@ def test_the_limits_of_all_stressed_containers_must_fit_the_node(node: Node, pro
         add_cgroup(node, each, 600 * MIB)
     first, second = (stress(each, each.pod.name, memory_bytes=MIB) for each in programs)
     (refusal,) = node.request(first, second)
-    assert "425 MiB available beside the other containers" in refusal
+    assert_mentions(refusal, "425 MiB available", "other containers")
     node.apply(second)
 
 

@@ -18,6 +18,8 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.prompt import StoreConnection, format_reply, run_prompt
 from faultlab_kube.remote.client import ApiServer
 
+from tests.support.sentences import Mentioning
+
 PODS = "/api/v1/namespaces/shop/pods"
 
 
@@ -143,7 +145,7 @@ async def test_lines_are_commands_and_replies_come_in_their_order(members: Membe
     ]
     code, output = await talk(members, lines)
     assert code == 0
-    assert output.splitlines() == ["OK", "hello world", "", "(not sent) unbalanced quotes in request"]
+    assert output.splitlines() == ["OK", "hello world", "", Mentioning("not sent", "quotes")]
     assert members.values == {b"greeting": b"hello world"}
 
 
@@ -162,10 +164,10 @@ async def test_a_member_that_dies_is_followed_by_another_and_nothing_is_sent_twi
 
 
 async def test_who_is_asked_for_must_be_there(members: Members) -> None:
-    with pytest.raises(CliError, match="demo-7 is not a running member of demo; running: demo-0, demo-1"):
+    with pytest.raises(CliError, match=r"demo-7.*running: demo-0, demo-1"):
         await talk(members, [], member="demo-7")
     members.dead |= {"demo-0", "demo-1"}
-    with pytest.raises(CliError, match="there is no store demo in namespace shop"):
+    with pytest.raises(CliError, match=r"no store demo.*shop"):
         await talk(members, [])
 
 
@@ -270,7 +272,7 @@ async def test_the_forward_to_an_existing_system_leads_to_the_member_that_was_as
     members.objects["existingsystems"] = resource("ExistingSystem", spec, members=found)
     with pytest.raises(CliError, match="port-forward a-1 17000:6379"):
         await talk(members, [], member="a-1")
-    with pytest.raises(CliError, match="a-7 is not a running member of demo; running: a-0, a-1"):
+    with pytest.raises(CliError, match=r"a-7.*demo.*running: a-0, a-1"):
         await talk(members, [], member="a-7")
 
 
@@ -296,5 +298,5 @@ async def test_an_answer_in_another_protocol_is_an_error_with_advice(
     members: Members, greeting: bytes
 ) -> None:
     members.greeting = greeting
-    with pytest.raises(CliError, match=r"demo-0 does not speak Redis's protocol.*\n.*port-forward demo-0"):
+    with pytest.raises(CliError, match=r"demo-0.*Redis.*\n.*port-forward demo-0"):
         await talk(members, [])

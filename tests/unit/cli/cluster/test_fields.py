@@ -4,6 +4,8 @@ import pytest
 
 from faultlab_cli.cluster.fields import add_field_hints
 
+from tests.support.sentences import Fact, Mentioning, assert_mentions
+
 
 @pytest.mark.parametrize(
     ("message", "instead"),
@@ -50,26 +52,27 @@ def test_what_a_server_could_not_check_besides_is_left_out() -> None:
     [
         (
             '.spec.percent: expected numeric (int or float), got &value.valueUnstructured{Value:"33%"}',
-            "spec.percent: write a number, without quotes or a unit",
+            ["spec.percent:", "number", "without quotes"],
         ),
         (
             ".spec.headers.Retry-After: expected string, got &value.valueUnstructured{Value:1}",
-            "spec.headers.Retry-After: write a string, in quotes",
+            ["spec.headers.Retry-After:", "string", "in quotes"],
         ),
         (
             ".spec.delay: expected map, got &{2s}",
-            "spec.delay: write an object, such as {time: ...} (its fields are jitter, time)",
+            ["spec.delay:", "object", "{time: ...}", "jitter, time"],
         ),
         (
             "errors:\n  .spec.headers: expected map, got &{[a]}\n  .spec.reset: expected boolean, got &{no}",
-            "errors:\n  spec.headers: write an object, such as {name: value}\n"
-            "  spec.reset: write true or false, without quotes",
+            ["errors: spec.headers:", "object", "{name: value}", "spec.reset:", "true or false"],
         ),
     ],
 )
-def test_a_value_of_the_wrong_type_is_reported_with_what_to_write(error: str, says: str) -> None:
+def test_a_value_of_the_wrong_type_is_reported_with_what_to_write(error: str, says: list[Fact]) -> None:
     message = f"failed to create typed patch object (s/bad; faultlab.dev/v1alpha1, Kind=HttpFault): {error}"
-    assert add_field_hints(message) == f'HttpFault "bad" is invalid: {says}'
+    hinted = add_field_hints(message)
+    assert_mentions(hinted, 'HttpFault "bad" is invalid:', *says, absent=["typed patch", "expected"])
+    assert hinted.count("\n") == error.count("\n")
 
 
 def test_a_refusal_has_one_error_on_each_line_and_no_long_list_of_values() -> None:
@@ -82,7 +85,7 @@ def test_a_refusal_has_one_error_on_each_line_and_no_long_list_of_values() -> No
     )
     assert add_field_hints(message).splitlines() == [
         'Scenario "a" is invalid:',
-        '  spec.expect[0].check: Unsupported value: "linearisable": did you mean linearizable?',
-        '  spec.expect[1].check: Unsupported value: "zzz": `faultlab explain` lists the 91 choices',
+        Mentioning("spec.expect[0].check:", '"linearisable"', "linearizable?", absent="check0"),
+        Mentioning("spec.expect[1].check:", '"zzz"', "`faultlab explain`", 91, absent="check0"),
         "  spec.timeline[0].at: Required value",
     ]

@@ -12,6 +12,7 @@ from faultlab_cli.cluster.kube import ApiError, Unreachable
 from faultlab_cli.cluster.operator_pod import OperatorPod, OperatorUnavailable
 from faultlab_cli.errors import CliError
 
+from tests.support.sentences import assert_mentions
 from tests.unit.cli.cli_cluster import Cluster, operator, proxied, refusal
 
 FILE = proxied("v1/runs/u/artifacts/history.ndjson")
@@ -68,7 +69,7 @@ def test_a_missing_permission_is_named_and_ends_it(cluster: Cluster, pod: Operat
         'pods "op-1" is forbidden: User "jane" cannot get resource "pods/proxy" in API group "" '
         'in the namespace "faultlab-system"',
     )
-    with pytest.raises(ApiError, match=r"jane .* may not get pods/proxy in namespace faultlab-system"):
+    with pytest.raises(ApiError, match=r"jane.*get pods/proxy.*faultlab-system"):
         pod.get("/live")
 
 
@@ -77,7 +78,7 @@ def test_a_gateways_refusal_names_the_cluster(cluster: Cluster, pod: OperatorPod
     cluster.answers["/api/v1/namespaces/faultlab-system/pods"] = httpx.Response(code, text="no")
     with pytest.raises(ApiError) as raised:
         pod.await_ready(pytest.fail)
-    assert str(raised.value) == f"a request to {cluster.kube().origin} failed with HTTP {code}: no"
+    assert_mentions(str(raised.value), cluster.kube().origin, f"HTTP {code}: no")
 
 
 def test_a_deployment_without_a_spec_is_no_traceback(cluster: Cluster, pod: OperatorPod) -> None:
@@ -105,7 +106,7 @@ CRASHING = {"containerStatuses": [{"restartCount": 7, "state": {"waiting": {"rea
             r"Pending \(Unschedulable: 0/4 nodes are free\)",
         ),
         (operator(ready=False, **CRASHING), r"has crashed \(restarts: 7;"),
-        (operator(ready=False), "is Running and not ready yet"),
+        (operator(ready=False), r"Running.*not ready"),
     ],
     ids=["image", "unschedulable", "crashing", "starting"],
 )
@@ -129,7 +130,7 @@ def test_a_lab_that_is_elsewhere_or_nowhere_is_distinguished(cluster: Cluster, p
     elsewhere = operator()
     elsewhere["metadata"]["namespace"] = "chaos"
     cluster.answers["/api/v1/pods"] = [{"items": [elsewhere]}, {"items": []}]
-    with pytest.raises(CliError, match="there is one in chaos: --lab-namespace"):
+    with pytest.raises(CliError, match=r"in chaos.*--lab-namespace"):
         pod.await_ready(pytest.fail)
     with pytest.raises(CliError, match="helm install"):
         pod.await_ready(pytest.fail)

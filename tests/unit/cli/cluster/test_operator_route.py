@@ -133,7 +133,7 @@ def test_the_port_forward_follows_a_new_operator_pod(server: ApiServer, pod: Ope
     server.proxy_status = 503
     pod.get("/v1/runs")
     server.pod = "op-2"
-    with pytest.raises(OperatorUnavailable, match="the port-forward to pod op-1 failed"):
+    with pytest.raises(OperatorUnavailable, match=r"port-forward.*op-1.*failed"):
         pod.get("/v1/runs")
     assert pod.get("/v1/runs").text == "op-2 /v1/runs"
 

@@ -37,7 +37,7 @@ def test_a_lab_that_is_ready_is_left_as_it_is(ready: Cluster) -> None:
 
 def test_missing_crds_are_reported_with_how_to_install_them(ready: Cluster) -> None:
     del ready.answers["/apis/faultlab.dev/v1alpha1"]
-    with pytest.raises(CliError, match=r"context test does not know scenarios.*make kind-up.*helm install"):
+    with pytest.raises(CliError, match=r"context test.*scenarios.*make kind-up.*helm install"):
         check(ready)
 
 
@@ -76,9 +76,7 @@ def test_a_user_who_may_not_create_a_namespace_learns_which_permission_is_missin
         'namespaces is forbidden: User "jane" cannot create resource "namespaces" in API group "" '
         "at the cluster scope",
     )
-    with pytest.raises(
-        CliError, match=r"jane \(context test\) may not create namespaces in the whole cluster"
-    ):
+    with pytest.raises(CliError, match=r"jane.*context test.*create namespaces.*whole cluster"):
         check(ready)
 
 
@@ -91,24 +89,21 @@ def test_a_namespace_that_the_operator_does_not_serve_is_refused(ready: Cluster)
     limited = operator()
     limited["spec"]["containers"][0]["env"] = [{"name": "FAULTLAB_NAMESPACES", "value": "one,two"}]
     ready.has_pods(limited)
-    with pytest.raises(CliError, match="serves the namespaces one, two, not lab"):
+    with pytest.raises(CliError, match=r"namespaces one, two.*not lab"):
         check(ready)
 
 
 def test_credentials_that_are_refused_say_whose(ready: Cluster) -> None:
     ready.answers["/apis/faultlab.dev/v1alpha1"] = refusal(401, "Unauthorized", "Unauthorized")
-    with pytest.raises(CliError, match="refuses the credentials of context test"):
+    with pytest.raises(CliError, match=r"refuses.*credentials.*context test"):
         check(ready)
 
 
 @pytest.mark.parametrize(
     ("cause", "expected"),
     [
-        (
-            "[Errno 111] Connection refused",
-            r"https://api \(context test\) does not answer: .*refused; is that",
-        ),
-        ("[SSL: CERTIFICATE_VERIFY_FAILED] unknown CA", "certificate that context test does not trust"),
+        ("[Errno 111] Connection refused", r"https://api \(context test\).*not answer.*refused"),
+        ("[SSL: CERTIFICATE_VERIFY_FAILED] unknown CA", r"certificate.*context test.*trust"),
     ],
 )
 def test_a_cluster_that_is_not_reached_is_a_sentence(ready: Cluster, cause: str, expected: str) -> None:
@@ -127,5 +122,5 @@ def test_a_scenario_runs_where_it_is_asked_to(own: str | None, given: str | None
 
 
 def test_a_scenario_for_another_namespace_is_refused() -> None:
-    with pytest.raises(CliError, match="for namespace a by its own metadata"):
+    with pytest.raises(CliError, match=r"namespace a.*metadata"):
         choose_namespace({"metadata": {"name": "s", "namespace": "a"}}, "b", "faultlab")

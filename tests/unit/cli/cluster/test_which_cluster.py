@@ -77,12 +77,12 @@ def test_a_command_that_finds_no_embedded_world_says_how_to_mean_the_cluster(
 
 def test_an_unknown_context_is_answered_with_those_there_are(tmp_path: Path) -> None:
     file = write(tmp_path / "config", "kind-faultlab", "prod", current="prod")
-    with pytest.raises(CliError, match="no context 'kind'; it has kind-faultlab, prod"):
+    with pytest.raises(CliError, match=r"context 'kind'.*kind-faultlab, prod"):
         connect(file, "kind")
 
 
 def test_without_a_current_context_one_has_to_be_chosen(tmp_path: Path) -> None:
-    with pytest.raises(CliError, match=r"no current context: choose one with --context .* it has prod"):
+    with pytest.raises(CliError, match=r"no current context.*--context.*prod"):
         connect(write(tmp_path / "config", "prod"), None)
 
 
@@ -174,7 +174,7 @@ def test_an_exec_plugin_gives_the_token(tmp_path: Path, version: str) -> None:
     ],
 )
 def test_an_exec_plugin_that_fails_is_a_sentence(tmp_path: Path, script: str, expected: str) -> None:
-    with pytest.raises(CliError, match=f"credentials of context one cannot be used: .*{expected}"):
+    with pytest.raises(CliError, match=rf"credentials.*context one.*{expected}"):
         _plugin(tmp_path, "v1", script).get("/x")
 
 

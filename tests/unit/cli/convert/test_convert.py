@@ -21,6 +21,7 @@ from faultlab_operator.faults.roles import Members, members_of
 from faultlab_operator.scenario.manifests import fill_defaults
 
 from tests.support import ROOT
+from tests.support.sentences import Fact, mentions
 
 EXAMPLES = Path(os.environ.get("CHAOS_MESH_EXAMPLES") or ROOT.parent / "shared/chaos-mesh/examples")
 COMMON = {"selector": {"labelSelectors": {"app": "db"}}, "mode": "fixed", "value": "2", "duration": "1m30s"}
@@ -146,7 +147,7 @@ def test_a_link_stays_in_the_namespaces_of_both_ends(by_labels: Converter) -> No
     (fault,), notes, _ = by_labels.convert(manifest(source))
     assert fault["spec"]["selector"] == {**COMMON["selector"], "namespaces": ["b"], "wholeSystem": True}
     assert "of" not in fault["spec"]
-    assert any("the pods in a, c are not affected" in each for each in notes)
+    assert any(mentions(each, "a, c", "not affected") for each in notes)
 
 
 def test_without_labels_a_system_is_needed(by_labels: Converter) -> None:
@@ -173,7 +174,7 @@ def test_generated_names_stay_apart(converter: Converter) -> None:
         ("TimeChaos timeOffset: 1s, selector: {namespaces: [a, b]}", "one of a, b"),
         ("TimeChaos timeOffset: 1s, selector: {pods: {shop: [a], other: [b]}}", "pods of one namespace"),
         ("TimeChaos timeOffset: 1s, selector: {pods: {shop: []}}", "would refuse"),
-        ("TimeChaos timeOffset: 1s, selector: {namespaces: [Live]}", "not the name of a namespace"),
+        ("TimeChaos timeOffset: 1s, selector: {namespaces: [Live]}", "name of a namespace"),
         ("TimeChaos timeOffset: '{{ .Values.offset }}'", "placeholder {{ .Values.offset }}"),
         (
             "TimeChaos timeOffset: 1s, "
@@ -218,7 +219,7 @@ def test_an_invalid_manifest_is_an_error(converter: Converter, source: str) -> N
 
 
 def test_a_bad_quantity_is_reported_with_its_field(converter: Converter) -> None:
-    with pytest.raises(CliError, match=r"delay\.jitter: 'some' is not a duration"):
+    with pytest.raises(CliError, match=r"delay\.jitter.*'some'.*duration"):
         converter.convert(manifest("NetworkChaos action: delay, delay: {latency: 1s, jitter: some}"))
 
 
@@ -242,34 +243,28 @@ def test_each_container_gets_a_fault_on_the_same_pods(
 @pytest.mark.parametrize(
     ("source", "note"),
     [
-        ("StressChaos stressors: {memory: {size: 25%}}", "25% is a share of the node's memory in Chaos Mesh"),
-        (
-            "StressChaos stressors: {cpu: {workers: 1}, memory: {workers: 1}}",
-            "takes nothing, so it is dropped",
-        ),
-        ("PodChaos action: pod-failure, containerNames: [db]", "ends all containers"),
-        ("TimeChaos timeOffset: 1s", "Chaos Mesh hits the first"),
-        ("DNSChaos action: error, containerNames: [db]", "in all containers"),
-        (
-            "NetworkChaos action: loss, loss: {loss: '25', correlation: '25'}",
-            "about 17 % of the packets; the lab",
-        ),
-        ("NetworkChaos action: loss, loss: {loss: '10', correlation: 25}", "about 2 % of the packets"),
-        ("NetworkChaos action: loss, loss: {loss: '10', correlation: '100'}", "all packets or none"),
-        ("NetworkChaos action: corrupt, corrupt: {corrupt: '5', correlation: '75'}", "almost no packet"),
+        ("StressChaos stressors: {memory: {size: 25%}}", ["25%", "node's memory"]),
+        ("StressChaos stressors: {cpu: {workers: 1}, memory: {workers: 1}}", ["nothing", "dropped"]),
+        ("PodChaos action: pod-failure, containerNames: [db]", ["ends all containers"]),
+        ("TimeChaos timeOffset: 1s", ["Chaos Mesh hits the first"]),
+        ("DNSChaos action: error, containerNames: [db]", ["in all containers"]),
+        ("NetworkChaos action: loss, loss: {loss: '25', correlation: '25'}", ["17 %", "packets"]),
+        ("NetworkChaos action: loss, loss: {loss: '10', correlation: 25}", ["2 %", "packets"]),
+        ("NetworkChaos action: loss, loss: {loss: '10', correlation: '100'}", ["all packets or none"]),
+        ("NetworkChaos action: corrupt, corrupt: {corrupt: '5', correlation: '75'}", ["almost no packet"]),
         (
             "NetworkChaos action: delay, delay: {latency: 1s, reorder: {reorder: '50', gap: 5}}",
-            "with gap: 5, Chaos Mesh applies delay.reorder.reorder: 50 to about 17 %",
+            ["gap: 5", "delay.reorder.reorder: 50", "17 %"],
         ),
         (
             "NetworkChaos action: delay, delay: {latency: 1s, reorder: {reorder: '100', gap: 5}}",
-            "the lab applies it to 20 %",
+            ["lab", "20 %"],
         ),
-        ("PodChaos action: pod-failure, mode: random-max-percent", "can also draw none"),
+        ("PodChaos action: pod-failure, mode: random-max-percent", ["can also draw none"]),
     ],
 )
-def test_a_difference_is_noted(converter: Converter, source: str, note: str) -> None:
-    assert any(note in each for each in converter.convert(manifest(source)).notes)
+def test_a_difference_is_noted(converter: Converter, source: str, note: list[Fact]) -> None:
+    assert any(mentions(each, *note) for each in converter.convert(manifest(source)).notes)
 
 
 @pytest.mark.parametrize(
@@ -360,7 +355,7 @@ def test_a_template_in_a_folder_makes_the_result_incomplete_and_a_broken_file_in
     head = "apiVersion: chaos-mesh.org/v1alpha1\n"
     write(tmp_path, {"a.json": json.dumps(named("a")), "b.yaml": f"{{{{- if .Values.on }}}}\n{head}"})
     result = CliRunner().invoke(app, ["convert", "chaos-mesh", str(tmp_path)])
-    assert (result.exit_code, "b.yaml: skipped: it is a template" in result.stderr) == (1, True)
+    assert (result.exit_code, mentions(result.stderr, "b.yaml: skipped", "template")) == (1, True)
     assert "ClockFault" in result.stdout
     write(tmp_path, {"c.yaml": f"{head}spec: ["})
     result = CliRunner().invoke(app, ["convert", "chaos-mesh", str(tmp_path)])

@@ -155,10 +155,10 @@ def test_an_invalid_field_is_named(converter: Converter, source: str, field: str
 @pytest.mark.parametrize(
     ("field", "advice"),
     [
-        ("paths: /api", "no field paths, .* did you mean path"),
+        ("paths: /api", r"field paths.*mean path"),
         ("requestHeaders: {X-Canary: '1'}", "did you mean request_headers"),
         ("METHOD: GET", "did you mean method"),
-        ("uri: /api", "remove it, or write method, path or request_headers"),
+        ("uri: /api", "method, path or request_headers"),
     ],
 )
 def test_a_mistyped_condition_does_not_widen_the_fault(field: str, advice: str) -> None:

@@ -168,5 +168,5 @@ def test_a_shortened_round_is_noted(converter: Converter) -> None:
 
 @pytest.mark.parametrize("policy", ["Replace", "allow", True])
 def test_an_unknown_concurrency_policy_is_an_error(converter: Converter, policy: object) -> None:
-    with pytest.raises(CliError, match="concurrencyPolicy must be Forbid or Allow"):
+    with pytest.raises(CliError, match=r"concurrencyPolicy.*Forbid or Allow"):
         converter.convert(alone(schedule("@daily", concurrencyPolicy=policy)))

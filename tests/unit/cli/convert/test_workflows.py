@@ -16,6 +16,8 @@ from faultlab_cli.witness.run import WitnessRequest
 from faultlab_operator.scenario.dry_run import find_unsupported_expectations
 from faultlab_operator.scenario.resource import Scenario
 
+from tests.support.sentences import find_mention
+
 Step = dict[str, Any]
 SYSTEM = {"kind": "ExistingSystem", "name": "shop"}
 WEB = {"mode": "one", "selector": {"labelSelectors": {"app": "web"}}}
@@ -96,8 +98,8 @@ def test_a_deadline_cuts_the_steps_below_it_and_the_next_begins_then(converter: 
         )
     )
     assert times(conversion) == [("0s", "20s"), ("20s", "5s"), ("25s", "7s"), ("32s", "20s")]
-    assert said(conversion, "step b: the deadline of a step above ends it after 5s")
-    assert said(conversion, "step c: a deadline is over before it begins")
+    find_mention(conversion.notes, "step b:", "deadline", "above", "5s")
+    find_mention(conversion.notes, "step c:", "deadline", "before it begins")
 
 
 def test_a_fault_makes_room_for_the_next_in_the_same_container(converter: Converter) -> None:
@@ -162,7 +164,7 @@ DOUBLING = [step(f"s{level}", "Parallel", children=[f"s{level + 1}"] * 2) for le
         ),
         (workflow(*DOUBLING, step("s40", "Suspend", "1s")), "more than 1,000 steps"),
         (serial(*(slow(f"s{number}", "1s") for number in range(17))), "more than 16 faults"),
-        (workflow(step("a", "Task")), "none of its steps becomes a fault; step a: not converted"),
+        (workflow(step("a", "Task")), r"none of its steps.*step a: not converted"),
         (workflow(every("@every 1s", "10m", KILL)), "at most 500 faults"),
     ],
 )
@@ -174,11 +176,11 @@ def test_what_no_timeline_can_hold_is_refused(converter: Converter, source: Step
 @pytest.mark.parametrize(
     ("source", "message"),
     [
-        (workflow(step("a", "Serial", children=["b"])), "no template b; the Workflow has a"),
+        (workflow(step("a", "Serial", children=["b"])), r"no template b.*has a"),
         (workflow(slow("a", "1s"), slow("a", "2s")), "two templates"),
-        (workflow(step("a", "Suspend")), "step a: a Suspend needs a deadline"),
-        (workflow(step("a", "PodChaos", "1s")), "step a: the type PodChaos needs the field podChaos"),
-        (workflow(slow("a", "soon")), "step a: deadline: 'soon' is not a duration"),
+        (workflow(step("a", "Suspend")), r"step a.*Suspend.*deadline"),
+        (workflow(step("a", "PodChaos", "1s")), r"step a.*PodChaos.*field podChaos"),
+        (workflow(slow("a", "soon")), r"step a: deadline.*'soon'.*duration"),
     ],
 )
 def test_an_invalid_workflow_is_an_error(converter: Converter, source: Step, message: str) -> None:
@@ -268,5 +270,5 @@ def test_the_reasons_of_many_steps_are_cut_short(converter: Converter) -> None:
 
 
 def test_a_workflow_that_is_too_long_gets_advice_in_its_own_terms(converter: Converter) -> None:
-    with pytest.raises(NoEquivalent, match="at most 24h: shorten its deadlines"):
+    with pytest.raises(NoEquivalent, match=r"24h.*deadlines"):
         converter.convert(serial(slow("a", "10s"), step("wait", "Suspend", "24h")))

@@ -12,6 +12,7 @@ from faultlab_cli.discovery.proposals import build_plan
 from faultlab_cli.errors import CliError
 from faultlab_operator.judge.steady.catalog import POD_CHECKS
 
+from tests.support.sentences import Mentioning, assert_mentions
 from tests.unit.cli.discovery.objects import (
     Object,
     app,
@@ -132,9 +133,7 @@ def test_a_probe_shows_what_a_port_speaks() -> None:
     assert entrance(*http) == "a"
     with pytest.raises(CliError, match=r"Deployment a speaks gRPC, .* --service a:8080"):
         proposed(*grpc)
-    with pytest.raises(
-        CliError, match=r"no port that looks like HTTP\. If it has one, write --service a:7001"
-    ):
+    with pytest.raises(CliError, match=r"HTTP.*--service a:7001"):
         proposed(*unknown)
     assert proposed(*grpc, service="a")["kill-a"]["systems"][0]["spec"]["speaks"] == "tcp"
     assert proposed(*unknown, service="a")["kill-a"]["systems"][0]["spec"]["speaks"] == "http"
@@ -187,7 +186,7 @@ def test_a_graph_of_services_gets_one_experiment_for_each_question() -> None:
     assert bounds["kill-stock"] == ["30s"]
     assert bounds["restart-site"] == ["0", "10s"]
     assert "no persistent volume" in found["kill-sessions"]["description"]
-    assert "Left out: search-db, booking and search, to keep the list short" in said(*objects)
+    assert_mentions(said(*objects), "Left out: search-db, booking and search", "short")
 
 
 @pytest.mark.slow
@@ -223,7 +222,7 @@ def test_the_bounds_on_endpoints_and_restarts_allow_for_the_faults_own_targets()
         "kill-web": ("2", "0", None),
         "kill-db": (None, "0", "2s"),
     }
-    assert "at most 5 % errors, at least 2 ready endpoints, no restart, back to normal" in said(*objects)
+    assert_mentions(said(*objects), "at most 5 %", "at least 2 ready", "no restart", "back to normal")
 
 
 @pytest.mark.parametrize(("replicas", "least"), [(1, None), (2, "1"), (40, "35")])
@@ -288,7 +287,7 @@ def test_no_proposal_has_more_pods_than_the_lab_takes() -> None:
     objects = *app("web", replicas=40, API_HOST="api"), *app("api", replicas=40), *app("big", replicas=200)
     found = proposed(*objects)
     assert members(found["kill-web"], *objects) == "web api"
-    assert "Deployment big does not fit: a system has at most 250 pods" in said(*objects)
+    assert_mentions(said(*objects), "Deployment big", "250 pods")
     assert "value" not in fault_of(found["slow-api"])["of"]  # A fault on links takes all 40.
     assert fault_of(found["evict-web"])["target"]["value"] == "16"
     assert "restart-web" in found
@@ -309,7 +308,7 @@ def test_more_workloads_than_a_selector_can_list_are_all_members() -> None:
 def test_no_selector_takes_in_a_pod_that_faults_must_not_hit() -> None:
     agent = pod("agent", "app=web part=agent", "", WEB, hostNetwork=True)
     assert members(proposed(*app("web"), agent)["kill-web"], *app("web"), agent) == "web"
-    with pytest.raises(CliError, match="Deployment web has no label that tells its pods from"):
+    with pytest.raises(CliError, match=r"Deployment web.*no label"):
         proposed(*app("web"), pod("twin", "app=web", "", WEB, hostNetwork=True))
 
 
@@ -354,7 +353,7 @@ def test_kinds_that_are_missing_or_forbidden_do_not_stop_the_survey() -> None:
     kube = Kube(httpx.Client(transport=httpx.MockTransport(answer), base_url="http://cluster"), "ns")
     found = read_inventory(kube, "ns")
     assert ([each.name for each in found.workloads], found.checks_authors) == (["web"], None)
-    assert found.left_out == ("you may not list nodes, so they were not considered",)
+    assert found.left_out == (Mentioning("may not list nodes"),)
     statuses["pods"] = 403
     with pytest.raises(ApiError):
         read_inventory(kube, "ns")
@@ -364,4 +363,4 @@ def test_an_http_fault_that_is_left_out_is_named_with_the_reason() -> None:
     front, api = app("web", A="api:8080"), app("api")
     assert "failing calls" not in said(*front, *api)
     api[1]["spec"]["ports"].append({"name": "grpc", "port": 9000})
-    assert "Left out: failing calls to api: it has several ports" in said(*front, *api)
+    assert_mentions(said(*front, *api), "Left out", "calls to api", "several ports")

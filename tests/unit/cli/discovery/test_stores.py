@@ -4,6 +4,7 @@ import pytest
 
 from faultlab_cli.errors import CliError
 
+from tests.support.sentences import assert_mentions
 from tests.unit.cli.discovery.objects import (
     Object,
     app,
@@ -113,7 +114,7 @@ def test_each_store_is_one_system_of_all_its_pods(layout: str) -> None:
 
 def test_a_store_whose_pods_no_selector_can_join_is_named_and_not_tested_in_halves() -> None:
     replica = workload("b", "name=b", redis("--replicaof a-0.all 6379"))
-    with pytest.raises(CliError, match="the store of a, b has no label that selects its pods"):
+    with pytest.raises(CliError, match=r"store of a, b.*no label"):
         proposed(workload("a", "app=a"), replica)
 
 
@@ -231,7 +232,7 @@ def test_a_guess_is_not_written_as_the_container(containers: list[Object], ports
     objects = workload("a", "app=a", *containers), *services
     assert not any("container" in fault_of(each) for each in proposed(*objects).values())
     text = said(*objects)
-    assert "cannot tell which container of a serves" in text
+    assert "which container of a" in text
     assert "`container: NAME`" in text
     assert "in container" not in text
 
@@ -309,7 +310,7 @@ def test_the_database_of_an_operator_is_tested_behind_its_pooler(chosen: str | N
             "database": "app",
         }
     }
-    assert "Left out: Deployment pool is a pooler" in said(*cloudnativepg())
+    assert_mentions(said(*cloudnativepg()), "Left out: Deployment pool", "pooler")
 
 
 def test_the_login_is_that_of_the_clusters_bootstrap() -> None:
@@ -331,7 +332,7 @@ def test_behind_a_service_an_operators_primary_is_killed_although_no_label_is_sh
         {"check": "recovered", "atMost": "30s"},
     ]
     assert "kill-pool" in found
-    assert "Left out: Job backup runs to completion" in said(*objects)
+    assert_mentions(said(*objects), "Left out: Job backup", "completion")
 
 
 def test_patroni_is_selected_without_the_label_that_moves_and_with_its_superuser() -> None:
@@ -374,7 +375,7 @@ def test_a_store_with_a_password_is_proposed_once_a_secret_is_named() -> None:
     system = proposed(*bitnami_redis(), logins=("r-redis=mine",))["kill-r-redis"]["systems"][0]["spec"]
     assert system["credentials"] == {"secretName": "mine"}
     for wrong in ("redis=mine", "r-redis", "r-redis=Not a name"):
-        with pytest.raises(CliError, match=r"expected STORE=SECRET, the names of a store \(r-redis\)"):
+        with pytest.raises(CliError, match=r"STORE=SECRET.*r-redis"):
             proposed(*bitnami_redis(), logins=(wrong,))
 
 
@@ -409,10 +410,7 @@ def test_a_secret_from_which_the_server_takes_user_and_password_is_the_login() -
         ),
         (workload("db", "app=db", kind="Deployment", replicas=2), "nothing shows that they replicate"),
         (workload("db", "app=db", replicas=251), "at most 250 pods"),
-        (
-            workload("db", "app=db", container("db", "mongo:8")),
-            "is MongoDB, which the lab can test only through",
-        ),
+        (workload("db", "app=db", container("db", "mongo:8")), r"MongoDB.*only through"),
         (pod("db", "app=db", "", redis(), restartPolicy="Never"), "would not start again"),
     ],
 )

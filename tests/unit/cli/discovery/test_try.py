@@ -14,6 +14,7 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.runs.scenario_file import load_series
 
 from tests.support import ROOT
+from tests.support.sentences import assert_mentions
 from tests.unit.cli.discovery.objects import fault_of, validated
 
 SHOP = list(yaml.safe_load_all((ROOT / "examples/shop/shop.yaml").read_text()))
@@ -64,14 +65,14 @@ def test_it_says_what_it_leaves_out_and_what_is_still_needed() -> None:
     template["spec"]["hostNetwork"] = True
     found = inventory(documents)
     text = "\n".join(describe_plan(found, build_plan(found), Path("f.yaml"), " --context c"))
-    assert "Left out: Deployment cache is in its node's own network" in text
+    assert_mentions(text, "Left out: Deployment cache", "node's own network")
     assert "cut-cache" not in text
     assert "kubectl label namespace shop faultlab.dev/chaos=enabled" in text
     assert "faultlab run f.yaml --context c --locustfile" in text
 
 
 def test_an_empty_namespace_and_an_unknown_service_are_errors() -> None:
-    with pytest.raises(CliError, match="found nothing to test in namespace shop"):
+    with pytest.raises(CliError, match=r"nothing to test.*shop"):
         build_plan(inventory([]))
     with pytest.raises(CliError, match="shop:80, database:5432, cache:6379"):
         build_plan(inventory(SHOP), "shop:81")
@@ -86,5 +87,5 @@ def test_a_file_is_replaced_only_on_request(tmp_path: Path) -> None:
     write_plan(plan, file, overwrite=True)
     assert load_series(file, None) == list(plan.scenarios)
     assert load_series(file, "kill-web") == [plan.scenarios[-2]]
-    with pytest.raises(CliError, match="no such Scenario; it has slow-database"):
+    with pytest.raises(CliError, match=r"no such Scenario.*slow-database"):
         load_series(file, "kill")

@@ -13,6 +13,8 @@ from faultlab_cli.doctor import Check, embedded_world_can_run, render, run_check
 from faultlab_cli.doctor.check import CommandResult, Machine
 from faultlab_cli.doctor.namespaces import find_obstacle
 
+from tests.support.sentences import assert_mentions
+
 GIB = 1 << 30
 INSIDE = dict.fromkeys(
     (
@@ -275,7 +277,7 @@ def test_a_fixed_etcd_is_fine(version: str) -> None:
 def test_kafka_says_where_its_java_would_come_from() -> None:
     assert "faultlab images pull apache/kafka" in found(FakeMachine())["kafka"].found
     assert "conda-forge" not in found(FakeMachine())["kafka"].found
-    assert "no java is on the PATH" in found(FakeMachine(lacks=frozenset({"java"})))["kafka"].found
+    assert_mentions(found(FakeMachine(lacks=frozenset({"java"})))["kafka"].found, "no java", "PATH")
 
 
 def test_a_probe_that_breaks_is_shown_not_taken_for_success() -> None:

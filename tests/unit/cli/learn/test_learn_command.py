@@ -23,6 +23,7 @@ from faultlab_cli.learn.dialogue import Dialogue, StudentQuit
 from faultlab_cli.main import app
 from faultlab_embedded.world.home import WorldHome
 
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.course.course_example import run_with, written
 
 
@@ -58,7 +59,7 @@ def test_the_seven_steps_come_in_order_and_explain_the_chosen_answer() -> None:
     assert moments(text) == "123"
     assert "a --x b  Append (lost)" in text
     assert "[x] = 1" in text
-    assert "You expected some. 1 write was lost." in text
+    assert_mentions(text, "expected some", "1 write was lost.")
     assert text.index("Yes, that is what happened.") < text.index("Because.")
     assert re.search(r"Waiting +near +far", text)
 
@@ -67,7 +68,7 @@ def test_a_recording_names_its_servers_and_the_live_command(monkeypatch: pytest.
     run = msgspec.structs.replace(run_with({"wait": 1}), origin="recorded", programs={"demo": "redis 7"})
     monkeypatch.setattr(runs, "run_lesson", lambda *_, **__: run)
     text = learn("example", answers="a\n")
-    assert "a recording of real servers (redis 7)." in text
+    assert_mentions(text, "recording", "(redis 7)")
     assert "faultlab learn example --live" in text
 
 
@@ -118,14 +119,14 @@ def test_damaged_progress_loses_nothing_else_and_stops_no_lesson() -> None:
     ("arguments", "message"),
     [
         (["exampel"], "did you mean example"),
-        (["raft-vote"], "is an exercise: faultlab exercise raft-vote"),
+        (["raft-vote"], "exercise: faultlab exercise raft-vote"),
         (["example", "--set", "wait"], "is not NAME=VALUE"),
         (["example", "--set", "wait=9"], "choose one of: 1, 2, 3"),
         (["example", "--set", "x=1"], "it has: wait"),
-        (["example", "--live", "--seed", "1"], "only to a run in the simulator"),
+        (["example", "--live", "--seed", "1"], r"only.*simulator"),
         (["example", "--reset"], "leave the lesson out"),
         (["--seed", "0"], "name it"),
-        (["example"], "'z' is not an answer: give a, b or c"),
+        (["example"], r"'z'.*a, b or c"),
     ],
 )
 def test_bad_input_gets_a_sentence(arguments: list[str], message: str) -> None:

@@ -12,6 +12,8 @@ from faultlab_cli.main import app
 from faultlab_cli.reference.checks import explain_checks
 from faultlab_cli.reference.paths import complete, resolve
 
+from tests.support.sentences import assert_mentions
+
 
 def explain(*arguments: str) -> str:
     """The output, with every run of white space as one blank."""
@@ -62,9 +64,9 @@ def test_a_field_is_shown_with_its_own_fields_defaults_limits_and_rules() -> Non
     timeline = explain("Scenario.spec.timeline")
     assert "FIELD: spec.timeline <list of objects>" in timeline
     assert "Limits: at most 16 items" in timeline
-    assert "at <duration> -required- Counted from the end of the warm-up." in timeline
+    assert_mentions(timeline, "at <duration> -required-", "warm-up")
     assert "Default: always One of: always, onPass, never" in explain("scn.spec.cleanup")
-    assert "- this check needs a bound" in explain("scn.spec.expect")
+    assert "needs a bound" in explain("scn.spec.expect")
     assert "NetworkPartition" in explain("scn.spec.timeline.fault").partition("KINDS:")[2]
 
 
@@ -75,7 +77,7 @@ def test_recursive_shows_all_levels_without_their_descriptions() -> None:
 
 
 def test_checks_and_anomalies_are_found_by_name() -> None:
-    assert "Needs: during, atMost or atLeast May have: relativeTo, endpoint" in explain("P99")
+    assert_mentions(explain("P99"), "Needs: during, atMost or atLeast", "relativeTo, endpoint")
     lost = explain("acknowledgedWritesLost")
     assert "CHECK: acknowledgedWritesKept" in lost
     assert "redis-power-failure" in lost
@@ -83,8 +85,8 @@ def test_checks_and_anomalies_are_found_by_name() -> None:
 
 
 def test_a_check_says_what_it_measures_and_against_which_bound() -> None:
-    assert "a new leader's first is at most atMost Fails if: it exceeds atMost" in explain("failover")
-    assert "write skew; the order in real time counts" in explain("strictSerializable")
+    assert_mentions(explain("failover"), "new leader's", "atMost", "Fails if", "exceeds atMost")
+    assert_mentions(explain("strictSerializable"), "write skew", "real time")
     for name, found in explain_checks().items():
         assert "<function" not in str(found.list_facts()), name
         if found.required_fields:

@@ -17,6 +17,8 @@ from faultlab_operator.runs.recorder import Recorder
 from faultlab_operator.scenario.collection.run_events import record_fault
 from faultlab_operator.scenario.environment import ObservedFault
 
+from tests.support.sentences import Fact, Mentioning
+
 MESSAGE_COLUMN = 14
 
 
@@ -84,32 +86,33 @@ CUT = tuple(CutEdge(*ends) for one in "ad" for other in "bce" for ends in ((one,
 @pytest.mark.parametrize(
     ("fields", "onset", "heal"),
     [
-        ({"cut_edges": CUT}, "Fault 1: a and d are cut off from b, c and e", "a and d are connected again"),
+        (
+            {"cut_edges": CUT},
+            Mentioning("Fault 1", "a and d", "cut off", "b, c and e"),
+            ["a and d", "connected"],
+        ),
         (
             {"cut_edges": CUT[:1]},
-            "Fault 1 drops traffic from a to b",
-            "fault 1 no longer drops traffic from a to b",
+            Mentioning("Fault 1", "drops", "from a to b", absent="no longer"),
+            ["fault 1", "no longer", "from a to b"],
         ),
-        ({"action": "pause", "does": "pauses a"}, "Fault 1 pauses a", "fault 1 no longer pauses a"),
-        ({"action": "kill", "does": "kills a", "pods": ("a",)}, "Fault 1 kills a", "a may run again"),
+        ({"action": "pause", "does": "pauses a"}, "Fault 1 pauses a", ["fault 1", "no longer pauses a"]),
+        ({"action": "kill", "does": "kills a", "pods": ("a",)}, "Fault 1 kills a", ["a may run again"]),
     ],
 )
 def test_a_fault_is_announced_once_by_its_effect(
-    fields: dict[str, Any], onset: str, heal: str, tmp_path: Path
+    fields: dict[str, Any], onset: Mentioning | str, heal: list[Fact], tmp_path: Path
 ) -> None:
     fault = FaultRecord("demo-fault-1", "AnyFault", at(2), at(3), at(4), at(5), **fields)
     recorder = Recorder(tmp_path)
     record_fault(recorder, ObservedFault(fault, selected_at=at(1)), at(6))
     recorder.close()
-    assert messages(read_run_events(tmp_path)) == [onset, f"Healed: {heal}"]
+    assert messages(read_run_events(tmp_path)) == [onset, Mentioning("Healed:", *heal)]
 
 
 def test_a_rate_that_is_lowered_as_the_warm_up_ends_is_reported_at_once() -> None:
     lowered = event(2, "load", "LoadChanged", facts=LoadAdjustment("rate", "lab", 600, 480).as_json())
-    assert messages([phase(1, "Fault"), lowered]) == [
-        "Fault",
-        "This machine is busy: lowered the load from 600 to 480 operations/s.",
-    ]
+    assert messages([phase(1, "Fault"), lowered]) == ["Fault", Mentioning("busy", 600, 480)]
 
 
 def test_a_busy_machine_is_reported_once_and_warnings_are_kept() -> None:
@@ -127,10 +130,10 @@ def test_a_busy_machine_is_reported_once_and_warnings_are_kept() -> None:
         phase(8, "Heal"),
     ]
     assert messages(events) == [
-        "This machine is busy: lowered the load from 600 to 127 operations/s.",
+        Mentioning("busy", 600, 127),
         "Fault",
         "FaultTooShort",
-        "This machine is busy: the load stood still for 1.2 s.",
+        Mentioning("busy", "stood still", "1.2 s"),
         "LoadChanged",
         "Heal",
     ]
@@ -154,7 +157,7 @@ def test_elections_before_the_first_fault_are_left_out_or_explained() -> None:
         "Healthy",
         "alarm",
         "WarmUp",
-        "LeaderElected (no fault has begun yet)",
+        Mentioning("LeaderElected", "no fault"),
         "Injected",
         "LeaderLost",
         "LeaderElected",

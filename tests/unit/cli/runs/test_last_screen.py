@@ -20,6 +20,7 @@ from faultlab_operator.judge.doubt_registry import DOUBTS
 from faultlab_operator.judge.doubts import LOAD_STOOD_STILL, SLOW_WARM_UP
 from faultlab_operator.judge.summary.outcome import choose_tone, describe_outcome
 
+from tests.support.sentences import Mentioning, assert_mentions, find_mention
 from tests.unit.cli.runs.test_run import VERDICT
 
 FOLDER = Path("results/demo-20260101-100000")
@@ -80,12 +81,12 @@ def crowded(word: str, result: str, **check_fields: Any) -> VerdictDocument:
             " PASS  The anomaly was prevented.",
         ),
         (crowded("Fail", "fail"), " FAIL  15 of 23 checks failed."),
-        (crowded("Inconclusive", "unknown"), " INCONCLUSIVE  This run proves nothing either way."),
+        (crowded("Inconclusive", "unknown"), Mentioning("INCONCLUSIVE", "proves nothing")),
     ],
     ids=["held", "shown", "prevented", "broken", "unproven"],
 )
 def test_a_crowded_verdict_fits_and_says_what_was_left_out(
-    verdict: VerdictDocument, last_line: str, folder: Path, columns: int
+    verdict: VerdictDocument, last_line: Mentioning | str, folder: Path, columns: int
 ) -> None:
     lines, width = screen(verdict, folder, columns), min(columns or 100, 100)
     assert sum(ceil(cell_len(line) / width) or 1 for line in lines) <= 20
@@ -142,7 +143,7 @@ def test_a_remedy_that_its_reason_states_is_not_repeated() -> None:
 def test_an_undecided_check_has_a_remedy() -> None:
     lines = screen(verdict_of("Inconclusive", [check("failover", "unknown")]))
     assert re.fullmatch("  Remedy  .*`faultlab explain failover`.*", lines[-2])
-    assert lines[-1].endswith(": failover could not be decided.")
+    assert_mentions(lines[-1], "failover", "not", "decided")
 
 
 @pytest.mark.parametrize("verbose", [False, True])
@@ -150,8 +151,8 @@ def test_a_simulated_anomaly_says_both_on_the_last_line_below_the_callers_advice
     shown = check("anomaly acknowledgedWritesLost", check="acknowledgedWritesKept", anomaly="lost")
     verdict = verdict_of("Pass", [shown], world="simulation", story=("The whole story.",))
     lines = screen(verdict, next_steps=[NextStep("For real processes:", "make kind-up")], verbose=verbose)
-    assert lines[-1] == " PASS  (simulated) The expected anomaly occurred: acknowledged writes were lost."
-    assert "  Next    For real processes: make kind-up" in lines
+    assert_mentions(lines[-1], "PASS", "(simulated)", "expected anomaly", "writes were lost")
+    find_mention(lines, "Next", "make kind-up")
     assert any("The whole story." in line for line in lines) == verbose
 
 

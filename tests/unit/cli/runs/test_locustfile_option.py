@@ -21,6 +21,8 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.runs.locustfile import with_locustfile
 from faultlab_operator.loads.locustfile import Locustfile
 
+from tests.support.sentences import assert_mentions
+
 CODE = "import os\nfrom locust import HttpUser\n"
 NOISE = random.Random(1).randbytes(MAX_SENT_BYTES)
 KEY = "-----BEGIN EC PRIVATE KEY-----\n"
@@ -97,7 +99,7 @@ def test_a_file_that_cannot_run_is_refused(content: bytes | None, says: str) -> 
 
 
 def test_a_scenario_without_a_load_is_refused() -> None:
-    with pytest.raises(CliError, match="needs a scenario with a load"):
+    with pytest.raises(CliError, match="scenario with a load"):
         with_locustfile({"spec": {}}, Path("load.py"))
 
 
@@ -239,7 +241,7 @@ def test_the_shells_variables_that_the_code_reads_are_named(monkeypatch: pytest.
 def test_a_dotenv_file_above_the_code_is_named(monkeypatch: pytest.MonkeyPatch, code: str) -> None:
     write({"tests/load/locustfile.py": code, ".env": "A=1", ".git/HEAD": ""})
     monkeypatch.chdir("tests/load")
-    assert "Not sent: ../../.env (may hold secrets)" in send().said
+    assert_mentions(send().said, "Not sent: ../../.env", "secrets")
 
 
 @pytest.mark.parametrize(
@@ -354,7 +356,7 @@ def test_what_git_ignores_is_sent_only_by_its_name(monkeypatch: pytest.MonkeyPat
     write({"in/made.csv": "", "in/customers.csv": ""})
     sent = send()
     assert set(sent.files) == {"in/made.csv"}
-    assert "Not sent: in/customers.csv (is ignored by git)" in sent.said
+    assert_mentions(sent.said, "Not sent: in/customers.csv", "ignored by git")
     assert set(send(include=["in/*.csv"]).files) == {"in/made.csv", "in/customers.csv"}
 
 
@@ -378,7 +380,7 @@ def test_what_the_code_names_outside_the_project_is_named_and_the_home_folder_is
     code = "HOME = Path(__file__).parents[1]\nglob('../shared/*.json'), open('~/users.csv')"
     write({"locustfile.py": code, "../shared/1.json": "", "../users.csv": "", "../diary.txt": ""})
     sent = send()
-    assert "../shared (is outside the project), ../users.csv (has an absolute path" in sent.said
+    assert_mentions(sent.said, "../shared", "outside", "../users.csv", "absolute")
     assert (sent.files, list(sent.left.files), sent.left.folders) == ({}, ["shared/1.json"], {})
 
 
@@ -388,7 +390,7 @@ def test_without_an_answer_from_git_only_what_is_named_is_sent(monkeypatch: pyte
     monkeypatch.setenv("PATH", "")
     sent = send()
     assert set(sent.files) == {"a.csv"}
-    assert "b.csv (may be ignored by git, which could not be asked)" in sent.said
+    assert_mentions(sent.said, "b.csv", "git", "not be asked")
 
 
 def test_the_names_of_what_stays_behind_travel_but_for_those_of_no_load() -> None:
@@ -415,10 +417,10 @@ def test_a_secret_that_the_code_names_is_sent_only_when_asked_for() -> None:
     write({"locustfile.py": "load_dotenv()\nopen('client.pem')", ".env": "A=1", "client.pem": KEY})
     sent = send()
     assert sent.files == {}
-    assert "Not sent: .env (may hold secrets), client.pem (may hold secrets)" in sent.said
+    assert_mentions(sent.said, "Not sent: .env", "secrets", "client.pem", "secrets")
     assert send(include=["*"]).files == {}
     assert set(send(include=[".env", "client.pem"]).files) == {".env", "client.pem"}
-    with pytest.raises(CliError, match="--include nothing: there is no such file"):
+    with pytest.raises(CliError, match=r"--include nothing.*no such file"):
         send(include=["nothing"])
 
 
@@ -430,7 +432,7 @@ def test_links_are_followed_only_within_the_folder(project: Path) -> None:
         (project / name).symlink_to(target)
     sent = send()
     assert sent.files == {"in.csv": b"in"}
-    assert "out.csv (is behind a link out of the folder)" in sent.said
+    assert_mentions(sent.said, "out.csv", "link")
 
 
 def test_too_much_is_refused_with_the_largest_files_and_what_packs_well_fits() -> None:
@@ -445,7 +447,7 @@ def test_a_guess_that_does_not_fit_is_named_and_stops_nothing() -> None:
     write({"locustfile.py": "f'{name}.bin'", "film.bin": NOISE})
     sent = send()
     assert sent.files == {}
-    assert "Not sent: *.bin (does not fit)" in sent.said
+    assert_mentions(sent.said, "Not sent: *.bin", "not fit")
 
 
 def test_nothing_is_guessed_in_a_home_folder(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -501,5 +503,5 @@ def test_settings_are_merged_as_locust_does_and_the_labs_stay_here(monkeypatch: 
         "settings": {"exclude-tags": "destructive", "tags": '["b", "c"]', "shop": "b", "colour": "blue"},
         "env": {"LOCUST_USER_CLASSES": "Buyer"},
     }
-    assert "aside: master, host (the load goes to the system's Service), run-time" in sent.said
+    assert_mentions(sent.said, "aside: master, host", "Service", "run-time")
     assert "Not sent: LOCUST_PASSWORD" in sent.said

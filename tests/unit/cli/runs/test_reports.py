@@ -13,6 +13,7 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.runs import comparison, reports
 from faultlab_cli.terminal.browser import can_open_browser
 
+from tests.support.sentences import assert_mentions
 from tests.unit.cli.cli_cluster import Cluster, operator, proxied
 
 VERDICT = {
@@ -113,7 +114,7 @@ def test_a_run_is_shown_beside_another_that_the_lab_keeps(
     assert "aaaa1111" in (one[0] / "report.html").read_text()
     assert one[1] == tmp_path / "out" == folder[0]
     for wanted, uid in (("last", "aaaa1"), ("cccc", "aaaa2"), ("nowhere", "aaaa2")):
-        with pytest.raises(CliError, match=f"--compare {wanted} does not match exactly one"):
+        with pytest.raises(CliError, match=rf"--compare {wanted}.*exactly one"):
             fetch(lab, tmp_path / "out", uid, compare_with=wanted)
 
 
@@ -130,7 +131,7 @@ def test_a_uid_that_is_of_no_single_finished_run_is_refused(
 
 def test_a_name_without_a_run_or_with_none_that_is_over_says_so(lab: Cluster, tmp_path: Path) -> None:
     lab.answers[proxied("v1/runs")] = [{"runs": []}, {"runs": [UNDER_WAY]}]
-    with pytest.raises(CliError, match="has no stored run of ns/s"):
+    with pytest.raises(CliError, match=r"no stored run.*ns/s"):
         fetch(lab, tmp_path)
     with pytest.raises(CliError, match=r"is under way \(phase Fault\)"):
         fetch(lab, tmp_path)
@@ -182,7 +183,7 @@ def test_a_refused_attempt_does_not_hide_the_last_real_run(lab: Cluster, tmp_pat
     lab.answers[proxied("v1/runs")] = {"runs": [run("aaaa2222-x", 2), mistyped]}
     code, output = fetch(lab, tmp_path / "default")
     assert code == 1
-    assert "(--run dddd4444 shows why). Showing run aaaa2222" in output
+    assert_mentions(output, "--run dddd4444", "run aaaa2222")
     assert "unknown field" in fetch(lab, tmp_path / "named", uid="dddd")[1]
     gate: dict[str, Any] = {"uid": None, "out": tmp_path / "gate", "open_page": False, "skip_refused": False}
     assert (

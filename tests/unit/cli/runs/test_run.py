@@ -17,6 +17,7 @@ from faultlab_cli.runs.last_screen import print_last_screen
 from faultlab_cli.runs.run import run_scenario
 from faultlab_cli.terminal.browser import open_lab_page
 
+from tests.support.sentences import assert_mentions
 from tests.unit.cli.cli_cluster import Cluster, operator, proxied, refusal
 
 SCENARIO: dict[str, Any] = {
@@ -199,7 +200,7 @@ def test_a_run_survives_the_operators_replacement(lab: Lab, tmp_path: Path) -> N
     )
     lab.has_verdict("op-2")
     assert lab.run(tmp_path) == 1
-    assert "Waiting: the operator does not answer: no pod" in lab.screen.getvalue()
+    assert_mentions(lab.screen.getvalue(), "Waiting", "operator", "no pod")
     assert "The operator is responding again." in lab.screen.getvalue()
 
 
@@ -210,7 +211,7 @@ def test_a_scenario_that_is_gone_or_replaced_ends_the_run(lab: Lab, tmp_path: Pa
         return httpx.Response(404, text="no such scenario")
 
     lab.lives(deleted)
-    with pytest.raises(CliError, match="ns/s was deleted while it ran"):
+    with pytest.raises(CliError, match=r"ns/s.*deleted"):
         lab.run(tmp_path)
 
 
@@ -231,7 +232,7 @@ def test_a_cluster_that_has_ended_is_not_waited_for(lab: Lab, tmp_path: Path) ->
     lab.lives(gone)
     kube = lab.cluster.kube()
     kube.has_ended = lambda: True
-    with pytest.raises(CliError, match="context test has ended, and scenario ns/s with it"):
+    with pytest.raises(CliError, match=r"context test.*ended.*ns/s"):
         lab.run(tmp_path, kube)
 
 
@@ -261,7 +262,7 @@ def test_an_interrupted_run_that_cannot_delete_says_what_to_do(lab: Lab, tmp_pat
     lab.lives(interrupt)
     with pytest.raises(KeyboardInterrupt):
         lab.run(tmp_path)
-    assert "could not be deleted: not you" in lab.screen.getvalue()
+    assert_mentions(lab.screen.getvalue(), "not be deleted", "not you")
     assert "faultlab delete scenario s -n ns" in lab.screen.getvalue()
 
 

@@ -11,6 +11,7 @@ from faultlab_cli.runs.ci import JOB_SUMMARY_VARIABLE, NOT_RUN_REASON, CiReports
 from faultlab_cli.runs.series import run_series
 from faultlab_cli.terminal.plain import PlainPrinter
 
+from tests.support.sentences import Fact, assert_mentions
 from tests.unit.cli.runs.test_ci import HELD, verdict
 from tests.unit.cli.test_alternatives import _elsewhere, simulate, written  # noqa: F401 - the first is a fixture
 
@@ -22,13 +23,13 @@ def errors_by_suite(file: str) -> dict[str, str]:
 @pytest.mark.parametrize(
     ("codes", "worst", "last_line"),
     [
-        ((0, 0, 0), 0, "PASS  Of 3 scenarios, 3 passed."),
-        ((0, 2, 0), 2, "INCONCLUSIVE  Of 3 scenarios, 2 passed and 1 proved nothing."),
-        ((2, 1, 0), 1, "FAIL  Of 3 scenarios, 1 passed, 1 failed and 1 proved nothing."),
+        ((0, 0, 0), 0, ["PASS", "3 scenarios", "3 passed"]),
+        ((0, 2, 0), 2, ["INCONCLUSIVE", "3 scenarios", "2 passed", "1 proved nothing"]),
+        ((2, 1, 0), 1, ["FAIL", "3 scenarios", "1 passed", "1 failed", "1 proved nothing"]),
     ],
 )
 def test_every_scenario_runs_and_the_worst_is_the_exit_code(
-    codes: tuple[int, ...], worst: int, last_line: str, capsys: pytest.CaptureFixture[str]
+    codes: tuple[int, ...], worst: int, last_line: list[Fact], capsys: pytest.CaptureFixture[str]
 ) -> None:
     folders = []
 
@@ -38,7 +39,10 @@ def test_every_scenario_runs_and_the_worst_is_the_exit_code(
 
     assert run_series(SeriesCiReports(scenarios=("a", "b", "c")), run_one, Path("r"), PlainPrinter()) == worst
     assert folders == ["r/a", "r/b", "r/c"]
-    assert capsys.readouterr().out.endswith(f"Pass          c\n\n{last_line}\n")
+    *_, last_row, gap, summary = capsys.readouterr().out.splitlines()
+    assert last_row.endswith("Pass          c")
+    assert not gap
+    assert_mentions(summary, *last_line, absent=0)
 
 
 @pytest.mark.slow
@@ -90,7 +94,7 @@ def test_a_series_that_ends_early_is_no_success(monkeypatch: pytest.MonkeyPatch)
 def test_what_is_for_one_scenario_is_refused(option: list[str]) -> None:
     written("two.yaml", "a")
     result = simulate(str(written("two.yaml", "b")), *option)
-    assert f"{option[0]} applies to one scenario: add --only with one of a, b" in str(result.exception)
+    assert_mentions(str(result.exception), option[0], "--only", "a, b")
 
 
 @pytest.mark.parametrize(

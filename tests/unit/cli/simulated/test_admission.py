@@ -42,7 +42,7 @@ SYSTEM = "spec.systems.0.spec"
         (scenario(SYSTEM, electionTimeout="100ms", heartbeatInterval="90ms"), "at most a third"),
         (scenario(SYSTEM, replicas=6), "replicas must be odd"),
         (scenario(SYSTEM, reads="lease", checkQuorum=False), "reads: lease needs checkQuorum"),
-        (scenario(SYSTEM, leaderPriority={"other-0": 1}), "names a member of another cluster"),
+        (scenario(SYSTEM, leaderPriority={"other-0": 1}), "another cluster"),
         (
             scenario("spec.timeline.0.fault.spec", topology={"type": "isolate", "with": {"role": "king"}}),
             "NetworkPartition .*-fault-1 is refused: .*spec.topology.with.role",

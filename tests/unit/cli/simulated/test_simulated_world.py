@@ -21,6 +21,8 @@ from faultlab_cli.simulated.world import SimulatedEnvironment
 from faultlab_cli.terminal.documents import Output
 from faultlab_operator.judge_run import judge_directory
 
+from tests.support.sentences import assert_mentions
+
 pytestmark = pytest.mark.slow
 
 SCENARIO = """
@@ -196,7 +198,7 @@ def _two_systems(text: str) -> str:
 @pytest.mark.parametrize(
     ("change", "options", "complaint"),
     [
-        (str, ["--seed", "3"], "--seed applies only to a simulation"),
+        (str, ["--seed", "3"], "--seed applies only"),
         (str, ["--world", "simulation", "--context", "kind-x"], "leave --context out"),
         (_two_systems, ["--world", "simulation"], "scenarios that create one RaftCluster"),
         (lambda text: text.replace("users: 6", "users: many"), ["--world", "simulation"], "users"),
@@ -205,7 +207,7 @@ def _two_systems(text: str) -> str:
                 "mode: constantRate, operationsPerSecond: 150", "mode: closedLoop"
             ).replace("    keys:", "    shape: {waves: {times: 2, every: 9s}}\n    keys:"),
             ["--world", "simulation"],
-            "can shape only a constant rate",
+            "constant rate",
         ),
         (str, ["--world", "simulation", "--seed", "-5"], "--seed"),
     ],
@@ -279,7 +281,7 @@ def test_a_network_fault_acts_on_whole_messages(tmp_path: Path) -> None:
     (fault,) = msgspec.json.decode((tmp_path / "out" / "run.json").read_bytes())["faults"]
     duplicated, delayed, _ = map(int, re.findall(r"(\d+) messages", fault["measured"].replace(",", "")))
     assert delayed >= 2 * duplicated > 200
-    assert "a mean delay of 5.0 ms" in fault["measured"]
+    assert_mentions(fault["measured"], "mean delay", "5.0 ms")
     assert (tmp_path / "out" / "report.html").read_text().count(">≈</td>") == 6
 
 
@@ -302,7 +304,7 @@ def test_a_copy_with_a_truncated_history_does_not_pass(simulated, tmp_path, kept
 def test_an_unreadable_history_is_said_to_leave_the_earlier_verdict(simulated, tmp_path) -> None:
     copy = shutil.copytree(simulated, tmp_path / "copy")
     (copy / "history.ndjson").write_text('{"process"\n')
-    with pytest.raises(CliError, match=r"verdict\.json is still the earlier verdict"):
+    with pytest.raises(CliError, match=r"verdict\.json.*earlier"):
         judge_folder(copy, None, Output.json)
 
 

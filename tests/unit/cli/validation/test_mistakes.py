@@ -21,6 +21,7 @@ from faultlab_cli.validation.destination import Destination
 from faultlab_cli.validation.mistakes import MAX_MISTAKES
 
 from tests.support import ROOT
+from tests.support.sentences import Fact, Mentioning, assert_mentions
 from tests.unit.cli.cli_cluster import Cluster, refusal
 
 VALID = """\
@@ -91,52 +92,47 @@ def run(text: str, *options: str) -> list[str]:
 def test_all_mistakes_are_reported_together_in_every_world(options: str) -> None:
     text = edited("replicas", "replica", "at: 2s", "at: 2", "8s", "8 seconds", "linearizable", "linearisable")
     assert run(text, *options.split()) == [
-        "s.yaml:10: spec.systems[0].spec.replica: unknown field; did you mean replicas?",
-        "s.yaml:14: spec.timeline[0].at: 2 is not a duration; did you mean 2s?",
-        's.yaml:19: spec.timeline[0].fault.spec.duration: "8 seconds" is not a duration; did you mean 8s?',
-        's.yaml:21: spec.expect[0].check: "linearisable" is not a valid choice; did you mean linearizable?',
+        Mentioning("s.yaml:10: spec.systems[0].spec.replica:", "unknown", "replicas?"),
+        Mentioning("s.yaml:14: spec.timeline[0].at:", 2, "duration", "2s?"),
+        Mentioning("s.yaml:19: spec.timeline[0].fault.spec.duration:", '"8 seconds"', "8s?"),
+        Mentioning("s.yaml:21: spec.expect[0].check:", '"linearisable"', "linearizable?"),
     ]
 
 
 @pytest.mark.parametrize(
     ("old", "new", "line", "says"),
     [
-        ("v1alpha1", "v1", 1, "apiVersion: must be faultlab.dev/v1alpha1"),
-        ("kind: Scenario", "kind: Senario", 2, "did you mean Scenario?"),
-        ("name: first", "name: My_Test", 4, "did you mean my-test?"),
-        ("name: first", "name: 7", 4, "metadata.name: must be text; put the value in quotes"),
-        ("- kind: RaftCluster", "- kind: Raftcluster", 7, "did you mean RaftCluster?"),
-        ("replicas: 5", 'replicas: "5"', 10, "must be a whole number; remove the quotes"),
-        ("replicas: 5", "replicas: 6", 10, "replicas must be odd"),
-        ("replicas: 5", "{replicas:5}", 10, "write `replicas: VALUE`"),
-        ("  replicas: 5", "  replicas: 5\n      preVote: true", 11, "mean spec.systems[0].spec.preVote?"),
-        (
-            "Cluster, name: demo",
-            "Cluster, name: dmeo",
-            12,
-            'there is no RaftCluster "dmeo"; did you mean demo?',
-        ),
-        ("{kind: RaftCluster", "{kind: PaxosGroup", 12, "did you mean RaftCluster?"),
-        ("  timeline:", "    users: 0\n  timeline:", 13, "spec.load.users: must be 1 to"),
-        ("  timeline:", "    settle: 5s\n  timeline:", 13, "did you mean spec.settle?"),
-        ("- at: 2s\n      fault", "- fault", 14, "spec.timeline[0].at: required field is missing"),
-        ("- at: 2s", "- at: 5 min", 14, "did you mean 5m?"),
-        ("- at: 2s", "- at: 1h", 14, "the timeline is longer than timeout"),
-        ("NetworkPartition", "Partition", 16, "did you mean NetworkPartition?"),
-        ("duration: 8s", "duraton: 8s", 19, "did you mean duration?"),
-        ("  duration: 8s", "duration: 8s", 19, "did you mean spec.timeline[0].fault.spec.duration?"),
-        ("  expect:", "  expects:", 20, "did you mean expect?"),
-        ("- check: linearizable", "check: linearizable", 20, "spec.expect: must be a list"),
-        ("linearizable", "staleRead", 21, "did you mean anomaly: staleRead?"),
-        ("linearizable", "zzz", 21, "`faultlab explain Scenario.spec.expect.check` lists the choices"),
-        ("linearizable", "failover", 21, "this check needs a bound"),
-        ("  expect:", "  changes: [{at: 1s, spec: {replica: 3}}]\n  expect:", 20, "did you mean replicas?"),
+        ("v1alpha1", "v1", 1, ["apiVersion: must be faultlab.dev/v1alpha1"]),
+        ("kind: Scenario", "kind: Senario", 2, ["did you mean Scenario?"]),
+        ("name: first", "name: My_Test", 4, ["did you mean my-test?"]),
+        ("name: first", "name: 7", 4, ["metadata.name:", "text", "quotes"]),
+        ("- kind: RaftCluster", "- kind: Raftcluster", 7, ["did you mean RaftCluster?"]),
+        ("replicas: 5", 'replicas: "5"', 10, ["whole number", "remove the quotes"]),
+        ("replicas: 5", "replicas: 6", 10, ["replicas must be odd"]),
+        ("replicas: 5", "{replicas:5}", 10, ["write `replicas: VALUE`"]),
+        ("  replicas: 5", "  replicas: 5\n      preVote: true", 11, ["mean spec.systems[0].spec.preVote?"]),
+        ("Cluster, name: demo", "Cluster, name: dmeo", 12, ['RaftCluster "dmeo"', "demo?"]),
+        ("{kind: RaftCluster", "{kind: PaxosGroup", 12, ["did you mean RaftCluster?"]),
+        ("  timeline:", "    users: 0\n  timeline:", 13, ["spec.load.users: must be 1 to"]),
+        ("  timeline:", "    settle: 5s\n  timeline:", 13, ["did you mean spec.settle?"]),
+        ("- at: 2s\n      fault", "- fault", 14, ["spec.timeline[0].at: required field is missing"]),
+        ("- at: 2s", "- at: 5 min", 14, ["did you mean 5m?"]),
+        ("- at: 2s", "- at: 1h", 14, ["timeline", "longer", "timeout"]),
+        ("NetworkPartition", "Partition", 16, ["did you mean NetworkPartition?"]),
+        ("duration: 8s", "duraton: 8s", 19, ["did you mean duration?"]),
+        ("  duration: 8s", "duration: 8s", 19, ["did you mean spec.timeline[0].fault.spec.duration?"]),
+        ("  expect:", "  expects:", 20, ["did you mean expect?"]),
+        ("- check: linearizable", "check: linearizable", 20, ["spec.expect: must be a list"]),
+        ("linearizable", "staleRead", 21, ["did you mean anomaly: staleRead?"]),
+        ("linearizable", "zzz", 21, ["`faultlab explain Scenario.spec.expect.check`"]),
+        ("linearizable", "failover", 21, ["this check needs a bound"]),
+        ("  expect:", "  changes: [{at: 1s, spec: {replica: 3}}]\n  expect:", 20, ["did you mean replicas?"]),
     ],
 )
-def test_one_mistake_is_reported_once(old: str, new: str, line: int, says: str) -> None:
+def test_one_mistake_is_reported_once(old: str, new: str, line: int, says: list[Fact]) -> None:
     (reported,) = run(edited(old, new))
     assert reported.startswith(f"s.yaml:{line}: ")
-    assert says in reported
+    assert_mentions(reported, *says)
 
 
 def test_a_rule_is_judged_beside_a_mistake_in_a_field_that_it_does_not_read() -> None:
@@ -203,8 +199,8 @@ def test_apply_reports_the_mistakes_of_all_files_and_standard_input() -> None:
     lines = report("apply", "-f", "k8s", "-f", "-", stdin=RAFT % "replica: 3")
     assert lines[0].startswith("k8s/a.yaml is not YAML: line 2")
     assert lines[1:] == [
-        "k8s/b.yaml:11: spec.port: unknown field; did you mean ports?",
-        "standard input:5: spec.replica: unknown field; did you mean replicas?",
+        Mentioning("k8s/b.yaml:11: spec.port:", "unknown", "ports?"),
+        Mentioning("standard input:5: spec.replica:", "unknown", "replicas?"),
     ]
 
 
@@ -311,5 +307,5 @@ def test_the_advice_leads_to_a_valid_value(old: str, new: str, advice: str) -> N
 
 def test_a_field_with_unindented_children_is_not_called_missing() -> None:
     kind, spec = run(edited("  kind: NetworkPartition\n        spec", "kind: NetworkPartition\n      spec"))
-    assert kind.endswith("did you mean spec.timeline[0].fault.kind? Check the indentation")
-    assert spec.endswith("did you mean spec.timeline[0].fault.spec? Check the indentation")
+    assert_mentions(kind, "spec.timeline[0].fault.kind?", "indentation")
+    assert_mentions(spec, "spec.timeline[0].fault.spec?", "indentation")

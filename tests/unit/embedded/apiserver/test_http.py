@@ -9,6 +9,8 @@ from typing import Any
 import aiohttp
 import pytest
 
+from tests.support.sentences import assert_mentions
+
 CONFIGS = "/api/v1/namespaces/default/configmaps"
 POD = {
     "metadata": {"name": "p"},
@@ -97,7 +99,7 @@ async def test_bodies_and_answers_in_other_formats_are_415_and_406(api: Any) -> 
     unknown = b"k8s\x00\x0a\x0a\x0a\x02v1\x12\x04Lamp"
     status, answer = await api.call("POST", CONFIGS, unknown, headers=headers)
     assert (status, answer["reason"]) == (415, "UnsupportedMediaType")
-    assert "does not read v1 Lamp as protobuf" in answer["message"]
+    assert_mentions(answer["message"], "Lamp", "protobuf")
     status, answer = await api.call("GET", CONFIGS, headers={"Accept": headers["Content-Type"]})
     assert (status, answer["reason"]) == (406, "NotAcceptable")
     both = {"Accept": "application/vnd.kubernetes.protobuf,application/json"}

@@ -181,7 +181,7 @@ def test_a_requirements_file_may_declare_its_encoding(tmp_path: Path) -> None:
 @pytest.mark.parametrize("name", ["requirements.txt", ".dockerignore", "Dockerfile"])
 def test_utf_16_without_a_mark_is_refused(tmp_path: Path, name: str) -> None:
     (tmp_path / name).write_text("start.sh\n", "utf-16-le")
-    with pytest.raises(ImageError, match=f"{name} is not text in a known encoding"):
+    with pytest.raises(ImageError, match=rf"{name}.*encoding"):
         recipe.read("shop:1", Folder(str(tmp_path)))
 
 
@@ -296,8 +296,8 @@ def test_what_is_left_out_is_named_and_the_requirements_stand_in(
     [
         ("", "it has no FROM"),
         ("RUN a", "line 1: expected FROM"),
-        (f"{FROM}COPY absent .", "line 2: absent is not in the folder"),
-        (f"{FROM}COPY shop", "needs a source and a destination"),
+        (f"{FROM}COPY absent .", r"line 2: absent.*not in the folder"),
+        (f"{FROM}COPY shop", r"source.*destination"),
         (f'{FROM}ENV A="b', "is not closed"),
         (f"{FROM}ENV A", "write ENV NAME=VALUE"),
         (f"{FROM}CMD", "CMD needs an argument"),

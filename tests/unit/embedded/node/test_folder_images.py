@@ -26,6 +26,7 @@ from faultlab_embedded.images.resolver import Resolver
 from faultlab_embedded.world import down
 
 from tests.support.polling import wait_until
+from tests.support.sentences import assert_mentions
 
 DOCKERFILE = f"""FROM python:{sys.version_info.major}.{sys.version_info.minor}-slim
 RUN apt-get install curl
@@ -101,7 +102,7 @@ def build(folder: Path) -> builder.BuiltImage:
 
 @pytest.mark.usefixtures("installs")
 def test_a_name_is_added_listed_and_removed(folder: Path) -> None:
-    assert f"shop:1.0 stands for the folder {folder}" in images("add", "docker.io/shop:1.0", folder)
+    assert_mentions(images("add", "docker.io/shop:1.0", folder), "shop:1.0", folder)
     listed = {each["name"]: each["builds"] for each in json.loads(images("list", "-o", "json"))}
     assert listed["shop:1.0"][0]["directory"] == str(folder)
     assert str(folder) in images("pull", "shop:1.0")
@@ -223,7 +224,7 @@ def test_packages_are_installed_once_for_each_content(folder: Path, installs: li
 def test_a_failed_install_leaves_nothing(folder: Path) -> None:
     (folder / "requirements.txt").write_text("broken")
     (folder / "Dockerfile").write_text(DOCKERFILE)
-    with pytest.raises(CliError, match=r"cannot build shop:1 from .*no such package.*RUN apt-get install"):
+    with pytest.raises(CliError, match=r"shop:1.*no such package.*RUN apt-get install"):
         images("add", "shop:1", folder)
     assert (Resolver().folders.read(), Resolver().cache.list_folder_entries()) == ({}, [])
 

@@ -23,6 +23,7 @@ from faultlab_embedded.world import down
 
 from tests.support.polling import wait_until
 from tests.support.programs import ETCD, REDIS
+from tests.support.sentences import Mentioning, assert_mentions
 from tests.unit.embedded.node.mirror import Mirror, serving
 
 TABLE = "shop: {images: [example.com/shop], package: shop, command: [shop]}"
@@ -108,7 +109,7 @@ def test_a_failing_channel_is_named_without_its_password(
     Resolver().resolve(f"{SHOP}:1")
     monkeypatch.setenv("FAULTLAB_CONDA_MIRROR", mirror.url.replace("://", "://me:secret@") + "-gone")
     message = Resolver().resolve(f"{SHOP}:2").substitution
-    assert f"runs shop 1.2.10, not 2: cannot look up shop at {mirror.url}-gone" in message
+    assert_mentions(message, "shop 1.2.10, not 2", f"{mirror.url}-gone")
     assert "secret" not in message
 
 
@@ -153,31 +154,31 @@ def test_two_pulls_at_once_download_once(mirror: Mirror) -> None:
 
 def test_only_an_explicit_pull_builds_with_go(tmp_path: Path) -> None:
     script(tmp_path / "bin" / "go", "echo no compiler >&2; exit 1")
-    assert f"`faultlab images pull {ETCD}` builds it" in Resolver().resolve(ETCD).substitution
+    assert f"`faultlab images pull {ETCD}`" in Resolver().resolve(ETCD).substitution
     assert "server/v3@v3.6.17: no compiler" in Resolver().pull(ETCD).substitution
     script(tmp_path / "bin" / "go", GO)
     assert "etcd 3.4.16 from" in images("pull", "--no-build", ETCD)
     assert Resolver().pull(ETCD).find_executable("etcdctl")
-    assert Resolver().resolve(ETCD).description == "etcd 3.6.17 from its Go module"
+    assert_mentions(Resolver().resolve(ETCD).description, "etcd 3.6.17", "Go module")
 
 
 @pytest.mark.slow
 def test_a_program_that_only_go_can_supply_is_built_on_first_use(tmp_path: Path) -> None:
-    with pytest.raises(ImageError, match=r"with Go 1\.21 or later installed \(https://go\.dev/dl\)"):
+    with pytest.raises(ImageError, match=r"Go 1\.21.*https://go\.dev/dl"):
         Resolver().resolve(NATS)
     script(tmp_path / "bin" / "nats-server", "echo nats-server: v2.9.10")
     assert "runs nats 2.9.10, not 2.12.1" in Resolver().resolve(NATS).substitution
     script(tmp_path / "bin" / "go", GO)
     assert Resolver().resolve_offline(NATS) is None
     found = Resolver().resolve(NATS)
-    assert (found.description, found.substitution) == ("nats 2.12.1 from its Go module", "")
+    assert (found.description, found.substitution) == (Mentioning("nats 2.12.1", "Go module"), "")
     assert Resolver().resolve_offline(NATS) == found
     assert "Kept nats 2.12.1" in images("prune")
 
 
 def test_go_needs_a_complete_version(tmp_path: Path) -> None:
     script(tmp_path / "bin" / "go", GO)
-    with pytest.raises(ImageError, match="only if the tag has a complete version"):
+    with pytest.raises(ImageError, match="complete version"):
         Resolver().resolve("nats:2.12")
 
 

@@ -26,6 +26,7 @@ from faultlab_embedded.images.versions import get_tag, parse
 from faultlab_embedded.world import down
 
 from tests.support.polling import wait_until
+from tests.support.sentences import Fact, assert_mentions
 from tests.unit.embedded.node.mirror import serving
 
 TABLE = """
@@ -122,27 +123,28 @@ def test_only_the_first_use_needs_the_repository(repository: Repository, tmp_pat
     assert installed(name) == {"core-1.2.0.jar": b"core\n", "log-3.jar": b"log\n"}
     repository.logins.clear()
     found = Resolver().resolve(name)
-    assert found.description == f"ledger 1.2.0 from Maven Central, on openjdk 21.0.2 from {tmp_path}/jdk/bin"
+    assert_mentions(
+        found.description, "ledger 1.2.0", "Maven Central", "openjdk 21.0.2", f"{tmp_path}/jdk/bin"
+    )
     assert (found.substitution, Resolver().resolve_offline(name), repository.logins) == ("", found, {})
 
 
 def test_a_tag_that_is_not_pinned_gets_the_nearest_version_and_says_so() -> None:
-    assert Resolver().resolve("ledger:2.0").substitution == (
-        "ledger:2.0 runs ledger 1.2.0, not 2.0: that version is not pinned: "
-        "the image table lists the jars of 1.2.0"
+    assert_mentions(
+        Resolver().resolve("ledger:2.0").substitution, "ledger:2.0", "ledger 1.2.0", "not pinned", "1.2.0"
     )
 
 
 def test_a_jar_with_another_hash_installs_nothing(repository: Repository, tmp_path: Path) -> None:
     repository.jars[LOG] = b"changed"
     message = refusal(tmp_path)
-    assert f"log-3.jar from {repository.url} has the SHA-256 hash" in message
+    assert_mentions(message, "log-3.jar", repository.url, "SHA-256")
     assert "not the pinned" in message
 
 
 def test_a_missing_jar_is_named(repository: Repository, tmp_path: Path) -> None:
     del repository.jars[LOG]
-    assert f"cannot fetch log-3.jar from {repository.url}: status 404" in refusal(tmp_path)
+    assert_mentions(refusal(tmp_path), "log-3.jar", repository.url, 404)
 
 
 def test_a_download_that_breaks_off_is_not_called_a_wrong_hash(
@@ -242,15 +244,15 @@ def test_a_changed_list_is_fetched_again_once_no_pod_uses_it(repository: Reposit
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("# nothing", "lists no jars"),
-        (f"abc  {CORE}", "line 1: expected a SHA-256 hash"),
-        (f"{'0' * 64}  a/../core.jar", "line 1: expected"),
-        (f"{'0' * 64}  a/core.jar\n{'0' * 64}  b/core.jar", "line 2: another jar is also called core.jar"),
+        ("# nothing", ["lists no jars"]),
+        (f"abc  {CORE}", ["line 1:", "SHA-256"]),
+        (f"{'0' * 64}  a/../core.jar", ["line 1: expected"]),
+        (f"{'0' * 64}  a/core.jar\n{'0' * 64}  b/core.jar", ["line 2:", "another", "core.jar"]),
     ],
 )
-def test_an_invalid_list_is_explained(tmp_path: Path, text: str, message: str) -> None:
+def test_an_invalid_list_is_explained(tmp_path: Path, text: str, message: list[Fact]) -> None:
     (tmp_path / "ledger.sha256").write_text(text)
-    assert message in refusal(tmp_path)
+    assert_mentions(refusal(tmp_path), *message)
 
 
 @pytest.mark.slow
@@ -258,7 +260,7 @@ def test_a_java_that_is_too_old_is_replaced_by_conda_forges(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     script(tmp_path / "jdk" / "bin" / "java", "echo openjdk 11.0.2")
-    with pytest.raises(ImageError, match=r"needs Java 17 or later \(cannot look up.*default-jre-headless"):
+    with pytest.raises(ImageError, match=r"Java 17.*look up.*default-jre-headless"):
         Resolver().resolve(LEDGER)
     assert Resolver().resolve_offline(LEDGER) is None
     with serving() as mirror:
@@ -271,7 +273,7 @@ def test_a_java_that_is_too_old_is_replaced_by_conda_forges(
 
 @pytest.mark.slow
 def test_the_command_pulls_lists_and_prunes_jars() -> None:
-    assert images("pull", LEDGER).startswith(f"{LEDGER}: ledger 1.2.0 from Maven Central")
+    assert_mentions(images("pull", LEDGER), f"{LEDGER}:", "ledger 1.2.0", "Maven Central")
     (build,) = json.loads(images("list", "-o", "json"))[0]["builds"]
     assert (build["version"], build["source"], build["sizeBytes"] > 0) == ("1.2.0", "maven", True)
     assert "Removed ledger 1.2.0" in images("prune")

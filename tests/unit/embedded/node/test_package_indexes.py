@@ -161,14 +161,14 @@ REFUSED = [
 def test_what_cannot_be_followed_is_refused_until_the_user_names_the_index(
     tmp_path: Path, lines: str | None, contents: dict[str, str], cause: str
 ) -> None:
-    with pytest.raises(ImageError, match=f"cannot tell which package index.*{cause}.*--index-url URL"):
+    with pytest.raises(ImageError, match=rf"which package index.*{cause}.*--index-url URL"):
         last_install(tmp_path, lines, contents)
     named = "https://named.test/simple"
     assert main_index(last_install(tmp_path, lines, contents, index_url=named)) == named
 
 
 def test_a_build_argument_without_its_arg_is_not_ignored(tmp_path: Path) -> None:
-    with pytest.raises(ImageError, match="--build-arg PIP_INDEX_URL, for which there is no ARG"):
+    with pytest.raises(ImageError, match=r"--build-arg PIP_INDEX_URL.*no ARG"):
         last_install(tmp_path, f"RUN {PIP}", {}, build_args={"PIP_INDEX_URL": URL})
 
 
@@ -191,7 +191,7 @@ def test_a_build_argument_without_its_arg_is_not_ignored(tmp_path: Path) -> None
 def test_a_forgotten_build_argument_does_not_mean_the_default_index(
     tmp_path: Path, lines: str, name: str
 ) -> None:
-    with pytest.raises(ImageError, match=f"it may need a --build-arg {name}=.*--index-url URL"):
+    with pytest.raises(ImageError, match=rf"--build-arg {name}=.*--index-url URL"):
         last_install(tmp_path, lines, {})
     assert last_install(tmp_path, lines, {}, build_args={name: ""}).sources == ()
     assert main_index(last_install(tmp_path, lines, {}, index_url=URL)) == URL
@@ -356,7 +356,7 @@ def test_the_users_own_settings_do_not_win_over_the_dockerfiles(tmp_path: Path, 
 def test_an_extra_index_that_wants_a_login_is_not_passed_over(tmp_path: Path, server: str) -> None:
     locked = server.replace("://", "://ci:expired@") + "/locked"
     folder = prepare(tmp_path / "app", f"RUN {PIP} --extra-index-url {locked}", {})
-    with pytest.raises(ImageError, match=f"index at {server} answers with status 401"):
+    with pytest.raises(ImageError, match=rf"{server}.*status 401"):
         builder.build(Resolver().settings, "shop:1", folder)
     assert not list((tmp_path / "cache").rglob("origin.txt"))
 

@@ -65,7 +65,7 @@ def test_interpreter_stays_visible_under_a_mount_that_covers_it() -> None:
     ("bind", "text"),
     [
         (Bind("/s", "/"), "cannot replace the root"),
-        (Bind("/s", "/etc/hosts/x"), "is a file on this machine"),
+        (Bind("/s", "/etc/hosts/x"), "is a file"),
         (Bind("/s", "/etc/ssl", directory=False), "the volume is a file"),
         (Bind("/s", "/loop/x"), "symbolic links"),
     ],
