@@ -106,8 +106,9 @@ class LocustProxy:
                 allow_redirects=False,
             )
         except (aiohttp.ClientError, TimeoutError, OSError, ValueError) as error:
+            reason = str(error) or type(error).__name__
             raise web.HTTPBadGateway(
-                text=f"load pod {name} does not answer ({error or type(error).__name__}); it may be gone\n"
+                text=f"load pod {name} does not answer ({reason}); it may be gone\n"
             ) from error
         async with upstream:
             return await _stream(request, upstream, rest)

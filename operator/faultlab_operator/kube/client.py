@@ -335,7 +335,7 @@ class KubeClient:
             raise Unavailable(
                 0,
                 "NoAnswer",
-                f"{method} {path}: no answer from the API server: {error or type(error).__name__}",
+                f"{method} {path}: no answer from the API server: {str(error) or type(error).__name__}",
             ) from error
         if not 200 <= response.status < 300:
             raise _to_kube_error(method, path, response)

@@ -54,7 +54,7 @@ class LeaderLock:
             except Conflict:
                 continue  # another candidate was faster: read the record
             except (KubeError, TimeoutError) as error:
-                self._log_once(f"the leader lock cannot be acquired yet: {error or 'no answer in time'}")
+                self._log_once(f"the leader lock cannot be acquired yet: {str(error) or 'no answer in time'}")
                 await asyncio.sleep(POLL_S)
         log.info("leading as %s", self._election.identity)
 
@@ -114,7 +114,7 @@ class LeaderLock:
             with suppress(KubeError, TimeoutError):
                 await self._read()
         except (KubeError, TimeoutError) as error:
-            log.info("the leader lock was not renewed: %s; retrying", error or "no answer in time")
+            log.info("the leader lock was not renewed: %s; retrying", str(error) or "no answer in time")
         return False
 
     async def _read(self) -> None:

@@ -116,7 +116,7 @@ class MemberFollower:
             async with asyncio.timeout(POLL_TIMEOUT_S):
                 return await self.fetch_status(self.name, self.address)
         except (OSError, TimeoutError) as error:
-            raise MemberUnreachable(f"{self.name}: {error or type(error).__name__}") from error
+            raise MemberUnreachable(f"{self.name}: {str(error) or type(error).__name__}") from error
         except MemberUnreachable:
             raise
         except Exception as error:  # a bug in one system's poll must not stop the follower
@@ -134,7 +134,7 @@ class MemberFollower:
                     raise MemberUnreachable(f"{self.name}: /status answered {response.status}")
                 return self._decode(body)
         except (aiohttp.ClientError, OSError, TimeoutError, msgspec.DecodeError) as error:
-            raise MemberUnreachable(f"{self.name}: /status: {error or type(error).__name__}") from error
+            raise MemberUnreachable(f"{self.name}: /status: {str(error) or type(error).__name__}") from error
 
     async def refresh(self) -> bool:
         """Polls the status now, updates `view`, and returns whether the member answered."""

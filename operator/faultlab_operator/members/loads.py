@@ -68,7 +68,7 @@ class _LoadPoller:
                 self.reachable = True
             except (aiohttp.ClientError, OSError, TimeoutError, msgspec.DecodeError) as error:
                 self.reachable = False
-                log.debug("load %s: %s", self.name, error or type(error).__name__)
+                log.debug("load %s: %s", self.name, str(error) or type(error).__name__)
             self._on_status()
             try:
                 async with asyncio.timeout(self._choose_poll_interval_s()):
@@ -205,7 +205,9 @@ class LoadsHub:
                     detail = (await response.text()).strip()
                     raise MemberUnreachable(f"load {name} answered {response.status} to {endpoint}: {detail}")
         except (aiohttp.ClientError, OSError, TimeoutError) as error:
-            raise MemberUnreachable(f"load {name}: {endpoint}: {error or type(error).__name__}") from error
+            raise MemberUnreachable(
+                f"load {name}: {endpoint}: {str(error) or type(error).__name__}"
+            ) from error
         if poll_after:
             load.poll_requested.set()
 
@@ -242,7 +244,7 @@ class LoadsHub:
             with _translate_disk_errors():
                 partial.replace(path)
         except (aiohttp.ClientError, OSError, TimeoutError) as error:
-            raise MemberUnreachable(f"load {name}: history: {error or type(error).__name__}") from error
+            raise MemberUnreachable(f"load {name}: history: {str(error) or type(error).__name__}") from error
         finally:
             with contextlib.suppress(OSError):
                 partial.unlink(missing_ok=True)
@@ -270,7 +272,7 @@ class LoadsHub:
                     if len(body) > max_bytes:
                         raise MemberUnreachable(f"load {name}: {path} is longer than {max_bytes} bytes")
         except (aiohttp.ClientError, OSError, TimeoutError) as error:
-            raise MemberUnreachable(f"load {name}: {path}: {error or type(error).__name__}") from error
+            raise MemberUnreachable(f"load {name}: {path}: {str(error) or type(error).__name__}") from error
         return bytes(body)
 
     def _require_load(self, namespace: str, name: str) -> _LoadPoller:

@@ -38,7 +38,7 @@ async def stream_member_events(
             async for data in _iter_data_lines(response.content):
                 yield with_earlier_facts(add_missing_message(_decode(data)))
     except (aiohttp.ClientError, OSError, TimeoutError, msgspec.DecodeError, ValueError) as error:
-        raise MemberUnreachable(f"{url}: {error or type(error).__name__}") from error
+        raise MemberUnreachable(f"{url}: {str(error) or type(error).__name__}") from error
 
 
 async def _iter_data_lines(content: aiohttp.StreamReader) -> AsyncIterator[bytes]:

@@ -127,7 +127,7 @@ class ScenarioReconciler:
                 async with asyncio.timeout(ACTION_TIMEOUT_S):
                     await environment.perform(action)
             except (OperatorError, TimeoutError, OSError) as error:
-                problems.append(f"{type(action).__name__}: {error or type(error).__name__}")
+                problems.append(f"{type(action).__name__}: {str(error) or type(error).__name__}")
                 log.warning("%s", problems[-1])
         return "; ".join(problems)
 

@@ -248,7 +248,7 @@ class RaftLock(Locker):
             self._members.append(self._members.pop(0))
             is_refusal = isinstance(error, ResponseError) and not str(error).startswith("UNKNOWN")
             raise Unsure(
-                f"{'refused' if is_refusal else 'no answer'}: {error or type(error).__name__}"
+                f"{'refused' if is_refusal else 'no answer'}: {str(error) or type(error).__name__}"
             ) from error
         finally:
             if connection is not None:

@@ -171,7 +171,7 @@ class Proxy:
             )
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             raise ServiceUnavailable(
-                f"error trying to reach service: {error or type(error).__name__}"
+                f"error trying to reach service: {str(error) or type(error).__name__}"
             ) from error
         async with upstream:
             return await _stream(request, upstream)

@@ -70,7 +70,7 @@ async def send_key_request(
     except ConnectionRefusedError:
         reply = Answer(error="connection refused; nothing was sent")
     except (OSError, NoReply, aiohttp.ClientError) as error:
-        reply = Answer(error=f"no answer ({error or type(error).__name__}): {write_note}")
+        reply = Answer(error=f"no answer ({str(error) or type(error).__name__}): {write_note}")
     took_ms = round((time.monotonic() - began) * 1000, 1)
     return msgspec.structs.replace(reply, member=reply.member or member.member, took_ms=took_ms)
 

@@ -75,7 +75,7 @@ async def _post(http: aiohttp.ClientSession, url: str, token: str, body: bytes, 
                 raise _to_refusal_error(url, response.status, reply)
             return reply
     except (aiohttp.ClientError, OSError, TimeoutError) as error:
-        raise MemberUnreachable(f"{url}: {error or type(error).__name__}") from error
+        raise MemberUnreachable(f"{url}: {str(error) or type(error).__name__}") from error
 
 
 def _to_refusal_error(url: str, status: int, body: bytes) -> MemberRefused:

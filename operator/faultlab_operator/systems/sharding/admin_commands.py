@@ -37,7 +37,7 @@ async def send_settings(
                 raise MemberRefused(f"{url}: {detail or response.status}", response.status, None)
             reply = _decode(body)
     except (aiohttp.ClientError, OSError, TimeoutError, msgspec.DecodeError) as error:
-        raise MemberUnreachable(f"{url}: {error or type(error).__name__}") from error
+        raise MemberUnreachable(f"{url}: {str(error) or type(error).__name__}") from error
     if response.status == 409:
         raise MemberRefused(f"{url}: another node leads", response.status, reply.leader)
     return reply

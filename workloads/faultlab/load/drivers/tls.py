@@ -44,7 +44,7 @@ def start_tls(wire: Wire, tls: TlsSettings, host: str, address: str, deadline: f
         ) from error
     except OSError as error:
         wire.close()
-        raise Unanswered(f"{address} does not answer in TLS ({error or 'timed out'})") from error
+        raise Unanswered(f"{address} does not answer in TLS ({str(error) or 'timed out'})") from error
 
 
 @lru_cache(maxsize=4)

@@ -142,7 +142,7 @@ class Guard(ProtocolRole[NoState]):
         try:
             answer = self._run_command(message.command, [arg.decode() for arg in message.args])
         except (ValueError, KeyError) as error:
-            answer = f"-ERR {message.command}: {error or type(error).__name__}"
+            answer = f"-ERR {message.command}: {str(error) or type(error).__name__}"
         self.send(message.sender, Answer, answer)
 
     def tick(self) -> None:
