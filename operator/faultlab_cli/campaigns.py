@@ -18,6 +18,7 @@ from faultlab.sim.case import CASE_FILE, DIAGRAM_FILE, TRACE_FILE, Case, read_ca
 from faultlab.sim.hosted.run import HostedCase
 from faultlab.sim.outcome import SimulationOutcome
 from faultlab.sim.spec import SimulationSpec
+from faultlab.text import format_count
 from faultlab_cli.errors import CliError
 from faultlab_cli.terminal.documents import Output, print_document
 from faultlab_kube.errors import InputError
@@ -234,7 +235,7 @@ def _print_summary(console: Console, campaign: Campaign, tally: CampaignTally, e
     for line in missed:
         console.print(Text.assemble(("  never reached  ", "yellow"), line), soft_wrap=True)
     if campaign.all_marks and missed:
-        subject = "1 situation was" if len(missed) == 1 else f"{len(missed)} situations were"
+        subject = format_count(len(missed), "situation was", "situations were")
         console.print(f"{subject} never reached.", style="red")
     else:
         console.print("Every invariant held.", style="green")

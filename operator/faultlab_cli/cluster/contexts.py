@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from faultlab.text import join_names
 from faultlab_cli.errors import CliError
 from faultlab_cli.options import RunWorld, World
 
@@ -26,7 +27,7 @@ def choose_world(world: World | None, kubeconfig: Path | None, context: str | No
     options = [f"--{name}" for name, value in (("kubeconfig", kubeconfig), ("context", context)) if value]
     if world is World.embedded and options:
         raise CliError(
-            f"--world embedded and {' and '.join(options)} mean different clusters: leave one of them out"
+            f"--world embedded and {join_names(options)} mean different clusters: leave one of them out"
         )
     return world or (World.kubernetes if options else World.embedded)
 
@@ -44,7 +45,7 @@ def is_simulation(
         return False
     options = [f"--{name}" for name, value in (("kubeconfig", kubeconfig), ("context", context)) if value]
     if options:
-        raise CliError(f"--world simulation has no cluster: leave {' and '.join(options)} out")
+        raise CliError(f"--world simulation has no cluster: leave {join_names(options)} out")
     return True
 
 

@@ -14,7 +14,7 @@ from rich.padding import Padding
 from rich.text import Text
 
 from faultlab.contract.run import TableRecord, Verdict
-from faultlab.maelstrom.formatting import excerpt, format_count, format_list, format_seconds
+from faultlab.maelstrom.formatting import excerpt, format_list, format_seconds
 from faultlab.maelstrom.judge.scene import Scene, build_scene
 from faultlab.maelstrom.judge.verdict import Judgement, judge
 from faultlab.maelstrom.options import Options
@@ -23,6 +23,7 @@ from faultlab.maelstrom.router.journal import ARRIVED, Message
 from faultlab.maelstrom.router.nemesis import Fault, plan_faults
 from faultlab.maelstrom.run import Run
 from faultlab.maelstrom.shrinking import shrink_faults
+from faultlab.text import format_count
 from faultlab_cli.errors import CliError
 from faultlab_cli.maelstrom.arguments import Job
 from faultlab_cli.maelstrom.document import build_verdict

@@ -9,12 +9,13 @@ from faultlab import __version__
 from faultlab.contract.run import CheckRecord, FaultRecord, OperationCounts, VerdictDocument
 from faultlab.contract.summary import Figure, Summary, Tone
 from faultlab.maelstrom.findings import Finding
-from faultlab.maelstrom.formatting import format_count, format_list, format_seconds
+from faultlab.maelstrom.formatting import format_list, format_seconds
 from faultlab.maelstrom.judge.general import PROTOCOL
 from faultlab.maelstrom.judge.scene import Scene
 from faultlab.maelstrom.judge.verdict import Judgement
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.network import Injection, Traffic
+from faultlab.text import format_count
 from faultlab_cli.maelstrom.arguments import Job, options_as_settings
 from faultlab_cli.maelstrom.tables import Tables
 

@@ -8,6 +8,7 @@ from functools import cache, cached_property
 from pathlib import Path
 from typing import Any, Final
 
+from faultlab.text import pluralize
 from faultlab_kube.crds import crd_folder
 
 Schema = dict[str, Any]
@@ -228,7 +229,7 @@ def describe_bounds(schema: Schema) -> Iterator[str]:
     """Yields phrases such as `1 to 16 items`."""
     for lower, upper, unit in _BOUNDS:
         minimum, maximum = schema.get(lower), schema.get(upper)
-        units = unit + "s" if unit and (minimum if maximum is None else maximum) != 1 else unit
+        units = pluralize((minimum if maximum is None else maximum) or 0, unit) if unit else ""
         if minimum is not None and maximum is not None:
             span = (
                 to_flow_yaml(maximum)

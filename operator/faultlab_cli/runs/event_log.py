@@ -17,7 +17,7 @@ from faultlab.contract.facts import facts_of
 from faultlab.contract.facts.common import FaultEffect, LoadAdjustment
 from faultlab.contract.run import RunEvent
 from faultlab.contract.wording import add_missing_weight
-from faultlab.text import join_names
+from faultlab.text import join_names, pluralize
 from faultlab_cli.runs.live import ALARM_STYLE, EVENT_STYLES
 from faultlab_cli.terminal.escaping import single_line
 from faultlab_cli.terminal.reorder_buffer import ReorderBuffer
@@ -190,4 +190,4 @@ def _format_members(members: Sequence[str]) -> str:
 
 def _format_members_with_verb(members: Sequence[str]) -> str:
     """Returns the members followed by `is` or `are`."""
-    return f"{_format_members(members)} {'is' if len(members) == 1 else 'are'}"
+    return f"{_format_members(members)} {pluralize(len(members), 'is', 'are')}"

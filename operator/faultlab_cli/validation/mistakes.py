@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Final
 
+from faultlab.text import format_count
 from faultlab_cli.errors import CliError
 from faultlab_cli.terminal.escaping import single_line
 
@@ -75,5 +76,5 @@ def raise_for_mistakes(diagnostics: Sequence[Diagnostic], consequence: str) -> N
     if count > MAX_MISTAKES:
         heading = f"found more than {MAX_MISTAKES} mistakes, so {consequence}. The first {MAX_MISTAKES}:"
     else:
-        heading = f"found {count} mistake{'s' if count > 1 else ''}, so {consequence}:"
+        heading = f"found {format_count(count, 'mistake')}, so {consequence}:"
     raise CliError("\n".join([heading, *map(str, diagnostics[:MAX_MISTAKES])]))

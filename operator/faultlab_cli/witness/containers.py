@@ -6,6 +6,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
+from faultlab.text import join_names
 from faultlab_chaos.contract import traffic
 from faultlab_chaos.contract.observation import Aspect, Observation, Observe
 from faultlab_cli.cluster.kube import Document
@@ -248,7 +249,7 @@ def _describe_stress_claim(spec: Spec) -> str:
         f"a load of {cpu.workers * cpu.load} % of a core" if cpu else "",
         _describe_memory_claim(memory.size) if memory else "",
     )
-    return " and ".join(filter(None, parts)) or "stress"
+    return join_names(filter(None, parts)) or "stress"
 
 
 def _describe_memory_claim(size: str) -> str:

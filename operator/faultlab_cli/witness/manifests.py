@@ -9,6 +9,7 @@ from typing import Annotated, Any, Final, Literal, TypeAlias
 
 import msgspec
 
+from faultlab.text import join_names
 from faultlab_cli.errors import CliError
 from faultlab_cli.manifest_files import Document
 from faultlab_cli.witness.claims import (
@@ -208,7 +209,7 @@ class Spec(Selection, frozen=True):
             if effective != written:
                 causes = [f"correlation: {correlation}"] if parse_share(correlation) else []
                 causes += [f"gap: {gap}"] if gap > 1 else []
-                adjusted[name] = AdjustedShare(field, " and ".join(causes), written, effective)
+                adjusted[name] = AdjustedShare(field, join_names(causes), written, effective)
         return adjusted
 
     def link_claim(self) -> LinkClaim:

@@ -6,7 +6,7 @@ from itertools import chain, islice
 
 from faultlab.checker.causes import describe_likely_cause
 from faultlab.checker.errors import UnknownModelError
-from faultlab.checker.explain import explain, format_operation_count
+from faultlab.checker.explain import explain
 from faultlab.checker.models.append import AppendModel
 from faultlab.checker.models.base import Model, MutexModel, RegisterModel
 from faultlab.checker.models.fenced import FencedMutexModel
@@ -27,6 +27,7 @@ from faultlab.history.buckets import GroupedBuckets
 from faultlab.history.events import Event
 from faultlab.history.operations import Operation, pair_events, stream_operations
 from faultlab.history.table import StoredHistory
+from faultlab.text import format_count
 
 MODELS: dict[str, Model] = {
     model.name: model
@@ -125,7 +126,7 @@ def check(
 
 
 def _describe_valid(count: int, keys: int) -> str:
-    return f"{format_operation_count(count)} on {keys:,} key{'s' * (keys != 1)} have an order"
+    return f"{format_count(count, 'operation')} on {format_count(keys, 'key')} have an order"
 
 
 def _buffer_if_short(events: Iterable[Event]) -> Iterable[Event]:

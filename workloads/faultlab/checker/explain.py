@@ -7,6 +7,7 @@ from faultlab.checker.models.base import Model
 from faultlab.checker.order import find_process_links
 from faultlab.checker.values import format_json
 from faultlab.history.operations import Operation
+from faultlab.text import format_count, pluralize
 
 _MAX_OPERATIONS = 60
 _MAX_LOCK_OPERATIONS = 1_000
@@ -96,18 +97,12 @@ def format_operation(operation: Operation) -> str:
 _WITHOUT_RESULT = ("write", "put", "append", "delete", "acquire", "release")
 
 
-def format_operation_count(count: int) -> str:
-    """Formats a count as `1 operation` or `2 operations`."""
-    return f"{count:,} operation{'s' * (count != 1)}"
-
-
 def explain(
     model: Model, name: str, window: Sequence[Operation], *, from_start: bool
 ) -> tuple[str, PartialOrder | None]:
     """Returns one sentence on why the window has no order, and the partial order described, if any."""
-    headline = (
-        f"{format_operation_count(len(window))} on {name} {'has' if len(window) == 1 else 'have'} no order"
-    )
+    verb = pluralize(len(window), "has", "have")
+    headline = f"{format_count(len(window), 'operation')} on {name} {verb} no order"
     if not from_start:
         return f"{headline}, whatever the state before them was", None
     attempt = find_longest_order(model, window)

@@ -1,9 +1,11 @@
-"""Formats times, counts and users' values for use in a sentence."""
+"""Formats times, lists and users' values for use in a sentence."""
 
 from collections.abc import Sequence
 from typing import Any, Final
 
 import msgspec
+
+from faultlab.text import join_names
 
 SECOND: Final = 1_000_000_000
 """One second in nanoseconds, the unit of every time in this package."""
@@ -19,17 +21,9 @@ def format_times(count: int) -> str:
     return {1: "once", 2: "twice"}.get(count, f"{count:,} times")
 
 
-def format_count(count: int, noun: str) -> str:
-    """Formats a count with its noun, in the plural unless the count is 1."""
-    return f"{count:,} {noun}{'s' * (count != 1)}"
-
-
 def format_list(names: Sequence[object]) -> str:
     """Joins names like `n1, n2 and n3`. A long list is cut to its first few and the number of the rest."""
-    texts = [str(name) for name in names[:_MAX_LISTED]]
-    if len(names) > _MAX_LISTED:
-        texts.append(f"{len(names) - _MAX_LISTED:,} more")
-    return " and ".join(filter(None, [", ".join(texts[:-1]), *texts[-1:]]))
+    return join_names(names, limit=_MAX_LISTED)
 
 
 def excerpt(text: bytes, limit: int = 120) -> str:

@@ -27,6 +27,7 @@ from faultlab.history import limits
 from faultlab.history.events import Event, HistoryError
 from faultlab.history.keyed import extract_keys
 from faultlab.history.operations import NEMESIS, READS, Operation, pair_events
+from faultlab.text import format_count
 
 SETTLE_S: Final = 1.0
 """How long members get to converge by default."""
@@ -177,7 +178,7 @@ def check_consistency(
 
 
 def _describe_no_violation(reads: int) -> str:
-    return f"no violation in {reads:,} read{'s' * (reads != 1)}"
+    return f"no violation in {format_count(reads, 'read')}"
 
 
 def find_linearizability_cycle(result: CheckResult) -> Violation | None:

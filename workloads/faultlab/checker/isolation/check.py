@@ -29,6 +29,7 @@ from faultlab.checker.isolation.versions import Resolved
 from faultlab.checker.result import Verdict
 from faultlab.checker.values import format_json, thaw
 from faultlab.history.operations import Operation
+from faultlab.text import format_count
 
 _MAX_RESOLVE_WORK: Final = 200_000
 """Bounds the ways to match ambiguous reads with writes, times the number of transactions."""
@@ -74,7 +75,7 @@ def check_transactions(
         message = judge.doubts[level.name]
     else:
         committed = sum(judge.resolved.committed)
-        message = f"no anomaly in {committed:,} committed transaction{'s' * (committed != 1)}"
+        message = f"no anomaly in {format_count(committed, 'committed transaction')}"
     appended = any(key.function == "append" for key in transactions.keys)
     return IsolationResult(
         verdict,

@@ -7,11 +7,12 @@ from typing import Final
 from faultlab.history import Operation
 from faultlab.maelstrom.errors import NodeError
 from faultlab.maelstrom.findings import Check, Finding
-from faultlab.maelstrom.formatting import format_count, format_list, format_seconds
+from faultlab.maelstrom.formatting import format_list, format_seconds
 from faultlab.maelstrom.protocol import Rpc
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.journal import ARRIVED
 from faultlab.maelstrom.router.nemesis import NODE_FAULTS
+from faultlab.text import format_count
 
 PROTOCOL: Final = Check("protocol", "Did the nodes keep running, and send only messages that fit?")
 ANSWERS: Final = Check(

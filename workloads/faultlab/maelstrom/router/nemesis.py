@@ -13,6 +13,7 @@ from faultlab.maelstrom.options import Options
 from faultlab.maelstrom.router.host import Host
 from faultlab.maelstrom.router.network import Injection, Network
 from faultlab.sim.topologies import Cut, build_cut
+from faultlab.text import pluralize
 
 NODE_FAULTS: Final = ("pause", "kill")
 """The kinds of fault that act on nodes. The other kinds act on links."""
@@ -122,4 +123,4 @@ def _choose_cut(fault: Fault, order: list[str], rng: Random) -> tuple[Cut, str]:
     if shape == "bridge":
         return cut, f"only {next(node for node in order if node not in cut)} reaches both halves"
     side = sorted(node for node in order if node not in cut[first])
-    return cut, f"{format_list(side)} {'is' if len(side) == 1 else 'are'} cut off from the other nodes"
+    return cut, f"{format_list(side)} {pluralize(len(side), 'is', 'are')} cut off from the other nodes"

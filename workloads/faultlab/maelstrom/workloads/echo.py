@@ -4,11 +4,12 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from faultlab.maelstrom.findings import Check, Finding
-from faultlab.maelstrom.formatting import format_count, format_seconds, format_value
+from faultlab.maelstrom.formatting import format_seconds, format_value
 from faultlab.maelstrom.protocol import ReplyField, Rpc
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.clients import Client, ClientScript, Request
 from faultlab.maelstrom.workloads.base import Workload
+from faultlab.text import format_count
 
 ECHO: Final = Rpc(
     "echo", "Asks for its text back.", {"echo": "Please echo 35"}, ReplyField("echo", Any, "Please echo 35")

@@ -8,8 +8,8 @@ from faultlab.checker.logs import LogHistory, LogViolation, Observation
 from faultlab.contract.summary import Figure
 from faultlab.history import Operation
 from faultlab.maelstrom.findings import Check, Finding
-from faultlab.maelstrom.formatting import format_count
 from faultlab.maelstrom.record import Record
+from faultlab.text import format_count
 
 ONE_LOG: Final = Check(
     "oneLog", "Does each offset hold one message that was sent, and each message one offset?"

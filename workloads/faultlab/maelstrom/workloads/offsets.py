@@ -10,8 +10,9 @@ from typing import Final, NamedTuple
 
 from faultlab.history import Operation, Outcome
 from faultlab.maelstrom.findings import Check, Finding
-from faultlab.maelstrom.formatting import format_count, format_seconds
+from faultlab.maelstrom.formatting import format_seconds
 from faultlab.maelstrom.record import Record
+from faultlab.text import format_count
 
 COMMITS_KEPT: Final = Check(
     "commitsKept", "Was every listed offset committed, and did every node know the last commits in the end?"

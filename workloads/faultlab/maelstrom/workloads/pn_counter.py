@@ -6,12 +6,13 @@ from typing import ClassVar, Final
 
 from faultlab.history import Operation
 from faultlab.maelstrom.findings import Check, Finding
-from faultlab.maelstrom.formatting import format_count, format_list, format_seconds
+from faultlab.maelstrom.formatting import format_list, format_seconds
 from faultlab.maelstrom.protocol import ReplyField, Rpc
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.clients import Client, ClientScript, Request
 from faultlab.maelstrom.workloads.base import Workload, retry_until_ok, treat_error_as_unknown
 from faultlab.maelstrom.workloads.stored_counter import find_lost_update, find_stale_final_readers
+from faultlab.text import format_count
 
 ADD: Final = Rpc("add", "Adds an integer to the counter.", {"delta": 3})
 READ: Final = Rpc("read", "Asks for the counter's value.", {}, ReplyField("value", int, 1234), changes=False)

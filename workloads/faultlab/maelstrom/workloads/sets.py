@@ -9,12 +9,13 @@ from faultlab.contract.summary import Figure
 from faultlab.history import Operation
 from faultlab.intervals import Intervals
 from faultlab.maelstrom.findings import Check, Finding
-from faultlab.maelstrom.formatting import format_count, format_list, format_seconds, format_times
+from faultlab.maelstrom.formatting import format_list, format_seconds, format_times
 from faultlab.maelstrom.protocol import Reply
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.workloads.carriers import CarrierSearch, CarryingMessages, sample_evenly
 from faultlab.maelstrom.workloads.tracing import ValueTrace
 from faultlab.sim.loop import MS
+from faultlab.text import format_count
 
 NOTHING_LOST: Final = Check(
     "nothingLost", "Does every node's final read have each value that was acknowledged or read before?"

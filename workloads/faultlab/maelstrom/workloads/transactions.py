@@ -10,13 +10,14 @@ import msgspec
 from faultlab.checker.isolation import LEVELS, check_isolation, draw, get_level
 from faultlab.history import Operation
 from faultlab.maelstrom.findings import Check, Finding
-from faultlab.maelstrom.formatting import format_count, format_value
+from faultlab.maelstrom.formatting import format_value
 from faultlab.maelstrom.options import Options
 from faultlab.maelstrom.protocol import Reply
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.clients import Client, ClientScript, ReplyMismatch, Request
 from faultlab.maelstrom.workloads.base import Workload
 from faultlab.maelstrom.workloads.keys import KeyChooser
+from faultlab.text import format_count
 
 ISOLATED: Final = Check("isolated", "Do the transactions meet each level of --consistency-models?")
 Steps = list[tuple[str, int, Any]]

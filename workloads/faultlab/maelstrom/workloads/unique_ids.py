@@ -7,11 +7,12 @@ import msgspec
 
 from faultlab.history import Operation
 from faultlab.maelstrom.findings import Check, Finding
-from faultlab.maelstrom.formatting import format_count, format_seconds, format_value
+from faultlab.maelstrom.formatting import format_seconds, format_value
 from faultlab.maelstrom.protocol import ReplyField, Rpc
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.clients import Client, ClientScript, Request
 from faultlab.maelstrom.workloads.base import Workload
+from faultlab.text import format_count
 
 GENERATE: Final = Rpc(
     "generate", "Asks for a new id, which may be any JSON.", {}, ReplyField("id", Any, "n1-42")

@@ -12,6 +12,7 @@ import msgspec
 from faultlab.aliases import add_released_names
 from faultlab.runtime.hosted.protocol import Message
 from faultlab.runtime.hosted.system import HostedSystem
+from faultlab.text import format_count
 
 from ..action import Action
 from ..case import Case
@@ -213,9 +214,7 @@ class HostedCase(Case, frozen=True, kw_only=True, rename="camel", forbid_unknown
 
     def facts(self) -> dict[str, str]:
         """Returns the main options by name, for the report."""
-        members = ", ".join(
-            f"{count} {role}{'s' * (count != 1)}" for role, count in self.options.roles.items()
-        )
+        members = ", ".join(format_count(count, role) for role, count in self.options.roles.items())
         facts = {
             "members": members,
             "network": self.options.network.describe(),

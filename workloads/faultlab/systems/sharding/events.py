@@ -16,6 +16,7 @@ from faultlab.systems.raft.kv.store import KeyValueStore
 from faultlab.systems.raft.node.events import MAX_STRIDE, EventReporter
 from faultlab.systems.sharding.placement.intervals import Intervals
 from faultlab.systems.sharding.placement.shard_map import GroupId, ShardId
+from faultlab.text import pluralize
 
 log = logging.getLogger("faultlab.sharding")
 
@@ -67,7 +68,7 @@ def emit_handover(
     handover = Handover(move, group, shard, pieces)
     detail = msgspec.json.encode(handover).decode()
     verb = "begins to own" if owned else "ceases to own"
-    amount = f"{len(pieces)} part{'s' * (len(pieces) != 1)} of the keys"
+    amount = f"{len(pieces)} {pluralize(len(pieces), 'part')} of the keys"
     message = f"says that group {group} {verb} {amount}"
     emitter.emit("Took" if owned else "Gave", message, "detail", index=move, detail=detail, facts=handover)
 

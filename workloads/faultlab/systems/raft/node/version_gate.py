@@ -20,6 +20,7 @@ from faultlab.systems.raft.core.raft import Raft
 from faultlab.systems.raft.kv.command_validation import required_log_version
 from faultlab.systems.raft.kv.data.table import LOG_VERSION
 from faultlab.systems.raft.kv.store import KeyValueStore
+from faultlab.text import pluralize
 
 log = logging.getLogger("faultlab.raft")
 
@@ -52,9 +53,9 @@ class VersionGate:
         ]
         if older:
             return error_line(
-                f"BUSY {_format_names(older)} {'runs' if len(older) == 1 else 'run'} an older version, "
-                f"which does"
-                " not know this command; nothing happened, try again once every member runs this one"
+                f"BUSY {_format_names(older)} {pluralize(len(older), 'runs', 'run')} an older version, "
+                "which does not know this command; nothing happened, "
+                "try again once every member runs this one"
             )
         silent = [
             member
@@ -65,7 +66,7 @@ class VersionGate:
             return error_line(
                 f"BUSY this command needs a version that not every member is known to run; "
                 f"{_format_names(silent)} "
-                f"{'was' if len(silent) == 1 else 'were'} not reachable recently; nothing happened, try "
+                f"{pluralize(len(silent), 'was', 'were')} not reachable recently; nothing happened, try "
                 "again later"
             )
         return None

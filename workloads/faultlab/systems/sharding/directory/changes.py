@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from msgspec.structs import replace
 
 from faultlab.contract.sharding import MoveOrder, StoreSettings
+from faultlab.text import pluralize
 
 from ..placement.intervals import Interval, Intervals, intersection
 from ..placement.plan import find_split_token, mark_settled
@@ -179,7 +180,7 @@ def describe_waiting_for(current: ShardMap, settings: StoreSettings) -> str | No
     """Returns what the store is waiting for before it matches `settings`; None once it matches."""
     leaving = [name for name, node in current.nodes.items() if node.leaving]
     if leaving:
-        return f"{', '.join(leaving)} to give away what {'it has' if len(leaving) == 1 else 'they have'}"
+        return f"{', '.join(leaving)} to give away what {pluralize(len(leaving), 'it has', 'they have')}"
     joining = [name for name, node in current.nodes.items() if not node.settled]
     if joining:
         return f"{', '.join(joining)} to get a share of the shards"

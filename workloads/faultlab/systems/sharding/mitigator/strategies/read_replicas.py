@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 from faultlab.contract.sharding import Mitigation
+from faultlab.text import pluralize
 
 from ...placement.shard_map import ShardId
 from .. import formatting
@@ -45,5 +46,5 @@ def propose_read_replicas(spot: HotSpot, snapshot: LoadSnapshot, settings: Mitig
             shift={spot.node: reads_per_node - leader_reads, **dict.fromkeys(new_readers, reads_per_node)},
             cost=READ_REPLICAS_COST + readers / 10,
             reason=f"{share} of it is reads of {formatting.format_shard(shard)}, so"
-            f" {readers} of its followers {'answers' if readers == 1 else 'answer'} them as well",
+            f" {readers} of its followers {pluralize(readers, 'answers', 'answer')} them as well",
         )
