@@ -16,7 +16,7 @@ from faultlab_embedded.controllers.runtime import (
     map_to_self,
 )
 from faultlab_embedded.node.recorder import EventRecorder
-from faultlab_embedded.node.status import now
+from faultlab_embedded.schema.times import now_rfc3339
 from faultlab_embedded.store.registry import Registry
 
 Object = Mapping[str, Any]
@@ -341,8 +341,10 @@ def _build_condition(
         "status": state.status,
         "reason": state.reason,
         "message": state.message,
-        "lastTransitionTime": old.get("lastTransitionTime", now()) if same_status else now(),
-        "lastUpdateTime": old.get("lastUpdateTime", now()) if same_reason and not renew else now(),
+        "lastTransitionTime": old.get("lastTransitionTime", now_rfc3339()) if same_status else now_rfc3339(),
+        "lastUpdateTime": old.get("lastUpdateTime", now_rfc3339())
+        if same_reason and not renew
+        else now_rfc3339(),
     }
 
 

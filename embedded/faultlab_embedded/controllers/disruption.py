@@ -8,7 +8,7 @@ from typing import Any
 from faultlab_embedded.controllers import pods
 from faultlab_embedded.controllers.deployment import resolve_int_or_percent
 from faultlab_embedded.controllers.runtime import Key, Source, get_controller_of, map_to_self
-from faultlab_embedded.node.status import now
+from faultlab_embedded.schema.times import now_rfc3339
 from faultlab_embedded.store.registry import Registry
 from faultlab_embedded.store.selectors import compile_label_selector
 
@@ -112,5 +112,5 @@ def _build_condition(obj: Object, allowed: bool) -> dict[str, Any]:
         "reason": "SufficientPods" if allowed else "InsufficientPods",
         "message": "",
         "observedGeneration": obj["metadata"].get("generation", 1),
-        "lastTransitionTime": old.get("lastTransitionTime", now()) if is_unchanged else now(),
+        "lastTransitionTime": old.get("lastTransitionTime", now_rfc3339()) if is_unchanged else now_rfc3339(),
     }

@@ -8,6 +8,7 @@ from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+from faultlab_embedded.schema.times import format_time
 from faultlab_embedded.store.errors import ApiError
 from faultlab_embedded.store.registry import Registry
 
@@ -26,7 +27,7 @@ async def sweep_events(registry: Registry) -> None:
 
 def sweep_once(registry: Registry, at: datetime) -> None:
     """Deletes the Events that are older than LIFETIME at time `at`, and the oldest beyond MAX_EVENTS."""
-    cutoff = (at - LIFETIME).strftime("%Y-%m-%dT%H:%M:%SZ")
+    cutoff = format_time(at - LIFETIME)
     events = sorted(registry.list("events"), key=_get_last_timestamp)
     expired_count = sum(_get_last_timestamp(event) < cutoff for event in events)
     for event in events[: max(expired_count, len(events) - MAX_EVENTS)]:

@@ -10,7 +10,7 @@ from faultlab_embedded.controllers import pods
 from faultlab_embedded.controllers.job_pods import JobTally, count_restarts, waits_for_termination
 from faultlab_embedded.controllers.runtime import Key, Source, get_controller_of, map_to_self
 from faultlab_embedded.node.recorder import EventRecorder
-from faultlab_embedded.node.status import now
+from faultlab_embedded.schema.times import now_rfc3339
 from faultlab_embedded.store.registry import Registry
 
 Object = Mapping[str, Any]
@@ -102,7 +102,7 @@ class JobReconciler:
         """
         suspended = bool(obj["spec"].get("suspend"))
         # The deadline counts from the start time, which a suspended Job does not have.
-        start_time = None if suspended else (obj.get("status") or {}).get("startTime") or now()
+        start_time = None if suspended else (obj.get("status") or {}).get("startTime") or now_rfc3339()
         active: list[Object] = [pod for pod in owned if pods.is_active(pod)]
         outcome = _decide_outcome(obj, tally, active, start_time)
         if outcome and outcome.kind == "Failed":
@@ -137,7 +137,7 @@ class JobReconciler:
         """Returns the fields of the status that Kubernetes leaves out while they are empty or zero."""
         fields = {
             "startTime": start_time,
-            "completionTime": now() if outcome and outcome.kind == "Complete" else None,
+            "completionTime": now_rfc3339() if outcome and outcome.kind == "Complete" else None,
             "conditions": self._update_conditions(obj, outcome),
             "active": active,
             "succeeded": tally.succeeded,
@@ -223,7 +223,7 @@ def _decide_outcome(
 
 
 def _build_condition(kind: str, reason: str, message: str, *, is_true: bool = True) -> dict[str, Any]:
-    times = {"lastProbeTime": now(), "lastTransitionTime": now()}
+    times = {"lastProbeTime": now_rfc3339(), "lastTransitionTime": now_rfc3339()}
     return {"type": kind, "status": str(is_true), "reason": reason, "message": message, **times}
 
 

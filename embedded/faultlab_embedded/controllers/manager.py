@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import logging
 from collections.abc import Coroutine
 from typing import Any
 
@@ -23,8 +22,7 @@ from faultlab_embedded.controllers.statefulset import StatefulSetReconciler
 from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.store.registry import Registry
 from faultlab_embedded.support.events import RESOURCES_WITH_UNSUPPORTED_FIELDS, UnsupportedReconciler
-
-log = logging.getLogger(__name__)
+from faultlab_embedded.tasks import start_task
 
 
 class ControllerManager:
@@ -60,17 +58,10 @@ class ControllerManager:
         self._spawn("events", sweep_events(registry))
 
     def _spawn(self, name: str, work: Coroutine[Any, Any, None]) -> None:
-        task = asyncio.create_task(work, name=name)
-        task.add_done_callback(_log_failure)
-        self._tasks.append(task)
+        self._tasks.append(start_task(work, f"the {name} controller"))
 
     async def stop(self) -> None:
         """Cancels the controllers and waits for them to exit."""
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
-
-
-def _log_failure(task: asyncio.Task[None]) -> None:
-    if not task.cancelled() and (error := task.exception()) is not None:
-        log.error("the %s controller ended", task.get_name(), exc_info=error)

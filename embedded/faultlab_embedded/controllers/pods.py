@@ -9,6 +9,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from faultlab_embedded.controllers.runtime import build_owner_reference, get_controller_of
+from faultlab_embedded.kinds.conditions import get_condition, has_condition
 from faultlab_embedded.store.registry import Registry
 
 Object = Mapping[str, Any]
@@ -19,14 +20,6 @@ def list_owned_pods(registry: Registry, owner: Object) -> list[dict[str, Any]]:
     uid = owner["metadata"]["uid"]
     pods = registry.list("pods", owner["metadata"]["namespace"])
     return [pod for pod in pods if (get_controller_of(pod) or {}).get("uid") == uid]
-
-
-def has_condition(pod: Object, kind: str) -> bool:
-    """Returns whether the pod's condition of type `kind` is True."""
-    conditions = (pod.get("status") or {}).get("conditions") or ()
-    return any(
-        pod_condition["type"] == kind and pod_condition["status"] == "True" for pod_condition in conditions
-    )
 
 
 def is_terminating(pod: Object) -> bool:
@@ -45,9 +38,7 @@ def is_available(pod: Object, min_ready_s: float) -> bool:
         return False
     if not min_ready_s:
         return True
-    ready = next(
-        pod_condition for pod_condition in pod["status"]["conditions"] if pod_condition["type"] == "Ready"
-    )
+    ready = get_condition(pod, "Ready")
     ready_since = datetime.fromisoformat(str(ready.get("lastTransitionTime")).replace("Z", "+00:00"))
     return (datetime.now(UTC) - ready_since).total_seconds() >= min_ready_s
 

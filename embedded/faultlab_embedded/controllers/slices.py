@@ -7,6 +7,7 @@ from typing import Any
 
 from faultlab_embedded.controllers import pods
 from faultlab_embedded.controllers.runtime import Key, Source, build_owner_reference, map_to_self
+from faultlab_embedded.kinds.conditions import has_condition
 from faultlab_embedded.store.registry import Registry
 
 Object = Mapping[str, Any]
@@ -86,7 +87,7 @@ class SliceReconciler:
         if found is None:
             return {"serving": False}
         pod = found.decode()
-        return {"serving": pods.has_condition(pod, "Ready"), "terminating": pods.is_terminating(pod)}
+        return {"serving": has_condition(pod, "Ready"), "terminating": pods.is_terminating(pod)}
 
 
 def _publishes_unready(service: Object) -> bool:

@@ -10,6 +10,7 @@ from typing import Any
 from faultlab_embedded.controllers import adoption, pods, revisions
 from faultlab_embedded.controllers.claims import choose_claim_owner, get_claim_names, reconcile_claim_owners
 from faultlab_embedded.controllers.runtime import Source, build_owner_reference, map_to_self
+from faultlab_embedded.kinds.conditions import has_condition
 from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.store.errors import ApiError, Conflict
 from faultlab_embedded.store.registry import Registry
@@ -238,7 +239,7 @@ class StatefulSetReconciler:
 
     def _write_status(self, snapshot: _StatefulSetSnapshot) -> None:
         owned = list(snapshot.pods.values())
-        ready = [pod for pod in owned if pods.has_condition(pod, "Ready")]
+        ready = [pod for pod in owned if has_condition(pod, "Ready")]
         available = [pod for pod in owned if pods.is_available(pod, snapshot.min_ready_s)]
         updated = [
             pod

@@ -8,10 +8,10 @@ from typing import Any
 from faultlab_embedded.kinds.base import BuiltinStrategy
 from faultlab_embedded.schema.celrules import check_rules
 from faultlab_embedded.schema.jsonpath import compile_path
+from faultlab_embedded.schema.times import now_rfc3339
 from faultlab_embedded.schema.wellformed import check_schema
 from faultlab_embedded.store import names
 from faultlab_embedded.store.errors import FieldError
-from faultlab_embedded.store.objects import now_rfc3339
 from faultlab_embedded.store.strategy import Object
 
 _COLUMN_TYPES = ("boolean", "date", "integer", "number", "string")

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from faultlab_embedded.kinds.ages import format_age
+from faultlab_embedded.kinds.conditions import get_condition, has_condition
 from faultlab_embedded.kinds.podspec import is_sidecar, list_long_running_containers
 from faultlab_embedded.store.strategy import Object
 
@@ -26,7 +27,7 @@ def format_pod_status(obj: Object) -> str:
     """Formats the STATUS column: a container's waiting or termination reason, else the pod's phase."""
     status = obj.get("status", {})
     reason = status.get("reason") or status.get("phase") or "Unknown"
-    if _get_condition(obj, "PodScheduled").get("reason") == "SchedulingGated":
+    if get_condition(obj, "PodScheduled").get("reason") == "SchedulingGated":
         reason = "SchedulingGated"
     if init_statuses := _get_init_progress(obj):
         reason = _format_init_reason(init_statuses, len(obj["spec"].get("initContainers") or []))
@@ -40,7 +41,7 @@ def format_pod_status(obj: Object) -> str:
         elif container.get("ready") and "running" in state:
             running = True
     if reason == "Completed" and running:
-        reason = "Running" if _get_condition(obj, "Ready").get("status") == "True" else "NotReady"
+        reason = "Running" if has_condition(obj, "Ready") else "NotReady"
     if "deletionTimestamp" in obj["metadata"] and status.get("phase") not in _TERMINAL_PHASES:
         return "Terminating"
     return str(reason)
@@ -75,11 +76,6 @@ def build_row_conditions(obj: Object) -> list[Object]:
     return [{"type": "Completed", "status": "True", "reason": end[0], "message": end[1]}]
 
 
-def _get_condition(obj: Object, kind: str) -> Object:
-    conditions = obj.get("status", {}).get("conditions") or []
-    return next((condition for condition in conditions if condition.get("type") == kind), {})
-
-
 def _get_sidecar_names(obj: Object) -> set[str]:
     return {
         container["name"] for container in obj["spec"].get("initContainers") or [] if is_sidecar(container)
@@ -102,7 +98,7 @@ def _get_init_progress(obj: Object) -> list[Object]:
 
 
 def _is_initialized(obj: Object) -> bool:
-    return not _get_init_progress(obj) or _get_condition(obj, "Initialized").get("status") == "True"
+    return not _get_init_progress(obj) or has_condition(obj, "Initialized")
 
 
 def _get_sidecar_statuses(obj: Object) -> list[Object]:

@@ -7,8 +7,8 @@ from typing import Any
 from faultlab_embedded.kinds import podspec
 from faultlab_embedded.kinds.base import BuiltinStrategy
 from faultlab_embedded.kinds.pod_validation import check_spec
+from faultlab_embedded.schema.times import now_rfc3339
 from faultlab_embedded.store.errors import FieldError
-from faultlab_embedded.store.objects import now_rfc3339
 from faultlab_embedded.store.strategy import Object
 
 _IMMUTABLE_SPEC_MESSAGE = (

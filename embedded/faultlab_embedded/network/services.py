@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator, Mapping
 from ipaddress import ip_address, ip_network
 from typing import Any, Final, NamedTuple
 
+from faultlab_embedded.kinds.conditions import has_condition
 from faultlab_embedded.kinds.podspec import resolve_service_port
 
 Object = Mapping[str, Any]
@@ -61,9 +62,7 @@ def assign_addresses(services: Mapping[Key, Object], subnet: str) -> dict[Key, s
 
 def is_draining(pod: Object) -> bool:
     """Returns whether the pod is being deleted but still Ready, as during its preStop hook."""
-    conditions = (pod.get("status") or {}).get("conditions") or ()
-    is_ready = any((condition["type"], condition["status"]) == ("Ready", "True") for condition in conditions)
-    return is_ready and "deletionTimestamp" in pod["metadata"]
+    return has_condition(pod, "Ready") and "deletionTimestamp" in pod["metadata"]
 
 
 def build_forwards(

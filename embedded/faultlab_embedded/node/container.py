@@ -26,8 +26,9 @@ from faultlab_embedded.node.environment import ConfigError, build_container_envi
 from faultlab_embedded.node.pod_context import PodContext, prepare_launch
 from faultlab_embedded.node.runtime import commands, hooks, probes, state_file
 from faultlab_embedded.node.runtime.launch import ContainerLaunch, ExecSpec, Process, StartFailed
-from faultlab_embedded.node.status import IMAGE_SUBSTITUTED, ContainerState, build_waiting_state, now
+from faultlab_embedded.node.status import IMAGE_SUBSTITUTED, ContainerState, build_waiting_state
 from faultlab_embedded.node.storage.image_files import copy_contents
+from faultlab_embedded.schema.times import now_rfc3339
 
 Object = Mapping[str, Any]
 _RETRY_DELAYS_S = (0.2, 0.5, 1.0, 2.0, 5.0)
@@ -129,7 +130,7 @@ class ContainerRunner:
             "reason": "ContainerStatusUnknown",
             "message": "the embedded world was stopped",
             "startedAt": ((previous.get("state") or {}).get("running") or {}).get("startedAt"),
-            "finishedAt": now(),
+            "finishedAt": now_rfc3339(),
             "containerID": previous["containerID"],
         }
         self.state.restarts = int(previous.get("restartCount") or 0)
@@ -243,7 +244,7 @@ class ContainerRunner:
             self.log.close()
             return self._record_start_failure(str(error))
         self._record_event("Started", f"Started container {self.state.name}")
-        started_at = now()
+        started_at = now_rfc3339()
         if self._stopping.is_set() or self._image_changed:  # It happened while the container was starting.
             process.signal(
                 self._stop_signal if self._stopping.is_set() and not self._killed else signal.SIGKILL
@@ -282,7 +283,7 @@ class ContainerRunner:
 
     def _record_start_failure(self, message: str) -> int:
         self._warn("Failed", f"Error: failed to start container {self.state.name!r}: {message}")
-        self._record_termination(128, now(), "StartError", message)
+        self._record_termination(128, now_rfc3339(), "StartError", message)
         return 128
 
     def _record_termination(self, code: int, started_at: str, reason: str, message: str) -> None:
@@ -290,7 +291,7 @@ class ContainerRunner:
             "exitCode": code,
             "reason": reason,
             "startedAt": started_at,
-            "finishedAt": now(),
+            "finishedAt": now_rfc3339(),
             "containerID": f"embedded://{self._container_id}",
         }
         if message:

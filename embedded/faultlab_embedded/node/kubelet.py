@@ -6,7 +6,6 @@ The package's docstring lists its features.
 from __future__ import annotations
 
 import asyncio
-import logging
 import shutil
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Mapping, Sequence
 from datetime import datetime
@@ -24,12 +23,12 @@ from faultlab_embedded.node.static import StaticPods
 from faultlab_embedded.store.errors import BadRequest, ServiceUnavailable
 from faultlab_embedded.store.log import Record
 from faultlab_embedded.store.registry import Registry
+from faultlab_embedded.tasks import start_task
 
 Object = Mapping[str, Any]
 Handler = Callable[[str, Object], Awaitable[None] | None]
 _FINAL_PHASES = ("Succeeded", "Failed")
 _FORCED_GRACE_S = 2.0
-log = logging.getLogger(__name__)
 
 
 async def watch_with(registry: Registry, resource: str, handler: Handler) -> None:
@@ -93,9 +92,7 @@ class Kubelet:
             await asyncio.wait(self._worker_tasks.values(), timeout=grace_s + 1.0)
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
-        task = asyncio.create_task(work)
-        task.add_done_callback(_log_failure)
-        self._tasks.append(task)
+        self._tasks.append(start_task(work, "a task of the node"))
 
     def _have_static_pods_begun(self) -> bool:
         running = {(worker.namespace, worker.name) for worker in self._workers.values() if worker.has_begun()}
@@ -263,8 +260,3 @@ def _get_container_state(record: Record, container: str) -> Object:
         if container_status["name"] == container:
             return dict(container_status["state"])
     return {"waiting": {"reason": "PodInitializing"}}
-
-
-def _log_failure(task: asyncio.Task[None]) -> None:
-    if not task.cancelled() and (error := task.exception()) is not None:
-        log.error("a task of the node ended: %r", error, exc_info=error)

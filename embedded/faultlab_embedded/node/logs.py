@@ -17,6 +17,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import BinaryIO
 
+from faultlab_embedded.schema.times import format_micro_time
+
 MAX_FILE_BYTES = 10 * 1024 * 1024
 MAX_LINE_BYTES = 16 * 1024
 READ_BYTES = 64 * 1024
@@ -105,7 +107,7 @@ class ContainerLog:
 
 def _format_timestamp(time: datetime) -> bytes:
     """Formats a UTC time as the prefix of a log line. Prefixes sort chronologically."""
-    return time.strftime("%Y-%m-%dT%H:%M:%S.%fZ").encode()
+    return format_micro_time(time).encode()
 
 
 def _append(out: bytearray, head: bytes, line: bytes) -> None:

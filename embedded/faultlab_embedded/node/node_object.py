@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from faultlab_embedded.node.paths import NODE_NAME
-from faultlab_embedded.node.status import now
+from faultlab_embedded.schema.times import format_micro_time, now_rfc3339
 from faultlab_embedded.store.errors import ApiError
 from faultlab_embedded.store.registry import Registry
 
@@ -70,7 +70,7 @@ class NodeObject:
         spec = {
             "holderIdentity": NODE_NAME,
             "leaseDurationSeconds": 40,
-            "renewTime": datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ"),
+            "renewTime": format_micro_time(datetime.now(UTC)),
         }
         resource = "leases.coordination.k8s.io"
         if self._registry.find(resource, _LEASE_NAMESPACE, NODE_NAME) is None:
@@ -95,8 +95,8 @@ class NodeObject:
                     "status": "True",
                     "reason": "KubeletReady",
                     "message": "the embedded node runs",
-                    "lastHeartbeatTime": now(),
-                    "lastTransitionTime": now(),
+                    "lastHeartbeatTime": now_rfc3339(),
+                    "lastTransitionTime": now_rfc3339(),
                 }
             ],
             "nodeInfo": {

@@ -18,8 +18,9 @@ from faultlab_embedded.node.container import ContainerRunner
 from faultlab_embedded.node.context import NodeContext
 from faultlab_embedded.node.environment import ConfigError
 from faultlab_embedded.node.runtime.rootfs import Bind
-from faultlab_embedded.node.status import DEADLINE_EXCEEDED, ContainerState, build_pod_status, now
+from faultlab_embedded.node.status import DEADLINE_EXCEEDED, ContainerState, build_pod_status
 from faultlab_embedded.node.storage.volumes import PodVolumes
+from faultlab_embedded.schema.times import now_rfc3339
 from faultlab_embedded.store.errors import ApiError
 
 Object = Mapping[str, Any]
@@ -68,7 +69,7 @@ class PodWorker:
         self._is_source_missing = False
         """Whether a volume's source does not exist yet."""
         self._keep_object = False
-        self._start_time = (pod.get("status") or {}).get("startTime") or now()
+        self._start_time = (pod.get("status") or {}).get("startTime") or now_rfc3339()
         self._last_written: tuple[dict[str, Any], str] | None = None
         """The last status, and the pod's version after it was written."""
         self._publishing = False

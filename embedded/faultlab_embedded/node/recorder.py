@@ -8,7 +8,7 @@ from collections import OrderedDict
 from collections.abc import Mapping
 from typing import Any
 
-from faultlab_embedded.node.status import now
+from faultlab_embedded.schema.times import now_rfc3339
 from faultlab_embedded.store.errors import ApiError, NotFound
 from faultlab_embedded.store.registry import Registry
 
@@ -54,7 +54,7 @@ class EventRecorder:
             event = self._registry.get("events", namespace, name)
         except NotFound:
             return False
-        change = {"count": int(event.get("count") or 1) + 1, "lastTimestamp": now()}
+        change = {"count": int(event.get("count") or 1) + 1, "lastTimestamp": now_rfc3339()}
         self._registry.patch("events", namespace, name, change)
         return True
 
@@ -85,8 +85,8 @@ class EventRecorder:
                 "reason": reason,
                 "message": message,
                 "count": 1,
-                "firstTimestamp": now(),
-                "lastTimestamp": now(),
+                "firstTimestamp": now_rfc3339(),
+                "lastTimestamp": now_rfc3339(),
                 "source": self._source,
                 "reportingComponent": self._source["component"],
                 "reportingInstance": self._source.get("host", ""),

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
 from faultlab_embedded.kinds.pods import get_qos_class
+from faultlab_embedded.schema.times import now_rfc3339
 
 Object = Mapping[str, Any]
 IMAGE_SUBSTITUTED = "ImageSubstituted"
@@ -15,11 +15,6 @@ IMAGE_SUBSTITUTED = "ImageSubstituted"
 
 DEADLINE_EXCEEDED = ("DeadlineExceeded", "Pod was active on the node longer than the specified deadline")
 """Reason and message of a pod that has outlived its activeDeadlineSeconds."""
-
-
-def now() -> str:
-    """Returns the current time as statuses write it: RFC 3339, UTC, whole seconds."""
-    return datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
 def build_waiting_state(reason: str, message: str = "") -> dict[str, Any]:
@@ -257,7 +252,9 @@ def _merge_conditions(pod: Object, computed: Sequence[_Condition]) -> list[dict[
             "observedGeneration": _get_generation(pod),
             "status": value,
             "lastProbeTime": None,
-            "lastTransitionTime": now() if changed else old.get("lastTransitionTime") or now(),
+            "lastTransitionTime": now_rfc3339()
+            if changed
+            else old.get("lastTransitionTime") or now_rfc3339(),
         }
         if reason:
             condition["reason"] = reason

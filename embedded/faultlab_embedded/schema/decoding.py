@@ -15,6 +15,7 @@ from typing import Any
 
 from faultlab_embedded.schema import quantity
 from faultlab_embedded.schema.structural import INT_OR_STRING, PRESERVE, Schema
+from faultlab_embedded.schema.times import format_micro_time, format_time
 
 GO_TYPE = "x-go-type"
 """The schema key under which `builtin` stores a definition's Go type name."""
@@ -202,7 +203,7 @@ def _canonicalize_value(value: Any, schema: Schema) -> Any:
 
 def _format_utc(value: str, layout: str) -> str:
     time = datetime.fromisoformat(value).astimezone(UTC)
-    return time.strftime("%Y-%m-%dT%H:%M:%S.%fZ" if layout == _MICROSECONDS_LAYOUT else "%Y-%m-%dT%H:%M:%SZ")
+    return format_micro_time(time) if layout == _MICROSECONDS_LAYOUT else format_time(time)
 
 
 def _get_time_layout(schema: Schema) -> str:

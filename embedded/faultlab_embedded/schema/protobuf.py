@@ -14,6 +14,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+from faultlab_embedded.schema.times import format_micro_time, format_time
+
 Object = dict[str, Any]
 Table = dict[str, dict[str, str]]
 MAGIC = b"k8s\x00"
@@ -121,7 +123,7 @@ def _decode_value(kind: str, value: Any) -> Any:
 def _decode_time(value: bytes) -> str | None:
     if not value:
         return None
-    return datetime.fromtimestamp(dict(_iter_fields(value)).get(1, 0), UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+    return format_time(datetime.fromtimestamp(dict(_iter_fields(value)).get(1, 0), UTC))
 
 
 def _decode_micro_time(value: bytes) -> str | None:
@@ -129,7 +131,7 @@ def _decode_micro_time(value: bytes) -> str | None:
         return None
     parts = dict(_iter_fields(value))
     time = datetime.fromtimestamp(parts.get(1, 0), UTC).replace(microsecond=parts.get(2, 0) // 1000)
-    return time.strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+    return format_micro_time(time)
 
 
 def _decode_int_or_string(value: bytes) -> int | str:

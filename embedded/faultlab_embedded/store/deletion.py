@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from faultlab_embedded.schema.times import now_rfc3339
 from faultlab_embedded.store.catalog import Resource
 from faultlab_embedded.store.errors import Conflict, FieldError, Invalid
 from faultlab_embedded.store.log import Record
-from faultlab_embedded.store.objects import now_rfc3339
 from faultlab_embedded.store.strategy import Object
 
 FOREGROUND = "foregroundDeletion"

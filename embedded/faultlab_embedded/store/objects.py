@@ -5,11 +5,11 @@ from __future__ import annotations
 import json
 import uuid
 from collections.abc import Sequence
-from datetime import UTC, datetime, timedelta
 
 import msgspec
 
 from faultlab_embedded.schema.decoding import format_type_mismatch, get_json_type
+from faultlab_embedded.schema.times import now_rfc3339
 from faultlab_embedded.store import names
 from faultlab_embedded.store.catalog import Resource
 from faultlab_embedded.store.errors import (
@@ -35,11 +35,6 @@ SERVER_MANAGED_FIELDS = (
     "deletionGracePeriodSeconds",
     "generation",
 )
-
-
-def now_rfc3339(plus_seconds: int = 0) -> str:
-    """Returns the current time plus `plus_seconds`, as metadata writes it: UTC, whole seconds."""
-    return (datetime.now(UTC) + timedelta(seconds=plus_seconds)).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
 def deep_copy(obj: Object) -> Object:

@@ -13,9 +13,9 @@ from faultlab_embedded.apiserver.formats import Object, read_body, reply_object
 from faultlab_embedded.apiserver.streams import stream_chunks
 from faultlab_embedded.apiserver.target import Target, parse_flag, parse_integer, parse_write_options
 from faultlab_embedded.controllers.pods import is_ready, is_terminating
+from faultlab_embedded.schema.times import now_rfc3339
 from faultlab_embedded.store.deletion import DeleteOptions
 from faultlab_embedded.store.errors import BadRequest, MethodNotAllowed, TooManyRequests, Unclassified
-from faultlab_embedded.store.objects import now_rfc3339
 from faultlab_embedded.store.registry import Registry
 from faultlab_embedded.store.selectors import compile_label_selector
 

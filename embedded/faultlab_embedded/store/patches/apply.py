@@ -12,9 +12,9 @@ from __future__ import annotations
 
 from typing import Any
 
+from faultlab_embedded.schema.times import now_rfc3339
 from faultlab_embedded.store.catalog import Resource
 from faultlab_embedded.store.errors import ApplyConflict
-from faultlab_embedded.store.objects import now_rfc3339
 from faultlab_embedded.store.patches import fields
 from faultlab_embedded.store.patches.fields import FieldSet
 from faultlab_embedded.store.strategy import Object, Schema
