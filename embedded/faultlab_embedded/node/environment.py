@@ -6,11 +6,13 @@ No I/O, apart from the lookup function that is passed in.
 from __future__ import annotations
 
 import base64
+import math
 import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from faultlab_embedded.node.node_object import get_capacity
+from faultlab_embedded.schema import quantity
 
 Object = Mapping[str, Any]
 Lookup = Callable[[str, str], Object | None]
@@ -63,22 +65,20 @@ def resolve_field_ref(pod: Object, path: str) -> str:
 def resolve_resource_ref(pod: Object, container: Object, reference: Object) -> str:
     """Resolves a `resourceFieldRef`: a container's request or limit divided by the divisor, rounded up.
 
-    It applies to `container` unless the reference names another. Without a limit, the node's capacity is the
-    limit.
+    It applies to `container` unless the reference names another. Without a limit, or with one of 0, the
+    node's capacity is the limit.
     """
     if container_name := reference.get("containerName"):
         containers = (*pod["spec"]["containers"], *(pod["spec"].get("initContainers") or ()))
         container = next((candidate for candidate in containers if candidate["name"] == container_name), {})
     kind, _, name = str(reference.get("resource", "")).partition(".")
-    amount = ((container.get("resources") or {}).get(kind) or {}).get(name)
-    if amount is None and kind == "limits":
-        amount = get_capacity().get(name)
-    if amount is None:
-        return "0"
-    divisor = str(reference.get("divisor") or "0")  # The API server writes a missing one as 0.
-    return str(
-        -(-parse_quantity_milli(str(amount)) // parse_quantity_milli("1" if divisor == "0" else divisor))
-    )
+    amounts = (container.get("resources") or {}).get(kind) or {}
+    amount = quantity.parse(amounts.get(name) or 0)
+    if kind == "limits" and amount == 0:
+        amount = quantity.parse(get_capacity().get(name, 0))
+    # The API server writes a missing divisor as 0.
+    divisor = quantity.parse(reference.get("divisor") or 0) or 1
+    return str(math.ceil(amount / divisor))
 
 
 def build_service_links(name: str, address: str, ports: Sequence[Object]) -> dict[str, str]:
@@ -98,22 +98,6 @@ def build_service_links(name: str, address: str, ports: Sequence[Object]) -> dic
 
 def _to_variable_name(name: str) -> str:
     return name.upper().replace("-", "_")
-
-
-_SUFFIX_MILLI = {
-    "m": 1,
-    "": 1000,
-    **{unit: 1000 * 1000 ** (power + 1) for power, unit in enumerate("kMGTPE")},
-    **{unit + "i": 1000 * 1024 ** (power + 1) for power, unit in enumerate("KMGTPE")},
-}
-
-
-def parse_quantity_milli(text: str) -> int:
-    """Parses a Kubernetes quantity (`100m`, `64Mi`) into thousandths. Raises ConfigError."""
-    match = re.fullmatch(r"([0-9]+(?:\.[0-9]+)?)([A-Za-z]*)", text)
-    if not match or match.group(2) not in _SUFFIX_MILLI:
-        raise ConfigError(f"{text!r} is not a quantity such as 100m, 1, 64Mi")
-    return max(1, round(float(match.group(1)) * int(_SUFFIX_MILLI[match.group(2)])))
 
 
 def _format_pairs(values: Mapping[str, str] | None) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import base64
 import itertools
+import os
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -22,7 +23,7 @@ from faultlab_embedded.node.environment import (
     ConfigError,
     build_container_environment,
     expand,
-    parse_quantity_milli,
+    resolve_resource_ref,
 )
 from faultlab_embedded.node.runtime.probes import ProbeStreak, ProbeTiming
 from faultlab_embedded.node.status import ContainerState, build_pod_status, build_waiting_state, compute_phase
@@ -130,10 +131,29 @@ def test_missing_secret_is_named() -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "milli"), [("100m", 100), ("2", 2000), ("64Mi", 64 * 2**20 * 1000), ("1k", 10**6)]
+    ("amount", "divisor", "expected"),
+    [
+        ("100m", "1m", 100),
+        ("2", "1m", 2000),
+        ("64Mi", "0", 64 * 2**20),
+        ("64Mi", "1Mi", 64),
+        ("1k", "1m", 10**6),
+        ("1100m", "0", 2),
+        ("1e3", "1", 1000),
+        ("500u", "1m", 1),
+        ("0", "1m", 0),
+    ],
 )
-def test_quantities(text: str, milli: int) -> None:
-    assert parse_quantity_milli(text) == milli
+def test_a_resource_is_divided_and_rounded_up(amount: str, divisor: str, expected: int) -> None:
+    container = {"resources": {"requests": {"cpu": amount}}}
+    reference = {"resource": "requests.cpu", "divisor": divisor}
+    assert resolve_resource_ref(POD, container, reference) == str(expected)
+
+
+@pytest.mark.parametrize("limits", [{}, {"cpu": "0"}])
+def test_without_a_limit_the_capacity_of_the_node_is_the_limit(limits: dict[str, str]) -> None:
+    container = {"resources": {"limits": limits}}
+    assert resolve_resource_ref(POD, container, {"resource": "limits.cpu"}) == str(os.cpu_count())
 
 
 # Images
