@@ -12,6 +12,7 @@ from typing import Final
 P_PIDFD: Final = 3
 """Tells `os.waitid` that its id is a pidfd."""
 CLONE_NEWCGROUP: Final = 0x02000000
+CLONE_NEWNET: Final = 0x40000000
 RWF_DSYNC: Final = 0x2
 RWF_SYNC: Final = 0x4
 
@@ -58,6 +59,11 @@ def shutdown(descriptor: int) -> None:
 def setns(descriptor: int, kind: int) -> None:
     """Moves the calling thread into a namespace. `kind` is the namespace's `CLONE_NEW*` flag."""
     _check(_libc.setns(descriptor, kind))
+
+
+def unshare(kind: int) -> None:
+    """Moves the calling thread into a new namespace. `kind` is the namespace's `CLONE_NEW*` flag."""
+    _check(_libc.unshare(kind))
 
 
 def _check(result: int) -> int:

@@ -7,20 +7,24 @@ from typing import Final
 from faultlab_chaos.netlink import ACK, CREATE, Message, attribute, nested
 
 SUBSYSTEM: Final = 10
-NEW_TABLE, GET_TABLE, NEW_CHAIN, NEW_RULE, NEW_SET, NEW_ELEMENTS, DELETE_ELEMENTS = 0, 1, 3, 6, 9, 12, 14
+NEW_TABLE, GET_TABLE, DELETE_TABLE, NEW_CHAIN, NEW_RULE = 0, 1, 2, 3, 6
+NEW_SET, GET_SET, NEW_ELEMENTS, GET_ELEMENTS, DELETE_ELEMENTS = 9, 10, 12, 13, 14
 TABLE_OWNER: Final = 0x2
 """The kernel deletes a table with this flag when the socket that made it is closed."""
 SET_TIMEOUT: Final = 0x10
 REGISTER: Final = 1
 NETWORK_HEADER, TRANSPORT_HEADER = 1, 2
 EQUAL, NOT_EQUAL, AT_MOST, AT_LEAST = 0, 1, 3, 5
+DROP, ACCEPT = 0, 1
+HEADER: Final = struct.Struct("!BBH")
+"""The start of every message: the family, a version and a resource id."""
 _BATCH_BEGIN, _BATCH_END = 0x10, 0x11
-_VERDICT_REGISTER, _ACCEPT = 0, 1
+_VERDICT_REGISTER: Final = 0
 
 
 def number(kind: int, content: int) -> bytes:
-    """Encodes an attribute with a 32-bit big-endian number."""
-    return attribute(kind, content.to_bytes(4))
+    """Encodes an attribute with a 32-bit big-endian number, which may be negative."""
+    return attribute(kind, content.to_bytes(4, signed=content < 0))
 
 
 def value(kind: int, data: bytes) -> bytes:
@@ -58,15 +62,23 @@ def look_up(set_name: str) -> bytes:
 
 
 def accept() -> bytes:
-    return expression("immediate", number(1, _VERDICT_REGISTER), nested(2, nested(2, number(1, _ACCEPT))))
+    return _verdict(ACCEPT)
+
+
+def drop() -> bytes:
+    return _verdict(DROP)
+
+
+def _verdict(code: int) -> bytes:
+    return expression("immediate", number(1, _VERDICT_REGISTER), nested(2, nested(2, number(1, code))))
 
 
 def message(family: int, kind: int, table: str, *attributes: bytes, flags: int = CREATE) -> Message:
-    body = struct.pack("!BBH", family, 0, 0) + attribute(1, table) + b"".join(attributes)
+    body = HEADER.pack(family, 0, 0) + attribute(1, table) + b"".join(attributes)
     return Message(SUBSYSTEM << 8 | kind, body, ACK | flags)
 
 
 def transaction(messages: Sequence[Message]) -> list[Message]:
     """Wraps the messages in a batch, which the kernel applies atomically."""
-    body = struct.pack("!BBH", 0, 0, SUBSYSTEM)
+    body = HEADER.pack(0, 0, SUBSYSTEM)
     return [Message(_BATCH_BEGIN, body, 0), *messages, Message(_BATCH_END, body, 0)]

@@ -20,11 +20,11 @@ from faultlab_chaos.agent.cgroups import Membership, parse_membership
 from faultlab_chaos.agent.namespaces import NetworkNamespace
 from faultlab_chaos.contract.wire import PodRef
 from faultlab_chaos.errors import ContainerNotFound, NamespaceRefused
+from faultlab_chaos.tracing.processes import STAT_START_TICKS, STAT_STATE, read_stat
 
 MAX_CONTAINERS: Final = 1024
 """The maximum length of a listing of containers. No node runs this many (kubelet's default is 110 pods)."""
 _IDENTIFIER: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,127}")
-_START_TIME_FIELD: Final = 22
 _NAME_LABELS: Final = ("sandbox-namespace", "sandbox-name", "container-name")
 _UID_LABEL: Final = "io.kubernetes.cri.sandbox-uid"
 
@@ -303,11 +303,10 @@ class ContainerFinder:
         Returns None if there is no such process, or if it is a zombie, whose namespaces are gone.
         """
         try:
-            stat = (self._proc / str(pid) / "stat").read_text()
+            fields = read_stat(pid, self._proc)
         except OSError:
             return None
-        fields = stat[stat.rindex(")") + 2 :].split()  # The command's name may contain spaces and brackets.
-        return None if fields[0] in "ZX" else int(fields[_START_TIME_FIELD - 3])
+        return None if fields[STAT_STATE] in "ZX" else int(fields[STAT_START_TICKS])
 
     def _make_not_found_error(self, container_id: str) -> ContainerNotFound:
         roots = ", ".join(str(root) for root in self._roots) or "none"

@@ -7,7 +7,7 @@ from typing import Final
 
 from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.contract.cpu import CpuCounters, ReadCpu, RunQueue
-from faultlab_chaos.tracing.processes import read_process_tree
+from faultlab_chaos.tracing.processes import read_process_tree, read_stat
 
 _TICKS_PER_S: Final = os.sysconf("SC_CLK_TCK")
 
@@ -54,7 +54,7 @@ def _read_netns_inode(proc: Path, pid: int) -> int:
 
 def _read_cpu_time_s(proc: Path, pid: int) -> float:
     """Returns the CPU time of a process and its reaped children, so that a forking server counts in full."""
-    fields = (proc / str(pid) / "stat").read_bytes().rpartition(b")")[2].split()
+    fields = read_stat(pid, proc)
     return sum(map(int, fields[11:15])) / _TICKS_PER_S
 
 

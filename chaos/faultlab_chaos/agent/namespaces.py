@@ -6,7 +6,6 @@ meanwhile, never the event loop's. Sockets created inside stay in the namespace 
 thread. Threads and processes started inside stay there too, and keep the namespace alive until they end.
 """
 
-import ctypes
 import os
 import sys
 from collections.abc import Callable
@@ -15,12 +14,11 @@ from types import TracebackType
 from typing import Final, TypeVar
 
 from faultlab_chaos.errors import NamespaceRefused
+from faultlab_chaos.linux_calls import CLONE_NEWNET, setns, unshare
 
 T = TypeVar("T")
 
-CLONE_NEWNET: Final = 0x40000000
 _EXIT_STUCK_IN_NAMESPACE: Final = 70
-_libc = ctypes.CDLL(None, use_errno=True)
 
 
 class NetworkNamespace:
@@ -56,7 +54,7 @@ class NetworkNamespace:
         original = os.open("/proc/thread-self/ns/net", os.O_RDONLY | os.O_CLOEXEC)
         try:
             try:
-                _enter(self.descriptor)
+                setns(self.descriptor, CLONE_NEWNET)
             except OSError as error:
                 raise NamespaceRefused(
                     f"cannot enter the pod's network namespace: {error.strerror}; the agent needs "
@@ -66,7 +64,7 @@ class NetworkNamespace:
                 return work()
             finally:
                 try:
-                    _enter(original)
+                    setns(original, CLONE_NEWNET)
                 except OSError as error:
                     print(f"cannot leave a pod's network namespace: {error.strerror}", file=sys.stderr)
                     os._exit(_EXIT_STUCK_IN_NAMESPACE)
@@ -90,12 +88,4 @@ def enter_new_network() -> None:
 
     Raises OSError if the kernel does not let this process make namespaces.
     """
-    if _libc.unshare(CLONE_NEWNET) != 0:
-        number = ctypes.get_errno()
-        raise OSError(number, os.strerror(number))
-
-
-def _enter(descriptor: int) -> None:
-    if _libc.setns(descriptor, CLONE_NEWNET) != 0:
-        number = ctypes.get_errno()
-        raise OSError(number, os.strerror(number))
+    unshare(CLONE_NEWNET)

@@ -38,6 +38,7 @@ from faultlab_chaos.contract.wire import (
     SentProbes,
 )
 from faultlab_chaos.errors import ChaosError, ContainerNotFound
+from faultlab_chaos.sockets import open_bound_socket
 
 _MAGIC: Final = b"faultlab-probe "
 """Distinguishes nonces from stray packets on this port."""
@@ -193,17 +194,10 @@ class Probes:
 
 def _create_receiving_socket() -> socket.socket | ChaosError:
     """Returns a UDP socket on a free port, which is dual-stack if the kernel has IPv6, or else an error."""
-    is_dual_stack = socket.has_dualstack_ipv6()
-    family = socket.AF_INET6 if is_dual_stack else socket.AF_INET
-    receiver = socket.socket(family, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
     try:
-        if is_dual_stack:
-            receiver.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
-        receiver.bind(("::" if is_dual_stack else "0.0.0.0", 0))
+        return open_bound_socket(socket.SOCK_DGRAM)
     except OSError as error:
-        receiver.close()
         return ChaosError(f"no probe socket in this pod: {error.strerror}")
-    return receiver
 
 
 def _send_all(datagrams: list[ProbeDatagram]) -> dict[str, str]:

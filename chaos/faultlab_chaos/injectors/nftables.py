@@ -1,4 +1,4 @@
-"""Transactions of nftables messages over netlink. Numbers are from linux/netfilter/nf_tables.h.
+"""Reads and changes the nftables tables of partitions. Numbers are from linux/netfilter/nf_tables.h.
 
 A cut must come whole or not at all, so several messages go to the kernel between one begin and one commit.
 """
@@ -6,15 +6,14 @@ A cut must come whole or not at all, so several messages go to the kernel betwee
 import errno
 import os
 import socket
-import struct
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 from functools import lru_cache
 from typing import Final, NamedTuple
 
+from faultlab_chaos import nft_encoding as nft
 from faultlab_chaos.errors import KernelRefused
 from faultlab_chaos.netlink import (
-    ACK,
     APPEND,
     CREATE,
     NETFILTER,
@@ -31,32 +30,19 @@ BEFORE_CONNTRACK: Final = -350
 
 Conntrack hooks at -200 and the raw table at -300, so packets of established connections pass here too.
 """
-_SUBSYSTEM: Final = 10
-_BATCH_BEGIN, _BATCH_END = 0x10, 0x11
-_NEW_TABLE, _GET_TABLE, _DELETE_TABLE, _NEW_CHAIN, _NEW_RULE = 0, 1, 2, 3, 6
-_NEW_SET, _GET_SET, _NEW_ELEMENTS, _GET_ELEMENTS, _DELETE_ELEMENTS = 9, 10, 12, 13, 14
 _TABLE: Final = 1
 """The attribute that names the table, in every type of message."""
 _SET_NAME, _SET_FLAGS, _SET_KEY_TYPE, _SET_KEY_LENGTH, _SET_ID, _SET_USER_DATA = 2, 3, 4, 5, 10, 13
 _CHAIN_NAME, _CHAIN_HOOK, _CHAIN_POLICY, _CHAIN_TYPE = 3, 4, 5, 7
 _RULE_CHAIN, _RULE_EXPRESSIONS = 2, 4
 _ELEMENTS, _ELEMENT_KEY, _ELEMENT_TIMEOUT, _ELEMENT_EXPIRATION = 3, 1, 4, 5
-_LIST_ITEM, _DATA_VALUE, _DATA_VERDICT = 1, 1, 2
-_HAS_TIMEOUTS: Final = 0x10
+_LIST_ITEM, _DATA_VALUE = 1, 1
 _COMMENT: Final = 7
 """The type of a set's comment within its user data, as libnftnl defines it."""
-_VERDICT_REGISTER, _REGISTER = 0, 1
-_HEADER: Final = struct.Struct("!BBH")
-_ACCEPT: Final = 1
-_DROP: Final = 0
-_NETWORK_HEADER: Final = 1
 _MAX_COMMENT_BYTES: Final = 250
 _CACHED_ADDRESSES: Final = 4096
 """The size of the address caches. The same addresses go to many pods, every second."""
 _ANY_FAMILY: Final = 0
-_EQUAL: Final = 0
-_AT_MOST: Final = 3
-_AT_LEAST: Final = 5
 _NEXT_HEADER_OFFSET_BYTES: Final = 6
 _ICMPV6_TYPE_OFFSET_BYTES: Final = 40
 _ICMPV6: Final = 58
@@ -103,22 +89,21 @@ class Kernel:
 
         On failure, the error has the errno of the first message that failed.
         """
-        mark = _HEADER.pack(0, 0, _SUBSYSTEM)
         try:
-            self._netlink.request([Message(_BATCH_BEGIN, mark, 0), *messages, Message(_BATCH_END, mark, 0)])
+            self._netlink.request(nft.transaction(messages))
         except OSError as error:
             raise _make_refusal_error(error) from error
 
     def tables(self) -> set[Table]:
         """Returns all IPv4 and IPv6 tables."""
-        return {table for table, _ in self._dump(_GET_TABLE, _ANY_FAMILY)}
+        return {table for table, _ in self._dump(nft.GET_TABLE, _ANY_FAMILY)}
 
     def read_set_comments(self, set_name: str) -> dict[Table, bytes]:
         """Returns the comment of the set with this name in each table, or empty bytes if the set has no
         comment.
         """
         comments: dict[Table, bytes] = {}
-        for table, fields in self._dump(_GET_SET, _ANY_FAMILY):
+        for table, fields in self._dump(nft.GET_SET, _ANY_FAMILY):
             if _decode_text(fields[_SET_NAME]) == set_name:
                 data = fields.get(_SET_USER_DATA, b"")
                 has_comment = len(data) > 2 and data[0] == _COMMENT
@@ -132,7 +117,7 @@ class Kernel:
         """
         query = attribute(_TABLE, table.name) + attribute(_SET_NAME, set_name)
         remaining: dict[str, int] = {}
-        for _, chunk in self._dump(_GET_ELEMENTS, table.family.protocol, query):
+        for _, chunk in self._dump(nft.GET_ELEMENTS, table.family.protocol, query):
             for _, element in parse_attributes(chunk.get(_ELEMENTS, b"")):
                 fields = dict(parse_attributes(element))
                 address = _decode_address(table.family.address_family, fields[_ELEMENT_KEY])
@@ -145,13 +130,13 @@ class Kernel:
     def _dump(self, kind: int, protocol: int, query: bytes = b"") -> list[tuple[Table, dict[int, bytes]]]:
         """Lists the kernel's entries for IPv4 and IPv6, each with its table and its attributes."""
         try:
-            entries = self._netlink.dump(_SUBSYSTEM << 8 | kind, _HEADER.pack(protocol, 0, 0) + query)
+            entries = self._netlink.dump(nft.SUBSYSTEM << 8 | kind, nft.HEADER.pack(protocol, 0, 0) + query)
         except OSError as error:
             raise _make_refusal_error(error) from error
         found: list[tuple[Table, dict[int, bytes]]] = []
         for entry in entries:
             if entry[0] in _FAMILIES:
-                fields = dict(parse_attributes(entry[_HEADER.size :]))
+                fields = dict(parse_attributes(entry[nft.HEADER.size :]))
                 found.append((Table(_FAMILIES[entry[0]], _decode_text(fields[_TABLE])), fields))
         return found
 
@@ -164,24 +149,24 @@ def open_kernel() -> Iterator[Kernel]:
 
 
 def add_table(table: Table) -> Message:
-    return _make_message(table, _NEW_TABLE, CREATE)
+    return _make_message(table, nft.NEW_TABLE, CREATE)
 
 
 def delete_table(table: Table) -> Message:
     """Deletes a table with its chains, sets and rules."""
-    return _make_message(table, _DELETE_TABLE, 0)
+    return _make_message(table, nft.DELETE_TABLE, 0)
 
 
 def add_arrival_chain(table: Table, name: str) -> Message:
     """Adds a base chain that sees every packet that arrives in the namespace, before conntrack does."""
     return _make_message(
         table,
-        _NEW_CHAIN,
+        nft.NEW_CHAIN,
         CREATE,
         attribute(_CHAIN_NAME, name),
         attribute(_CHAIN_TYPE, "filter"),
-        nested(_CHAIN_HOOK, _encode_number(1, PREROUTING), _encode_number(2, BEFORE_CONNTRACK)),
-        _encode_number(_CHAIN_POLICY, _ACCEPT),
+        nested(_CHAIN_HOOK, nft.number(1, PREROUTING), nft.number(2, BEFORE_CONNTRACK)),
+        nft.number(_CHAIN_POLICY, nft.ACCEPT),
     )
 
 
@@ -189,14 +174,14 @@ def add_address_set(table: Table, name: str, comment: bytes) -> Message:
     """Adds a set of addresses, each with its own timeout. A comment that is too long is left out."""
     attributes = [
         attribute(_SET_NAME, name),
-        _encode_number(_SET_ID, 1),
-        _encode_number(_SET_KEY_TYPE, table.family.key_type),
-        _encode_number(_SET_KEY_LENGTH, table.family.address_bytes),
-        _encode_number(_SET_FLAGS, _HAS_TIMEOUTS),
+        nft.number(_SET_ID, 1),
+        nft.number(_SET_KEY_TYPE, table.family.key_type),
+        nft.number(_SET_KEY_LENGTH, table.family.address_bytes),
+        nft.number(_SET_FLAGS, nft.SET_TIMEOUT),
     ]
     if comment and len(comment) <= _MAX_COMMENT_BYTES:
         attributes.append(attribute(_SET_USER_DATA, bytes([_COMMENT, len(comment) + 1]) + comment + b"\0"))
-    return _make_message(table, _NEW_SET, CREATE, *attributes)
+    return _make_message(table, nft.NEW_SET, CREATE, *attributes)
 
 
 def add_neighbour_rule(table: Table, chain: str) -> Message:
@@ -209,37 +194,36 @@ def add_neighbour_rule(table: Table, chain: str) -> Message:
         table,
         chain,
         [
-            _load(_NEXT_HEADER_OFFSET_BYTES, 1),
-            _compare(_EQUAL, _ICMPV6),
-            _load(_ICMPV6_TYPE_OFFSET_BYTES, 1),
-            _compare(_AT_LEAST, _NEIGHBOUR_SOLICITATION),
-            _compare(_AT_MOST, _NEIGHBOUR_ADVERTISEMENT),
-            _encode_verdict(_ACCEPT),
+            nft.load(nft.NETWORK_HEADER, _NEXT_HEADER_OFFSET_BYTES, 1),
+            nft.compare(bytes([_ICMPV6])),
+            nft.load(nft.NETWORK_HEADER, _ICMPV6_TYPE_OFFSET_BYTES, 1),
+            nft.compare(bytes([_NEIGHBOUR_SOLICITATION]), nft.AT_LEAST),
+            nft.compare(bytes([_NEIGHBOUR_ADVERTISEMENT]), nft.AT_MOST),
+            nft.accept(),
         ],
     )
 
 
 def add_drop_rule(table: Table, chain: str, set_name: str) -> Message:
     """Adds the rule `ip saddr @set drop`, or its `ip6` equivalent."""
-    load_source = _load(table.family.source_offset_bytes, table.family.address_bytes)
-    look_up = _encode_expression("lookup", attribute(1, set_name), _encode_number(2, _REGISTER))
-    return _make_rule_message(table, chain, [load_source, look_up, _encode_verdict(_DROP)])
+    load_source = nft.load(nft.NETWORK_HEADER, table.family.source_offset_bytes, table.family.address_bytes)
+    return _make_rule_message(table, chain, [load_source, nft.look_up(set_name), nft.drop()])
 
 
 def flush_set(table: Table, name: str) -> Message:
     """Removes all elements of a set. An empty set is no error."""
-    return _make_message(table, _DELETE_ELEMENTS, 0, attribute(_SET_NAME, name))
+    return _make_message(table, nft.DELETE_ELEMENTS, 0, attribute(_SET_NAME, name))
 
 
 def add_addresses(table: Table, name: str, addresses: Sequence[str], timeout_ms: int) -> Message:
     family = table.family.address_family
     elements = nested(_ELEMENTS, *(_encode_element(family, address, timeout_ms) for address in addresses))
-    return _make_message(table, _NEW_ELEMENTS, CREATE, attribute(_SET_NAME, name), elements)
+    return _make_message(table, nft.NEW_ELEMENTS, CREATE, attribute(_SET_NAME, name), elements)
 
 
 @lru_cache(maxsize=_CACHED_ADDRESSES)
 def _encode_element(family: socket.AddressFamily, address: str, timeout_ms: int) -> bytes:
-    key = nested(_ELEMENT_KEY, attribute(_DATA_VALUE, socket.inet_pton(family, address)))
+    key = nft.value(_ELEMENT_KEY, socket.inet_pton(family, address))
     return nested(_LIST_ITEM, key, attribute(_ELEMENT_TIMEOUT, timeout_ms.to_bytes(8)))
 
 
@@ -248,38 +232,9 @@ def _decode_address(family: socket.AddressFamily, key: bytes) -> str:
     return socket.inet_ntop(family, dict(parse_attributes(key))[_DATA_VALUE])
 
 
-def _load(offset_bytes: int, length_bytes: int) -> bytes:
-    """Returns an expression that loads bytes of the network header into the register."""
-    location = (
-        _encode_number(2, _NETWORK_HEADER),
-        _encode_number(3, offset_bytes),
-        _encode_number(4, length_bytes),
-    )
-    return _encode_expression("payload", _encode_number(1, _REGISTER), *location)
-
-
-def _compare(operator: int, byte: int) -> bytes:
-    """Returns an expression that continues the rule only if comparing the register with `byte` succeeds."""
-    with_byte = nested(3, attribute(_DATA_VALUE, bytes([byte])))
-    return _encode_expression("cmp", _encode_number(1, _REGISTER), _encode_number(2, operator), with_byte)
-
-
-def _encode_verdict(code: int) -> bytes:
-    verdict = nested(2, nested(_DATA_VERDICT, _encode_number(1, code)))
-    return _encode_expression("immediate", _encode_number(1, _VERDICT_REGISTER), verdict)
-
-
-def _encode_expression(name: str, *attributes: bytes) -> bytes:
-    return nested(_LIST_ITEM, attribute(1, name), nested(2, *attributes))
-
-
 def _make_rule_message(table: Table, chain: str, expressions: Sequence[bytes]) -> Message:
     body = attribute(_RULE_CHAIN, chain), nested(_RULE_EXPRESSIONS, *expressions)
-    return _make_message(table, _NEW_RULE, CREATE | APPEND, *body)
-
-
-def _encode_number(kind: int, value: int) -> bytes:
-    return attribute(kind, value.to_bytes(4, signed=True))
+    return _make_message(table, nft.NEW_RULE, CREATE | APPEND, *body)
 
 
 def _decode_text(value: bytes) -> str:
@@ -287,8 +242,7 @@ def _decode_text(value: bytes) -> str:
 
 
 def _make_message(table: Table, kind: int, flags: int, *attributes: bytes) -> Message:
-    body = _HEADER.pack(table.family.protocol, 0, 0) + attribute(_TABLE, table.name) + b"".join(attributes)
-    return Message(_SUBSYSTEM << 8 | kind, body, ACK | flags)
+    return nft.message(table.family.protocol, kind, table.name, *attributes, flags=flags)
 
 
 def _make_refusal_error(error: OSError) -> KernelRefused:

@@ -17,7 +17,7 @@ import msgspec
 from faultlab_chaos.agent.containers import Container
 from faultlab_chaos.contract.wire import MAX_DAMAGE, Damage, Trigger, UnfollowedFile
 from faultlab_chaos.errors import KernelRefused
-from faultlab_chaos.tracing.processes import read_process_tree, read_status
+from faultlab_chaos.tracing.processes import STAT_STATE, read_process_tree, read_stat, read_status
 
 _WORKER_PROGRAM: Final = (
     "import sys; sys.path.append(sys.argv[1]); import faultlab_chaos.tracing.worker as w; w.main()"
@@ -306,7 +306,6 @@ def _start_worker() -> "subprocess.Popen[bytes]":
 def read_process_state(pid: int) -> str:
     """Returns the state letter of a process, such as `t` if a tracer has stopped it. Empty if it is gone."""
     try:
-        stat = Path(f"/proc/{pid}/stat").read_text(encoding="utf-8", errors="replace")
+        return read_stat(pid)[STAT_STATE]
     except OSError:
         return ""
-    return stat.rpartition(")")[2].split()[0]

@@ -5,21 +5,27 @@ import time
 from contextlib import suppress
 from itertools import chain
 
+STAT_STATE, _STAT_PARENT, _STAT_FLAGS, STAT_START_TICKS = 0, 1, 6, 19
+"""Positions in the result of `read_stat`."""
 _FORKED_WITHOUT_EXEC = 0x40
 """The kernel's PF_FORKNOEXEC."""
 
 
+def read_stat(process: int, proc: str | os.PathLike[str] = "/proc") -> list[str]:
+    """Returns the fields of /proc/PID/stat that follow the command's name. Raises OSError."""
+    with open(f"{proc}/{process}/stat", encoding="utf-8", errors="replace") as stat:
+        # The name is in brackets, and may itself contain spaces and brackets.
+        return stat.read().rpartition(")")[2].split()
+
+
 def read_start_ticks(process: int) -> int:
     """Returns the process's start time, which detects PID reuse. Raises OSError."""
-    with open(f"/proc/{process}/stat", encoding="utf-8", errors="replace") as stat:
-        fields = stat.read().rpartition(")")[2].split()
-    return int(fields[19])
+    return int(read_stat(process)[STAT_START_TICKS])
 
 
 def awaits_exec(process: int) -> bool:
     """Returns whether the process still runs the program that forked it. Raises OSError."""
-    with open(f"/proc/{process}/stat", encoding="utf-8", errors="replace") as stat:
-        return bool(int(stat.read().rpartition(")")[2].split()[6]) & _FORKED_WITHOUT_EXEC)
+    return bool(int(read_stat(process)[_STAT_FLAGS]) & _FORKED_WITHOUT_EXEC)
 
 
 def find_ancestors() -> set[int]:
@@ -28,8 +34,7 @@ def find_ancestors() -> set[int]:
     process = os.getpid()
     while process and process not in found:
         found.add(process)
-        with open(f"/proc/{process}/stat", encoding="utf-8", errors="replace") as stat:
-            process = int(stat.read().rpartition(")")[2].split()[1])
+        process = int(read_stat(process)[_STAT_PARENT])
     return found
 
 

@@ -13,6 +13,7 @@ from contextlib import ExitStack
 from typing import Final
 
 from faultlab_chaos.contract.traffic import MARKING_BYTES, MAX_DATAGRAM_BYTES, Arrival, Train
+from faultlab_chaos.sockets import open_bound_socket
 
 MAX_ARRIVALS: Final = 16_384
 """The maximum number of datagrams that one receiver records. Further datagrams are ignored."""
@@ -98,19 +99,3 @@ class Inbox:
             if decoded is not None and self._count < MAX_ARRIVALS:
                 self._count += 1
                 self.trains[decoded[0]].append(decoded[1])
-
-
-def open_bound_socket(kind: socket.SocketKind) -> socket.socket:
-    """Returns a non-blocking socket on a free port, for both families if the kernel has IPv6."""
-    is_dual_stack = socket.has_dualstack_ipv6()
-    new_socket = socket.socket(
-        socket.AF_INET6 if is_dual_stack else socket.AF_INET, kind | socket.SOCK_NONBLOCK
-    )
-    try:
-        if is_dual_stack:
-            new_socket.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
-        new_socket.bind(("", 0))
-    except OSError:
-        new_socket.close()
-        raise
-    return new_socket

@@ -24,6 +24,7 @@ from faultlab_chaos.errors import ChaosError, RequestRefused
 from faultlab_chaos.netlink import Netlink
 from faultlab_chaos.shaping.detour import NAME_PREFIX
 from faultlab_chaos.sock_diag import SOCK_DIAG
+from faultlab_chaos.sockets import open_bound_socket
 from faultlab_chaos.traffic import connections, datagrams, dns, fetch, lookups, servers
 
 T = TypeVar("T")
@@ -52,7 +53,7 @@ class _Receiver:
 
     def __init__(self) -> None:
         self.inbox = datagrams.Inbox()
-        self.listener = datagrams.open_bound_socket(socket.SOCK_STREAM)
+        self.listener = open_bound_socket(socket.SOCK_STREAM)
         self.listener.listen(_MAX_CONNECTIONS)
         self.arrived = asyncio.Event()
         self._open = {self.inbox.socket, self.listener}
