@@ -13,7 +13,7 @@ import time
 from datetime import datetime
 from pathlib import Path
 
-from faultlab.checker.consistency.check import pause_garbage_collector
+from faultlab.garbage_collector import pause_garbage_collector
 from faultlab.maelstrom.options import Options, numbered_nodes
 from faultlab.maelstrom.processes import ProcessHost
 from faultlab.maelstrom.router.journal import MAX_MESSAGES

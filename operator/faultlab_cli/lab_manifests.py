@@ -11,12 +11,12 @@ from typing import Any
 
 from faultlab import __version__
 from faultlab_cli.library import SCENARIOS
+from faultlab_cli.namespaces import DEFAULT_NAMESPACE
 from faultlab_kube.crds import crd_folder
 
 Document = dict[str, Any]
 
 SYSTEM_NAMESPACE = "faultlab-system"
-DEFAULT_NAMESPACE = "faultlab"
 IMAGE = f"faultlab/faultlab:{__version__}"
 INSTALLER = (sys.executable, "-P", "-m", "faultlab.load.service.packages")
 """The command that installs a load's requirements for `IMAGE`. It runs outside the world."""

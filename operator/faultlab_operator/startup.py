@@ -9,7 +9,7 @@ The savings depend on the order of imports, which is why `main` does not import 
 from asyncio.sslproto import SSLProtocol
 from typing import TYPE_CHECKING, Final
 
-from faultlab.fast_imports import pause_garbage_collection
+from faultlab.garbage_collector import fast_imports
 from faultlab_operator.core.lazy_packages import defer_package
 from faultlab_operator.core.settings import Settings
 
@@ -31,14 +31,14 @@ def defer_unused_libraries() -> None:
 
 def load_kind_names() -> list[str]:
     """Imports the models of all custom resources, and returns the names of their kinds."""
-    with pause_garbage_collection():
+    with fast_imports():
         from faultlab_operator.kinds import KINDS
     return list(KINDS)
 
 
 def create_operator(settings: Settings) -> "Operator":
     """Imports the rest of the operator, including kopf, and returns an `Operator` that is not running yet."""
-    with pause_garbage_collection():
+    with fast_imports():
         from faultlab_operator.process import Operator
     shrink_tls_buffers()
     return Operator(settings)

@@ -19,14 +19,13 @@ import httpx
 from faultlab_cli.cluster import refusals
 from faultlab_cli.cluster.transport import create_http_client
 from faultlab_cli.errors import CliError
+from faultlab_cli.namespaces import DEFAULT_NAMESPACE
 from faultlab_kube import wire
 from faultlab_kube.credentials import CredentialsError
 from faultlab_kube.kubeconfig import KubeconfigError, KubeconfigFiles, KubeContext
 
 Document = dict[str, Any]
 FIELD_MANAGER = "faultlab-cli"
-DEFAULT_NAMESPACE = "faultlab"
-"""The namespace used if neither the command nor the context names one."""
 CORE = ("", "v1")
 OWN_GROUP = "faultlab.dev"
 STRICT = {"fieldValidation": "Strict"}

@@ -17,6 +17,7 @@ from faultlab.contract.run import RunEvent
 from faultlab.history.progress import show_progress
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.errors import CliError
+from faultlab_cli.namespaces import DEFAULT_NAMESPACE
 from faultlab_cli.outputs import check_folder
 from faultlab_cli.runs import ci
 from faultlab_cli.runs.artifacts import default_folder, read_verdict
@@ -39,7 +40,6 @@ from faultlab_operator.scenario.phases import plan
 from faultlab_operator.scenario.resource import Scenario
 
 DEFAULT_SEED = 1
-DEFAULT_NAMESPACE = "faultlab"
 _STEP_S = 0.05
 """The longest virtual time between observations; member events in between are reported together."""
 

@@ -8,7 +8,9 @@ from typing import Final
 _FORMULA: Final = re.compile(r"(?:^|(?<=[;\t\r\n]))(?= *\"?[=+\-@])")
 """Where a formula would begin. A spreadsheet that splits at semicolons or tabs finds cells within ours."""
 _NEGATIVE_NUMBER: Final = re.compile(r"-\d+(\.\d+)?(e[-+]?\d+)?")
-_TEXT_COLUMNS: Final = frozenset({"Type", "Method", "Name", "Error", "Message", "Traceback", "Nodes"})
+USER_TEXT_COLUMNS: Final = frozenset({"Type", "Method", "Name", "Error", "Message", "Traceback"})
+"""The columns whose text comes from a Locust file or from the service."""
+_TEXT_COLUMNS: Final = USER_TEXT_COLUMNS | {"Nodes"}
 
 
 def neutralize_formulas(table: bytes) -> bytes:

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Collection, Sequence
 from typing import Final
 
-from faultlab.checker.consistency.check import pause_garbage_collector
+from faultlab.garbage_collector import pause_garbage_collector
 from faultlab.history import pair_events
 from faultlab.maelstrom.errors import NodeError
 from faultlab.maelstrom.formatting import SECOND, format_list, format_seconds

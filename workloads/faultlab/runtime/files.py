@@ -8,7 +8,7 @@ Applications Recover from fsync Failures?", ATC 2020). The caller exits instead.
 
 import errno
 import os
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import Protocol
 
@@ -111,6 +111,17 @@ class FileSystem(Protocol):
     def lock(self, path: Path) -> Lock:
         """Takes the lock that this file represents; raises InUse at once if somebody else has it."""
         ...
+
+
+def replace_file(files: FileSystem, path: Path, data: bytes) -> None:
+    """Replaces a file's content atomically and durably."""
+    temporary = path.with_name(f"{path.name}.next")
+    with closing(files.open(temporary, create=True)) as file:
+        file.truncate(0)
+        file.write_at(0, data)
+        file.sync()
+    files.rename(temporary, path)
+    files.sync_directory(path.parent)
 
 
 class RealFile:

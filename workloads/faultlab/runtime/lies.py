@@ -6,15 +6,13 @@ ends without the agent.
 """
 
 import json
-import mmap
 import os
 import struct
 from collections.abc import Iterable
 from typing import Final, NamedTuple
 
-from faultlab.linux_calls import memfd_create
+from faultlab.runtime.shared_page import PAGE_BYTES, create_shared_page
 
-_PAGE_BYTES: Final = 4096
 _NUMBER: Final = struct.Struct("=Q")
 _UNTIL_MS, _LIE_COUNT, _LYING, _OFFERED, _ORDER = 0, 8, 16, 64, 256
 """Offsets in the page. The agent writes the first and the last, and the member writes the others."""
@@ -42,7 +40,7 @@ class LieSwitch:
         Without any, no page is shared with the agent.
         """
         self._offered = tuple(offered)
-        self._page = _create_shared_page() if self._offered else bytearray(_PAGE_BYTES)
+        self._page = create_shared_page("faultlab-lies") if self._offered else bytearray(PAGE_BYTES)
         names = ",".join(self._offered).encode()
         self._page[_OFFERED : _OFFERED + len(names)] = names
 
@@ -64,12 +62,3 @@ class LieSwitch:
             return Lie(order["lie"], tuple(order["liars"])) if order["lie"] in self._offered else None
         except (ValueError, KeyError):  # It is being written.
             return None
-
-
-def _create_shared_page() -> mmap.mmap | bytearray:
-    try:
-        with open(memfd_create("faultlab-lies"), "r+b") as page:
-            page.truncate(_PAGE_BYTES)
-            return mmap.mmap(page.fileno(), _PAGE_BYTES)
-    except OSError:  # Not Linux, so there is no agent either.
-        return bytearray(_PAGE_BYTES)

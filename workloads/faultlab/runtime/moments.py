@@ -5,28 +5,17 @@ process. At a flagged failpoint the thread sends itself SIGWINCH with the CRC-32
 it for the tracer right there; without a tracer the signal is ignored.
 """
 
-import mmap
 import signal
 import threading
 import zlib
 from typing import Final
 
-from faultlab.linux_calls import memfd_create
+from faultlab.runtime.shared_page import PAGE_BYTES, create_shared_page
 
-_FLAG_BYTES: Final = 4096
 _ACKNOWLEDGED: Final = 1
 
 
-def _create_shared_flags() -> mmap.mmap | bytearray:
-    try:
-        with open(memfd_create("faultlab-moments"), "r+b") as page:
-            page.truncate(_FLAG_BYTES)
-            return mmap.mmap(page.fileno(), _FLAG_BYTES)
-    except OSError:  # Not Linux, so there is no agent either.
-        return bytearray(_FLAG_BYTES)
-
-
-_flags: Final = _create_shared_flags()
+_flags: Final = create_shared_page("faultlab-moments")
 """Byte 0 is set while a fault waits for any failpoint.
 
 From byte 2 on, a byte is set while a fault waits for a failpoint whose name hashes to that byte.
@@ -42,7 +31,7 @@ def moment(name: str) -> None:
 
 def _signal_tracer(code: int) -> None:
     """Stops this thread for the tracer if a fault waits for the failpoint with this CRC-32."""
-    if not _flags[2 + code % (_FLAG_BYTES - 2)]:
+    if not _flags[2 + code % (PAGE_BYTES - 2)]:
         return
     import ctypes  # Late: most processes never get here.
 

@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any
 
+from faultlab.garbage_collector import pause_garbage_collector
 from faultlab.history.events import Event
 
 from .outcome import SimulationOutcome
@@ -54,11 +55,8 @@ def collect_garbage_afterwards() -> Iterator[None]:
 
     A run leaves many reference cycles, and collecting them once is faster.
     """
-    was_enabled = gc.isenabled()
-    gc.disable()
-    try:
-        yield
-    finally:
-        gc.collect(0)
-        if was_enabled:
-            gc.enable()
+    with pause_garbage_collector():
+        try:
+            yield
+        finally:
+            gc.collect(0)

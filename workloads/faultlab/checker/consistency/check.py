@@ -1,10 +1,8 @@
 """The table of consistency models, and the check of a history against one."""
 
-import gc
 import math
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
 from functools import partial
 from itertools import permutations
 from typing import Final, NamedTuple
@@ -23,6 +21,7 @@ from faultlab.checker.consistency.sessions import Guarantee, check_sessions
 from faultlab.checker.consistency.steps import list_steps
 from faultlab.checker.errors import CheckerError, UnknownModelError
 from faultlab.checker.result import CheckResult, Verdict
+from faultlab.garbage_collector import pause_garbage_collector
 from faultlab.history import limits
 from faultlab.history.events import Event, HistoryError
 from faultlab.history.keyed import extract_keys
@@ -115,21 +114,7 @@ def get_model(name: str) -> ConsistencyModel:
     return CONSISTENCY_MODELS[name]
 
 
-@contextmanager
-def pause_garbage_collector() -> Iterator[None]:
-    """Disables the garbage collector within the block.
-
-    The graph stays alive until the verdict, so the collector would scan it repeatedly in vain.
-    """
-    enabled = gc.isenabled()
-    gc.disable()
-    try:
-        yield
-    finally:
-        if enabled:
-            gc.enable()
-
-
+# The graph stays alive until the verdict, so the collector would scan it repeatedly in vain.
 @pause_garbage_collector()
 def check_consistency(
     operations: Sequence[Operation],

@@ -8,7 +8,6 @@ from typing import Final
 
 import msgspec
 
-from faultlab.checker.consistency.check import pause_garbage_collector
 from faultlab.checker.consistency.result import Undecided
 from faultlab.checker.isolation.anomalies import (
     anomaly_from_cases,
@@ -28,6 +27,7 @@ from faultlab.checker.isolation.transactions import Transactions, from_operation
 from faultlab.checker.isolation.versions import Resolved
 from faultlab.checker.result import Verdict
 from faultlab.checker.values import format_json, thaw
+from faultlab.garbage_collector import pause_garbage_collector
 from faultlab.history.operations import Operation
 from faultlab.text import format_count
 

@@ -12,7 +12,6 @@ from faultlab.checker.consistency import drawing
 from faultlab.checker.consistency.check import (
     build_too_many_events_error,
     enforce_event_limit,
-    pause_garbage_collector,
 )
 from faultlab.checker.errors import CheckerError
 from faultlab.checker.isolation.check import check_transactions
@@ -23,6 +22,7 @@ from faultlab.checker.isolation.reading import is_too_long, read_regular_file
 from faultlab.checker.isolation.related import NEXT_WEAKER_LEVEL, RELATED, add_related_levels
 from faultlab.checker.isolation.result import IsolationResult
 from faultlab.checker.isolation.transactions import from_operations
+from faultlab.garbage_collector import pause_garbage_collector
 from faultlab.history.events import Event
 from faultlab.history.keyed import extract_keys
 from faultlab.history.operations import NEMESIS, pair_events

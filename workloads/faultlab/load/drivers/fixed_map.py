@@ -1,14 +1,11 @@
 """The routing of a Redis Cluster client that fetches the slot map once and never refreshes it."""
 
-from binascii import crc_hqx
 from contextlib import closing, suppress
-from typing import Final
 
 from faultlab.contract.load import LoadConfig
 from faultlab.contract.member import PeerAddress
 from faultlab.load.drivers.contract import ClientError, Connect, NotSent
-
-SLOTS: Final = 16_384
+from faultlab.load.drivers.slots import slot_of
 
 
 class FixedSlotMap:
@@ -25,7 +22,7 @@ class FixedSlotMap:
         if not self._ranges:
             with suppress(ClientError):
                 self._fetch(home)
-        slot = crc_hqx(key.encode(), 0) % SLOTS  # The load's keys have no hash tags.
+        slot = slot_of(key)
         for first, last, node in self._ranges:
             if first <= slot <= last:
                 return node

@@ -9,7 +9,6 @@ followed at once. `CLUSTERDOWN` is a failure: it is the outage that a run measur
 """
 
 import time
-from binascii import crc_hqx
 from bisect import bisect_right
 from collections.abc import Callable, Sequence
 from contextlib import closing
@@ -31,18 +30,12 @@ from faultlab.load.drivers.contract import (
     NotSent,
     Reply,
 )
-from faultlab.load.drivers.fixed_map import SLOTS
+from faultlab.load.drivers.slots import slot_of
 from faultlab.load.drivers.tls import TlsSettings, get_tls_settings
 from faultlab.load.login import Login
 
 RETURN_HOME_AFTER_S: Final = 5.0
 """How long a client whose home did not answer takes its map from another member."""
-
-
-def slot_of(key: str) -> int:
-    """Returns the key's slot, which is that of its hash tag if it has one."""
-    tag, closed, _ = key.partition("{")[2].partition("}")
-    return crc_hqx((tag if tag and closed else key).encode(), 0) % SLOTS
 
 
 def _find_announced_member(

@@ -26,6 +26,7 @@ from faultlab.contract.locustfile.masking import (
 )
 from faultlab.contract.locustfile.settings import BadSettings, read_settings
 from faultlab.contract.locustfile.variables import secret_variables
+from faultlab.contract.spreadsheets import USER_TEXT_COLUMNS
 from faultlab.load.service.numbering import SharedNumbering
 from faultlab.masking import PLACEHOLDER, Masker, SecretFinder, split_secret
 
@@ -34,7 +35,6 @@ if TYPE_CHECKING:  # Importing Locust patches the process, which must wait until
 
 _MAX_CACHED_LENGTH: Final = 1024
 _PAGE_DATA: Final = "window.templateArgs = "
-_TEXT_COLUMNS: Final = frozenset({"Type", "Method", "Name", "Error", "Message", "Traceback"})
 
 
 class LoadSecrets:
@@ -198,7 +198,7 @@ def _mask_table(text: str) -> str:
     headings, *rows = csv.reader(io.StringIO(text, newline=""))
     for row in rows:
         for column, heading in enumerate(headings[: len(row)]):
-            if heading in _TEXT_COLUMNS:
+            if heading in USER_TEXT_COLUMNS:
                 row[column] = SECRETS.mask(row[column])
     masked = io.StringIO()
     csv.writer(masked).writerows([headings, *rows])

@@ -3,9 +3,9 @@
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from faultlab.checker.consistency.check import pause_garbage_collector
 from faultlab.contract.run import Verdict
 from faultlab.contract.summary import Figure
+from faultlab.garbage_collector import pause_garbage_collector
 from faultlab.maelstrom.findings import Finding
 from faultlab.maelstrom.judge import general
 from faultlab.maelstrom.record import Record

@@ -21,7 +21,7 @@ import msgspec
 from faultlab.contract.member import EXIT_DATA
 
 from ..errors import MemberError
-from ..files import FileSystem
+from ..files import FileSystem, replace_file
 from .system import HostedSystem
 
 _HEADER = struct.Struct("<4sII")
@@ -45,7 +45,7 @@ class Storage:
 
     def __init__(self, files: FileSystem, directory: Path, system: HostedSystem, new_uuid: str) -> None:
         """Recovers the directory, or creates it under `new_uuid`. Raises OSError or `DamagedDataError`."""
-        self._files, self._directory, self._system = files, directory, system
+        self._files, self._system = files, system
         self._state_file, self._log = directory / "state.json", directory / "table.log"
         self._log_bytes = self._snapshot_bytes = 0
         self.uuid, self.state = new_uuid, system.first
@@ -148,19 +148,9 @@ class Storage:
         return zlib.crc32(payload, zlib.crc32(f"{self.uuid}/{offset}".encode()))
 
     def _write_state(self) -> None:
-        self._replace(self._state_file, msgspec.json.encode((self.uuid, self.state)))
+        replace_file(self._files, self._state_file, msgspec.json.encode((self.uuid, self.state)))
 
     def _write_snapshot(self) -> None:
         record = self._encode_record(0, self.state, self.rows)
-        self._replace(self._log, record)
+        replace_file(self._files, self._log, record)
         self._log_bytes = self._snapshot_bytes = len(record)
-
-    def _replace(self, path: Path, data: bytes) -> None:
-        """Replaces a file's content atomically and durably."""
-        temporary = path.with_name(f"{path.name}.next")
-        with closing(self._files.open(temporary, create=True)) as file:
-            file.truncate(0)
-            file.write_at(0, data)
-            file.sync()
-        self._files.rename(temporary, path)
-        self._files.sync_directory(self._directory)

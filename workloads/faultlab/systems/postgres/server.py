@@ -11,7 +11,6 @@ Everything else is SQL. A replica streams through a slot whose name holds the le
 no log from a later term of the same server before its agent has stored that history.
 """
 
-import os
 import time
 from collections.abc import Sequence
 from pathlib import Path
@@ -24,6 +23,7 @@ from psycopg.conninfo import make_conninfo
 
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.postgres import FailoverAgentSettings, Progress
+from faultlab.runtime.files import RealFiles, replace_file
 from faultlab.systems.postgres.messages import Action, Clone, Create, Detach, Follow, History, Promote, Server
 
 _OBSERVE: Final = """
@@ -201,17 +201,7 @@ class LocalServer:
 
 def store_json(path: Path, value: object) -> None:
     """Replaces a file by `value` as JSON, atomically and durably."""
-    temporary = path.with_suffix(".tmp")
-    with temporary.open("wb") as file:
-        file.write(msgspec.json.encode(value))
-        file.flush()
-        os.fsync(file.fileno())
-    temporary.replace(path)
-    directory = os.open(path.parent, os.O_RDONLY)
-    try:
-        os.fsync(directory)
-    finally:
-        os.close(directory)
+    replace_file(RealFiles(), path, msgspec.json.encode(value))
 
 
 def _replace_text(path: Path, text: str) -> None:

@@ -48,7 +48,7 @@ class AdminCommands:
 
         Raises ValueError for an invalid request.
         """
-        request = _decode(body or b"{}", TransferRequest)
+        request = decode_body(body or b"{}", TransferRequest)
         if self._core.role != "leader":
             return 409, self._make_leader_reply()
         candidates = None
@@ -74,7 +74,7 @@ class AdminCommands:
         The status is 200 once the goal is reached, 202 while the change is in progress, and 409 from a
         non-leader or an outgoing leader.
         """
-        goal = Goal.from_request(_decode(body, MembershipRequest))
+        goal = Goal.from_request(decode_body(body, MembershipRequest))
         if self._core.role != "leader":
             return 409, self._make_leader_reply()
         step = self._node.changes.set_goal(goal)
@@ -131,8 +131,9 @@ async def _wait_until(condition: Callable[[], bool], timeout_s: float) -> None:
         await asyncio.sleep(_POLL_S)
 
 
-def _decode(body: bytes, kind: type[_T]) -> _T:
+def decode_body(body: bytes, kind: type[_T]) -> _T:
+    """Decodes the JSON body of an admin command. Raises ValueError."""
     try:
         return msgspec.json.decode(body, type=kind)
     except msgspec.MsgspecError as error:
-        raise ValueError(f"the body is not a {kind.__name__}: {error}") from error
+        raise ValueError(f"the body is not a valid {kind.__name__}: {error}") from error

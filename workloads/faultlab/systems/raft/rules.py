@@ -5,8 +5,9 @@ setting `break_rule` passes the switch to the component that owns the guard. A R
 them (`contract.member.BreakRule`).
 """
 
+from collections.abc import Sequence
 from itertools import chain
-from typing import Literal, TypeAlias, get_args
+from typing import Literal, TypeAlias, TypeVar, get_args
 
 CoreRule: TypeAlias = Literal[
     "staleReads",
@@ -51,13 +52,19 @@ Rule: TypeAlias = (
 """All rules: those of the core, the node, the sessions and the storage."""
 
 RULES: tuple[Rule, ...] = tuple(chain.from_iterable(map(get_args, get_args(Rule))))
+_AnyRule = TypeVar("_AnyRule", bound=str)
 
 
 def parse_rule(name: str | None) -> Rule | None:
     """Returns the rule with this name, or None for None; raises ValueError for an unknown name."""
+    return find_rule(name, RULES)
+
+
+def find_rule(name: str | None, rules: Sequence[_AnyRule]) -> _AnyRule | None:
+    """Returns the one of `rules` with this name, or None for None; raises ValueError for an unknown name."""
     if name is None:
         return None
-    for rule in RULES:
+    for rule in rules:
         if rule == name:
             return rule
-    raise ValueError(f"there is no rule {name!r} to break; there are {', '.join(RULES)}")
+    raise ValueError(f"there is no rule {name!r} to break; there are {', '.join(rules)}")

@@ -12,8 +12,9 @@ from faultlab.checker import check
 from faultlab.contract.load import Keys, Mix
 from faultlab.contract.member import PeerAddress
 from faultlab.load.drivers.contract import Misconfigured, NotSent
-from faultlab.load.drivers.redis_cluster import ClusterConnection, SlotMap, slot_of
+from faultlab.load.drivers.redis_cluster import ClusterConnection, SlotMap
 from faultlab.load.drivers.resp import RespConnection
+from faultlab.load.drivers.slots import slot_of
 
 from tests.support.free_ports import free_ports
 from tests.support.polling import wait_until

@@ -8,7 +8,7 @@ import warnings
 from types import ModuleType
 from typing import Final
 
-from faultlab.fast_imports import pause_garbage_collection
+from faultlab.garbage_collector import fast_imports
 
 _SKIP_PATCHING: Final = "LOCUST_SKIP_MONKEY_PATCH"
 _UNUSED_MODULES: Final = ("locust.web", "locust.clients", "locust.contrib.fasthttp")
@@ -32,7 +32,7 @@ def import_locust_for_threads() -> None:
     os.environ[_SKIP_PATCHING] = "1"
     for name in _UNUSED_MODULES:
         sys.modules.setdefault(name, _Placeholder(name))
-    with pause_garbage_collection(), warnings.catch_warnings(record=True):  # about Locust's own dependencies
+    with fast_imports(), warnings.catch_warnings(record=True):  # about Locust's own dependencies
         importlib.import_module("locust")
     # Locust handles SIGWINCH to resize its tables. Here the signal marks the point before each write.
     signal.signal(signal.SIGWINCH, signal.SIG_DFL)

@@ -2,11 +2,12 @@
 
 import asyncio
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import msgspec
 
 from faultlab.contract.sharding import MoveOrder, MoveReply, SettingsReply, StoreSettings
+from faultlab.systems.raft.admin_commands import decode_body
 from faultlab.systems.sharding.directory import changes
 from faultlab.systems.sharding.directory.controller import Controller
 from faultlab.systems.sharding.directory.maps import MapCache
@@ -17,7 +18,6 @@ if TYPE_CHECKING:  # Not imported at run time, because aiohttp is slow to load.
 
 _POLL_S = 0.01
 _TIMEOUT_S = 2.0
-_T = TypeVar("_T")
 
 
 class AdminCommands:
@@ -42,7 +42,7 @@ class AdminCommands:
 
         Raises ValueError for an invalid request.
         """
-        desired = _decode(body, StoreSettings)
+        desired = decode_body(body, StoreSettings)
         if not self._leads() or self._maps.current is None:
             return 409, SettingsReply(False, leader=self._leader())
         await self._update_map(lambda old: changes.apply_settings(old, desired))
@@ -55,7 +55,7 @@ class AdminCommands:
 
         Raises ValueError for an invalid request.
         """
-        order = _decode(body, MoveOrder)
+        order = decode_body(body, MoveOrder)
         if not self._leads() or self._maps.current is None:
             return 409, MoveReply(leader=self._leader())
         try:
@@ -85,10 +85,3 @@ class AdminCommands:
             else:
                 await asyncio.sleep(_POLL_S)
         return False
-
-
-def _decode(body: bytes, kind: type[_T]) -> _T:
-    try:
-        return msgspec.json.decode(body, type=kind)
-    except msgspec.MsgspecError as error:
-        raise ValueError(f"the body is not a valid {kind.__name__}: {error}") from error

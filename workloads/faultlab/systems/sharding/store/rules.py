@@ -2,6 +2,8 @@
 
 from typing import Literal, TypeAlias, get_args
 
+from faultlab.systems.raft.rules import find_rule
+
 Rule: TypeAlias = Literal["finishBeforeClose", "serveAnything", "reopenUnasked", "partsWithoutNumbers"]
 """Each removes one guard, and adds nothing:
 
@@ -16,9 +18,4 @@ RULES: tuple[Rule, ...] = get_args(Rule)
 
 def parse_rule(name: str | None) -> Rule | None:
     """Returns the rule with this name, or None for None; raises ValueError for an unknown name."""
-    if name is None:
-        return None
-    for rule in RULES:
-        if rule == name:
-            return rule
-    raise ValueError(f"there is no rule {name!r} to break; there are {', '.join(RULES)}")
+    return find_rule(name, RULES)
