@@ -13,7 +13,7 @@ it; `both`. Bad input raises `GrudgeError`, whose message says what to write ins
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from itertools import chain, product
+from itertools import chain
 from typing import Literal, NamedTuple, TypeAlias
 
 from faultlab_chaos.contract.errors import GrudgeError
@@ -195,13 +195,6 @@ def edges(grudge: Grudge) -> tuple[Edge, ...]:
     for target, unheard in grudge.items():
         cut_edges += [Edge(source, target) for source in unheard]
     return tuple(sorted(cut_edges))
-
-
-def open_edges(nodes: Sequence[str], grudge: Grudge) -> tuple[Edge, ...]:
-    """Returns the edges between `nodes` that the grudge does not cut, sorted."""
-    cut = set(edges(grudge))
-    all_edges = {Edge(source, target) for source, target in product(nodes, nodes) if source != target}
-    return tuple(sorted(all_edges - cut))
 
 
 def affected(grudge: Grudge) -> frozenset[str]:

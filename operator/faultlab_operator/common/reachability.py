@@ -39,11 +39,6 @@ class Reachability:
         """Whether nothing is cut between the members."""
         return not self.edges
 
-    def unheard_by(self, member: str) -> tuple[str, ...]:
-        """Returns the members whose messages do not reach this one."""
-        unheard = self._unheard.get(member, ())
-        return tuple(other for other in self.members if other in unheard)
-
     def list_connected(self, member: str) -> tuple[str, ...]:
         """Returns the member itself and all members that have two-way connectivity with it."""
         apart = self._apart.get(member, ())

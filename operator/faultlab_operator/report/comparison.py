@@ -163,12 +163,6 @@ def _match_table_cells(verdicts: Sequence[VerdictDocument]) -> list[Row]:
     return [row for row in build_rows(columns) if row.name in common_names]
 
 
-def render_comparison(before: JudgedRun, after: JudgedRun) -> str:
-    """Renders the page that compares two runs."""
-    labelled = zip((before, after), DEFAULT_LABELS, strict=True)
-    return render_runs([judged._replace(label=judged.label or label) for judged, label in labelled])
-
-
 def render_runs(runs: Sequence[JudgedRun], warnings: Sequence[str] = ()) -> str:
     """Renders the page that compares any number of labelled runs. Two with `changes` are played together."""
     verdicts = [judged.verdict for judged in runs]

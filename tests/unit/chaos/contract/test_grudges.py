@@ -1,5 +1,7 @@
 """The topologies as properties: what must hold for any nodes, not for one example."""
 
+from itertools import permutations
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -125,11 +127,14 @@ def test_groups_hear_exactly_their_own_group_and_the_unnamed_form_one(
 
 
 @given(node_lists(2), DIRECTIONS)
-def test_cut_and_open_edges_are_all_edges(nodes: list[str], direction: grudges.Direction) -> None:
+def test_the_cut_edges_are_those_over_which_nothing_is_heard(
+    nodes: list[str], direction: grudges.Direction
+) -> None:
     grudge = grudges.halves(nodes, direction=direction)
-    cut, left = set(grudges.edges(grudge)), set(grudges.open_edges(nodes, grudge))
-    assert not cut & left
-    assert len(cut) + len(left) == len(nodes) * (len(nodes) - 1)
+    cut = set(grudges.edges(grudge))
+    for source, target in permutations(nodes, 2):
+        assert ((source, target) in cut) == (source not in hears(grudge, nodes, target))
+    assert cut <= set(permutations(nodes, 2))
 
 
 @given(node_lists(3), DIRECTIONS)

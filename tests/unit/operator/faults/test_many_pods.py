@@ -2,6 +2,7 @@
 
 import json
 import random
+from itertools import permutations
 from typing import Any
 
 import pytest
@@ -136,7 +137,7 @@ async def test_up_to_32_members_every_edge_is_listed_and_probed() -> None:
 def test_any_edges_survive_the_matrix_and_their_sample_leaves_out_no_pod(seed: int) -> None:
     chance = random.Random(seed)
     pods, share = [f"p{number}" for number in range(chance.randint(2, 40))], chance.random()
-    every = {edge for edge in grudges.open_edges(pods, {}) if chance.random() < share}
+    every = {grudges.Edge(*pair) for pair in permutations(sorted(pods), 2) if chance.random() < share}
     sources = edges.group_sources_by_target(CutEdge(*edge) for edge in every)
     names, rows = edges.to_matrix(sources)
     assert edges.from_matrix(tuple(names), tuple(rows)) == sources

@@ -20,8 +20,9 @@ from faultlab_operator.http.server import HttpServers, start
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.replay.playback import build_replay
-from faultlab_operator.report.comparison import JudgedRun, render_comparison
+from faultlab_operator.report.comparison import JudgedRun
 
+from tests.support.comparison import render_comparison
 from tests.unit.operator.http.browser import CHROMIUM, Browser
 from tests.unit.operator.http.pages_lab import Lab
 from tests.unit.operator.http.test_locust_proxy import put_load

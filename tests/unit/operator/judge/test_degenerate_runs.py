@@ -13,9 +13,10 @@ from faultlab.history.events import Event
 from faultlab_cli.runs.summary import print_verdict
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge_run import judge_directory
-from faultlab_operator.report.comparison import JudgedRun, render_comparison
+from faultlab_operator.report.comparison import JudgedRun
 from faultlab_operator.systems import SYSTEMS
 
+from tests.support.comparison import render_comparison
 from tests.support.sentences import find_mention
 from tests.unit.operator.judge.sample import MEMBERS, SPEC, S, Sample, at
 from tests.unit.operator.judge.short_run import short_run

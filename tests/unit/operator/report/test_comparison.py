@@ -15,6 +15,7 @@ from faultlab_operator.judge.verdict import judge
 from faultlab_operator.replay.playback import build_replay
 from faultlab_operator.report import comparison
 
+from tests.support.comparison import render_comparison
 from tests.unit.operator.judge.sample import Sample, sample
 
 
@@ -65,7 +66,7 @@ def test_both_runs_have_one_axis_that_counts_from_the_fault(tmp_path: Path) -> N
     old = msgspec.structs.replace(before.verdict, lesson=None)
     before = before._replace(verdict=old)
     after = after._replace(verdict=msgspec.structs.replace(old, failover_ms=4321.0, verdict="Fail"))
-    page = comparison.render_comparison(before, after)
+    page = render_comparison(before, after)
     assert page.count("seconds since the fault began") == 4
     places = re.findall(r'class="band" x="([\d.]+)"', page)
     assert len(places) >= 2
@@ -73,7 +74,7 @@ def test_both_runs_have_one_axis_that_counts_from_the_fault(tmp_path: Path) -> N
     assert "4,321 ms" in page
     assert "same settings" in page
     assert page.count('<script type="text/plain" data-title="') == 2
-    assert "data-title" not in comparison.render_comparison(before, after._replace(changes=()))
+    assert "data-title" not in render_comparison(before, after._replace(changes=()))
 
 
 def test_an_older_runs_missing_fields_are_no_change_and_its_versions_are(tmp_path: Path) -> None:

@@ -21,6 +21,7 @@ from faultlab_operator.report.page import render_report
 from faultlab_operator.report.time_axis import TimeAxis
 from faultlab_operator.systems.sharding.heat import MAX_COLUMNS, MAX_MARKS, MAX_SHARDS, build_heat_map
 
+from tests.support.comparison import render_comparison
 from tests.unit.operator.judge.sample import sample
 from tests.unit.operator.report.hot_store import S, hot_store
 
@@ -113,7 +114,7 @@ def test_a_report_has_the_map_with_its_decisions_and_a_comparison_has_both_in_th
     assert page.count("<h2>Load of nodes and shards</h2>") == page.count(" data-heat=") == 1
     assert "<li>11.0 s: Split shard 3 at key k000120" in page
     assert "95%" in page
-    compared = comparison.render_comparison(*both)
+    compared = render_comparison(*both)
     assert compared.count(" data-heat=") == 2
     assert compared.count("300 operations/s</span>") == 1
     assert "there was capacity for all" in compared

@@ -18,6 +18,7 @@ from faultlab_operator.replay.playback import build_replay
 from faultlab_operator.replay.proofs import read_proofs
 from faultlab_operator.report import comparison
 
+from tests.support.comparison import render_comparison
 from tests.unit.operator.judge.sample import MS, S
 from tests.unit.operator.judge.service_run import BEGINS, ENDS, NOT_FOUND, Answer, between, service_run
 
@@ -71,7 +72,7 @@ def test_two_runs_are_compared_by_their_requests(
         comparison.JudgedRun(load_run(folder), judge_directory(folder)) for folder in (failed[0], tmp_path)
     ]
     assert ("recovery", "not recovered", "at once") in comparison.compare_numbers(*runs)
-    assert not OF_STORES.search(visible(comparison.render_comparison(*runs)))
+    assert not OF_STORES.search(visible(render_comparison(*runs)))
 
 
 @pytest.mark.parametrize(("failures", "fails"), [(["5.."], False), (["404"], True)])

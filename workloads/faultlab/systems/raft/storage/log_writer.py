@@ -60,7 +60,6 @@ class LogWriter(BatchingLog):
         self._files = files
         self._folder = member_dir / WAL
         self._owner = owner
-        self._salt = compute_salt(owner.uuid)
         self._settings = settings
         self._break_rule = break_rule
         self._segments: list[Segment] = []
