@@ -8,7 +8,7 @@ import msgspec
 from msgspec import Meta
 
 from faultlab.course.errors import CourseError
-from faultlab.course.run import Member, Value
+from faultlab.course.run import Member, Value, format_setting_value
 from faultlab.course.sandbox import Start
 
 MAX_FILE_BYTES: Final = 32_000
@@ -258,13 +258,6 @@ class Lesson(_Table, frozen=True, kw_only=True):
         return Live(
             scenario=name, set=tuple(string.Template(change).safe_substitute(values) for change in changes)
         )
-
-
-def format_setting_value(value: Value) -> str:
-    """Formats a setting's value as it is written on a command line and in a link."""
-    if isinstance(value, bool):
-        return "true" if value else "false"
-    return str(value).removesuffix(".0") if isinstance(value, float) else str(value)
 
 
 def _merge_tables(table: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:

@@ -22,9 +22,9 @@ from faultlab.course.documents import (
 )
 from faultlab.course.ending import build_suggestions
 from faultlab.course.errors import MissingFact
-from faultlab.course.lesson import Answer, Expectation, Lesson, Passage, Setting, format_setting_value
+from faultlab.course.lesson import Answer, Expectation, Lesson, Passage, Setting
 from faultlab.course.outline import load_outline
-from faultlab.course.run import Run, Value
+from faultlab.course.run import Run, Value, format_setting_value
 
 NOT_MEASURED: Final = "not measured"
 _NO_ANSWER_FITS: Final = (

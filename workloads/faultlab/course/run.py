@@ -72,3 +72,10 @@ class Run(RunDocument, frozen=True, kw_only=True):
     """The real servers of each system, with their versions, by the system's name."""
     command: str = ""
     """The command that runs the same experiment on real processes."""
+
+
+def format_setting_value(value: Value) -> str:
+    """Formats a setting's value as it is written on a command line and in a link."""
+    if isinstance(value, bool):
+        return "true" if value else "false"
+    return str(value).removesuffix(".0") if isinstance(value, float) else str(value)

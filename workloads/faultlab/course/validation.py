@@ -9,8 +9,9 @@ from typing import Final
 from faultlab.course import conditions, facts, sandbox, texts
 from faultlab.course.errors import CourseError
 from faultlab.course.exercises.exercise import definitions
-from faultlab.course.lesson import Conditional, Ending, Lesson, Passage, Picture, format_setting_value
+from faultlab.course.lesson import Conditional, Ending, Lesson, Passage, Picture
 from faultlab.course.outline import load_outline
+from faultlab.course.run import format_setting_value
 
 _Passages = Passage | tuple[Passage, ...]
 

@@ -24,8 +24,8 @@ from aiohttp import web
 from faultlab.course import catalogue, play, recordings
 from faultlab.course.documents import LessonOutcome
 from faultlab.course.errors import CourseError
-from faultlab.course.lesson import Lesson, format_setting_value
-from faultlab.course.run import Run, Value
+from faultlab.course.lesson import Lesson
+from faultlab.course.run import Run, Value, format_setting_value
 from faultlab_operator.common.times import NS_PER_MS, parse_wall_ns
 from faultlab_operator.core import Key
 from faultlab_operator.core.keys import key_of

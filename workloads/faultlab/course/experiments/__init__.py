@@ -1,7 +1,22 @@
 """Turns a lesson's `[simulated]` table into a `Run`, with the real simulator and the real protocols.
 
-The table's `system` names a module of `systems/`, whose function `run(table, seed)` does the work. Most of
-them read the table as an `Experiment` and subclass `Stage`. All of this runs in a browser too.
+Two questions are kept apart: how a system is handled, and what happens to it.
+
+- An *adapter* (`adapters/`) is one system. It builds the simulation, submits a command, describes a message
+  and shows a member, with panels from `mechanisms/`. The sandbox uses the same adapters.
+- The `Engine` plays a lesson on an adapter. It follows the frames between members, takes the snapshot for a
+  step, and returns the `Run`. It has one subclass for each format of the table:
+
+| | timed | scripted |
+|---|---|---|
+| format | `experiment.py` | `scripts/script.py` |
+| engine | `Stage` | `ScriptStage` |
+| clients and faults | act at fixed times, and may overlap | act one after the other |
+| a client's messages | cross the network, and meet its faults | always reach the member |
+| steps | are added by the system's own `Stage` | follow from the script's actions |
+
+The table's `system` names a module of `systems/`. Its function `run(table, seed)` plays the `Stage` that
+narrates that system, or for `store` a `ScriptStage`. All of this runs in a browser too.
 """
 
 import importlib

@@ -12,6 +12,7 @@ from faultlab.runtime.resp.handler import Slot
 from faultlab.sim.simulation import Simulation
 from faultlab.sim.trace import EventKind
 
+from .adapters.requests import ReplySlot, decode_reply
 from .experiment import ALL, ANY, Client, ms_to_ns
 
 _DEFINITE_ERRORS = ("-NOTLEADER", "-BUSY", "-MOVED", "-ERR")
@@ -64,14 +65,6 @@ class Service(Protocol):
     def on_request(self, call: Call) -> None: ...
     def on_answer(self, call: Call) -> None: ...
     def on_lost_answer(self, call: Call, member: str) -> None: ...
-
-
-class _Slot(NamedTuple):
-    deliver: Callable[[Result], None]
-
-    def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        del member, term
-        self.deliver(result)
 
 
 class Clients:
@@ -169,7 +162,7 @@ class _Client:
             else:
                 self._service.on_lost_answer(call, member)
 
-        self._service.submit(member, call.words, _Slot(answer))
+        self._service.submit(member, call.words, ReplySlot(answer))
 
     def _on_answer(self, call: Call, member: str, result: Result) -> None:
         if call.outcome != "invoke":
@@ -213,12 +206,3 @@ class _Client:
         self._simulation.recorder.record(
             kind, member, number=self._process, text=f"{call.command} {call.result}"
         )
-
-
-def decode_reply(result: Any) -> Any:
-    """Returns a reply as plain values: bytes as text, and `+OK` as `OK`."""
-    if isinstance(result, bytes):
-        return result.decode(errors="replace")
-    if isinstance(result, list):
-        return [decode_reply(element) for element in result]
-    return result.removeprefix("+") if isinstance(result, str) else result

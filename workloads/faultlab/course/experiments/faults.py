@@ -5,9 +5,9 @@ from typing import Any, NamedTuple
 
 from faultlab.sim.hardware.network import Channel
 from faultlab.sim.simulation import Simulation
+from faultlab.text import join_names
 
 from .experiment import ExperimentError, Fault, ms_to_ns
-from .storyboard import format_list
 
 
 class ActiveFault(NamedTuple):
@@ -39,9 +39,13 @@ class FaultTarget(NamedTuple):
                     affected.append(self.simulation.network.get_channel(other, member))
         return affected
 
+    def format_members(self) -> str:
+        """Lists the members. One that is named both as `leader` and by its name appears once."""
+        return join_names(dict.fromkeys(self.members))
+
     def describe_links(self) -> str:
         """Describes the affected links, as in `between a and b` or `from a to b`."""
-        near, far = format_list(self.members), format_list(self.others)
+        near, far = self.format_members(), join_names(dict.fromkeys(self.others))
         if self.fault.direction == "both":
             several = len(self.members) > 1 or len(self.others) > 1
             return (
@@ -53,7 +57,7 @@ class FaultTarget(NamedTuple):
 
     def with_verb(self, singular: str, plural: str) -> str:
         """Returns the members' names with the verb that fits their number."""
-        return f"{format_list(self.members)} {singular if len(self.members) == 1 else plural}"
+        return f"{self.format_members()} {singular if len(self.members) == 1 else plural}"
 
 
 def _change_links(target: FaultTarget, field: str, by: float) -> Callable[[], None]:
@@ -144,7 +148,7 @@ def _drift(target: FaultTarget) -> ActiveFault:
             target.simulation.machines[member].clock.drift(rate)
 
     set_rate(target.fault.amount)
-    clock = f"The clock of {format_list(target.members)}"
+    clock = f"The clock of {target.format_members()}"
     text = f"{clock} now runs at {target.fault.amount:.0%} of the right speed."
     return ActiveFault(text, lambda: set_rate(1.0), f"{clock} runs at the right speed again.")
 
@@ -156,7 +160,7 @@ def _jump(target: FaultTarget) -> ActiveFault:
 
     by_ms = target.fault.amount
     jump(by_ms)
-    clock = f"The clock of {format_list(target.members)}"
+    clock = f"The clock of {target.format_members()}"
     text = f"{clock} is set {abs(by_ms):g} ms {'ahead' if by_ms > 0 else 'back'}."
     return ActiveFault(text, lambda: jump(-by_ms), f"{clock} is corrected.")
 

@@ -1,37 +1,37 @@
 """Runs an `Experiment`: starts members, clients and faults, and records the steps and facts of what follows.
 
-A system subclasses `Stage`, or `HostedStage` if it is a hosted protocol. It overrides the hooks that it
-needs, and in them calls `self.story.add` for whatever a student should see.
+A system subclasses `Stage`, or `HostedStage` if it is a hosted protocol. It builds its adapter, overrides
+the hooks that it needs, and in them calls `self.story.add` for whatever a student should see.
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from itertools import product
 from typing import Any, ClassVar
+
+from msgspec.structs import replace
 
 from faultlab.contract.member import MemberEvent
 from faultlab.course.facts.clients import client_facts
-from faultlab.course.mechanism import Panel
-from faultlab.course.run import Member, Message, Run, Series, Tone, Value
+from faultlab.course.run import Member, Message, Run, Step, Tone, Value
 from faultlab.history.operations import Operation, pair_events
 from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Slot
 from faultlab.sim.hardware.network import NetworkOptions
-from faultlab.sim.simulation import Simulation
-from faultlab.sim.streams import RandomStreams
-from faultlab.sim.trace import Trace, TraceEvent
+from faultlab.sim.trace import TraceEvent
+from faultlab.text import join_names
 
 from .clients import Call, Clients, HistoryOperation
+from .engine import Engine
 from .experiment import ALL, ANY, LEADER, Experiment, ExperimentError, Fault, decode, ms_to_ns
 from .faults import LINK_FAULTS, MACHINE_FAULTS, ActiveFault, FaultTarget, check_amount
-from .storyboard import Snapshot, Storyboard, format_list
+from .storyboard import Storyboard
 
 _MAX_CAPTION_LENGTH = 16
 _DELAYS_IN_A_ROUND = 4
 _TONES: dict[str, Tone] = {"ok": "good", "fail": "bad", "info": "warn"}
 
 
-class Stage:
-    """One run of one experiment."""
+class Stage(Engine):
+    """One run of an experiment whose clients and faults act at fixed times."""
 
     topics: ClassVar[tuple[str, ...]] = ()
     """The values that `show` may have."""
@@ -51,60 +51,43 @@ class Stage:
         """The start of the first fault and the end of the last; None before any fault."""
         self.changes_ns: list[int] = []
         """The times at which faults have begun or ended so far."""
-        self._in_flight: dict[int, TraceEvent] = {}
-        network = NetworkOptions(delay_ns=ms_to_ns(experiment.network.delay_ms), asymmetry=1.0)
+        self.network_options = NetworkOptions(delay_ns=ms_to_ns(experiment.network.delay_ms), asymmetry=1.0)
+        self.rule = experiment.rule or None
         try:
-            self.simulation = self.build(RandomStreams(seed), network, self._on_trace_event)
+            super().__init__(seed)
         except ValueError as error:
             raise ExperimentError(str(error)) from error
-        self.names = tuple(self.simulation.machines)
+        self.names = self.adapter.names
         delays_ms = [
             experiment.network.delay_ms,
             *(link.delay_ms for link in experiment.network.links.values()),
         ]
         round_ns = ms_to_ns(_DELAYS_IN_A_ROUND * (max(delays_ms) + experiment.disk_ms))
         self.story = Storyboard(
-            self.simulation.loop, self._take_snapshot, ms_to_ns(experiment.show_from_ms), round_ns
+            self.simulation.loop, self.take_snapshot, ms_to_ns(experiment.show_from_ms), round_ns
         )
         self.clients = Clients(self, experiment.clients)
         self._validate()
 
-    # What a system must provide.
-
-    def build(self, streams: RandomStreams, network: NetworkOptions, trace: Trace) -> Simulation[Any]:
-        """Returns the simulation, with no member started. Raises ValueError for bad members or settings."""
-        raise NotImplementedError
+    # What a system must provide, besides `build_adapter`, which may raise ValueError.
 
     def get_serving_members(self, words: list[str]) -> Sequence[str]:
         """Returns the members that accept a command. Raises ExperimentError for one that none accepts."""
         raise NotImplementedError
 
-    def submit(self, member: str, words: list[str], slot: Slot) -> None:
-        """Hands a client's command to a member, if the member is running."""
-        raise NotImplementedError
-
-    def decode_messages(self, frame: TraceEvent) -> Sequence[Any]:
-        """Decodes the messages of a frame."""
-        raise NotImplementedError
-
-    def describe_member(self, name: str) -> Member:
-        """Returns the role, caption and tone of a running member."""
-        raise NotImplementedError
-
-    def build_panels(self) -> tuple[Panel, ...]:
-        """Returns the panels that show the state behind the members' behaviour."""
-        return ()
-
     # Hooks that a system may override.
 
     def start(self) -> None:
         """Starts the members."""
-        for name in self.names:
-            self.simulation.start(name)
+        self.adapter.start()
+
+    def submit(self, member: str, words: list[str], slot: Slot) -> None:
+        """Hands a client's command to a member, if the member is running."""
+        self.adapter.submit(member, words, slot)
 
     def describe_opening(self) -> str:
         """Returns the text of the first step."""
-        return f"{format_list(self.names)} {'is' if len(self.names) == 1 else 'are'} running."
+        return f"{join_names(self.names)} {'is' if len(self.names) == 1 else 'are'} running."
 
     def describe_closing(self) -> str:
         """Returns the text of the last step."""
@@ -121,7 +104,7 @@ class Stage:
         if call.scripted:
             arrows = [Message(source=call.client, target=to, label=call.command) for to in call.targets]
             sends = "sends" if call.attempts == 1 else "has heard nothing, and again sends"
-            self.story.add(f"{call.client} {sends} {call.command} to {format_list(call.targets)}.", arrows)
+            self.story.add(f"{call.client} {sends} {call.command} to {join_names(call.targets)}.", arrows)
 
     def on_answer(self, call: Call) -> None:
         """Called when a request has ended."""
@@ -163,11 +146,6 @@ class Stage:
         """Returns the run's facts, given the clients' history."""
         return client_facts(operations, self.fault_ns)
 
-    def compute_series(self, operations: Sequence[Operation]) -> tuple[Series, ...]:
-        """Returns the quantities to draw over time."""
-        del operations
-        return ()
-
     # Helpers for subclasses.
 
     def resolve(self, name: str) -> str:
@@ -189,8 +167,9 @@ class Stage:
         else:
             self.story.add(f"{call.member} answers {call.client}'s {call.command} with an error.", [arrow])
 
-    def play(self) -> Run:
-        """Runs the experiment to its end."""
+    # The parts of `Engine`.
+
+    def perform(self) -> Sequence[Operation]:
         experiment, simulation = self.experiment, self.simulation
         for link in experiment.network.links.values():
             slow = Fault(kind="delay", at_ms=0, members=link.members, others=link.others)
@@ -202,27 +181,36 @@ class Stage:
             if fault.kind != "none":
                 simulation.loop.at(ms_to_ns(fault.at_ms), self._arm, fault)
         self.clients.start()
-        self._run_until(ms_to_ns(experiment.lasts_ms))
+        self.adapter.run_until(ms_to_ns(experiment.lasts_ms))
         self.story.add(self.describe_closing())
-        self._run_until(simulation.loop.now)
-        operations = pair_events(self.clients.history)
-        run = Run(
-            origin="simulated",
-            settings={},
-            facts=self.compute_facts(operations),
-            steps=self.story.steps(),
-            series=self.compute_series(operations),
-            hash=simulation.recorder.digest(),
-        )
-        simulation.close()
-        return run
+        self.adapter.run_until(simulation.loop.now)
+        return pair_events(self.clients.history)
 
-    def _run_until(self, end_ns: int) -> None:
-        loop = self.simulation.loop
-        loop.run(end_ns)
-        while loop.stopped:  # A violation stops the simulator. Each round handles at least one event.
-            loop.stopped = False
-            loop.run(end_ns)
+    def list_steps(self) -> tuple[Step, ...]:
+        return self.story.list_steps()
+
+    def on_frame(self, channel: int, payload: bytes, arrow: Message) -> None:
+        for message in self.adapter.decode_frame(channel, payload):
+            self.on_message(message, arrow)
+
+    def on_trace_event(self, event: TraceEvent) -> None:
+        super().on_trace_event(event)
+        if event.kind == "started":
+            self._listen_to(event.member)
+        elif event.kind == "violation":
+            self.violations.append(event.text)
+
+    def show_member(self, name: str) -> Member:
+        member = super().show_member(name)
+        return replace(member, caption=_shorten(member.caption))
+
+    def show_clients(self) -> list[Member]:
+        clients: list[Member] = []
+        for name in self.experiment.clients:
+            call = self.clients.latest.get(name)
+            caption, tone = (_shorten(format_result(call)), _TONES[call.outcome]) if call else ("", "plain")
+            clients.append(Member(name=name, role="client", caption=caption, tone=tone))
+        return clients
 
     def _resolve_target(self, fault: Fault) -> FaultTarget:
         members = [self.resolve(name) for name in fault.members]
@@ -256,18 +244,6 @@ class Stage:
             self.story.add(injected.end_text)
         injected.undo()
 
-    def _on_trace_event(self, event: TraceEvent) -> None:
-        if event.kind == "sent":
-            self._in_flight[event.number] = event
-        elif event.kind in ("received", "dropped") and event.number in self._in_flight:
-            arrow = Message(source=event.member, target=event.other, lost=event.kind == "dropped")
-            for message in self.decode_messages(self._in_flight.pop(event.number)):
-                self.on_message(message, arrow)
-        elif event.kind == "started":
-            self._listen_to(event.member)
-        elif event.kind == "violation":
-            self.violations.append(event.text)
-
     def _listen_to(self, name: str) -> None:
         """Stamps a new process's events with its member's logical clocks, and passes them to `on_event`."""
         machine = self.simulation.machines[name]
@@ -279,27 +255,6 @@ class Stage:
             return stamped
 
         machine.process.watch.events.stamp_with(stamp)
-
-    def _take_snapshot(self) -> Snapshot:
-        members: list[Member] = []
-        for name, machine in self.simulation.machines.items():
-            if machine.process is None:
-                members.append(Member(name=name, state="down"))
-            else:
-                described = self.describe_member(name)
-                state: Any = "paused" if machine.paused else "up"
-                caption = _shorten(described.caption)
-                members.append(
-                    Member(name=name, role=described.role, caption=caption, tone=described.tone, state=state)
-                )
-        for name in self.experiment.clients:
-            call = self.clients.latest.get(name)
-            caption, tone = (_shorten(format_result(call)), _TONES[call.outcome]) if call else ("", "plain")
-            members.append(Member(name=name, role="client", caption=caption, tone=tone))
-        names = [member.name for member in members]
-        hears = self.simulation.network.can_hear
-        cut = tuple((source, target) for source, target in product(names, names) if not hears(target, source))
-        return Snapshot(tuple(members), cut, self.build_panels())
 
     def _validate(self) -> None:
         """Raises ExperimentError if the experiment names unknown members, topics, commands or faults."""

@@ -8,6 +8,7 @@ from typing import NamedTuple
 from faultlab.course.mechanism import Panel
 from faultlab.course.run import Member, Message, Step
 from faultlab.sim.loop import MS, Loop
+from faultlab.text import join_names
 
 MAX_STEPS = 30
 
@@ -89,7 +90,7 @@ class Storyboard:
                 draft.at_ns = self._loop.now
                 self._snapshot_soon(draft)
 
-    def steps(self) -> tuple[Step, ...]:
+    def list_steps(self) -> tuple[Step, ...]:
         """Returns at most `MAX_STEPS` steps.
 
         The latest inessential steps are dropped first, and then the steps just before the last.
@@ -119,12 +120,6 @@ class Storyboard:
         self._loop.after(0, take)
 
 
-def format_list(names: Iterable[str]) -> str:
-    """Returns `a`, `a and b` or `a, b and c`, without repeats."""
-    *others, last = dict.fromkeys(names)
-    return f"{', '.join(others)} and {last}" if others else last
-
-
 def describe_exchange(arrows: Sequence[Message], phrase: str = "") -> str:
     """Describes arrows with one label: `a sends Prepare to b and c. Nothing arrives at c.`
 
@@ -135,8 +130,8 @@ def describe_exchange(arrows: Sequence[Message], phrase: str = "") -> str:
     if any(arrow.target in senders for arrow in arrows):
         targets.insert(0, "each other")
     text = (
-        f"{format_list(senders)} send{'s' * (len(senders) == 1)} {phrase or arrows[0].label} to "
-        f"{format_list(targets)}."
+        f"{join_names(senders)} {'sends' if len(senders) == 1 else 'send'} {phrase or arrows[0].label} to "
+        f"{join_names(targets)}."
     )
     lost = [arrow for arrow in arrows if arrow.lost]
     if not lost:
@@ -145,5 +140,5 @@ def describe_exchange(arrows: Sequence[Message], phrase: str = "") -> str:
         return f"{text} {'It does not arrive' if len(lost) == 1 else 'None arrives'}."
     unreached = {arrow.target for arrow in lost}
     if unreached.isdisjoint(arrow.target for arrow in arrows if not arrow.lost):
-        return f"{text} Nothing arrives at {format_list(sorted(unreached))}."
+        return f"{text} Nothing arrives at {join_names(sorted(unreached))}."
     return f"{text} Not all of them arrive."

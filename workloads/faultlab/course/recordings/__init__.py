@@ -11,8 +11,8 @@ from typing import Final
 import msgspec
 
 from faultlab.course.errors import CourseError
-from faultlab.course.lesson import Lesson, format_setting_value
-from faultlab.course.run import Run, Value
+from faultlab.course.lesson import Lesson
+from faultlab.course.run import Run, Value, format_setting_value
 
 FOLDER: Final = Path(__file__).parent
 

@@ -10,11 +10,11 @@ from urllib.parse import parse_qsl, urlencode
 import msgspec
 
 from faultlab.course.errors import CourseError
-from faultlab.course.run import Value
+from faultlab.course.run import Value, format_setting_value
 
 from .actions import MAX_TIME_MS, TICK_MS, Action, parse_action, parse_number, quote
 from .challenges import Challenge, get_challenge
-from .systems import System, format_setting_value, get_system
+from .systems import System, get_system
 
 MAX_ACTIONS: Final = 1000
 MAX_REQUESTS: Final = 100

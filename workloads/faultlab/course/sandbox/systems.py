@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 from typing import Final, NamedTuple
 
 from faultlab.course.errors import CourseError
-from faultlab.course.run import Value
+from faultlab.course.run import Value, format_setting_value
 
 from .actions import VERBS, quote
 
@@ -60,11 +60,6 @@ class System(NamedTuple):
         if self.name == "quorum":
             _check_quorums(resolved)
         return resolved
-
-
-def format_setting_value(value: Value) -> str:
-    """Formats a setting's value as it is written in a link."""
-    return str(value).lower() if isinstance(value, bool) else str(value)
 
 
 def get_system(name: str) -> System:

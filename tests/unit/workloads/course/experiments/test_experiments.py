@@ -118,7 +118,7 @@ def test_a_long_run_loses_its_inessential_steps_first_and_keeps_its_end() -> Non
     for number in range(MAX_STEPS + 5):
         story.add("detail", essential=False)
         story.add(str(number))
-    assert [step.text for step in story.steps()] == [*map(str, range(MAX_STEPS - 1)), str(MAX_STEPS + 4)]
+    assert [step.text for step in story.list_steps()] == [*map(str, range(MAX_STEPS - 1)), str(MAX_STEPS + 4)]
 
 
 def test_a_late_message_is_not_shown_with_its_round() -> None:
@@ -127,7 +127,7 @@ def test_a_late_message_is_not_shown_with_its_round() -> None:
     for at_ns, source in ((0, "a"), (5, "b"), (50, "c")):
         loop.run(at_ns)
         story.add_to_round("yes", Message(source=source, target="z", label="yes"), describe_exchange)
-    assert [step.text for step in story.steps()] == [
+    assert [step.text for step in story.list_steps()] == [
         Mentioning("a and b", "yes", "to z", absent="c"),
         "c sends yes to z.",
     ]

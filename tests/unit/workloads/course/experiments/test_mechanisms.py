@@ -8,8 +8,8 @@ import pytest
 
 from faultlab.course import catalogue
 from faultlab.course.experiments import run_experiment, stage
-from faultlab.course.experiments.stores import hosted, shards
-from faultlab.course.experiments.systems import byzantine, paxos, raft, shop
+from faultlab.course.experiments.adapters import byzantine, leaderless, multileader, paxos, raft, shards, shop
+from faultlab.course.experiments.systems.raft import RaftStage
 from faultlab.course.mechanism import Cell, Logs, Panel, Quorum, Quorums, Ring, Table
 from faultlab.course.run import Run, Step, Value
 
@@ -53,13 +53,13 @@ def answers(of: Quorum, answer: str = "yes") -> dict[str, str]:
 @pytest.mark.parametrize(
     ("name", "owner"),
     [
-        ("stale-candidate", raft.RaftStage),
-        ("paxos", paxos.PaxosStage),
-        ("byzantine-failure", byzantine.ByzantineStage),
-        ("outbox", shop.ShopStage),
-        ("merkle-trees", hosted.Leaderless),
-        ("causal", hosted.MultiLeader),
-        ("hash-partitioning", shards.Shards),
+        ("stale-candidate", raft.RaftAdapter),
+        ("paxos", paxos.PaxosAdapter),
+        ("byzantine-failure", byzantine.ByzantineAdapter),
+        ("outbox", shop.ShopAdapter),
+        ("merkle-trees", leaderless.LeaderlessAdapter),
+        ("causal", multileader.MultiLeaderAdapter),
+        ("hash-partitioning", shards.ShardsAdapter),
     ],
 )
 def test_reading_the_state_changes_nothing_of_a_run(
@@ -75,9 +75,9 @@ def test_reading_the_state_changes_nothing_of_a_run(
 @pytest.fixture
 def checked_members(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     """Compares each picture of Raft with the simulator's own record of what each member has written."""
-    take_picture, compared = stage.Stage._take_snapshot, []
+    take_picture, compared = stage.Stage.take_snapshot, []
 
-    def checked(self: raft.RaftStage) -> Any:
+    def checked(self: RaftStage) -> Any:
         picture = take_picture(self)
         step = Step(at_ms=0, text="", members=picture.members, state=picture.state)
         logs = {log.name: log for log in panel(step, Logs).logs}
@@ -97,7 +97,7 @@ def checked_members(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
             compared.append(name)
         return picture
 
-    monkeypatch.setattr(raft.RaftStage, "_take_snapshot", checked)
+    monkeypatch.setattr(RaftStage, "take_snapshot", checked)
     yield
     assert compared
 

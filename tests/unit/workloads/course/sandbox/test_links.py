@@ -8,12 +8,13 @@ import pytest
 
 from faultlab.course import catalogue
 from faultlab.course.errors import CourseError
+from faultlab.course.run import format_setting_value
 from faultlab.course.sandbox import Start, check, link
 from faultlab.course.sandbox.actions import VERBS
 from faultlab.course.sandbox.challenges import load_challenges
 from faultlab.course.sandbox.engine import commands
 from faultlab.course.sandbox.links import MAX_ACTIONS, MAX_CHARACTERS, parse_link
-from faultlab.course.sandbox.systems import SYSTEMS, format_setting_value
+from faultlab.course.sandbox.systems import SYSTEMS
 
 from tests.support import ROOT
 from tests.support.budget import seeds

@@ -5,7 +5,7 @@ of moves does, and a message arrives only if a move says so. What shrinking leav
 and nothing else, and each move is one step of its diagram.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from random import Random
 from typing import Any, ClassVar, Final, NamedTuple
 
@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from faultlab.course.run import Member, Step
 from faultlab.course.run import Message as Arrow
+from faultlab.text import join_names
 
 _MAX_WAVES: Final = 30
 
@@ -155,7 +156,7 @@ class NetworkHarness(Harness):
         if self.is_drawing:
             text = f"{message.to} gets “{self.label(message)}” from {message.sender}"
             reply_labels = [f"“{self.label(reply)}”" for reply in replies]
-            text += f", and answers {format_list(reply_labels)}." if replies else "."
+            text += f", and answers {join_names(reply_labels)}." if replies else "."
         self.end_step(text)
 
     def deliver_all(self) -> None:
@@ -171,11 +172,5 @@ class NetworkHarness(Harness):
             text = ""
             if self.is_drawing:
                 labels = dict.fromkeys(f"“{self.label(message)}”" for message in wave)
-                text = f"Messages arrive: {format_list(labels)}."
+                text = f"Messages arrive: {join_names(labels)}."
             self.end_step(text)
-
-
-def format_list(words: Iterable[str]) -> str:
-    """Joins words like `a, b and c`."""
-    *others, last = words
-    return f"{', '.join(others)} and {last}" if others else last

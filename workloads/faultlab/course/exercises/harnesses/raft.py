@@ -18,8 +18,9 @@ from faultlab.systems.raft.core.messages import (
     VoteResponse,
 )
 from faultlab.systems.raft.core.raft import Raft
+from faultlab.text import join_names
 
-from .harness import Disaster, Invariant, Move, NetworkHarness, format_list
+from .harness import Disaster, Invariant, Move, NetworkHarness
 
 _NAMES: Final = ("A", "B", "C")
 _ELECTION_TICKS: Final = 2
@@ -75,14 +76,14 @@ class _RaftHarness(NetworkHarness):
                 break
         else:
             raise Disaster(
-                _LIVENESS, f"{format_list(up)} have each stood for election, and none has won.", *up
+                _LIVENESS, f"{join_names(up)} have each stood for election, and none has won.", *up
             )
         index = self._write(name)
         for other in others:
             self._replicate(name, other, entries=_MAX_EXCHANGES)
         if self._cores[name].commit < index:
             raise Disaster(
-                _LIVENESS, f"{format_list(up)} have entry {index}, but {name} does not commit it.", name
+                _LIVENESS, f"{join_names(up)} have entry {index}, but {name} does not commit it.", name
             )
 
     def handle(self, message: Message) -> None:

@@ -12,8 +12,9 @@ from faultlab.systems.shop.servers.commands import Acknowledge, Envelope, Publis
 from faultlab.systems.shop.servers.fakes import FakePostgres, FakeRabbitMQ
 from faultlab.systems.shop.system import SYSTEM
 from faultlab.systems.shop.transactions.two_phase_commit import Decision, Prepare, Vote
+from faultlab.text import format_count, join_names
 
-from .harness import Disaster, Invariant, Move, format_list
+from .harness import Disaster, Invariant, Move
 from .hosted import CLIENT, HostedHarness
 
 _MAX_CALLS: Final = 200
@@ -98,7 +99,7 @@ class TwoPhaseCommit(_ShopHarness):
             self.add_arrow(CLIENT, "orders", "order")
             self.add_arrow("orders", "coordinator", "begin")
             self.request(self.new_client(), "orders", "ORDER", "ann", "o1", item, str(units))
-            self.end_step(f"Ann orders {f'{units} {item}s' if units > 1 else f'a {item}'}.")
+            self.end_step(f"Ann orders {format_count(units, item) if units > 1 else f'a {item}'}.")
         elif lost := self.waiting("coordinator", move.member):
             self.in_flight.remove(lost[0])
             self.add_arrow("coordinator", move.member, "prepare", lost=True)
@@ -119,7 +120,7 @@ class TwoPhaseCommit(_ShopHarness):
         if committed and others:
             raise Disaster(
                 _ATOMICITY,
-                f"The order is committed at {format_list(committed)}, but not at {format_list(others)}.",
+                f"The order is committed at {join_names(committed)}, but not at {join_names(others)}.",
                 *others,
             )
         if others and self._client_result == b"confirmed":

@@ -11,8 +11,9 @@ from faultlab.systems.leaderless.system import SYSTEM as LEADERLESS
 from faultlab.systems.leaderless.versions import Record
 from faultlab.systems.multileader.messages import Batch
 from faultlab.systems.multileader.system import SYSTEM as MULTILEADER
+from faultlab.text import join_names, pluralize
 
-from .harness import Disaster, Invariant, Move, format_list
+from .harness import Disaster, Invariant, Move
 from .hosted import CLIENT, HostedHarness
 
 _NAMES: Final = ("A", "B", "C")
@@ -179,7 +180,7 @@ class Convergence(_ReplicaHarness):
         self.deliver_all()
         copies = {name: self.copy(name) for name in _NAMES}
         if len({tuple(copy.values) for copy in copies.values()}) > 1:
-            held = format_list(f"{name} has {_format_record(copy)}" for name, copy in copies.items())
+            held = join_names(f"{name} has {_format_record(copy)}" for name, copy in copies.items())
             raise Disaster(_CONVERGENCE, f"Every write has reached every replica, but {held}.", *_NAMES)
         if self._writes:
             latest = max(timestamp for timestamp, _ in self._writes)
@@ -279,4 +280,4 @@ def _format_record(record: Record) -> str:
 
 
 def _format_posts(posts: set[int]) -> str:
-    return f"post{'s' if len(posts) > 1 else ''} {format_list(map(str, sorted(posts)))}"
+    return f"{pluralize(len(posts), 'post')} {join_names(sorted(posts))}"

@@ -13,7 +13,6 @@ from faultlab.systems.leaderless.commands import Command
 from faultlab.systems.leaderless.merkle import ROOT, MerkleTree
 from faultlab.systems.leaderless.operation import Operation
 from faultlab.systems.leaderless.protocol import Node, preference_list
-from faultlab.systems.leaderless.system import SYSTEM
 from faultlab.systems.leaderless.versions import Record
 
 from .values import format_time_of_day, format_values
@@ -29,13 +28,12 @@ class _Request:
 
 
 class QuorumTracker:
-    """Remembers the latest write and read, which the members forget. Simulate its `system` to use it."""
+    """Remembers the latest write and read, which the members forget. It sees the nodes that it creates."""
 
     def __init__(self) -> None:
         self._latest: dict[str, _Request] = {}
-        self.system = SYSTEM._replace(roles={"node": self._create})
 
-    def state(
+    def build_panels(
         self, simulation: HostedSimulation, keys: Sequence[str], *, clocks: bool = False
     ) -> tuple[Panel, ...]:
         """Returns the copies of these keys, or else the Merkle trees. `clocks` adds the wall clocks."""
@@ -52,7 +50,8 @@ class QuorumTracker:
             quorums,
         )
 
-    def _create(self, context: MemberContext, durable: messages.DurableState) -> Node:
+    def create_node(self, context: MemberContext, durable: messages.DurableState) -> Node:
+        """Builds a member whose requests this tracker follows."""
         return _TrackedNode(context, durable, self._latest)
 
 

@@ -79,7 +79,7 @@ class ShopTracker:
         """Records that a projector's read model now covers its log below `offset`."""
         self._applied[projector] = offset
 
-    def state(self, models: Mapping[str, Mapping[str, str]]) -> tuple[Panel, ...]:
+    def build_panels(self, models: Mapping[str, Mapping[str, str]]) -> tuple[Panel, ...]:
         """Returns the panels that the shop's settings call for. `models` has each projector's read model."""
         if self._simulation.settings.transactions == "twoPhaseCommit":
             return self._build_locks_table(), self._build_decisions_table(), self._build_votes_panel()

@@ -13,3 +13,9 @@ def format_time_of_day(timestamp_us: int) -> str:
     """Returns microseconds since 1970 as `00:12:03.120`."""
     seconds, microseconds = divmod(timestamp_us, 1_000_000)
     return f"{datetime.fromtimestamp(seconds, UTC):%H:%M:%S}.{microseconds // 1000:03}"
+
+
+def format_caption(values: dict[str, str]) -> str:
+    """Returns `x = 1` for one key, and the shorter `x=1 y=2` for several."""
+    equals = " = " if len(values) == 1 else "="
+    return " ".join(f"{key}{equals}{value}" for key, value in values.items())

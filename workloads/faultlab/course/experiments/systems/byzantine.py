@@ -10,26 +10,31 @@ from faultlab.contract.facts import facts_of
 from faultlab.contract.facts.byzantine import Decision, ProvenLie
 from faultlab.contract.member import MemberEvent
 from faultlab.course.facts.consensus import agreement_facts, decision_facts
-from faultlab.course.mechanism import Panel
-from faultlab.course.run import Member, Message, Value
+from faultlab.course.run import Message, Value
 from faultlab.history.operations import Operation
 from faultlab.runtime.resp.encoder import Result
+from faultlab.sim.trace import Trace
 from faultlab.systems.byzantine.messages import Says
 from faultlab.systems.byzantine.simulation import SIMULATED
+from faultlab.text import join_names
 
+from ..adapters.byzantine import ByzantineAdapter
 from ..clients import Call, HistoryOperation
 from ..hosted import HostedStage
-from ..mechanisms.byzantine import build_byzantine_panels
-from ..storyboard import describe_exchange, format_list
+from ..storyboard import describe_exchange
 
 
 class ByzantineStage(HostedStage):
     """Shows who says which value to whom, and what the honest members decide."""
 
-    simulated = SIMULATED
+    adapter: ByzantineAdapter
+
+    def build_adapter(self, seed: int, trace: Trace) -> ByzantineAdapter:
+        options = self.build_options(SIMULATED, self.experiment.settings)
+        return ByzantineAdapter(SIMULATED, options, seed, trace, rule=self.rule)
 
     def start(self) -> None:
-        self._liars = self.simulation.settings.liars_among(self.names)
+        self._liars = self.adapter.liars
         self._events: list[MemberEvent] = []
         super().start()
 
@@ -43,23 +48,8 @@ class ByzantineStage(HostedStage):
     def accepts_result(self, call: Call, result: Result) -> bool:
         return is_convincing(result, call.results.values(), len(self.names))
 
-    def describe_member(self, name: str) -> Member:
-        protocol = self.protocols[name]
-        durable = protocol.durable
-        role = "primary" if protocol.primary(durable.view) == name else "replica"
-        if name in self._liars:
-            return Member(name=name, role=role, caption="lies", tone="bad")
-        if durable.committed:
-            value = durable.committed[0].value.decode()
-            return Member(name=name, role=role, caption=f"chose {value}", tone="good")
-        votes = [statement.value.decode() for statement in durable.sent if statement.kind == "PREPARE"]
-        return Member(name=name, role=role, caption=f"for {votes[0]}" if votes else "")
-
-    def build_panels(self) -> tuple[Panel, ...]:
-        return build_byzantine_panels(self.simulation)
-
     def describe_opening(self) -> str:
-        return f"Nothing is decided yet. {format_list(self._liars) if self._liars else 'Nobody'} will lie."
+        return f"Nothing is decided yet. {join_names(self._liars) or 'Nobody'} will lie."
 
     def on_message(self, message: Any, arrow: Message) -> None:
         if isinstance(message, Says):

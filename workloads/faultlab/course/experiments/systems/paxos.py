@@ -14,21 +14,21 @@ import msgspec
 
 from faultlab.contract.member import MemberEvent
 from faultlab.course.facts.consensus import decision_facts
-from faultlab.course.mechanism import Panel
-from faultlab.course.run import Member, Message, Value
+from faultlab.course.run import Message, Value
 from faultlab.history.operations import Operation
-from faultlab.runtime.hosted.protocol import MemberContext, Protocol
 from faultlab.sim.hardware.transport import SimLink, Transport
 from faultlab.sim.hosted.options import TICK_NS
-from faultlab.sim.hosted.simulation import HostedSimulation
-from faultlab.systems.paxos.protocol import Accept, Accepted, Ballot, Prepare, Promise, Proposer, Refused
+from faultlab.sim.trace import Trace
+from faultlab.systems.paxos.protocol import Accept, Accepted, Ballot, Prepare, Promise
 from faultlab.systems.paxos.simulation import SIMULATED
+from faultlab.text import format_count
 
+from ..adapters.paxos import PaxosAdapter, format_label
 from ..clients import HistoryOperation
 from ..experiment import Table, decode, ms_to_ns
 from ..faults import ActiveFault, FaultTarget
 from ..hosted import HostedStage
-from ..mechanisms.paxos import build_paxos_panels, format_ballot
+from ..mechanisms.paxos import format_ballot
 from ..storyboard import describe_exchange
 
 _BALLOTS_SHOWN = 4
@@ -37,18 +37,6 @@ _Pause = Annotated[int, msgspec.Meta(ge=10, le=10_000)]
 
 class _Settings(Table, frozen=True, kw_only=True):
     pause_ms: tuple[_Pause, _Pause] | None = None
-
-
-class PacedProposer(Proposer):
-    """The real proposer, with another pause between its ballots."""
-
-    pause_ticks: Sequence[int]
-
-    def prepare(self) -> None:
-        before = self.durable.ballot
-        super().prepare()
-        if self.durable.ballot != before:
-            self.ticks_left = self.rng.randint(*self.pause_ticks)
 
 
 class _Scheduler(Transport):
@@ -61,7 +49,8 @@ class _Scheduler(Transport):
         self.target: FaultTarget | None = None
 
     def send(self, link: SimLink, channel: int, payload: bytes) -> None:
-        accepts = [message for message in self._stage.decode_frame(payload) if isinstance(message, Accept)]
+        messages = self._stage.adapter.decode_frame(channel, payload)
+        accepts = [message for message in messages if isinstance(message, Accept)]
         if self.target is None or not accepts or link.target not in self.target.members:
             super().send(link, channel, payload)
             return
@@ -76,7 +65,7 @@ class _Scheduler(Transport):
         """Sends the Accepts whose acceptors have promised a higher ballot to a rival."""
         for held in list(self._held):
             ballot, link, _, _ = held
-            promised = self._stage.protocols[link.target].durable.ballot
+            promised = self._stage.simulation.protocols[link.target].durable.ballot
             if promised > ballot and promised[1] != ballot[1]:
                 self._release(held)
 
@@ -95,13 +84,14 @@ class _Scheduler(Transport):
 class PaxosStage(HostedStage):
     """Shows ballots, and which value is chosen."""
 
-    simulated = SIMULATED
     topics = ("messages",)
     own_faults = ("scheduler",)
 
-    def system_settings(self) -> dict[str, Any]:
-        self._settings = decode(self.experiment.settings, _Settings, "simulated.settings")
-        return {}
+    def build_adapter(self, seed: int, trace: Trace) -> PaxosAdapter:
+        options = self.build_options(SIMULATED, settings={})
+        pause_ms = decode(self.experiment.settings, _Settings, "simulated.settings").pause_ms
+        pause_ticks = None if pause_ms is None else sorted(ms_to_ns(pause) // TICK_NS for pause in pause_ms)
+        return PaxosAdapter(options, seed, trace, rule=self.rule, pause_ticks=pause_ticks)
 
     def start(self) -> None:
         self._ballots: list[Ballot] = []
@@ -110,13 +100,6 @@ class PaxosStage(HostedStage):
         self.simulation.transport = self._scheduler = _Scheduler(self)
         super().start()
 
-    def create(self, role: str, context: MemberContext, durable: Any) -> Protocol:
-        if role != "proposer" or self._settings.pause_ms is None:
-            return super().create(role, context, durable)
-        proposer = PacedProposer(context, durable)
-        proposer.pause_ticks = sorted(ms_to_ns(pause) // TICK_NS for pause in self._settings.pause_ms)
-        return proposer
-
     def to_history_operation(self, words: list[str]) -> HistoryOperation:
         return (
             HistoryOperation("propose", "decision", words[1])
@@ -124,17 +107,11 @@ class PaxosStage(HostedStage):
             else HistoryOperation("read", "decision")
         )
 
-    def describe_member(self, name: str) -> Member:
-        return describe_paxos_member(self.simulation, name)
-
-    def build_panels(self) -> tuple[Panel, ...]:
-        return build_paxos_panels(self.simulation)
-
     def describe_opening(self) -> str:
         return "Nobody has proposed a value yet."
 
     def describe_closing(self) -> str:
-        return f"The run ends after {len(self._ballots)} ballot{'s' * (len(self._ballots) != 1)}."
+        return f"The run ends after {format_count(len(self._ballots), 'ballot')}."
 
     def inject(self, target: FaultTarget) -> ActiveFault:
         if target.fault.kind != "scheduler":
@@ -167,7 +144,7 @@ class PaxosStage(HostedStage):
     def on_event(self, event: MemberEvent) -> None:
         if event.type == "ValueChosen":
             self._decided_ns = self._decided_ns or self.simulation.loop.now
-            chosen = self.protocols[event.member].chosen.decode()
+            chosen = self.simulation.protocols[event.member].chosen.decode()
             self.story.add(f"{event.member} learns that {chosen} is chosen.")
 
     def compute_facts(self, operations: Sequence[Operation]) -> dict[str, Value]:
@@ -181,33 +158,6 @@ class PaxosStage(HostedStage):
 
     def _is_shown(self, ballot: Ballot) -> bool:
         return "messages" in self.experiment.show and ballot in self._ballots[:_BALLOTS_SHOWN]
-
-
-def describe_paxos_member(simulation: HostedSimulation, name: str) -> Member:
-    """Returns the role, caption and tone of a running member."""
-    protocol, role = simulation.protocols[name], simulation.roles[name]
-    durable = protocol.durable
-    if role == "acceptor" and durable.value is not None:
-        return Member(name=name, role=role, caption=f"accepted {durable.value.decode()}", tone="main")
-    if role != "acceptor" and protocol.chosen is not None:
-        return Member(name=name, role=role, caption=f"chosen: {protocol.chosen.decode()}", tone="good")
-    verb = "promised" if role == "acceptor" else "ballot"
-    caption = f"{verb} {format_ballot(durable.ballot)}" if durable.ballot[0] else ""
-    return Member(name=name, role=role, caption=caption)
-
-
-def format_label(message: Any) -> str:
-    """Returns the label of a message's arrow, or "" for a message that only repeats a question."""
-    match message:
-        case Prepare(ballot=ballot) | Promise(ballot=ballot, value=None):
-            return f"{type(message).__name__} {format_ballot(ballot)}"
-        case Promise(ballot=ballot, value=bytes() as value):
-            return f"Promise {format_ballot(ballot)} (has {value.decode()})"
-        case Accept(ballot=ballot, value=value) | Accepted(ballot=ballot, value=value):
-            return f"{type(message).__name__} {format_ballot(ballot)} ({value.decode()})"
-        case Refused(ballot=ballot):
-            return f"No (promised {format_ballot(ballot)})"
-    return ""
 
 
 def _describe_message(message: Any) -> str:

@@ -11,7 +11,6 @@ with that number within a session.
 from collections.abc import Sequence
 from functools import partial
 from itertools import chain
-from random import Random
 from typing import Annotated, Any
 
 import msgspec
@@ -22,34 +21,29 @@ from faultlab.contract.facts.common import Campaign
 from faultlab.contract.member import MemberEvent, ReadMode
 from faultlab.course.facts.clients import client_facts, write_rate
 from faultlab.course.facts.consensus import counter_facts, election_facts, foreign_facts
-from faultlab.course.mechanism import Panel
-from faultlab.course.run import Member, Message, Series, Value
+from faultlab.course.run import Message, Series, Value
 from faultlab.history.events import Event
 from faultlab.history.operations import Operation, pair_events
 from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Slot
-from faultlab.sim.hardware.network import NetworkOptions
 from faultlab.sim.loop import MS
-from faultlab.sim.streams import RandomStreams
-from faultlab.sim.trace import Trace, TraceEvent
+from faultlab.sim.trace import Trace
 from faultlab.systems.raft.core.messages import Append, AppendResponse, Heartbeat, VoteRequest, VoteResponse
-from faultlab.systems.raft.core.messages import decode as decode_messages
-from faultlab.systems.raft.kv.commands import COMMANDS, prepare
-from faultlab.systems.raft.node.raft_node import RAFT_CHANNEL, RaftNode
-from faultlab.systems.raft.rules import parse_rule
+from faultlab.systems.raft.node.raft_node import RaftNode
 from faultlab.systems.raft.simulation.cluster import RaftSimulation
 from faultlab.systems.raft.simulation.options import DiskOptions, Options
+from faultlab.text import join_names
 
-from ..clients import Call, HistoryOperation, decode_reply
+from ..adapters.raft import UNREACHED_BYTES, RaftAdapter
+from ..adapters.requests import ReplySlot, decode_reply
+from ..clients import Call, HistoryOperation
 from ..experiment import ExperimentError, Table, decode, ms_to_ns
 from ..faults import ActiveFault, FaultTarget
-from ..mechanisms.raft import ROLE_TONES, build_raft_panels, role_of
 from ..stage import Stage
-from ..storyboard import describe_exchange, format_list
+from ..storyboard import describe_exchange
 
 _ARITY = {"GET": 2, "SET": 3, "INCR": 2}
 _ELECTION_TICKS = 10
-_UNREACHED_BYTES = 1 << 30
 
 
 class _Settings(Table, frozen=True, kw_only=True):
@@ -66,50 +60,15 @@ class _Settings(Table, frozen=True, kw_only=True):
     """Clients whose requests count for no fact, because the system's owner does not know of them."""
 
 
-class _FixedRandom(Random):
-    """A random generator whose `randrange` always returns the same share of the range."""
-
-    share = 0.0
-
-    def randrange(self, start: int, *_: Any, **__: Any) -> int:
-        return int(start * self.share)
-
-
-class _FixedTimeoutStreams(RandomStreams):
-    """Random streams in which some members' election timeouts are fixed."""
-
-    def __init__(self, seed: int, fixed: dict[str, float]) -> None:
-        self._fixed = {f"member/{member}": share for member, share in fixed.items()}
-        super().__init__(seed)
-
-    def stream(self, name: str) -> Random:
-        share = self._fixed.get(name.rpartition("/")[0])
-        if share is None:
-            return super().stream(name)
-        rng = _FixedRandom(f"{self.seed}/{name}")
-        rng.share = share
-        return rng
-
-
-class _Session:
-    """Receives the id of the session that numbered requests use."""
-
-    id = 0
-
-    def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        del member, term
-        if isinstance(result, int):
-            self.id = result
-
-
 class RaftStage(Stage):
     """Shows terms, elections and logs."""
 
     topics = ("elections", "votes", "heartbeats", "appends", "outcomes", "logs", "values")
     own_faults = ("timeout",)
+    adapter: RaftAdapter
     simulation: RaftSimulation
 
-    def build(self, streams: RandomStreams, network: NetworkOptions, trace: Trace) -> RaftSimulation:
+    def build_adapter(self, seed: int, trace: Trace) -> RaftAdapter:
         experiment = self.experiment
         settings = self._settings = decode(experiment.settings, _Settings, "simulated.settings")
         if list(experiment.members) != ["node"]:
@@ -126,16 +85,24 @@ class RaftStage(Stage):
             check_quorum=settings.check_quorum,
             reads=settings.reads,
             forward=False,
-            drift=0.0,
-            snapshot_log_bytes=_UNREACHED_BYTES,
-            network=network,
+            snapshot_log_bytes=UNREACHED_BYTES,
+            network=self.network_options,
             disk=DiskOptions(latency_ns=ms_to_ns(experiment.disk_ms), segment_bytes=1 << 20),
         )
-        streams = _FixedTimeoutStreams(streams.seed, settings.fixed_timeouts)
-        return RaftSimulation(streams, options, parse_rule(experiment.rule or None), trace, keep_events=True)
+        return RaftAdapter(
+            options,
+            seed,
+            trace,
+            format_caption=self._format_caption,
+            rule=self.rule,
+            fixed_timeouts=settings.fixed_timeouts,
+            keep_events=True,
+        )
 
     def start(self) -> None:
-        self._session = _Session()
+        self.adapter.labels = self.clients.labels
+        self._session_id = 0
+        """The session that numbered requests use; 0 until it is open."""
         self._since_fault: list[MemberEvent] = []
         self._latest_won = 0
         self._leading: dict[str, int] = {}
@@ -163,20 +130,16 @@ class RaftStage(Stage):
         )
 
     def submit(self, member: str, words: list[str], slot: Slot) -> None:
-        args = [word.encode() for word in _strip_request_number(words)]
+        command = list(_strip_request_number(words))
         if words[0] == "SET":
-            args[2] = args[2].ljust(self._settings.value_bytes)
-        if len(args) < len(words):
-            args = [b"REQ", b"%d" % self._session.id, words[-1][1:].encode(), *args]
-        self._submit(member, args, slot)
+            command[2] = command[2].encode().ljust(self._settings.value_bytes).decode()
+        if len(command) < len(words):
+            command = ["REQ", str(self._session_id), words[-1].removeprefix("#"), *command]
+        super().submit(member, command, slot)
 
-    def _submit(self, member: str, args: list[bytes], slot: Slot) -> None:
-        spec = COMMANDS[args[0].decode()]
-        command = prepare(spec, args)
-        if isinstance(command, bytes):
-            self.simulation.submit(member, spec.kind, command, slot)
-        else:
-            slot.resolve(command, None, None)
+    def _on_session_opened(self, result: Result) -> None:
+        if isinstance(result, int):
+            self._session_id = result
 
     def on_answer(self, call: Call) -> None:
         super().on_answer(call)
@@ -212,21 +175,18 @@ class RaftStage(Stage):
 
     # Members.
 
-    def describe_member(self, name: str) -> Member:
-        node = self._node(name)
+    def _format_caption(self, node: RaftNode) -> str:
         core = node.core
-        role = role_of(node)
-        caption = f"term {core.term}"
         if self._shows("logs"):
-            caption = f"log {core.last_index}, commit {core.commit}"
-            caption = caption if core.last_index < 10 else f"log {core.last_index}"
-        elif self._shows("values"):
+            return (
+                f"log {core.last_index}, commit {core.commit}"
+                if core.last_index < 10
+                else f"log {core.last_index}"
+            )
+        if self._shows("values"):
             value = decode_reply(node.store.value(b"x"))
-            caption = "no x" if value is None else f"x = {value}"
-        return Member(name=name, role=role, caption=caption, tone=ROLE_TONES.get(role, "plain"))
-
-    def build_panels(self) -> tuple[Panel, ...]:
-        return build_raft_panels(self.simulation, labels=self.clients.labels)
+            return "no x" if value is None else f"x = {value}"
+        return f"term {core.term}"
 
     def describe_opening(self) -> str:
         if self.simulation.find_leader() is None or len(self.names) == 1:
@@ -240,9 +200,9 @@ class RaftStage(Stage):
             if process.node.core.role == "leader"
         ]
         if len(leaders) > 1:
-            return f"The run ends while {format_list(leaders)} each believe that they lead."
+            return f"The run ends while {join_names(leaders)} each believe that they lead."
         return (
-            f"The run ends with {format_list(leaders)} as leader."
+            f"The run ends with {join_names(leaders)} as leader."
             if leaders
             else "The run ends without a leader."
         )
@@ -252,7 +212,7 @@ class RaftStage(Stage):
             return super().inject(target)
         for member in target.members:
             self.simulation.loop.after(1, self._time_out, member)
-        return ActiveFault(f"The election timer of {format_list(target.members)} runs out.")
+        return ActiveFault(f"The election timer of {target.format_members()} runs out.")
 
     def _time_out(self, name: str) -> None:
         process = self.simulation.machines[name].process
@@ -278,8 +238,9 @@ class RaftStage(Stage):
             self._leading[member] = term
             self._latest_won = term
             text = f"{member} has a majority of the votes, and is the leader of term {term}."
-            if not self._session.id and self._has_numbered_requests():
-                self.simulation.loop.after(MS, self._submit, member, [b"SESSION", b"OPEN"], self._session)
+            if not self._session_id and self._has_numbered_requests():
+                slot = ReplySlot(self._on_session_opened)
+                self.simulation.loop.after(MS, self.adapter.submit, member, ["SESSION", "OPEN"], slot)
         elif event.type == "RoleChanged" and event.role == "follower" and member in self._leading:
             text = f"{member} stops leading, because {self._explain_step_down(member, term)}."
             del self._leading[member]
@@ -296,9 +257,9 @@ class RaftStage(Stage):
             return "it has been removed from the cluster"
         return "it no longer hears from a majority"
 
-    def decode_messages(self, frame: TraceEvent) -> Sequence[Any]:
-        self._peer_bytes += len(frame.data)
-        return decode_messages(frame.data) if frame.text == str(RAFT_CHANNEL) else ()
+    def on_frame(self, channel: int, payload: bytes, arrow: Message) -> None:
+        self._peer_bytes += len(payload)
+        super().on_frame(channel, payload, arrow)
 
     def on_message(self, message: Any, arrow: Message) -> None:
         match message:
@@ -386,11 +347,6 @@ class RaftStage(Stage):
 
     def _shows(self, topic: str) -> bool:
         return topic in self.experiment.show
-
-    def _node(self, name: str) -> RaftNode:
-        process = self.simulation.machines[name].process
-        assert process is not None
-        return process.node
 
     def _has_numbered_requests(self) -> bool:
         scripts = (client.script for client in self.experiment.clients.values())

@@ -10,10 +10,10 @@ from typing import Final
 from msgspec.structs import replace
 
 from faultlab.course.errors import CourseError
+from faultlab.course.run import format_setting_value
 from faultlab.course.sandbox.documents import View
 from faultlab.course.sandbox.links import link as link_to
 from faultlab.course.sandbox.links import parse_link, resolve_setup
-from faultlab.course.sandbox.systems import format_setting_value
 
 from .session import Session
 from .view import build_view

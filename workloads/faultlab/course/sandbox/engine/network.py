@@ -4,9 +4,9 @@ from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import combinations
-from typing import Any, Final, Literal, NamedTuple
+from typing import Any, Final, Literal
 
-from faultlab.course.mechanism import Tone
+from faultlab.course.experiments.adapters.adapter import MessageContent
 from faultlab.course.sandbox.documents import Flight
 from faultlab.runtime.logical_clocks import CarriedClocks
 from faultlab.sim.hardware.network import NetworkOptions
@@ -24,15 +24,6 @@ NO_LATENCY: Final = NetworkOptions(delay_ns=0)
 Fate = Literal["received", "queued", "ignored", "lost"]
 
 
-class FrameContent(NamedTuple):
-    """The description of a frame, as the fields of `Flight` with the same names."""
-
-    label: str
-    text: str
-    tone: Tone = "plain"
-    routine: bool = False
-
-
 @dataclass
 class Frame:
     """A frame on its way."""
@@ -42,7 +33,7 @@ class Frame:
     target: str
     channel: int
     payload: bytes
-    content: FrameContent
+    content: MessageContent
     sent_ns: int
     due_ns: int
 
@@ -53,7 +44,7 @@ class HeldTransport(Transport):
     def __init__(
         self,
         simulation: Simulation[Any],
-        describe: Callable[[int, bytes], FrameContent],
+        describe: Callable[[int, bytes], MessageContent],
         on_arrival: Callable[[Frame, bool], None],
     ) -> None:
         """`describe(channel, payload)` names a frame. `on_arrival(frame, lost)` follows its delivery."""

@@ -3,9 +3,9 @@
 from collections import defaultdict
 from typing import Final, NamedTuple
 
-from faultlab.course.experiments.storyboard import format_list
 from faultlab.course.mechanism import Tone
 from faultlab.course.sandbox.documents import Note
+from faultlab.text import join_names
 
 from .network import Fate, Frame
 
@@ -81,7 +81,7 @@ def _describe_arrivals(text: str, fate: Fate, arrivals: list[_Arrival]) -> list[
     return [
         _Sentence(
             arrivals[0].at_ms,
-            f"{format_list(reached)} {_VERBS[fate][len(reached) > 1]} {text} from {format_list(sources)}.",
+            f"{join_names(reached)} {_VERBS[fate][len(reached) > 1]} {text} from {join_names(sources)}.",
             "warn" if fate == "lost" else "plain",
         )
         for reached, sources in senders.items()

@@ -3,30 +3,17 @@
 from string import ascii_uppercase
 from typing import Any, ClassVar, Final
 
-from faultlab.course.experiments.mechanisms.paxos import build_paxos_panels
-from faultlab.course.experiments.systems.paxos import PacedProposer, describe_paxos_member, format_label
-from faultlab.course.mechanism import Panel
-from faultlab.course.run import Member
+from faultlab.course.experiments.adapters.paxos import PaxosAdapter
 from faultlab.course.sandbox.actions import Action
 from faultlab.course.sandbox.systems import PROPOSERS
-from faultlab.runtime.hosted.protocol import Message
-from faultlab.sim.hosted.simulation import HostedSimulation
-from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace, TraceEvent
-from faultlab.systems.paxos.protocol import Accept, Accepted, Prepare, Promise, Refused
-from faultlab.systems.paxos.simulation import SIMULATED
 
 from .history import Call
 from .hosted import HostedPlayground
-from .network import FrameContent
 
 _ONE_VALUE: Final = "one value"
-
-
-class _PatientProposer(PacedProposer):
-    """A proposer with longer pauses, since the usual 50 to 150 ms would often end a ballot of 80 ms."""
-
-    pause_ticks = (40, 80)
+_PAUSE_TICKS: Final = (40, 80)
+"""Longer than a proposer's usual 50 to 150 ms between ballots, which would often end a ballot of 80 ms."""
 
 
 class PaxosPlayground(HostedPlayground):
@@ -38,12 +25,12 @@ class PaxosPlayground(HostedPlayground):
     def model(self) -> str:
         return "write-once"
 
-    def build(self, streams: RandomStreams, trace: Trace) -> HostedSimulation:
+    def build_adapter(self, seed: int, trace: Trace) -> PaxosAdapter:
         self._known: dict[str, bytes] = {}
         """What each member was last reported to have learned."""
-        system = SIMULATED.system._replace(roles={**SIMULATED.system.roles, "proposer": _PatientProposer})
         roles = {"proposer": PROPOSERS, "acceptor": int(self.settings["acceptors"]), "learner": 0}
-        return self.host(SIMULATED, system, roles, {}, streams, trace)
+        options = self.build_options(roles, settings={})
+        return PaxosAdapter(options, seed, trace, rule=self.rule, pause_ticks=_PAUSE_TICKS)
 
     def find_obstacle(self, action: Action) -> str:
         match action:
@@ -73,29 +60,6 @@ class PaxosPlayground(HostedPlayground):
     def left_column(self) -> tuple[str, ...]:
         return self.simulation.options.group["proposer"]
 
-    def describe_member(self, name: str) -> Member:
-        return describe_paxos_member(self.simulation, name)
-
-    def build_panels(self) -> tuple[Panel, ...]:
-        return build_paxos_panels(self.simulation)
-
-    def describe_message(self, message: Message) -> FrameContent:
-        text = format_label(message)
-        match message:
-            case Prepare():
-                return FrameContent("Prepare", text, "warn")
-            case Promise():
-                return FrameContent("Promise", text, "good")
-            case Accept(value=value):
-                return FrameContent(f"Accept {value.decode()}", text, "main")
-            case Accepted(to=to, value=value):
-                return FrameContent(
-                    f"has {value.decode()}", text, "good", routine=self._is_repeated(to, message)
-                )
-            case Refused():
-                return FrameContent("no", text, "bad")
-        return FrameContent("", "a question for the accepted value", routine=True)
-
     def on_event(self, event: TraceEvent) -> None:
         if event.kind == "crashed":
             self._known.pop(event.member, None)
@@ -111,10 +75,3 @@ class PaxosPlayground(HostedPlayground):
             self.outcomes.add("value chosen")
         if _ONE_VALUE in self.broken:
             self.outcomes.add("two values")
-
-    def _is_repeated(self, proposer: str, accepted: Accepted) -> bool:
-        """Returns whether the proposer has this reply already.
-
-        It keeps asking while it knows no chosen value.
-        """
-        return bool(self.simulation.protocols[proposer].accepted.get(accepted.sender) == accepted.ballot)

@@ -1,27 +1,26 @@
 """One simulated system that a student acts on. Its state is a function of its settings and the actions.
 
-A system subclasses `Playground`. The members are the lab's real ones, watched by the simulator's own checks.
+A system subclasses `Playground`, and builds the adapter that its lessons use too. The members are the lab's
+real ones, watched by the simulator's own checks.
 """
 
 from collections.abc import Mapping
 from typing import Any, ClassVar, Final, NamedTuple
 
-from faultlab.course.experiments.clients import decode_reply
+from faultlab.course.experiments.adapters.adapter import Adapter
+from faultlab.course.experiments.adapters.requests import KeyValueCommands, decode_reply
 from faultlab.course.mechanism import Panel, Tone
 from faultlab.course.run import Member
 from faultlab.course.sandbox.actions import MAX_TIME_MS, Action
 from faultlab.course.sandbox.documents import Check, Verdict
 from faultlab.course.sandbox.systems import Settings
 from faultlab.runtime.resp.encoder import Result
-from faultlab.runtime.resp.handler import Slot
 from faultlab.sim.case import get_invariant_name
 from faultlab.sim.loop import MS
-from faultlab.sim.simulation import Simulation
-from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace, TraceEvent
 
-from .history import Call, History
-from .network import DELAY_MS, Fate, Frame, FrameContent, HeldTransport, Links
+from .history import KEY, Call, History
+from .network import DELAY_MS, Fate, Frame, HeldTransport, Links
 from .note_collector import NoteCollector
 
 MAX_STEP_MS: Final = 500
@@ -49,9 +48,14 @@ class Playground:
         self.broken: dict[str, str] = {}
         """The first violation of each invariant."""
         self.origin_ns = 0
-        self.simulation = self.build(RandomStreams(_SEED), self._on_trace_event)
+        rule = str(settings.get("rule", "none"))
+        self.rule = None if rule == "none" else rule
+        """The safety rule that the members break."""
+        self.adapter = self.build_adapter(_SEED, self._on_trace_event)
+        self.simulation = self.adapter.simulation
+        self._commands = KeyValueCommands(has_siblings=self.adapter.has_siblings)
         self.simulation.transport = self.transport = HeldTransport(
-            self.simulation, self.describe_frame, self._on_arrival
+            self.simulation, self.adapter.describe_frame, self._on_arrival
         )
         self.links = Links(self.simulation)
         self.history = History(self.simulation.loop, self.model)
@@ -61,45 +65,44 @@ class Playground:
 
     # What a system must provide.
 
-    @property
-    def model(self) -> str:
-        """The checker's model for its history."""
-        return "register"
-
-    def build(self, streams: RandomStreams, trace: Trace) -> Simulation[Any]:
-        """Returns the simulation, with no member started."""
-        raise NotImplementedError
-
-    def describe_member(self, name: str) -> Member:
-        """Returns the role, caption and tone of a running member."""
-        raise NotImplementedError
-
-    def build_panels(self) -> tuple[Panel, ...]:
-        """Returns the state as a lesson shows it."""
-        raise NotImplementedError
-
-    def describe_frame(self, channel: int, payload: bytes) -> FrameContent:
-        """Returns the label and text of a frame."""
-        raise NotImplementedError
-
-    def make_write_call(self, name: str) -> Call:
-        """Returns a write of a value that has not been written before."""
-        raise NotImplementedError
-
-    def make_read_call(self, name: str) -> Call:
-        """Returns a read."""
-        raise NotImplementedError
-
-    def submit(self, call: Call, slot: Slot) -> None:
-        """Hands a request to its member, which is running."""
+    def build_adapter(self, seed: int, trace: Trace) -> Adapter:
+        """Returns the system, with no member started."""
         raise NotImplementedError
 
     # Hooks that a system may override, besides `find_obstacle` and `perform` for verbs of its own.
 
+    @property
+    def model(self) -> str:
+        """The checker's model for its history."""
+        return "siblings" if self.adapter.has_siblings else "register"
+
     def start(self) -> None:
         """Starts the members, and returns once they serve."""
-        for name in self.simulation.machines:
-            self.simulation.start(name)
+        self.adapter.start()
+
+    def make_write_call(self, name: str) -> Call:
+        """Returns a write of a value that has not been written before."""
+        value = str(len(self.history.writes) + 1)
+        command = self._commands.make_write(name, KEY, value)
+        text = f"write {KEY} = {value}"
+        if command.f == "update" and command.value["replaces"]:
+            text += f" in place of {' and '.join(command.value['replaces'])}"
+        return Call(name, text, *command)
+
+    def make_read_call(self, name: str) -> Call:
+        """Returns a read."""
+        return Call(name, f"read {KEY}", *self._commands.make_read(KEY))
+
+    def on_request(self, call: Call) -> None:
+        """Called before a request is handed to its member."""
+
+    def show_member(self, name: str) -> Member:
+        """Returns a member as the diagram shows it."""
+        return self.adapter.show_member(name)
+
+    def build_panels(self) -> tuple[Panel, ...]:
+        """Returns the state as a lesson shows it."""
+        return self.adapter.build_panels()
 
     def names(self) -> list[str]:
         """Returns the members to show."""
@@ -122,6 +125,8 @@ class Playground:
     def on_success(self, call: Call, result: Result, term: int | None) -> Any:
         """Called when a request has succeeded. Returns its value for the history."""
         del term
+        if call.f == "read":
+            return self._commands.finish_read(call.member, KEY, result)
         return call.value if call.f in _ANSWERED_WITH_OK else decode_reply(result)
 
     def was_ignored(self, frame: Frame) -> bool:
@@ -148,7 +153,7 @@ class Playground:
             self.note_collector.add_action(self.now_ms, f"“{action}” does nothing: {obstacle}.")
         else:
             self.note_collector.add_action(self.now_ms, self.perform(action))
-            self.run_until(self.simulation.loop.now + _SETTLE_NS)
+            self.adapter.run_until(self.simulation.loop.now + _SETTLE_NS)
         if self.note_collector:
             self._judge()
             self.update_outcomes()
@@ -264,16 +269,8 @@ class Playground:
         """Whether all the time that a sandbox has is used up."""
         return self.now_ms >= MAX_TIME_MS
 
-    def run_until(self, end_ns: int) -> None:
-        """Lets time pass, also after a violation, at which the simulator would stop."""
-        loop = self.simulation.loop
-        loop.run(end_ns)
-        while loop.stopped:
-            loop.stopped = False
-            loop.run(end_ns)
-
     def _advance(self, duration_ns: int) -> None:
-        self.run_until(min(self.simulation.loop.now + duration_ns, self.origin_ns + MAX_TIME_MS * MS))
+        self.adapter.run_until(min(self.simulation.loop.now + duration_ns, self.origin_ns + MAX_TIME_MS * MS))
 
     def _step(self) -> None:
         """Advances time to the next thing worth a note, or by `MAX_STEP_MS` at most."""
@@ -332,7 +329,8 @@ class Playground:
 
     def _send(self, call: Call) -> str:
         self.history.begin(call)
-        self.submit(call, _Slot(self, call))
+        self.on_request(call)
+        self.adapter.submit(call.member, call.words, _Slot(self, call))
         return f"You ask {call.member} to {call.text}."
 
     def on_answer(self, call: Call, result: Result, term: int | None) -> None:
@@ -377,27 +375,6 @@ class Playground:
             for name in names
         )
         return Verdict(result=self.history.result, text=self.history.summarize(), checks=checks)
-
-    def members(self) -> tuple[Member, ...]:
-        """Returns the members as the diagram shows them."""
-        members: list[Member] = []
-        for name in self.names():
-            machine = self.simulation.machines[name]
-            if machine.process is None:
-                members.append(Member(name=name, state="down"))
-            else:
-                described = self.describe_member(name)
-                state: Any = "paused" if machine.paused else "up"
-                members.append(
-                    Member(
-                        name=name,
-                        role=described.role,
-                        caption=described.caption,
-                        tone=described.tone,
-                        state=state,
-                    )
-                )
-        return tuple(members)
 
 
 class _Slot(NamedTuple):

@@ -7,31 +7,26 @@ from typing import Any, ClassVar, Final, cast
 from msgspec.structs import replace
 
 from faultlab.contract.member import ReadMode
-from faultlab.course.experiments.mechanisms.raft import ROLE_TONES, build_raft_panels, role_of
-from faultlab.course.experiments.storyboard import format_list
+from faultlab.course.experiments.adapters.raft import UNREACHED_BYTES, RaftAdapter, prepare_command
 from faultlab.course.mechanism import Entry, Logs, Panel
 from faultlab.course.run import Member
 from faultlab.course.sandbox.actions import Action
 from faultlab.course.sandbox.systems import SPARES
 from faultlab.runtime.resp.encoder import Result
-from faultlab.runtime.resp.handler import Slot
 from faultlab.sim.loop import MS
-from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace, TraceEvent
 from faultlab.systems.raft.core import messages
 from faultlab.systems.raft.core.configuration import name_of
 from faultlab.systems.raft.core.quorum import majority
 from faultlab.systems.raft.core.raft import Raft
-from faultlab.systems.raft.kv.commands import COMMANDS, prepare
-from faultlab.systems.raft.node.forwarding import REQUEST_CHANNEL
-from faultlab.systems.raft.node.raft_node import RAFT_CHANNEL
-from faultlab.systems.raft.rules import parse_rule
+from faultlab.systems.raft.node.raft_node import RAFT_CHANNEL, RaftNode
 from faultlab.systems.raft.simulation.cluster import RaftSimulation
 from faultlab.systems.raft.simulation.options import DiskOptions, Options
 from faultlab.systems.raft.simulation.supervisor import Supervisor
+from faultlab.text import join_names
 
 from .history import KEY, Call
-from .network import NO_LATENCY, Frame, FrameContent
+from .network import NO_LATENCY, Frame
 from .playground import Playground
 
 _TICK_MS: Final = 20
@@ -39,7 +34,6 @@ _HEARTBEAT_TICKS: Final = 5
 _FIRST_ELECTION_MS: Final = 330
 """The time until node-0 is elected and its followers know that its first entry is committed."""
 _LATEST_COLUMNS: Final = 5
-_UNREACHED_BYTES: Final = 1 << 30
 
 
 class RaftPlayground(Playground):
@@ -53,9 +47,10 @@ class RaftPlayground(Playground):
         "no committed entry is lost": "No member gives up an entry that is committed.",
         "state machine safety": "All members apply the same entry at each index.",
     }
+    adapter: RaftAdapter
     simulation: RaftSimulation
 
-    def build(self, streams: RandomStreams, trace: Trace) -> RaftSimulation:
+    def build_adapter(self, seed: int, trace: Trace) -> RaftAdapter:
         settings = self.settings
         election_ms = int(settings["election_timeout_ms"])
         options = Options(
@@ -68,8 +63,7 @@ class RaftPlayground(Playground):
             pre_vote=bool(settings["pre_vote"]),
             check_quorum=bool(settings["check_quorum"]),
             reads=cast("ReadMode", settings["reads"]),
-            drift=0.0,
-            snapshot_log_bytes=_UNREACHED_BYTES,
+            snapshot_log_bytes=UNREACHED_BYTES,
             # One entry in each message, as in the paper's figures. Figure 8 needs two to arrive separately.
             max_entries_bytes_per_message=1,
             max_inflight_messages=256,
@@ -77,8 +71,7 @@ class RaftPlayground(Playground):
             # The log's files are allocated in advance, and a checkpoint keeps each one that has changed.
             disk=DiskOptions(latency_ns=1, segment_bytes=8192),
         )
-        rule = None if settings["rule"] == "none" else parse_rule(str(settings["rule"]))
-        return RaftSimulation(streams, options, rule, trace)
+        return RaftAdapter(options, seed, trace, format_caption=_format_caption, rule=self.rule)
 
     def start(self) -> None:
         self._roles: dict[str, str] = {}
@@ -92,7 +85,7 @@ class RaftPlayground(Playground):
         self._supervisor = Supervisor(self.simulation, period_ns=_HEARTBEAT_TICKS * _TICK_MS * MS)
         self._supervisor.start()
         self._time_out(self.simulation.options.names[0])
-        self.run_until(_FIRST_ELECTION_MS * MS)
+        self.adapter.run_until(_FIRST_ELECTION_MS * MS)
         # A leader that commits alone has done so with its no-op. By now every member has that entry.
         self.broken.clear()
 
@@ -137,20 +130,12 @@ class RaftPlayground(Playground):
 
     # Clients.
 
-    def make_write_call(self, name: str) -> Call:
-        value = str(len(self.history.writes) + 1)
-        return Call(name, f"write {KEY} = {value}", ["SET", KEY, value], "write", value)
-
-    def make_read_call(self, name: str) -> Call:
-        return Call(name, f"read {KEY}", ["GET", KEY], "read")
-
-    def submit(self, call: Call, slot: Slot) -> None:
-        self.simulation.submit(call.member, COMMANDS[call.words[0]].kind, _prepare_command(call), slot)
-
     def on_success(self, call: Call, result: Result, term: int | None) -> Any:
         if call.f == "write":
             current_term = self._core(call.member).term
-            self._acknowledged.append((_prepare_command(call), current_term))
+            command = prepare_command(call.words)
+            assert isinstance(command, bytes)
+            self._acknowledged.append((command, current_term))
             if term is not None and term < current_term:
                 self.outcomes.add("old write acknowledged")
         return super().on_success(call, result, term)
@@ -166,22 +151,11 @@ class RaftPlayground(Playground):
             name for name, machine in self.simulation.machines.items() if machine.process or name in in_use
         ]
 
-    def members(self) -> tuple[Member, ...]:
-        members: list[Member] = []
-        for member in super().members():
-            is_waiting = member.state == "down" and not self.simulation.machines[member.name].down_reasons
-            members.append(Member(name=member.name, role="to be added") if is_waiting else member)
-        return tuple(members)
-
-    def describe_member(self, name: str) -> Member:
-        process = self.simulation.machines[name].process
-        assert process is not None
-        core, role = process.node.core, role_of(process.node)
-        if role == "follower" and not core.configuration.has_vote(process.id):
-            role = "learner"
-        value = process.node.store.value(KEY.encode())
-        caption = f"term {core.term}" + ("" if value is None else f", {KEY} = {value.decode()}")
-        return Member(name=name, role=role, caption=caption, tone=ROLE_TONES.get(role, "plain"))
+    def show_member(self, name: str) -> Member:
+        machine = self.simulation.machines[name]
+        if machine.process is None and not machine.down_reasons:
+            return Member(name=name, role="to be added")
+        return super().show_member(name)
 
     def timers(self) -> dict[str, float]:
         timers: dict[str, float] = {}
@@ -193,17 +167,9 @@ class RaftPlayground(Playground):
 
     def build_panels(self) -> tuple[Panel, ...]:
         # The diagram beside the panels has the terms and timers too, so the logs come first.
-        panels = build_raft_panels(self.simulation, self.names())
+        panels = self.adapter.build_panels(self.names())
         logs = [_fold_earlier_columns(panel) for panel in panels if isinstance(panel, Logs)]
         return (*logs, *(panel for panel in panels if not isinstance(panel, Logs)))
-
-    def describe_frame(self, channel: int, payload: bytes) -> FrameContent:
-        if channel == REQUEST_CHANNEL:
-            return FrameContent("request", "a client's request")
-        if channel != RAFT_CHANNEL:
-            return FrameContent("answer", "the answer for a client")
-        contents = [_describe_message(message) for message in messages.decode(payload)]
-        return next((content for content in contents if not content.routine), contents[0])
 
     def was_ignored(self, frame: Frame) -> bool:
         process = self.simulation.machines[frame.target].process
@@ -294,10 +260,9 @@ class RaftPlayground(Playground):
         return process.node.core
 
 
-def _prepare_command(call: Call) -> bytes:
-    command = prepare(COMMANDS[call.words[0]], [word.encode() for word in call.words])
-    assert isinstance(command, bytes)
-    return command
+def _format_caption(node: RaftNode) -> str:
+    value = node.store.value(KEY.encode())
+    return f"term {node.core.term}" + ("" if value is None else f", {KEY} = {value.decode()}")
 
 
 def _fold_earlier_columns(panel: Logs) -> Logs:
@@ -326,41 +291,14 @@ def _logs_differ(log: Sequence[messages.Entry], other: Sequence[messages.Entry])
 
 def _describe_configuration(leader: str, index: int, core: Raft) -> str:
     configuration = core.configuration
-    voters = format_list(sorted(map(name_of, configuration.voters)))
+    voters = join_names(sorted(map(name_of, configuration.voters)))
     if configuration.outgoing:
-        old = format_list(sorted(map(name_of, configuration.outgoing)))
+        old = join_names(sorted(map(name_of, configuration.outgoing)))
         change = f"joint consensus, which needs a majority of {old} and also one of {voters}"
     elif configuration.learners:
         change = (
-            f"{format_list(sorted(map(name_of, configuration.learners)))} will get the log, but no vote yet"
+            f"{join_names(sorted(map(name_of, configuration.learners)))} will get the log, but no vote yet"
         )
     else:
         change = f"from now on, {voters} vote"
     return f"{leader} appends a configuration as entry {index}: {change}."
-
-
-def _describe_message(message: messages.Message) -> FrameContent:
-    match message:
-        case messages.VoteRequest(pre_vote=True):
-            return FrameContent("pre-vote?", f"PreVote for term {message.term}", "warn")
-        case messages.VoteRequest():
-            return FrameContent("vote?", f"RequestVote for term {message.term}", "warn")
-        case messages.VoteResponse(granted=True, pre_vote=pre_vote):
-            return FrameContent("yes", "a yes to PreVote" if pre_vote else "a vote", "good")
-        case messages.VoteResponse(pre_vote=pre_vote):
-            return FrameContent("no", f"a no to {'PreVote' if pre_vote else 'RequestVote'}", "bad")
-        case messages.Append(entries=[entry]):
-            return FrameContent(f"entry {entry.index}", f"AppendEntries with entry {entry.index}", "main")
-        case messages.Append():
-            return FrameContent("probe", f"an empty AppendEntries after entry {message.prev_index}", "main")
-        case messages.AppendResponse(rejected=False):
-            return FrameContent(f"has {message.index}", f"a confirmation of entry {message.index}", "good")
-        case messages.AppendResponse():
-            return FrameContent("gap", f"a rejection (no match at entry {message.index})", "bad")
-        case messages.Heartbeat():
-            return FrameContent("", f"a heartbeat of term {message.term}", "main", routine=True)
-        case messages.HeartbeatResponse():
-            return FrameContent("", "a reply to a heartbeat", routine=True)
-        case messages.TimeoutNow():
-            return FrameContent("take over", "TimeoutNow", "warn")
-    return FrameContent(type(message).__name__, type(message).__name__)

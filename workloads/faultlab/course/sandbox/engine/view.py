@@ -5,11 +5,11 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from faultlab.course.run import format_setting_value
 from faultlab.course.sandbox.actions import MEMBER_VERBS, Action
 from faultlab.course.sandbox.challenges import Challenge
 from faultlab.course.sandbox.documents import Control, Option, Progress, Task, View, Wire
 from faultlab.course.sandbox.links import Setup, Start, format_link
-from faultlab.course.sandbox.systems import format_setting_value
 
 from .playground import Playground
 from .session import Session
@@ -33,7 +33,7 @@ def build_view(session: Session) -> View:
         waits_next=session.position == session.tape.end
         or session.tape.action_after(session.position) is TICK,
         now_ms=playground.now_ms,
-        members=playground.members(),
+        members=tuple(map(playground.show_member, playground.names())),
         offers={name: _possible_verbs(playground, name, verbs) for name in playground.simulation.machines},
         verbs=setup.verbs,
         left_column=playground.left_column(),

@@ -3,12 +3,10 @@
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
-from faultlab.checker.shop_audit import Audit
-from faultlab.contract.shop import LOCKED, SERVICES, Order, OrderRow
+from faultlab.contract.shop import LOCKED, SERVICES, Order
 from faultlab.course.run import Message
 from faultlab.systems.shop.servers import commands
-
-from ...storyboard import format_list
+from faultlab.text import format_count, join_names
 
 _ACTIONS: Final = {
     "pending": "stores {id} as pending",
@@ -30,15 +28,10 @@ _REFUSALS: Final = {
 }
 
 
-def format_count(number: int, noun: str) -> str:
-    """Formats a count with its noun: `1 lamp`, `2 lamps`."""
-    return f"{number} {noun}{'' if number == 1 else 's'}"
-
-
 def format_services(names: Iterable[str]) -> str:
     """Lists participants by name, or as `all four services`."""
     names = sorted(names)
-    return "all four services" if len(names) == len(SERVICES) else format_list(names)
+    return "all four services" if len(names) == len(SERVICES) else join_names(dict.fromkeys(names))
 
 
 def _format_services_capitalized(names: Iterable[str]) -> str:
@@ -86,11 +79,6 @@ def describe_failure(client: str, error: str) -> str:
     return f"{client}'s request is refused."
 
 
-def format_states(orders: Mapping[str, str]) -> str:
-    """Formats the states of orders like `o1 confirmed, o2 pending`."""
-    return ", ".join(f"{order} {state}" for order, state in orders.items()) or "no orders"
-
-
 def describe_votes(order: str, arrows: Sequence[Message], refusals: Mapping[str, str]) -> str:
     """Describes the votes so far. `refusals` has the reason of each no."""
     sentences: list[str] = []
@@ -102,26 +90,3 @@ def describe_votes(order: str, arrows: Sequence[Message], refusals: Mapping[str,
         reason = f": {_REFUSALS[refusal]}" if refusal in _REFUSALS else ""
         sentences.append(f"{voter} votes no{reason}.")
     return " ".join(sentences)
-
-
-def describe_holdings(service: str, audits: Sequence[Audit]) -> str:
-    """Returns a caption for what a service's database has committed, for all customers."""
-    if service == "inventory":
-        return f"{audits[0].books.units_taken if audits else 0} reserved"
-    if service == "payments":
-        return f"${sum(audit.books.spent for audit in audits)} charged"
-    if service == "shipping":
-        parcels = 0
-        for audit in audits:
-            parcels += sum(audit.net_count(order, "shipped") for order in audit.prices)
-        return format_count(parcels, "parcel")
-    latest = max(order_rows(audits), key=lambda row: row.changed_us, default=None)
-    return format_states({latest.id: latest.state} if latest else {})
-
-
-def order_rows(audits: Iterable[Audit]) -> list[OrderRow]:
-    """Returns the rows of the orders service, for all customers."""
-    rows: list[OrderRow] = []
-    for audit in audits:
-        rows += audit.books.orders
-    return rows

@@ -1,33 +1,33 @@
 """Runs the shop's real members, with a narrator beside each."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 from itertools import pairwise
 from typing import Any
 
 import msgspec
 from msgspec.structs import replace
 
-from faultlab.checker.shop_audit import Audit
 from faultlab.contract.shop import SERVICES, Order
 from faultlab.course.facts import shop as shop_facts
-from faultlab.course.mechanism import Panel
 from faultlab.course.run import Member, Message, Run, Step, Value
 from faultlab.course.texts import format_duration
 from faultlab.history.operations import Operation
 from faultlab.runtime.hosted import protocol
+from faultlab.sim.trace import Trace
 from faultlab.systems.shop import member as shop
 from faultlab.systems.shop.projector import Projector
-from faultlab.systems.shop.servers.commands import Delivery, Envelope
-from faultlab.systems.shop.simulation import SIMULATED, read_books
+from faultlab.systems.shop.servers.commands import Delivery
+from faultlab.systems.shop.simulation import SIMULATED
 from faultlab.systems.shop.system import SYSTEM, add_role
-from faultlab.systems.shop.transactions.two_phase_commit import order_of
 from faultlab.systems.shop.work_log import WorkLog
+from faultlab.text import join_names
 
+from ...adapters.shop import ShopAdapter, format_states, list_order_rows
 from ...clients import Call
 from ...experiment import Experiment
 from ...hosted import HostedStage
-from ...mechanisms.shop import ShopTracker
-from ...storyboard import Snapshot, format_list
+from ...storyboard import Snapshot
 from . import sentences
 from .narrator import Narrator
 
@@ -93,7 +93,7 @@ def _show_up_before_crash(step: Step, following: Step) -> Step:
 class ShopStage(HostedStage):
     """The stage of the shop. The package's docstring lists the topics of `show`."""
 
-    simulated = SIMULATED._replace(system=SYSTEM)
+    adapter: ShopAdapter
     topics = ("phases", "publishing", "acknowledgements", "model")
 
     def __init__(self, experiment: Experiment, seed: int) -> None:
@@ -108,23 +108,26 @@ class ShopStage(HostedStage):
         self._faulty: set[str] = set()
         for fault in experiment.faults.values():
             self._faulty.update(fault.members, fault.others)
-        self._tracker = ShopTracker(self.simulation, experiment.show)
         self.narrator = Narrator(
-            self.story, self.simulation.loop, experiment.show, self._faulty, self._tracker
+            self.story, self.simulation.loop, experiment.show, self._faulty, self.adapter.tracker
         )
-        self._projectors: dict[str, Projector] = {}
-        self._customers: list[str] = []
         self._operations: list[Operation] = []
         self._reports: list[shop_facts.Report] = []
         self._models: list[shop_facts.ModelState] = []
 
-    def create(self, role: str, context: protocol.MemberContext, durable: Any) -> protocol.Protocol:
+    def build_adapter(self, seed: int, trace: Trace) -> ShopAdapter:
+        roles = {role: partial(self._create_member, role) for role in SYSTEM.roles}
+        narrated = SIMULATED._replace(system=SYSTEM._replace(roles=roles))
+        options = self.build_options(narrated, self.experiment.settings)
+        return ShopAdapter(narrated, options, seed, trace, rule=self.rule, topics=self.experiment.show)
+
+    def _create_member(self, role: str, context: protocol.MemberContext, durable: Any) -> protocol.Protocol:
         member = _NarratedMember(context, durable)
         member.stage = self
         member.work = _NarratedWork(lambda order, result: self.narrator.on_step(member.name, order, result))
         if role == "projector":
-            self._projectors[member.name] = _NarratedProjector(member)
-            self._tracker.on_applied(member.name, 0)
+            self.adapter.projectors[member.name] = _NarratedProjector(member)
+            self.adapter.tracker.on_applied(member.name, 0)
         else:
             add_role(member, role)
         member.tasks.run()
@@ -141,9 +144,9 @@ class ShopStage(HostedStage):
         )
 
     def describe_closing(self) -> str:
-        rows = {row.id: row.state for row in sentences.order_rows(self._read_audits())}
+        rows = {row.id: row.state for row in list_order_rows(self.adapter.read_audits())}
         scripted = {order: state for order, state in sorted(rows.items()) if order in self.narrator.scripted}
-        return f"The run ends. The orders service has {sentences.format_states(scripted)}."
+        return f"The run ends. The orders service has {format_states(scripted)}."
 
     def on_send(self, member: str, ready: protocol.Ready) -> None:
         """Called with each output of a member."""
@@ -157,16 +160,16 @@ class ShopStage(HostedStage):
 
     def on_applied(self, name: str, delivery: Delivery, *, mailed: bool) -> None:
         """Called when a projector has applied an event."""
-        model, position = self._get_read_model(name), delivery.number + 1
-        self._tracker.on_applied(name, position)
+        model, position = self.adapter.get_read_model(name), delivery.number + 1
+        self.adapter.tracker.on_applied(name, position)
         # In a queue a message has no position, only a number for its acknowledgement.
         is_log = self.simulation.settings.messages == "log"
-        if is_log and name == min(self._projectors):
-            self._models.append(shop_facts.ModelState(self._projectors[name], position, model))
+        if is_log and name == min(self.adapter.projectors):
+            self._models.append(shop_facts.ModelState(self.adapter.projectors[name], position, model))
         if "model" in self.experiment.show:
             order, kind = delivery.envelope.order, delivery.envelope.kind
             event = f"the event at offset {delivery.number}" if is_log else f"an event about {order.id}"
-            text = f"{name} applies {event}. Its read model now has {sentences.format_states(model)}."
+            text = f"{name} applies {event}. Its read model now has {format_states(model)}."
             if mailed:
                 text += f" It mails a confirmation to {order.customer}."
             self.story.add(text, [Message(source="broker-0", target=name, label=kind)])
@@ -174,9 +177,8 @@ class ShopStage(HostedStage):
     def on_read_held(self, name: str, missing: Sequence[str]) -> None:
         """Called when a projector makes a read wait for these orders."""
         if "model" in self.experiment.show:
-            text = (
-                f"{name} gets the question. It does not have {format_list(missing)} yet, and holds it back."
-            )
+            orders = join_names(dict.fromkeys(missing))
+            text = f"{name} gets the question. It does not have {orders} yet, and holds it back."
             self.story.add(text, [Message(source="orders-0", target=name, label="her orders?")])
 
     def on_read_answered(self, name: str, held_ms: float | None) -> None:
@@ -188,13 +190,13 @@ class ShopStage(HostedStage):
 
     def on_request(self, call: Call) -> None:
         command, customer, *arguments = call.words
-        if customer not in self._customers:
-            self._customers.append(customer)
+        if customer not in self.adapter.customers:
+            self.adapter.customers.append(customer)
         if not call.scripted:
             return
         if command == "ORDER":
             self.narrator.scripted.add(arguments[0])
-            self._tracker.on_order(arguments[0])
+            self.adapter.tracker.on_order(arguments[0])
         label = "my orders?" if command == "ORDERS" else " ".join((command.lower(), *arguments[:2]))
         arrow = Message(source=call.client, target=call.targets[0], label=label)
         self.story.add(sentences.describe_request(call.client, call.words), [arrow])
@@ -203,7 +205,7 @@ class ShopStage(HostedStage):
         operation = self._to_operation(call)
         self._operations.append(operation)
         if isinstance(operation.result, dict):
-            call.result = sentences.format_states(operation.result)  # The client's caption shows it.
+            call.result = format_states(operation.result)  # The client's caption shows it.
         if not call.scripted:
             return
         if not call.member:
@@ -217,33 +219,14 @@ class ShopStage(HostedStage):
         arrow = Message(source=call.member, target=call.client, label=call.result.partition(",")[0])
         self.story.add(f"{call.member} answers {call.client}{about}: {call.result}.", [arrow])
 
-    def describe_member(self, name: str) -> Member:
-        role = self.simulation.roles[name]
-        if role in SERVICES:
-            if prepared := self._fake(f"{role}-db-0").prepared:
-                caption = f"{', '.join(map(order_of, prepared))} prepared"
-                return Member(name=name, role="service", caption=caption, tone="warn")
-            return Member(
-                name=name, role="service", caption=sentences.describe_holdings(role, self._read_audits())
-            )
-        if role == "coordinator":
-            return Member(name=name, role=role, caption=self._describe_log(name), tone="main")
-        if role == "projector":
-            latest = dict(list(self._get_read_model(name).items())[-1:])
-            return Member(name=name, role=role, caption=sentences.format_states(latest))
-        return Member(name=name, role=role if role == "broker" else "database")
-
-    def build_panels(self) -> tuple[Panel, ...]:
-        return self._tracker.state({name: self._get_read_model(name) for name in self._projectors})
-
     def compute_facts(self, operations: Sequence[Operation]) -> dict[str, Value]:
         del operations  # The general history lacks the errors, and has a read's result as text.
         facts = shop_facts.request_facts(self._operations, self.fault_ns)
-        facts |= shop_facts.book_facts(self._read_audits(), self._operations, self.fault_ns)
+        facts |= shop_facts.book_facts(self.adapter.read_audits(), self._operations, self.fault_ns)
         facts |= shop_facts.report_facts(self._reports) | shop_facts.replay_facts(self._models)
-        if self._projectors:
-            rows = sentences.order_rows(self._read_audits())
-            models = [self._get_read_model(name) for name in self._projectors]
+        if self.adapter.projectors:
+            rows = list_order_rows(self.adapter.read_audits())
+            models = [self.adapter.get_read_model(name) for name in self.adapter.projectors]
             misread = 0
             for row in rows:
                 misread += any(model.get(row.id) != row.state for model in models)
@@ -253,14 +236,14 @@ class ShopStage(HostedStage):
             facts["fault_s"] = (self.fault_ns[1] - self.fault_ns[0]) / 1e9
         return facts
 
-    def _take_snapshot(self) -> Snapshot:
+    def take_snapshot(self) -> Snapshot:
         """Takes a snapshot in which a crashed service keeps its caption, since its database outlives it."""
-        snapshot = super()._take_snapshot()
+        snapshot = super().take_snapshot()
         drawn: list[Member] = []
         for member in snapshot.members:
             role = self.simulation.roles.get(member.name, "")
             if member.state == "down" and role in SERVICES:
-                drawn.append(replace(self.describe_member(member.name), state="down"))
+                drawn.append(replace(self.adapter.describe_member(member.name), state="down"))
             elif not role.endswith("-db") or member.name in self._faulty:
                 drawn.append(member)
         return snapshot._replace(members=tuple(drawn))
@@ -282,28 +265,3 @@ class ShopStage(HostedStage):
             end=self.simulation.loop.now if succeeded else None,
             error=None if succeeded else call.result,
         )
-
-    def _describe_log(self, coordinator: str) -> str:
-        rows: Mapping[str, Envelope] = self.protocols[coordinator].table
-        if not rows:
-            return "log: empty"
-        latest = list(rows.values())[-1]
-        if self.simulation.settings.transactions == "saga":
-            return f"{latest.order.id}: {latest.kind}"
-        return f"log: commit {latest.order.id}"
-
-    def _get_read_model(self, projector: str) -> dict[str, str]:
-        """Returns the state of each order in a projector's read model."""
-        model: dict[str, str] = {}
-        for states in self._projectors[projector].model.values():
-            model.update(states)
-        return model
-
-    def _fake(self, name: str) -> Any:
-        return self.simulation.get_final_states()[name].fake
-
-    def _read_audits(self) -> list[Audit]:
-        if not all(self._fake(f"{service}-db-0").installed for service in SERVICES):
-            return []
-        states, settings = self.simulation.get_final_states(), self.simulation.settings
-        return [Audit(customer, read_books(states, settings, customer)) for customer in self._customers]

@@ -1,19 +1,19 @@
-"""The sharded store. Its first node leads the directory at the start."""
+"""The adapter of the sharded store. Its first node leads the directory at the start."""
 
 from collections import Counter
-from typing import Annotated, Literal
+from collections.abc import Sequence
+from typing import Annotated, Any, Literal
 
 import msgspec
 from msgspec.structs import replace
 
 from faultlab.contract.facts.sharding import LoadSample
 from faultlab.contract.sharding import Mitigation, MitigatorMode, Partitioning, PartitioningType
-from faultlab.course.experiments.experiment import ExperimentError, decode
-from faultlab.course.experiments.mechanisms.shards import build_shard_panels, nodes_by_slot
 from faultlab.course.facts.stores import load_facts, movement_facts
 from faultlab.course.mechanism import Panel
 from faultlab.course.run import Member, Value
 from faultlab.runtime.resp.handler import Slot
+from faultlab.sim.hardware.network import NetworkOptions
 from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace
 from faultlab.systems.sharding.commands import COMMANDS, prepare
@@ -25,9 +25,11 @@ from faultlab.systems.sharding.router.scatter_gather import ScatterGather
 from faultlab.systems.sharding.simulation.cluster import ShardsSimulation
 from faultlab.systems.sharding.simulation.options import Options
 from faultlab.systems.sharding.simulation.run import describe_unfinished_work
+from faultlab.text import format_count
 
-from .script import Experiment
-from .store import NETWORK, Store, format_count
+from ..experiment import ExperimentError
+from ..mechanisms.shards import build_shard_panels, nodes_by_slot
+from .adapter import Adapter
 
 _UNREACHED_BYTES = 1 << 24
 """No run of a lesson writes this much, so none spends its time on snapshots."""
@@ -65,15 +67,18 @@ class _Options(Options, frozen=True, kw_only=True):
         return tuple(f"node-{number}" for number in range(self.nodes))
 
 
-class Shards(Store):
+class ShardsAdapter(Adapter):
     """A store in shards, with one spare machine for a node that joins."""
 
     simulation: _HotKeySimulation
 
-    def __init__(self, experiment: Experiment, seed: int, trace: Trace) -> None:
-        self._settings = settings = decode(experiment.settings, Settings, "simulated.settings")
+    def __init__(
+        self, settings: Settings, members: int, network: NetworkOptions, seed: int, trace: Trace
+    ) -> None:
+        """Builds the simulation. Raises ExperimentError if the shards do not fit on the members."""
+        self._settings = settings
         options = _Options(
-            nodes=experiment.members + 1,
+            nodes=members + 1,
             directory=settings.directory,
             shards=settings.shards,
             replicas=settings.replicas,
@@ -84,12 +89,12 @@ class Shards(Store):
             node_snapshot_bytes=_UNREACHED_BYTES,
             group_snapshot_bytes=_UNREACHED_BYTES,
             part_keys=100,
-            network=NETWORK,
+            network=network,
         )
         self.simulation = _HotKeySimulation(RandomStreams(seed), options, None, trace)
         self._nodes = self.simulation.config.settings.nodes
-        self._size = experiment.members
-        self.names = options.names[: self._size]
+        self._size = members
+        self._names = options.names[: self._size]
         points = settings.split_points if settings.partitioning == "range" else ()
         config = replace(self.simulation.config, partitioning=Partitioning(settings.partitioning, points, 8))
         store_settings = replace(
@@ -114,29 +119,38 @@ class Shards(Store):
     def _map(self) -> ShardMap:
         return self.simulation.observer.map or self._initial_map
 
-    def start(self) -> None:
-        super().start()
-        self.simulation.list_processes()[0].node.groups[DIRECTORY].node.core.campaign_early()
-        self.run_until(lambda: describe_unfinished_work(self.simulation) is None, "a leader for every shard")
+    @property
+    def names(self) -> tuple[str, ...]:
+        return self._names
 
-    def submit(self, member: str, args: list[bytes], slot: Slot) -> None:
-        if args[0] in (b"GET", b"SET"):
+    def wait_until_serving(self) -> None:
+        self.simulation.list_processes()[0].node.groups[DIRECTORY].node.core.campaign_early()
+        self.wait_for(lambda: describe_unfinished_work(self.simulation) is None, "a leader for every shard")
+
+    def check_command(self, words: Sequence[str]) -> None:
+        if isinstance(prepare(COMMANDS[words[0]], [word.encode() for word in words]), str):
+            raise ExperimentError(f"the sharded store does not accept {' '.join(words)}")
+
+    def submit(self, member: str, words: Sequence[str], slot: Slot) -> None:
+        args = [word.encode() for word in words]
+        if words[0] in ("GET", "SET"):
             self._requests[args[1]] += 1
-        process, spec = self.simulation.machines[member].process, COMMANDS[args[0].decode()]
-        command = prepare(spec, args)
-        if isinstance(command, str):
-            raise ExperimentError(f"the sharded store does not accept {b' '.join(args).decode()}")
-        if args[0] == b"SET":
+        if words[0] == "SET":
             self._keys.add(args[1])
+        process, spec = self.simulation.machines[member].process, COMMANDS[words[0]]
         if process is not None:
             node = process.node
             endpoint = ClientEndpoint(ScatterGather(member, node.router, node.maps, process), dict)
-            process.enter(endpoint.submit, spec.kind, command, slot)
+            process.enter(endpoint.submit, spec.kind, prepare(spec, args), slot)
 
-    def describe_member(self, member: str) -> Member:
-        process = self.simulation.machines[member].process
-        if process is None:
-            return Member(name=member)
+    def decode_frame(self, channel: int, payload: bytes) -> Sequence[Any]:
+        """Returns nothing, because no lesson shows the messages between the nodes."""
+        del channel, payload
+        return ()
+
+    def describe_member(self, name: str) -> Member:
+        process = self.simulation.machines[name].process
+        assert process is not None
         led, keys = 0, 0
         for shard in self._map.shards.values():
             group = process.node.groups.get(shard.group)
@@ -145,10 +159,10 @@ class Shards(Store):
         text = format_count(keys, "key")
         if self._settings.shows == "load":
             loads = self._load.nodes if self._load else {}
-            text = f"{loads.get(member, 0) / (sum(loads.values()) or 1):.0%} of the load"
+            text = f"{loads.get(name, 0) / (sum(loads.values()) or 1):.0%} of the load"
         if process.node.leads_directory and self._settings.partitioning == "directory":
-            return Member(name=member, role="directory", caption=text, tone="main")
-        return Member(name=member, role=format_count(led, "shard"), caption=text)
+            return Member(name=name, role="directory", caption=text, tone="main")
+        return Member(name=name, role=format_count(led, "shard"), caption=text)
 
     def build_panels(self) -> tuple[Panel, ...]:
         load = None
@@ -191,9 +205,9 @@ class Shards(Store):
         store_settings = replace(self.simulation.config.settings, nodes=self._nodes[: self._size])
         self.simulation.config = replace(self.simulation.config, settings=store_settings)
         if by > 0:
-            self.names = self.simulation.options.names[: self._size]
+            self._names = self.simulation.options.names[: self._size]
             self.simulation.start(changed)
-        self.run_until(lambda: director.node.controller.is_idle, "a directory that takes changes")
+        self.wait_for(lambda: director.node.controller.is_idle, "a directory that takes changes")
         director.enter(
             director.node.controller.change, changes.apply_settings(self._map, store_settings), lambda _: None
         )

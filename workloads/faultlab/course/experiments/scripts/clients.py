@@ -1,14 +1,14 @@
 """Sends a script's requests, and records them as the lab's load does."""
 
-from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
 from faultlab.history.events import Event, EventType
-from faultlab.runtime.resp.encoder import Result, Versioned
+from faultlab.runtime.resp.encoder import Versioned
 from faultlab.sim.loop import MS
 
-from .store import Store
+from ..adapters.adapter import Adapter
+from ..adapters.requests import Command, KeyValueCommands, ReplySlot
 
 TIMEOUT_NS = 2000 * MS
 """How long a client waits for a reply."""
@@ -24,7 +24,6 @@ class Call:
     """A request and its outcome."""
 
     invocation: Event
-    on_reply: Callable[["Call", Result], None]
     outcome: EventType = "invoke"
     value: Any = None
     """What a read returned, as text or as a list of siblings."""
@@ -32,49 +31,44 @@ class Call:
     shards: tuple[int, int] | None = None
     """How many shards a query asked, and how many there are."""
 
-    def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """Takes the member's reply."""
-        del member, term
-        self.on_reply(self, result)
 
+class ScriptClients:
+    """The clients of a script. Each sits beside its member, so no fault comes between them."""
 
-class Clients:
-    """All clients of a run."""
-
-    def __init__(self, store: Store) -> None:
+    def __init__(self, store: Adapter) -> None:
         self._store = store
         self._loop = store.simulation.loop
+        self._commands = KeyValueCommands(has_siblings=store.has_siblings)
         self.history: list[Event] = []
-        self._last_read: dict[tuple[str, str | None], tuple[bytes, list[str]]] = {}
-        """The context and the values that each client last read of each key, in a store with siblings."""
 
     def read(self, client: str, member: str, key: str) -> Call:
         """Sends a read."""
-        command = b"MVGET" if self._store.has_siblings else b"GET"
-        return self.send(client, member, "read", key, None, [command, key.encode()])
+        return self.send(client, member, key, self._commands.make_read(key))
 
     def write(self, client: str, member: str, key: str, value: str) -> Call:
         """Sends a write."""
-        if not self._store.has_siblings:
-            return self.send(client, member, "write", key, value, [b"SET", key.encode(), value.encode()])
-        context, replaced = self._last_read.get((client, key), (b"", []))
-        args = [b"MVSET", key.encode(), context, value.encode()]
-        return self.send(client, member, "update", key, {"value": value, "replaces": replaced}, args)
+        return self.send(client, member, key, self._commands.make_write(client, key, value))
 
-    def send(self, client: str, member: str, f: str, key: str, value: Any, args: list[bytes]) -> Call:
-        """Sends a command. The history records it as `f`, `key` and `value`."""
+    def send(self, client: str, member: str, key: str, command: Command) -> Call:
+        """Sends a command about `key`. Raises ExperimentError if the store does not accept it."""
+        self._store.check_command(command.words)
         # A process of a history ends at its first timeout, so each request is one. The session joins them.
         invocation = Event(
-            len(self.history), "invoke", f, key, value, self._loop.now, member=member, session=client
+            len(self.history),
+            "invoke",
+            command.f,
+            key,
+            command.value,
+            self._loop.now,
+            member=member,
+            session=client,
         )
         if self._store.has_siblings:
             invocation.model = "siblings"
         self.history.append(invocation)
-        call = Call(
-            invocation,
-            lambda call, result: self._loop.after(_CLIENT_LATENCY_NS, self._complete, call, result),
-        )
-        self._loop.after(_CLIENT_LATENCY_NS, self._store.submit, member, args, call)
+        call = Call(invocation)
+        slot = ReplySlot(lambda result: self._loop.after(_CLIENT_LATENCY_NS, self._complete, call, result))
+        self._loop.after(_CLIENT_LATENCY_NS, self._store.submit, member, command.words, slot)
         self._loop.after(TIMEOUT_NS, self._complete, call, "-TIMEOUT no reply")
         return call
 
@@ -94,11 +88,8 @@ class Clients:
             call.value, call.shards = result[0], (result[1]["asked"], result[1]["shards"])
         elif invocation.f == "incr":
             call.value = result
-        elif invocation.f == "read" and self._store.has_siblings:
-            call.value = [value.decode() for value in result[1]]
-            self._last_read[str(invocation.session), invocation.key] = result[0], call.value
         elif invocation.f == "read":
-            call.value = None if result is None else result.decode()
+            call.value = self._commands.finish_read(str(invocation.session), str(invocation.key), result)
         completion = Event(
             invocation.process, call.outcome, invocation.f, invocation.key, call.value, self._loop.now
         )

@@ -1,37 +1,51 @@
 """Runs a script on a store, and measures the facts of the run."""
 
-from collections.abc import Callable
+from collections.abc import Iterable, Mapping, Sequence
 from itertools import permutations
+from typing import Any
 
 from msgspec.structs import replace
 
-from faultlab.course.experiments.experiment import ExperimentError
-from faultlab.course.experiments.mechanisms.clocks import StampedWrite, format_vector
 from faultlab.course.facts.clients import client_facts, consistency_facts
 from faultlab.course.facts.stores import clock_facts, copy_facts, request_facts, side_facts
-from faultlab.course.run import Message, Run, Value
-from faultlab.history.operations import pair_events
+from faultlab.course.mechanism import Panel
+from faultlab.course.run import Member, Message, Run, Step, Value
+from faultlab.course.texts import format_duration
+from faultlab.history.operations import Operation, pair_events
 from faultlab.runtime.logical_clocks import LogicalClocks
 from faultlab.sim.loop import MS
 from faultlab.sim.trace import Trace
+from faultlab.text import format_count, join_names
 
+from ..adapters.adapter import Adapter
+from ..adapters.requests import Command
+from ..engine import Engine
+from ..experiment import ExperimentError, decode
+from ..mechanisms.clocks import StampedWrite, build_clock_panels, format_vector
 from . import script as s
-from .clients import TIMEOUT_NS, Call, Clients
-from .narrator import CROWD, Narrator
-from .store import Store, format_count, format_sorted_list
+from .clients import TIMEOUT_NS, Call, ScriptClients
+from .stores import build_store
+from .storyboard import CROWD, ScriptStoryboard
 
-MakeStore = Callable[[s.Experiment, int, Trace], Store]
+_HOUR_NS = 3_600_000 * MS
 
 
-class ScriptRunner:
+class ScriptStage(Engine):
     """One run of a script on a store."""
 
-    def __init__(self, experiment: s.Experiment, seed: int, make_store: MakeStore) -> None:
+    @classmethod
+    def run(cls, table: Mapping[str, Any], seed: int) -> Run:
+        """Runs a lesson's `[simulated]` table; raises ExperimentError."""
+        return cls(decode(table, s.Experiment), seed).play()
+
+    def __init__(self, experiment: s.Experiment, seed: int) -> None:
         self._experiment = experiment
-        self._narrator = Narrator(experiment)
-        self._store = self._narrator.store = make_store(experiment, seed, self._narrator.trace)
-        self._simulation, self._loop = self._store.simulation, self._store.simulation.loop
-        self._clients = Clients(self._store)
+        super().__init__(seed)
+        self._loop = self.simulation.loop
+        self._story = ScriptStoryboard(experiment, self.adapter, self.take_snapshot)
+        self._clients = ScriptClients(self.adapter)
+        self._writes: list[StampedWrite] = []
+        """Each write with its clocks, if the experiment shows clocks."""
         self._fault_began_ns: int | None = None
         self._fault_ended_ns: int | None = None
         self._cut_off: list[str] = []
@@ -39,32 +53,57 @@ class ScriptRunner:
         self._requests = 0
         self._facts: dict[str, Value] = {}
 
-    def run(self) -> Run:
-        """Plays the script to its end. Raises ExperimentError."""
+    def build_adapter(self, seed: int, trace: Trace) -> Adapter:
+        return build_store(self._experiment, seed, trace)
+
+    def perform(self) -> Sequence[Operation]:
         # Only messages and writes count as events here, and not the notes of the simulator's trace.
-        self._simulation.recorder.clocks = {}
-        self._store.start()
-        for name, machine in self._simulation.machines.items():
+        self.simulation.recorder.clocks = {}
+        self.adapter.start()
+        self.adapter.wait_until_serving()
+        for name, machine in self.simulation.machines.items():
             machine.logical_clocks = LogicalClocks(name)
         for action in self._experiment.script:
             if action.only in ("", self._experiment.variant):
-                self._narrator.begin(action)
-                self._perform(action)
+                self._story.begin(action)
+                self._perform_action(action)
             if self._loop.stopped:
                 raise ExperimentError(f"a member broke an invariant or crashed during {action}")
-        run = Run(
-            origin="simulated",
-            settings={},
-            facts=self._measure(),
-            steps=tuple(self._narrator.steps),
-            hash=self._simulation.recorder.digest(),
-        )
-        self._simulation.close()
-        return run
-
-    def _measure(self) -> dict[str, Value]:
         # A query has no one key, so no check of a key's reads and writes applies to it.
-        operations = pair_events(self._clients.history, ignore=("query",))
+        return pair_events(self._clients.history, ignore=("query",))
+
+    def on_frame(self, channel: int, payload: bytes, arrow: Message) -> None:
+        if content := self.adapter.summarize_frame(channel, payload):
+            self._story.add_arrival(arrow, content)
+
+    def show_member(self, name: str) -> Member:
+        member = super().show_member(name)
+        if member.state == "down":
+            return replace(member, tone="bad")
+        if member.state == "paused":
+            member = replace(member, tone="warn")
+        stamp = self.simulation.machines[name].logical_clocks.now()
+        match self._experiment.clocks:
+            case "lamport":
+                return replace(member, caption=f"Lamport time {stamp.lamport}")
+            case "vector":
+                return replace(member, caption=format_vector(stamp.vector, self.adapter.names))
+            case "entries":
+                return replace(member, caption=f"vector of {len(stamp.vector)}")
+        return member
+
+    def show_clients(self) -> list[Member]:
+        return self._story.list_clients()
+
+    def build_panels(self) -> tuple[Panel, ...]:
+        if self._experiment.clocks == "none":
+            return super().build_panels()
+        return build_clock_panels(self.simulation, self._experiment.clocks, self._writes)
+
+    def list_steps(self) -> tuple[Step, ...]:
+        return tuple(self._story.steps)
+
+    def compute_facts(self, operations: Sequence[Operation]) -> dict[str, Value]:
         fault = None
         if self._fault_began_ns is not None:
             fault = self._fault_began_ns, self._fault_ended_ns or self._loop.now
@@ -76,36 +115,36 @@ class ScriptRunner:
         if self._experiment.watch and all(operation.f in ("read", "write") for operation in operations):
             facts |= consistency_facts(operations)
         if self._experiment.clocks != "none":
-            facts |= clock_facts([write.stamp for write in self._narrator.writes])
-        return facts | self._facts | self._store.compute_facts()
+            facts |= clock_facts([write.stamp for write in self._writes])
+        return facts | self._facts | self.adapter.compute_facts()
 
-    def _perform(self, action: s.Line) -> None:
+    def _perform_action(self, action: s.Line) -> None:
         match action:
             case s.Read() | s.Write() | s.Increment() | s.Query():
-                self._request(action)
+                self._send_request(action)
             case s.Traffic():
-                self._traffic(action)
+                self._send_traffic(action)
             case s.Wait(ms=ms):
-                self._narrator.run(self._loop.now + ms * MS)
-                self._narrator.add_step(
-                    f"Time passes: {_format_duration(ms * MS)}. {self._store.describe_changes()}".strip()
+                self._story.run(self._loop.now + ms * MS)
+                self._story.add_step(
+                    f"Time passes: {_format_ns(ms * MS)}. {self.adapter.describe_changes()}".strip()
                 )
             case s.Heal():
-                self._simulation.network.heal()
+                self.simulation.network.heal()
                 self._fault_ended_ns = self._loop.now
-                self._narrator.add_step("The network is repaired.")
+                self._story.add_step("The network is repaired.")
             case s.Start(at=at):
                 self._fault_ended_ns = self._loop.now
-                self._narrator.add_step(self._start(self._get_member_name(at)))
+                self._story.add_step(self._start(self._get_member_name(at)))
             case _:
                 if self._fault_began_ns is None:
                     self._fault_began_ns = self._loop.now
-                self._narrator.add_step(self._inject(action))
+                self._story.add_step(self._inject(action))
 
     def _get_member_name(self, number: int) -> str:
-        if number >= len(self._store.names):
-            raise ExperimentError(f"there is no member {number}; they are 0 to {len(self._store.names) - 1}")
-        return self._store.names[number]
+        if number >= len(self.adapter.names):
+            raise ExperimentError(f"there is no member {number}; they are 0 to {len(self.adapter.names) - 1}")
+        return self.adapter.names[number]
 
     # Faults.
 
@@ -113,49 +152,49 @@ class ScriptRunner:
         """Injects a fault, and returns a sentence about it."""
         match action:
             case s.Delay(ms=ms, between=between):
-                names = [self._get_member_name(number) for number in between] or self._store.names
+                names = [self._get_member_name(number) for number in between] or self.adapter.names
                 for source, target in permutations(names, 2):
-                    self._simulation.network.get_channel(source, target).faults = [
+                    self.simulation.network.get_channel(source, target).faults = [
                         lambda when, *_: (when + ms * MS,)
                     ]
-                whom = format_sorted_list(names) if between else "any two servers"
-                return f"A message between {whom} takes {_format_duration(ms * MS)}."
+                whom = _join_sorted(names) if between else "any two servers"
+                return f"A message between {whom} takes {_format_ns(ms * MS)}."
             case s.Cut():
                 self._cut_off = side = [self._get_member_name(number) for number in action.members]
                 others = [self._get_member_name(number) for number in action.others]
-                others = others or [name for name in self._store.names if name not in side]
+                others = others or [name for name in self.adapter.names if name not in side]
                 if not side or not others:
                     raise ExperimentError("a cut needs a member on each side: check its members and others")
-                self._simulation.network.cut(dict.fromkeys(side, others) | dict.fromkeys(others, side))
-                return f"The network cuts {format_sorted_list(side)} off from {format_sorted_list(others)}."
+                self.simulation.network.cut(dict.fromkeys(side, others) | dict.fromkeys(others, side))
+                return f"The network cuts {_join_sorted(side)} off from {_join_sorted(others)}."
             case s.SetClock(at=at, ahead_ms=ahead_ms):
                 name = self._get_member_name(at)
-                self._simulation.machines[name].clock.jump((ahead_ms - self._ahead_ms.get(name, 0)) * MS)
+                self.simulation.machines[name].clock.jump((ahead_ms - self._ahead_ms.get(name, 0)) * MS)
                 self._ahead_ms[name] = ahead_ms
-                state = f"{_format_duration(ahead_ms * MS)} ahead" if ahead_ms else "set to the right time"
+                state = f"{_format_ns(ahead_ms * MS)} ahead" if ahead_ms else "set to the right time"
                 return f"The clock of {name} is {state}."
             case s.Stop(at=at, how="pause"):
-                self._simulation.machines[self._get_member_name(at)].pause()
+                self.simulation.machines[self._get_member_name(at)].pause()
                 return f"{self._get_member_name(at)} is paused."
             case s.Stop(at=at):
-                self._simulation.end_process(self._get_member_name(at), power=False, reason="killed")
+                self.simulation.end_process(self._get_member_name(at), power=False, reason="killed")
                 return f"{self._get_member_name(at)} is killed."
-        return self._store.resize(action.by)
+        return self.adapter.resize(action.by)
 
     def _start(self, name: str) -> str:
         """Resumes or restarts a member, and returns a sentence about it."""
-        machine = self._simulation.machines[name]
+        machine = self.simulation.machines[name]
         if machine.process is not None:
             machine.resume()
             return f"{name} resumes."
-        self._simulation.start(name)
+        self.simulation.start(name)
         # A real process does not store its logical clocks, and starts under a new name.
         machine.logical_clocks = LogicalClocks(f"{name}@{machine.lives}")
         return f"{name} starts again."
 
     # Clients.
 
-    def _request(self, action: s.Read | s.Write | s.Increment | s.Query) -> None:
+    def _send_request(self, action: s.Read | s.Write | s.Increment | s.Query) -> None:
         client, member, key = action.client, self._get_member_name(action.at), action.key
         note = ""
         match action:
@@ -166,45 +205,41 @@ class ScriptRunner:
                 call = self._clients.write(client, member, key, value)
                 label, verb, rest = f"{key} = {value}", "write", f"{key} = {value}"
             case s.Increment():
-                call = self._clients.send(client, member, "incr", key, None, [b"INCR", key.encode()])
+                call = self._clients.send(client, member, key, Command(["INCR", key], "incr"))
                 label, verb, rest = f"{key} + 1", "add", f"1 to {key}"
             case s.Query():
-                args = [b"COUNT", key.encode(), f"{key}~".encode(), b"STATS"]
-                call = self._clients.send(client, member, "query", key, None, args)
+                command = Command(["COUNT", key, f"{key}~", "STATS"], "query")
+                call = self._clients.send(client, member, key, command)
                 label, verb, rest = "count", "count", f"the keys that begin with {key}"
         arrows = [Message(source=client, target=member, label=label)]
-        self._narrator.show_client(client, "waits")
+        self._story.show_client(client, "waits")
         if action.show == "messages":
-            self._narrator.add_step(f"{client} asks {member} to {verb} {rest}.", [arrows.pop()])
-        self._narrator.run(self._loop.now + TIMEOUT_NS + MS, lambda: call.outcome != "invoke")
+            self._story.add_step(f"{client} asks {member} to {verb} {rest}.", [arrows.pop()])
+        self._story.run(self._loop.now + TIMEOUT_NS + MS, lambda: call.outcome != "invoke")
         reply = _format_reply(call)
-        self._narrator.show_client(client, f"got {reply}", failed=call.outcome != "ok")
+        self._story.show_client(client, f"got {reply}", failed=call.outcome != "ok")
         if call.took_ns < TIMEOUT_NS:
             arrows.append(Message(source=member, target=client, label=reply))
         if isinstance(action, s.Query):
             note = self._note_query(call)
         opening = client if action.show == "messages" else f"{client} {verb}s {rest} at {member}, and"
-        self._narrator.add_step(
-            f"{opening} gets {reply} after {_format_duration(call.took_ns)}.{note}", arrows
-        )
+        self._story.add_step(f"{opening} gets {reply} after {_format_ns(call.took_ns)}.{note}", arrows)
 
     def _stamp(self, member: str, write: str) -> str:
         """Counts a write as an event of the member, and returns a sentence with its clocks."""
         if self._experiment.clocks == "none":
             return ""
-        machine = self._simulation.machines[member]
+        machine = self.simulation.machines[member]
         machine.logical_clocks.tick()
         stamp = replace(machine.logical_clocks.now(), wall_time=machine.clock.wall_time())
-        self._narrator.writes.append(StampedWrite(write, stamp))
+        self._writes.append(StampedWrite(write, stamp))
         match self._experiment.clocks:
             case "lamport":
                 return f" The write has wall time {stamp.wall_time[11:23]} and Lamport time {stamp.lamport}."
             case "vector":
-                vector = format_vector(stamp.vector, self._store.names)
+                vector = format_vector(stamp.vector, self.adapter.names)
                 return f" The write has Lamport time {stamp.lamport} and the vector {vector}."
-        return (
-            f" The write's vector has {len(stamp.vector)} {'entry' if len(stamp.vector) == 1 else 'entries'}."
-        )
+        return f" The write's vector has {format_count(len(stamp.vector), 'entry', 'entries')}."
 
     def _note_query(self, call: Call) -> str:
         """Keeps the facts of the latest query, and returns a sentence about it."""
@@ -217,12 +252,12 @@ class ScriptRunner:
         self._facts |= {"keys_counted": call.value, "shards_asked": call.shards[0], "shards": call.shards[1]}
         return f" {invocation.member} has asked {format_count(call.shards[0], 'shard')}."
 
-    def _traffic(self, traffic: s.Traffic) -> None:
-        targets = [self._get_member_name(number) for number in traffic.at] or self._store.names
-        running = [name for name in targets if self._simulation.machines[name].process is not None]
+    def _send_traffic(self, traffic: s.Traffic) -> None:
+        targets = [self._get_member_name(number) for number in traffic.at] or self.adapter.names
+        running = [name for name in targets if self.simulation.machines[name].process is not None]
         if not running:
             raise ExperimentError("traffic needs a running member to go to")
-        self._store.before_traffic()
+        self.adapter.before_traffic()
         calls, began_ns = [], self._loop.now
         for number in range(traffic.requests):
             key = f"{traffic.prefix}{number % traffic.keys if traffic.keys else self._requests:03}"
@@ -236,20 +271,20 @@ class ScriptRunner:
                 calls.append(
                     self._clients.write(f"{CROWD} {self._requests}", member, key, str(self._requests))
                 )
-            self._narrator.run(began_ns + (number + 1) * traffic.ms * MS // traffic.requests)
-        self._store.after_traffic()
-        self._narrator.run(
+            self._story.run(began_ns + (number + 1) * traffic.ms * MS // traffic.requests)
+        self.adapter.after_traffic()
+        self._story.run(
             self._loop.now + TIMEOUT_NS + MS, lambda: all(call.outcome != "invoke" for call in calls)
         )
         failed = sum(call.outcome != "ok" for call in calls)
         requests = format_count(len(calls), "read" if traffic.reads else "write")
         keys = sorted(str(call.invocation.key) for call in calls)
         key_phrase = f"mostly of {traffic.hot_key}" if traffic.hot_key else f"of {keys[0]} to {keys[-1]}"
-        slowest = _format_duration(max(call.took_ns for call in calls))
+        slowest = _format_ns(max(call.took_ns for call in calls))
         result = f"{failed} of them fail" if failed else f"all succeed, the slowest after {slowest}"
-        self._narrator.show_client(CROWD, f"{len(calls) - failed} of {len(calls)} OK", failed=failed > 0)
-        self._narrator.add_step(
-            f"Clients send {requests} {key_phrase}: {result}. {self._store.describe_changes()}".strip()
+        self._story.show_client(CROWD, f"{len(calls) - failed} of {len(calls)} OK", failed=failed > 0)
+        self._story.add_step(
+            f"Clients send {requests} {key_phrase}: {result}. {self.adapter.describe_changes()}".strip()
         )
 
 
@@ -260,13 +295,18 @@ def _format_reply(call: Call) -> str:
     if call.invocation.f in ("write", "update"):
         return "OK"
     if isinstance(call.value, list):
-        return format_sorted_list(call.value) if call.value else "no value"
+        return _join_sorted(call.value) if call.value else "no value"
     return "no value" if call.value is None else str(call.value)
 
 
-def _format_duration(nanoseconds: int) -> str:
-    if nanoseconds >= 3_600_000 * MS:
-        return format_count(round(nanoseconds / (3_600_000 * MS)), "hour")
-    if nanoseconds >= 1000 * MS:
-        return f"{nanoseconds / (1000 * MS):.1f} s".replace(".0 ", " ")
-    return f"{max(1, round(nanoseconds / MS))} ms"
+def _join_sorted(names: Iterable[str]) -> str:
+    return join_names(sorted(set(names)))
+
+
+def _format_ns(duration_ns: int) -> str:
+    """Formats a duration in whole milliseconds below a second, and in whole hours from an hour on."""
+    if duration_ns >= _HOUR_NS:
+        return format_count(round(duration_ns / _HOUR_NS), "hour")
+    if duration_ns >= 1000 * MS:
+        return format_duration(duration_ns / MS)
+    return f"{max(1, round(duration_ns / MS))} ms"

@@ -1,0 +1,32 @@
+"""The adapter of the Byzantine group."""
+
+from faultlab.course.mechanism import Panel
+from faultlab.course.run import Member
+
+from ..mechanisms.byzantine import build_byzantine_panels
+from .hosted import HostedAdapter
+
+
+class ByzantineAdapter(HostedAdapter):
+    """Replicas of which some lie."""
+
+    @property
+    def liars(self) -> tuple[str, ...]:
+        """The members that lie."""
+        liars: tuple[str, ...] = self.simulation.settings.liars_among(self.names)
+        return liars
+
+    def describe_member(self, name: str) -> Member:
+        protocol = self.simulation.protocols[name]
+        durable = protocol.durable
+        role = "primary" if protocol.primary(durable.view) == name else "replica"
+        if name in self.liars:
+            return Member(name=name, role=role, caption="lies", tone="bad")
+        if durable.committed:
+            value = durable.committed[0].value.decode()
+            return Member(name=name, role=role, caption=f"chose {value}", tone="good")
+        votes = [statement.value.decode() for statement in durable.sent if statement.kind == "PREPARE"]
+        return Member(name=name, role=role, caption=f"for {votes[0]}" if votes else "")
+
+    def build_panels(self) -> tuple[Panel, ...]:
+        return build_byzantine_panels(self.simulation)

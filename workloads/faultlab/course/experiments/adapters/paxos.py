@@ -1,0 +1,104 @@
+"""The adapter of single-decree Paxos."""
+
+from collections.abc import Sequence
+from typing import Any
+
+from faultlab.course.mechanism import Panel
+from faultlab.course.run import Member
+from faultlab.runtime.hosted.protocol import MemberContext, Message, Protocol
+from faultlab.sim.hosted.options import Options
+from faultlab.sim.trace import Trace
+from faultlab.systems.paxos.protocol import Accept, Accepted, Prepare, Promise, Proposer, Refused
+from faultlab.systems.paxos.simulation import SIMULATED
+
+from ..mechanisms.paxos import build_paxos_panels, format_ballot
+from .adapter import MessageContent
+from .hosted import HostedAdapter
+
+
+class _PacedProposer(Proposer):
+    """The real proposer, with another pause between its ballots."""
+
+    pause_ticks: Sequence[int]
+
+    def prepare(self) -> None:
+        before = self.durable.ballot
+        super().prepare()
+        if self.durable.ballot != before:
+            self.ticks_left = self.rng.randint(*self.pause_ticks)
+
+
+class PaxosAdapter(HostedAdapter):
+    """Proposers, acceptors and learners."""
+
+    def __init__(
+        self,
+        options: Options,
+        seed: int,
+        trace: Trace,
+        *,
+        rule: str | None,
+        pause_ticks: Sequence[int] | None,
+    ) -> None:
+        """`pause_ticks` replaces the shortest and the longest pause of a proposer between its ballots."""
+        super().__init__(SIMULATED, options, seed, trace, rule=rule)
+        self._pause_ticks = pause_ticks
+
+    def create_protocol(self, role: str, context: MemberContext, durable: Any) -> Protocol:
+        if role != "proposer" or self._pause_ticks is None:
+            return super().create_protocol(role, context, durable)
+        proposer = _PacedProposer(context, durable)
+        proposer.pause_ticks = self._pause_ticks
+        return proposer
+
+    def describe_member(self, name: str) -> Member:
+        protocol, role = self.simulation.protocols[name], self.simulation.roles[name]
+        durable = protocol.durable
+        if role == "acceptor" and durable.value is not None:
+            return Member(name=name, role=role, caption=f"accepted {durable.value.decode()}", tone="main")
+        if role != "acceptor" and protocol.chosen is not None:
+            return Member(name=name, role=role, caption=f"chosen: {protocol.chosen.decode()}", tone="good")
+        verb = "promised" if role == "acceptor" else "ballot"
+        caption = f"{verb} {format_ballot(durable.ballot)}" if durable.ballot[0] else ""
+        return Member(name=name, role=role, caption=caption)
+
+    def build_panels(self) -> tuple[Panel, ...]:
+        return build_paxos_panels(self.simulation)
+
+    def describe_message(self, message: Message) -> MessageContent:
+        text = format_label(message)
+        match message:
+            case Prepare():
+                return MessageContent("Prepare", text, "warn")
+            case Promise():
+                return MessageContent("Promise", text, "good")
+            case Accept(value=value):
+                return MessageContent(f"Accept {value.decode()}", text, "main")
+            case Accepted(to=to, value=value):
+                return MessageContent(
+                    f"has {value.decode()}", text, "good", routine=self._is_repeated(to, message)
+                )
+            case Refused():
+                return MessageContent("no", text, "bad")
+        return MessageContent("", "a question for the accepted value", routine=True)
+
+    def _is_repeated(self, proposer: str, accepted: Accepted) -> bool:
+        """Returns whether the proposer has this reply already.
+
+        It keeps asking while it knows no chosen value.
+        """
+        return bool(self.simulation.protocols[proposer].accepted.get(accepted.sender) == accepted.ballot)
+
+
+def format_label(message: Any) -> str:
+    """Returns the label of a message's arrow, or "" for a message that only repeats a question."""
+    match message:
+        case Prepare(ballot=ballot) | Promise(ballot=ballot, value=None):
+            return f"{type(message).__name__} {format_ballot(ballot)}"
+        case Promise(ballot=ballot, value=bytes() as value):
+            return f"Promise {format_ballot(ballot)} (has {value.decode()})"
+        case Accept(ballot=ballot, value=value) | Accepted(ballot=ballot, value=value):
+            return f"{type(message).__name__} {format_ballot(ballot)} ({value.decode()})"
+        case Refused(ballot=ballot):
+            return f"No (promised {format_ballot(ballot)})"
+    return ""
