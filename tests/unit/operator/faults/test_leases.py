@@ -184,7 +184,7 @@ async def test_a_fault_that_one_node_lost_is_withheld_from_the_others_until_that
         leases.sync()
         assert not await leases.settle(FAULT.id, leases.list_nodes(FAULT.id), 5)
         assert agents.sent("near") == [FAULT.id, other.id]
-        assert leases.interrupted(FAULT.id)
+        assert leases.was_interrupted(FAULT.id)
     finally:
         await leases.close()
 
