@@ -12,7 +12,6 @@ import msgspec
 from faultlab.contract.group import GroupConfig, GroupMember
 from faultlab.contract.ports import CLIENT_PORT
 from faultlab_operator.children.common import (
-    CONFIG_HASH,
     Object,
     build_child_labels,
     build_child_metadata,
@@ -23,8 +22,10 @@ from faultlab_operator.children.common import (
 from faultlab_operator.children.members import (
     PEER_KEY_FILE,
     build_data_claim,
+    build_disruption_budget,
     build_headless_service,
     build_member_pod,
+    build_stateful_set,
     list_member_mounts,
 )
 from faultlab_operator.children.servers import Server, with_server
@@ -145,21 +146,15 @@ def build_group_children(
     for role in plan.roles:
         if server := plan.role(role).server:
             files["data"].update(server.files)
+    child_metadata = build_child_metadata(metadata.name, kind, metadata, labels)
     return [
         files,
-        build_headless_service(build_child_metadata(metadata.name, kind, metadata, labels), selector),
+        build_headless_service(child_metadata, selector),
         *(
-            _build_stateful_set(
-                group, plan, role, default_image, pulls, _hash_role_config(config, plan, role)
-            )
+            _build_role(group, plan, role, default_image, pulls, _hash_role_config(config, plan, role))
             for role in plan.roles
         ),
-        {
-            "apiVersion": "policy/v1",
-            "kind": "PodDisruptionBudget",
-            "metadata": build_child_metadata(metadata.name, kind, metadata, labels),
-            "spec": {"maxUnavailable": max_unavailable, "selector": {"matchLabels": budget_selector}},
-        },
+        build_disruption_budget(child_metadata, budget_selector, max_unavailable),
     ]
 
 
@@ -171,13 +166,10 @@ def _hash_role_config(config: GroupConfig, plan: Plan, role: str) -> str:
     return compute_digest(msgspec.structs.replace(config, settings=role_settings or msgspec.UNSET))
 
 
-def _build_stateful_set(
+def _build_role(
     group: Group, plan: Plan, role: str, default_image: str, pulls: PullPolicies, config_hash: str
 ) -> Object:
-    """Returns a role's StatefulSet.
-
-    Its pods start in parallel, because they need each other to become ready.
-    """
+    """Returns a role's StatefulSet."""
     name, labels = group.metadata.name, build_group_labels(group, plan, role)
     selector = build_selector_labels(plan.program, role, name)
     image = group.spec.image or default_image
@@ -188,21 +180,12 @@ def _build_stateful_set(
     )
     if pods.server is not None:
         pod = with_server(pod, pods.server, keep_member=pods.program is not None)
-    return {
-        "apiVersion": "apps/v1",
-        "kind": "StatefulSet",
-        "metadata": build_child_metadata(f"{name}-{role}", group.kind_name, group.metadata, labels),
-        "spec": {
-            "serviceName": name,
-            "replicas": pods.count,
-            "podManagementPolicy": "Parallel",
-            # A later group of this name must not start from what this one has agreed on.
-            "persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete", "whenScaled": "Retain"},
-            "selector": {"matchLabels": selector},
-            "template": {
-                "metadata": {"labels": labels, "annotations": {CONFIG_HASH: config_hash}},
-                "spec": pod,
-            },
-            "volumeClaimTemplates": [build_data_claim(selector, pods.volume or plan.volume, None)],
-        },
-    }
+    return build_stateful_set(
+        build_child_metadata(f"{name}-{role}", group.kind_name, group.metadata, labels),
+        service_name=name,
+        replicas=pods.count,
+        selector=selector,
+        pod=pod,
+        config_hash=config_hash,
+        data_claim=build_data_claim(selector, pods.volume or plan.volume, None),
+    )

@@ -1,10 +1,11 @@
-"""Builds the objects that all of the lab's own members need: pod, volume, Service and key."""
+"""Builds the objects that all of the lab's own members need, such as their pod, StatefulSet and Service."""
 
 from collections.abc import Sequence
 from typing import Any, Final
 
 from faultlab.contract.ports import ADMIN_PORT, CLIENT_PORT, PEER_PORT
 from faultlab_operator.children.common import (
+    CONFIG_HASH,
     CONTAINER_SECURITY,
     POD_SECURITY,
     Object,
@@ -91,6 +92,51 @@ def build_member_pod(
             *({"name": volume, **source} for volume, _, source in files),
             {"name": "tmp", "emptyDir": {}},
         ],
+    }
+
+
+def build_stateful_set(
+    metadata: Object,
+    *,
+    service_name: str,
+    replicas: int,
+    selector: dict[str, str],
+    pod: Object,
+    config_hash: str | None = None,
+    data_claim: Object | None = None,
+    update_strategy: str | None = None,
+) -> Object:
+    """Returns a StatefulSet whose pods have the spec `pod`, and the labels in `metadata`.
+
+    A different `config_hash` changes the pod template, so that the pods are replaced. `data_claim` is the
+    template of each pod's volume. The default `update_strategy` is Kubernetes' rolling update.
+    """
+    # The pods start in parallel, because members need each other to become ready.
+    spec: Object = {"serviceName": service_name, "replicas": replicas, "podManagementPolicy": "Parallel"}
+    if update_strategy is not None:
+        spec["updateStrategy"] = {"type": update_strategy}
+    if data_claim is not None:
+        # A later system of this name must not start from this one's data. Scaling the StatefulSet by hand
+        # must not lose data, so the operator itself deletes removed members' volumes.
+        spec["persistentVolumeClaimRetentionPolicy"] = {"whenDeleted": "Delete", "whenScaled": "Retain"}
+    spec["selector"] = {"matchLabels": selector}
+
+    pod_metadata = {"labels": metadata["labels"]}
+    if config_hash is not None:
+        pod_metadata["annotations"] = {CONFIG_HASH: config_hash}
+    spec["template"] = {"metadata": pod_metadata, "spec": pod}
+    if data_claim is not None:
+        spec["volumeClaimTemplates"] = [data_claim]
+    return {"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": metadata, "spec": spec}
+
+
+def build_disruption_budget(metadata: Object, selector: dict[str, str], max_unavailable: int) -> Object:
+    """Returns a PodDisruptionBudget that limits how many of the selected pods can be evicted at once."""
+    return {
+        "apiVersion": "policy/v1",
+        "kind": "PodDisruptionBudget",
+        "metadata": metadata,
+        "spec": {"maxUnavailable": max_unavailable, "selector": {"matchLabels": selector}},
     }
 
 

@@ -1,6 +1,6 @@
 """Builds a LockComparison's Service, servers, guard, dashboard and client pods. Pure."""
 
-from typing import Any, Final
+from typing import Final
 
 from faultlab.contract.group import GroupConfig, GroupMember
 from faultlab.contract.lock_reports import DashboardConfig
@@ -16,7 +16,7 @@ from faultlab_operator.children.common import (
     build_http_probe,
     build_selector_labels,
 )
-from faultlab_operator.children.members import build_headless_service, build_member_pod
+from faultlab_operator.children.members import build_headless_service, build_member_pod, build_stateful_set
 from faultlab_operator.core.images import DEFAULT_PULLS, PullPolicies
 from faultlab_operator.resources.base import API_VERSION
 from faultlab_operator.resources.containers import Resources
@@ -132,7 +132,7 @@ def _build_guard(comparison: LockComparison, image: str, pulls: PullPolicies) ->
     config = GroupConfig(metadata.name, (member,))
     return [
         build_config_map(f"{name}-config", kind, metadata, labels, config),
-        _build_stateful_set(comparison, GUARD, 1, spec),
+        _build_component(comparison, GUARD, 1, spec),
     ]
 
 
@@ -174,7 +174,7 @@ def _build_dashboard(comparison: LockComparison, image: str, pulls: PullPolicies
     config = DashboardConfig(metadata.name, metadata.namespace, backends)
     return [
         build_config_map(config_name, comparison.kind_name, metadata, labels, config),
-        _build_stateful_set(comparison, DASHBOARD, 1, pod),
+        _build_component(comparison, DASHBOARD, 1, pod),
     ]
 
 
@@ -222,7 +222,7 @@ def _build_servers(comparison: LockComparison, backend: Backend) -> Object:
         "containers": [container],
         "volumes": [{"name": "data", "emptyDir": {}}, {"name": "tmp", "emptyDir": {}}],
     }
-    return _build_stateful_set(comparison, backend.name, backend.count, spec)
+    return _build_component(comparison, backend.name, backend.count, spec)
 
 
 def _build_redis_command(backend: Backend) -> list[str]:
@@ -249,23 +249,16 @@ def _build_etcd_command(comparison: LockComparison, backend: Backend) -> list[st
     ]
 
 
-def _build_stateful_set(comparison: LockComparison, component: str, replicas: int, pod: Any) -> Object:
-    """Returns a StatefulSet whose pods start in parallel, since etcd's members need each other."""
+def _build_component(comparison: LockComparison, component: str, replicas: int, pod: Object) -> Object:
+    """Returns the StatefulSet of the guard, the dashboard or a backend's servers."""
     metadata, labels = comparison.metadata, build_labels(comparison, component)
-    return {
-        "apiVersion": "apps/v1",
-        "kind": "StatefulSet",
-        "metadata": build_child_metadata(
-            f"{metadata.name}-{component}", comparison.kind_name, metadata, labels
-        ),
-        "spec": {
-            "serviceName": metadata.name,
-            "replicas": replicas,
-            "podManagementPolicy": "Parallel",
-            "selector": {"matchLabels": build_selector_labels(APP, component, metadata.name)},
-            "template": {"metadata": {"labels": labels}, "spec": pod},
-        },
-    }
+    return build_stateful_set(
+        build_child_metadata(f"{metadata.name}-{component}", comparison.kind_name, metadata, labels),
+        service_name=metadata.name,
+        replicas=replicas,
+        selector=build_selector_labels(APP, component, metadata.name),
+        pod=pod,
+    )
 
 
 def _build_locker_pod(image: str, pulls: PullPolicies, config: str, clients: int, dashboard: str) -> Object:

@@ -20,8 +20,10 @@ from faultlab_operator.children.common import (
 from faultlab_operator.children.members import (
     PEER_KEY_FILE,
     build_data_claim,
+    build_disruption_budget,
     build_headless_service,
     build_member_pod,
+    build_stateful_set,
     list_member_mounts,
 )
 from faultlab_operator.core.images import DEFAULT_PULLS, PullPolicies
@@ -138,18 +140,24 @@ def build_raft_children(
     new cluster. The Secret with the members' key is not included: it is created once and never written again.
     """
     membership = membership or build_initial_membership(cluster, cluster.spec.replicas)
-    config = build_config_map(
-        f"{cluster.metadata.name}-config",
-        "RaftCluster",
-        cluster.metadata,
-        build_raft_labels(cluster),
-        build_raft_config(cluster, membership),
-    )
+    name, labels, selector = cluster.metadata.name, build_raft_labels(cluster), build_raft_selector(cluster)
+    config = build_raft_config(cluster, membership)
+    metadata = build_child_metadata(name, "RaftCluster", cluster.metadata, labels)
+    pod, storage = _build_pod_spec(cluster, image, pulls), cluster.spec.storage
     return [
-        config,
-        build_headless_service(_build_metadata(cluster, cluster.metadata.name), build_raft_selector(cluster)),
-        _build_stateful_set(cluster, image, pulls, membership.pods),
-        _build_disruption_budget(cluster, membership.max_unavailable),
+        build_config_map(f"{name}-config", "RaftCluster", cluster.metadata, labels, config),
+        build_headless_service(metadata, selector),
+        build_stateful_set(
+            metadata,
+            service_name=name,
+            replicas=membership.pods,
+            selector=selector,
+            pod=pod,
+            config_hash=compute_template_hash(cluster, pod),
+            data_claim=build_data_claim(selector, storage.size, storage.storage_class_name),
+            update_strategy="OnDelete",  # The operator does the rollout.
+        ),
+        build_disruption_budget(metadata, selector, membership.max_unavailable),
     ]
 
 
@@ -161,40 +169,6 @@ def compute_template_hash(cluster: RaftCluster, pod_spec: Object) -> str:
 def get_config_hash(stateful_set: Mapping[str, Any]) -> str:
     """Returns the hash that pods of the StatefulSet's current template carry; "" if it was removed."""
     return str((stateful_set["spec"]["template"]["metadata"].get("annotations") or {}).get(CONFIG_HASH, ""))
-
-
-def _build_stateful_set(cluster: RaftCluster, image: str, pulls: PullPolicies, pods: int) -> Object:
-    """Returns the members' StatefulSet.
-
-    Its pods start in parallel, because members need each other to become ready. Its update strategy is
-    OnDelete, because the operator does the rollout.
-    """
-    spec, storage = _build_pod_spec(cluster, image, pulls), cluster.spec.storage
-    return {
-        "apiVersion": "apps/v1",
-        "kind": "StatefulSet",
-        "metadata": _build_metadata(cluster, cluster.metadata.name),
-        "spec": {
-            "serviceName": cluster.metadata.name,
-            "replicas": pods,
-            "podManagementPolicy": "Parallel",
-            "updateStrategy": {"type": "OnDelete"},
-            # A later cluster of this name must not start from this log. Scaling the StatefulSet by hand must
-            # not lose a log, so the operator itself deletes removed members' volumes.
-            "persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete", "whenScaled": "Retain"},
-            "selector": {"matchLabels": build_raft_selector(cluster)},
-            "template": {
-                "metadata": {
-                    "labels": build_raft_labels(cluster),
-                    "annotations": {CONFIG_HASH: compute_template_hash(cluster, spec)},
-                },
-                "spec": spec,
-            },
-            "volumeClaimTemplates": [
-                build_data_claim(build_raft_selector(cluster), storage.size, storage.storage_class_name)
-            ],
-        },
-    }
 
 
 def _build_pod_spec(cluster: RaftCluster, image: str, pulls: PullPolicies) -> Object:
@@ -216,20 +190,3 @@ def _list_mounts(cluster: RaftCluster) -> list[tuple[str, str, Object]]:
     if auth is not None:
         mounts.append(("clients", CLIENTS_FOLDER, {"secret": {"secretName": auth.secret_name}}))
     return mounts
-
-
-def _build_disruption_budget(cluster: RaftCluster, max_unavailable: int) -> Object:
-    """Builds a PodDisruptionBudget that preserves the majority; a single member is never evicted."""
-    return {
-        "apiVersion": "policy/v1",
-        "kind": "PodDisruptionBudget",
-        "metadata": _build_metadata(cluster, cluster.metadata.name),
-        "spec": {
-            "maxUnavailable": max_unavailable,
-            "selector": {"matchLabels": build_raft_selector(cluster)},
-        },
-    }
-
-
-def _build_metadata(cluster: RaftCluster, name: str) -> Object:
-    return build_child_metadata(name, "RaftCluster", cluster.metadata, build_raft_labels(cluster))

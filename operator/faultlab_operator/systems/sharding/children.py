@@ -7,7 +7,6 @@ import msgspec
 
 from faultlab.contract.sharding import StoreSettings
 from faultlab_operator.children.common import (
-    CONFIG_HASH,
     Object,
     build_child_labels,
     build_child_metadata,
@@ -17,8 +16,10 @@ from faultlab_operator.children.common import (
 )
 from faultlab_operator.children.members import (
     build_data_claim,
+    build_disruption_budget,
     build_headless_service,
     build_member_pod,
+    build_stateful_set,
     list_member_mounts,
 )
 from faultlab_operator.core.images import DEFAULT_PULLS, PullPolicies
@@ -67,40 +68,16 @@ def build_store_children(
     return [
         build_config_map(f"{name}-config", "ShardedStore", store.metadata, labels, config),
         build_headless_service(metadata, selector),
-        {
-            "apiVersion": "apps/v1",
-            "kind": "StatefulSet",
-            "metadata": metadata,
-            "spec": {
-                "serviceName": name,
-                "replicas": pods,
-                # Nodes need each other to become ready. A new template still reaches them one at a time.
-                "podManagementPolicy": "Parallel",
-                # A later store of this name must not start from this data. Scaling the StatefulSet by hand
-                # must not lose data, so the operator itself deletes removed nodes' volumes.
-                "persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete", "whenScaled": "Retain"},
-                "selector": {"matchLabels": selector},
-                "template": {
-                    "metadata": {
-                        "labels": labels,
-                        "annotations": {CONFIG_HASH: compute_digest(static_config, pod)},
-                    },
-                    "spec": pod,
-                },
-                "volumeClaimTemplates": [
-                    build_data_claim(selector, storage.size, storage.storage_class_name)
-                ],
-            },
-        },
-        {
-            "apiVersion": "policy/v1",
-            "kind": "PodDisruptionBudget",
-            "metadata": metadata,
-            "spec": {
-                "maxUnavailable": _count_evictable(store, directory),
-                "selector": {"matchLabels": selector},
-            },
-        },
+        build_stateful_set(
+            metadata,
+            service_name=name,
+            replicas=pods,
+            selector=selector,
+            pod=pod,
+            config_hash=compute_digest(static_config, pod),
+            data_claim=build_data_claim(selector, storage.size, storage.storage_class_name),
+        ),
+        build_disruption_budget(metadata, selector, _count_evictable(store, directory)),
     ]
 
 
