@@ -51,6 +51,20 @@ class SecretUnusable(OperatorError):
     """A Secret that should contain a shared key exists, but cannot be used. The message says what to do."""
 
 
+class Blocked(OperatorError):
+    """A system cannot be set up for now. Its status gets the reason and the message, which says why."""
+
+    def __init__(self, reason: str, message: str) -> None:
+        super().__init__(message)
+        self.reason = reason
+        """The reason for a condition, as one CamelCase word."""
+
+    @property
+    def condition(self) -> tuple[bool, str, str]:
+        """The status, reason and message of the condition that reports it."""
+        return False, self.reason, str(self)
+
+
 class BadSpec(OperatorError):
     """A spec that passes its CRD's validation but cannot be carried out. The message says what to write."""
 

@@ -34,7 +34,7 @@ class ChildrenApplier:
         """Forgets what was applied for a resource that has been deleted."""
         self._applied.pop(key, None)
 
-    def are_applied(self, key: Key, uid: str, children: Sequence[Mapping[str, Any]]) -> bool:
+    def _are_applied(self, key: Key, uid: str, children: Sequence[Mapping[str, Any]]) -> bool:
         """Returns whether these children were applied recently, and no StatefulSet has changed since."""
         applied = self._applied.get(key)
         if applied is None or applied.children_digest != compute_digest(uid, children):
@@ -52,7 +52,7 @@ class ChildrenApplier:
 
     async def apply(self, key: Key, uid: str, children: Sequence[dict[str, Any]]) -> None:
         """Applies the children unless they are up to date. Raises Refused if the API server refuses one."""
-        if self.are_applied(key, uid, children):
+        if self._are_applied(key, uid, children):
             return
         now, generations = self._services.clock.monotonic(), dict[str, int | None]()
         for child in children:
@@ -60,6 +60,12 @@ class ChildrenApplier:
             if child["kind"] == "StatefulSet":
                 generations[child["metadata"]["name"]] = applied["metadata"].get("generation")
         self._applied[key] = _AppliedChildren(compute_digest(uid, children), generations, now)
+
+
+def get_replicas(services: Services, key: Key) -> int | None:
+    """Returns the replicas in the spec of the StatefulSet that is named like the system; None without one."""
+    stateful_set = services.cache.get("StatefulSet", key.namespace, key.name)
+    return None if stateful_set is None else int(stateful_set["spec"].get("replicas", 1))
 
 
 def follow_pods(

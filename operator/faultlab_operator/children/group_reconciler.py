@@ -1,14 +1,11 @@
 """Reconciles any system that a `Plan` describes."""
 
-import asyncio
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
-from pydantic import ValidationError
-
 from faultlab.contract.group import GroupStatus as ReportedStatus
 from faultlab.contract.run import MemberView, find_leader
-from faultlab_operator.children.apply import REAPPLY_S, ChildrenApplier, follow_pods
+from faultlab_operator.children.apply import REAPPLY_S, follow_pods
 from faultlab_operator.children.group import (
     Plan,
     build_group_children,
@@ -16,17 +13,15 @@ from faultlab_operator.children.group import (
     build_group_selector,
     map_members_to_roles,
 )
-from faultlab_operator.children.ownership import (
-    get_controller_uid,
-    has_leftover_volumes,
-    is_terminating,
+from faultlab_operator.children.reconciler import (
+    BaseReconciler,
+    Prerequisites,
+    block_on_refusal,
 )
-from faultlab_operator.children.peer_key import PeerKeys
 from faultlab_operator.children.status_types import ConditionValue
-from faultlab_operator.children.validation_messages import describe_validation_error
 from faultlab_operator.common.readiness import is_pod_ready
 from faultlab_operator.core import Key
-from faultlab_operator.errors import BadSpec, Refused, SecretUnusable
+from faultlab_operator.errors import Blocked
 from faultlab_operator.kube.conditions import has_condition, set_condition
 from faultlab_operator.resources.group import Group, GroupStatus, Member
 from faultlab_operator.services import Services
@@ -35,7 +30,7 @@ NOT_READY_REQUEUE_S: Final = 1.0
 """The interval between passes while a group is not ready; changes trigger one sooner."""
 
 
-class GroupReconciler:
+class GroupReconciler(BaseReconciler[Group]):
     """Reconciles a system of one group: applies the objects of its `Plan`, follows its members, writes its
     status.
     """
@@ -43,80 +38,74 @@ class GroupReconciler:
     status_type: type[ReportedStatus] = ReportedStatus
 
     def __init__(self, services: Services, kind: type[Group], plan: Callable[[Any], Plan]) -> None:
-        self._services = services
-        self._kind = kind
+        super().__init__(services, kind)
         self._plan = plan
-        self._keys = PeerKeys(services.kube, services.clock)
-        self._children = ChildrenApplier(services)
 
-    async def run(self) -> None:
-        """Does nothing: this reconciler has no background work."""
-        await asyncio.Event().wait()
-
-    async def reconcile(self, key: Key) -> float | None:
-        """Reconciles one resource; returns the seconds until the next pass, or None to wait for a change."""
-        obj = self._services.cache.get(*key)
-        if obj is None or is_terminating(obj):
-            self._forget(key)
-            return None
-        try:
-            group = self._kind.parse(obj)
-        except ValidationError as error:
-            raise BadSpec(f"{key}: {describe_validation_error(error)}") from error
+    def _list_prerequisites(self, group: Group) -> Prerequisites:
         plan = self._plan(group)
-        blocker = await self._apply_children(key, group, plan)
-        roles = map_members_to_roles(key.name, plan.roles)
-        if blocker is None:
-            self._follow(key, group, plan, tuple(name for name in roles if plan.role(roles[name]).program))
+        return Prerequisites(
+            stateful_sets=[f"{group.metadata.name}-{role}" for role in plan.roles],
+            volume_selector=build_group_selector(group, plan),
+            key_labels=build_group_labels(group, plan),
+        )
+
+    async def _converge(self, key: Key, group: Group) -> float:
+        plan, settings = self._plan(group), self._services.settings
+        children = build_group_children(group, plan, settings.image, settings.pull_policies)
+        with block_on_refusal():
+            await self._children.apply(key, group.metadata.uid, children)
+        self._follow(key, group, plan)
         views = self._services.members.get_views(key)
-        members = [
-            self._build_member_entry(key, plan, name, role, views.get(name)) for name, role in roles.items()
-        ]
-        ready = blocker or self._compute_ready_condition(members)
-        status = _build_group_status(group, members, views, ready, self._services.clock.now())
-        if blocker is None:
-            await self._on_status(key, group, views, status)
-        await self._services.kube.patch_status(*key, status.wire(), uid=group.metadata.uid)
-        return REAPPLY_S if has_condition(status.conditions, "Ready") else NOT_READY_REQUEUE_S
+        status = self._build_status(key, group, views)
+        await self._on_status(key, group, views, status)
+        return await self._write_status(key, group, status)
+
+    async def _report_blocked(self, key: Key, group: Group, blocked: Blocked) -> float:
+        status = self._build_status(key, group, self._services.members.get_views(key), blocked.condition)
+        return await self._write_status(key, group, status)
 
     async def _on_status(
         self, key: Key, group: Group, views: Mapping[str, MemberView], status: GroupStatus
     ) -> None:
         """Lets a subclass react to what the members report, before `status` replaces the group's."""
 
-    def _forget(self, key: Key) -> None:
-        self._children.forget(key)
-        self._keys.forget(key)
-        self._services.members.forget(key)
-
-    async def _apply_children(self, key: Key, group: Group, plan: Plan) -> ConditionValue | None:
-        """Applies the children if needed; returns the Ready condition if something blocks that."""
-        services, uid = self._services, group.metadata.uid
-        names = [f"{key.name}-{role}" for role in plan.roles]
-        stateful_sets = {name: services.cache.get("StatefulSet", key.namespace, name) for name in names}
-        for name, stateful_set in stateful_sets.items():
-            if stateful_set is not None and get_controller_uid(stateful_set) != uid:
-                return False, "WaitingForPredecessor", f"another StatefulSet {name} has to go first"
-        children = build_group_children(group, plan, services.settings.image, services.settings.pull_policies)
-        if self._children.are_applied(key, str(uid), children):
-            return None
-        selector = build_group_selector(group, plan)
-        if not any(stateful_sets.values()) and await has_leftover_volumes(
-            services.kube, key.namespace, selector
-        ):
-            return False, "WaitingForPredecessor", f"volumes of an earlier {key.name} have to go first"
-        try:
-            await self._keys.establish(key, group.metadata, build_group_labels(group, plan))
-            await self._children.apply(key, str(uid), children)
-        except SecretUnusable as error:
-            return False, "KeyUnusable", str(error)
-        except Refused as error:
-            return False, "ChildRefused", f"the API server refused a child: {error}"
-        return None
-
-    def _follow(self, key: Key, group: Group, plan: Plan, names: tuple[str, ...]) -> None:
+    def _follow(self, key: Key, group: Group, plan: Plan) -> None:
+        """Makes the hub follow the members that run a program of the lab. A server has no admin port."""
+        roles = map_members_to_roles(key.name, plan.roles)
+        names = [name for name, role in roles.items() if plan.role(role).program]
         pods = self._services.cache.list("Pod", key.namespace, build_group_selector(group, plan))
         follow_pods(self._services, key, names, pods, self.status_type)
+
+    async def _write_status(self, key: Key, group: Group, status: GroupStatus) -> float:
+        """Writes the status, and returns the requeue delay."""
+        await self._services.kube.patch_status(*key, status.wire(), uid=group.metadata.uid)
+        return REAPPLY_S if has_condition(status.conditions, "Ready") else NOT_READY_REQUEUE_S
+
+    def _build_status(
+        self, key: Key, group: Group, views: Mapping[str, MemberView], blocker: ConditionValue | None = None
+    ) -> GroupStatus:
+        """Returns the group's status. `blocker` is its Ready condition, if something blocks the group."""
+        plan, generation = self._plan(group), group.metadata.generation
+        members = [
+            self._build_member_entry(key, plan, name, role, views.get(name))
+            for name, role in map_members_to_roles(key.name, plan.roles).items()
+        ]
+        ready = blocker or self._compute_ready_condition(members)
+        leader = find_leader(views)
+        return GroupStatus(
+            observed_generation=generation,
+            conditions=set_condition(
+                group.status.conditions,
+                "Ready",
+                *ready,
+                generation=generation,
+                now=self._services.clock.now(),
+            ),
+            ready_members=f"{sum(member.ready for member in members)}/{len(members)}",
+            leader=leader,
+            term=next((member.term for member in members if member.name == leader), None),
+            members=members,
+        )
 
     def _build_member_entry(
         self, key: Key, plan: Plan, name: str, role: str, view: MemberView | None
@@ -138,22 +127,6 @@ class GroupReconciler:
         if not_ready:
             return False, "MembersNotReady", f"not ready: {', '.join(not_ready)}"
         return True, "AllMembersReady", f"{len(members)} of {len(members)} members are ready"
-
-
-def _build_group_status(
-    group: Group, members: list[Member], views: Mapping[str, MemberView], ready: ConditionValue, now: Any
-) -> GroupStatus:
-    leader = find_leader(views)
-    return GroupStatus(
-        observed_generation=group.metadata.generation,
-        conditions=set_condition(
-            group.status.conditions, "Ready", *ready, generation=group.metadata.generation, now=now
-        ),
-        ready_members=f"{sum(member.ready for member in members)}/{len(members)}",
-        leader=leader,
-        term=next((member.term for member in members if member.name == leader), None),
-        members=members,
-    )
 
 
 def _member_from_view(view: MemberView | None, name: str) -> Member:

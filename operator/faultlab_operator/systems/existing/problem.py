@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from faultlab_operator.errors import MemberUnreachable
+from faultlab_operator.errors import Blocked, MemberUnreachable
 
 NO_SERVICE: Final = "NoService"
 NO_ENDPOINTS: Final = "NoEndpoints"
@@ -28,10 +28,5 @@ without a readiness probe may take any time to start.
 """
 
 
-class Unsuitable(MemberUnreachable):
+class Unsuitable(Blocked, MemberUnreachable):
     """A pod, or its response, is not what the manifest says. The message says what to write instead."""
-
-    def __init__(self, reason: str, message: str) -> None:
-        super().__init__(message)
-        self.reason = reason
-        """The reason for a condition, as one CamelCase word."""

@@ -9,14 +9,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from pydantic import ValidationError
-
 from faultlab.contract.own_client import SPEAKS
-from faultlab_operator.children.ownership import is_terminating
-from faultlab_operator.children.validation_messages import describe_validation_error
+from faultlab_operator.children.reconciler import (
+    BaseReconciler,
+)
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Cache, Object
-from faultlab_operator.errors import BadSpec
+from faultlab_operator.errors import Blocked
 from faultlab_operator.kube.conditions import has_condition
 from faultlab_operator.kube.resources import is_ours
 from faultlab_operator.services import Services
@@ -59,35 +58,24 @@ class _SystemState:
     """The uid by name of each pod that has been verified to be what the manifest says."""
 
 
-class ExistingSystemReconciler:
+class ExistingSystemReconciler(BaseReconciler[ExistingSystem]):
     """Finds and polls the pods that each ExistingSystem selects. Watches deliver them once it is cached."""
 
     def __init__(self, services: Services) -> None:
-        self._services = services
+        super().__init__(services, ExistingSystem)
         self._states: dict[Key, _SystemState] = {}
 
-    async def run(self) -> None:
-        """Does nothing: this reconciler has no background work."""
-        await asyncio.Event().wait()
+    async def _converge(self, key: Key, system: ExistingSystem) -> float:
+        return await self._write_status(key, system, await self._observe(key, system))
 
-    async def reconcile(self, key: Key) -> float | None:
-        """Reconciles one resource; returns the seconds until the next pass, or None to wait for a change."""
-        obj = self._services.cache.get(*key)
-        if obj is None or is_terminating(obj):
-            self._forget(key)
-            return None
-        try:
-            system = ExistingSystem.parse(obj)
-        except ValidationError as error:
-            self._forget(key)
-            raise BadSpec(f"{key}: {describe_validation_error(error)}") from error
-        try:
-            status = await self._observe(key, system)
-        except Unsuitable as problem:
-            self._services.members.forget(key)
-            status = build_refused_status(system, problem, self._services.clock.now())
-        await self._write_status(key, system, status)
-        return READY_REQUEUE_S if has_condition(status.conditions, "Ready") else NOT_READY_REQUEUE_S
+    async def _report_blocked(self, key: Key, system: ExistingSystem, blocked: Blocked) -> float:
+        self._services.members.forget(key)
+        status = build_refused_status(system, blocked, self._services.clock.now())
+        return await self._write_status(key, system, status)
+
+    async def _reject_spec(self, key: Key, obj: Object, problem: str) -> None:
+        self._forget(key)  # Its pods must not remain members, which faults can target.
+        await super()._reject_spec(key, obj, problem)
 
     async def _observe(self, key: Key, system: ExistingSystem) -> ExistingSystemStatus:
         """Finds the members, makes the hub follow them, and returns the new status.
@@ -169,16 +157,18 @@ class ExistingSystemReconciler:
                 problems[pod.name] = problem
         return problems
 
-    async def _write_status(self, key: Key, system: ExistingSystem, status: ExistingSystemStatus) -> None:
+    async def _write_status(self, key: Key, system: ExistingSystem, status: ExistingSystemStatus) -> float:
+        """Writes the status, posts Events for changes, and returns the requeue delay."""
         uid = system.metadata.uid
         if await self._services.kube.patch_status(*key, status.wire(), uid=uid):
             for event in derive_status_events(system.status, status):
                 await self._services.post_event(key, event, uid=uid)
+        return READY_REQUEUE_S if has_condition(status.conditions, "Ready") else NOT_READY_REQUEUE_S
 
     def _forget(self, key: Key) -> None:
         """Forgets the resource, and the pods that no other resource selects."""
         self._states.pop(key, None)
-        self._services.members.forget(key)
+        super()._forget(key)
         cache = self._services.cache
         for kind in MEMBER_SOURCE_KINDS:
             for obj in cache.list(kind, key.namespace):

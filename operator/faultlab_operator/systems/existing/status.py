@@ -8,6 +8,7 @@ from faultlab.contract.own_client import SPEAKS
 from faultlab.contract.run import MemberView, find_leader
 from faultlab_operator.children.status_types import ConditionValue, StatusEvent
 from faultlab_operator.common.times import format_time, parse_time
+from faultlab_operator.errors import Blocked
 from faultlab_operator.kube.conditions import set_condition
 from faultlab_operator.resources.base import Condition
 from faultlab_operator.systems.existing.poller import ExternalStatus
@@ -32,7 +33,7 @@ MAX_NAMED: Final = 8
 """The most members that one message names."""
 
 
-def build_refused_status(system: ExistingSystem, problem: Unsuitable, now: datetime) -> ExistingSystemStatus:
+def build_refused_status(system: ExistingSystem, problem: Blocked, now: datetime) -> ExistingSystemStatus:
     """Builds the status of a system that has no members the lab may touch."""
     cause = (problem.reason, str(problem))
     accepted: bool | None = False

@@ -1,19 +1,17 @@
 """Reconciles a ShardedStore: applies its children, configures its directory, and writes its status."""
 
-import asyncio
-from collections.abc import Mapping
-from typing import Any, Final
-
-from pydantic import ValidationError
+from typing import Final
 
 from faultlab.contract.sharding import ShardsStatus
-from faultlab_operator.children.apply import ChildrenApplier, follow_pods
-from faultlab_operator.children.ownership import get_controller_uid, has_leftover_volumes, is_terminating
-from faultlab_operator.children.peer_key import PeerKeys
+from faultlab_operator.children.apply import follow_pods, get_replicas
+from faultlab_operator.children.reconciler import (
+    BaseReconciler,
+    Prerequisites,
+    block_on_refusal,
+)
 from faultlab_operator.children.status_types import ConditionValue
-from faultlab_operator.children.validation_messages import describe_validation_error
 from faultlab_operator.core import Key
-from faultlab_operator.errors import BadSpec, Refused, SecretUnusable
+from faultlab_operator.errors import Blocked
 from faultlab_operator.kube.conditions import has_condition
 from faultlab_operator.services import Services
 from faultlab_operator.systems.sharding.children import (
@@ -33,77 +31,43 @@ POLL_INTERVAL_S: Final = 2.0
 """The poll interval for load figures, which trigger no events."""
 
 
-class ShardedStoreReconciler:
+class ShardedStoreReconciler(BaseReconciler[ShardedStore]):
     """Creates each ShardedStore's objects, sends its settings to its directory, and writes its status."""
 
     def __init__(self, services: Services) -> None:
-        self._services = services
-        self._keys = PeerKeys(services.kube, services.clock)
+        super().__init__(services, ShardedStore)
         self._settings = SettingsReconciler(services, self._keys)
         self._events = StoreEventPublisher(services)
-        self._children = ChildrenApplier(services)
 
-    async def run(self) -> None:
-        """Does nothing: this reconciler has no background work."""
-        await asyncio.Event().wait()
-
-    async def reconcile(self, key: Key) -> float | None:
-        """Reconciles one resource; returns the seconds until the next pass, or None to wait for a change."""
-        obj = self._services.cache.get(*key)
-        if obj is None or is_terminating(obj):
-            self._forget(key)
-            return None
-        try:
-            store = ShardedStore.parse(obj)
-        except ValidationError as error:
-            raise BadSpec(f"{key}: {describe_validation_error(error)}") from error
-        stateful_set = self._services.cache.get("StatefulSet", key.namespace, key.name)
-        pods_now = None if stateful_set is None else int(stateful_set["spec"].get("replicas", 1))
-        condition = await self._find_blocker(key, store, stateful_set)
-        if condition is not None:
-            return await self._write_status(key, store, condition, pods_now or 0)
-        await self._record_directory(key, store, pods_now)
-        condition, pods = await self._settings.reconcile(key, store, pods_now)
-        try:
-            settings = self._services.settings
-            children = build_store_children(
-                store, settings.image, pods, store.status.directory, settings.pull_policies
-            )
-            await self._children.apply(key, str(store.metadata.uid), children)
-        except Refused as error:
-            condition = False, "ChildRefused", f"the API server refused a child: {error}"
-            return await self._write_status(key, store, condition, pods_now or 0)
-        self._follow(key, store, pods)
-        await self._events.post(key, store.metadata.uid)
-        return await self._write_status(key, store, condition, pods)
+    def _list_prerequisites(self, store: ShardedStore) -> Prerequisites:
+        return Prerequisites(
+            stateful_sets=[store.metadata.name],
+            volume_selector=build_store_selector(store),
+            key_labels=build_store_labels(store),
+        )
 
     def _forget(self, key: Key) -> None:
-        self._children.forget(key)
-        self._keys.forget(key)
         self._settings.forget(key)
         self._events.forget(key)
-        self._services.members.forget(key)
+        super()._forget(key)
 
-    async def _find_blocker(
-        self, key: Key, store: ShardedStore, stateful_set: Mapping[str, Any] | None
-    ) -> ConditionValue | None:
-        """Returns the condition that blocks creating the children, if there is one."""
-        uid = store.metadata.uid
-        if stateful_set is not None and get_controller_uid(stateful_set) != uid:
-            return False, "WaitingForPredecessor", f"another StatefulSet {key.name} has to be deleted first"
-        if stateful_set is None and await has_leftover_volumes(
-            self._services.kube, key.namespace, build_store_selector(store)
-        ):
-            return (
-                False,
-                "WaitingForPredecessor",
-                f"volumes of an earlier {key.name} have to be deleted first",
-            )
-        try:
-            await self._keys.establish(key, store.metadata, build_store_labels(store))
-        except SecretUnusable as error:
-            return False, "KeyUnusable", str(error)
-        return None
+    async def _converge(self, key: Key, store: ShardedStore) -> float:
+        """Sends the settings to the directory, applies the children, follows the nodes, writes the status."""
+        pods_now = get_replicas(self._services, key)
+        await self._record_directory(key, store, pods_now)
+        settled, pods = await self._settings.reconcile(key, store, pods_now)
+        settings = self._services.settings
+        children = build_store_children(
+            store, settings.image, pods, store.status.directory, settings.pull_policies
+        )
+        with block_on_refusal():
+            await self._children.apply(key, store.metadata.uid, children)
+        self._follow(key, store, pods)
+        await self._events.post(key, store.metadata.uid)
+        return await self._write_status(key, store, settled, pods)
+
+    async def _report_blocked(self, key: Key, store: ShardedStore, blocked: Blocked) -> float:
+        return await self._write_status(key, store, blocked.condition, get_replicas(self._services, key) or 0)
 
     async def _record_directory(self, key: Key, store: ShardedStore, pods_now: int | None) -> None:
         """Records the directory's members before any node can start; they can never change."""

@@ -1,0 +1,164 @@
+"""The steps that the reconcilers of all systems share. `BaseReconciler.reconcile` lists them."""
+
+import asyncio
+from abc import ABC, abstractmethod
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from typing import Final, Generic, NamedTuple, TypeVar
+
+from pydantic import ValidationError
+
+from faultlab_operator.children.apply import ChildrenApplier
+from faultlab_operator.children.ownership import get_controller_uid, has_leftover_volumes, is_terminating
+from faultlab_operator.children.peer_key import PeerKeys
+from faultlab_operator.children.validation_messages import describe_validation_error
+from faultlab_operator.core import Key
+from faultlab_operator.core.cache import Object
+from faultlab_operator.errors import BadSpec, Blocked, Refused, SecretUnusable
+from faultlab_operator.resources.base import Resource
+from faultlab_operator.services import Services
+
+CHILD_REFUSED: Final = "ChildRefused"
+WAITING_FOR_PREDECESSOR: Final = "WaitingForPredecessor"
+
+ResourceT = TypeVar("ResourceT", bound=Resource)
+
+
+class Prerequisites(NamedTuple):
+    """What a system needs before its children can be applied."""
+
+    stateful_sets: Sequence[str] = ()
+    """The names of its StatefulSets, which nobody else may be using."""
+    volume_selector: dict[str, str] | None = None
+    """The labels of its volumes, of which no earlier system may have left any. None if it has no volumes."""
+    key_labels: dict[str, str] | None = None
+    """The labels for the Secret with its members' key. None if its members need no key."""
+
+
+class BaseReconciler(ABC, Generic[ResourceT]):
+    """Reconciles the resources of one kind of system.
+
+    A subclass implements `_converge` and `_report_blocked`. If it creates children, it also overrides
+    `_list_prerequisites`, and if it keeps state for each resource, it extends `_forget`.
+    """
+
+    def __init__(self, services: Services, kind: type[ResourceT]) -> None:
+        self._services = services
+        self._kind = kind
+        self._keys = PeerKeys(services.kube, services.clock)
+        self._children = ChildrenApplier(services)
+        self._uids: dict[Key, str] = {}
+        """The uid of the resource that was last reconciled under each name."""
+
+    async def run(self) -> None:
+        """Works in the background until cancelled. By default there is nothing to do."""
+        await asyncio.Event().wait()
+
+    async def reconcile(self, key: Key) -> float | None:
+        """Reconciles one resource; returns the seconds until the next pass, or None to wait for a change."""
+        obj = self._services.cache.get(*key)
+        if obj is None or is_terminating(obj):
+            self._uids.pop(key, None)
+            self._forget(key)
+            return None
+        self._forget_predecessor(key, obj)
+
+        try:
+            resource = self._parse(obj)
+        except BadSpec as error:
+            await self._reject_spec(key, obj, str(error))
+            return None
+
+        prerequisites = self._list_prerequisites(resource)
+        try:
+            self._check_names_are_free(key, resource, prerequisites)
+            await self._check_old_volumes_are_gone(key, prerequisites)
+            await self._establish_key(key, resource, prerequisites)
+            return await self._converge(key, resource)
+        except Blocked as blocked:
+            return await self._report_blocked(key, resource, blocked)
+
+    # What a subclass supplies.
+
+    @abstractmethod
+    async def _converge(self, key: Key, resource: ResourceT, /) -> float:
+        """Applies the children, follows the members and writes the status.
+
+        Returns the seconds until the next pass. Raises Blocked.
+        """
+
+    @abstractmethod
+    async def _report_blocked(self, key: Key, resource: ResourceT, blocked: Blocked, /) -> float:
+        """Writes a status that says what blocks the system. Returns the seconds until the next pass."""
+
+    def _list_prerequisites(self, _resource: ResourceT, /) -> Prerequisites:
+        return Prerequisites()
+
+    def _parse(self, obj: Object) -> ResourceT:
+        """Returns the object as a resource. Raises BadSpec."""
+        try:
+            return self._kind.parse(obj)
+        except ValidationError as error:
+            raise BadSpec(describe_validation_error(error)) from error
+
+    async def _reject_spec(self, key: Key, _obj: Object, problem: str, /) -> None:
+        """Handles an invalid spec. By default it raises BadSpec, which the queue logs before it retries."""
+        raise BadSpec(f"{key}: {problem}")
+
+    def _forget(self, key: Key) -> None:
+        """Drops all that is kept for a resource; safe to repeat."""
+        self._children.forget(key)
+        self._keys.forget(key)
+        self._services.members.forget(key)
+
+    # The shared steps.
+
+    def _forget_predecessor(self, key: Key, obj: Object) -> None:
+        """Forgets an earlier resource of this name, which may have been replaced between two passes."""
+        uid = obj["metadata"]["uid"]
+        if self._uids.get(key, uid) != uid:
+            self._forget(key)
+        self._uids[key] = uid
+
+    def _check_names_are_free(self, key: Key, resource: ResourceT, prerequisites: Prerequisites) -> None:
+        """Raises Blocked if one of the StatefulSets exists and belongs to somebody else."""
+        for name in prerequisites.stateful_sets:
+            stateful_set = self._services.cache.get("StatefulSet", key.namespace, name)
+            if stateful_set is None:
+                continue
+            owner_uid = get_controller_uid(stateful_set)
+            if owner_uid is None:
+                advice = f"delete it, or give this {key.kind} another name"
+                raise Blocked("NameTaken", f"there is a StatefulSet {name} that is not the lab's: {advice}")
+            if owner_uid != resource.metadata.uid:
+                raise Blocked(WAITING_FOR_PREDECESSOR, f"another StatefulSet {name} has to be deleted first")
+
+    async def _check_old_volumes_are_gone(self, key: Key, prerequisites: Prerequisites) -> None:
+        """Raises Blocked if a new system's members would start with the data of an earlier one."""
+        cache, selector = self._services.cache, prerequisites.volume_selector
+        if selector is None:
+            return
+        if any(cache.get("StatefulSet", key.namespace, name) for name in prerequisites.stateful_sets):
+            return  # The system has started, so the volumes are its own.
+        if await has_leftover_volumes(self._services.kube, key.namespace, selector):
+            message = f"volumes of an earlier {key.kind} {key.name} are still being deleted"
+            raise Blocked(WAITING_FOR_PREDECESSOR, message)
+
+    async def _establish_key(self, key: Key, resource: ResourceT, prerequisites: Prerequisites) -> None:
+        """Reads or creates the members' key. Raises Blocked."""
+        if prerequisites.key_labels is None:
+            return
+        try:
+            with block_on_refusal():
+                await self._keys.establish(key, resource.metadata, prerequisites.key_labels)
+        except SecretUnusable as error:
+            raise Blocked("KeyUnusable", str(error)) from error
+
+
+@contextmanager
+def block_on_refusal() -> Iterator[None]:
+    """Raises Blocked if the API server refuses a child that is applied inside the `with` statement."""
+    try:
+        yield
+    except Refused as error:
+        raise Blocked(CHILD_REFUSED, f"the API server refused a child: {error}") from error
