@@ -6,7 +6,9 @@ import string
 import pytest
 from msgspec.structs import replace
 
+from faultlab_operator.faults.http import doubts as http_doubts
 from faultlab_operator.judge import doubts
+from faultlab_operator.judge.doubt_registry import DOUBTS
 
 from tests.support import ROOT
 from tests.unit.operator.judge.service_run import BEGINS, HEALED, OK, REFUSED, between, service_run
@@ -19,16 +21,17 @@ SOUND, BROKEN = (lambda *_: OK), between(BEGINS, HEALED, REFUSED)
 def test_every_doubt_is_found_somewhere_and_always_with_the_facts_of_its_words():
     """Rare doubts would otherwise fail only when a user's run has them."""
     found = set()
-    for file in (ROOT / "operator/faultlab_operator/judge").rglob("*.py"):
+    package, declared = ROOT / "operator/faultlab_operator", vars(doubts) | vars(http_doubts)
+    for file in (*package.glob("judge/**/*.py"), *package.glob("faults/**/*.py")):
         for call in ast.walk(ast.parse(file.read_text())):
             match call:
                 case ast.Call(ast.Attribute(ast.Attribute(ast.Name("doubts"), constant), "make_reason")):
-                    doubt = getattr(doubts, constant)
+                    doubt = declared[constant]
                     places = {place for _, place, _, _ in string.Formatter().parse(doubt.template) if place}
                     assert {fact.arg for fact in call.keywords} == places - {"remedy"}, (file, call.lineno)
                     found.add(doubt.name)
     # The operator's reasons are sorted into these two.
-    assert doubts.DOUBTS.keys() - found == {"aborted", "interrupted"}
+    assert DOUBTS.keys() - found == {"aborted", "interrupted"}
 
 
 def test_braces_in_a_users_text_stay_text():
