@@ -11,6 +11,7 @@ from enum import IntEnum, auto
 from itertools import chain
 from typing import Final
 
+from msgspec import UNSET
 from rich.console import Console
 from rich.text import Text
 
@@ -26,15 +27,10 @@ from faultlab_cli.terminal.line_budget import Paragraph, fit_paragraphs
 from faultlab_operator.common.presentation import CheckState, get_check_state
 from faultlab_operator.judge.check_registry import get_declaration
 from faultlab_operator.judge.doubt_registry import DOUBTS
-from faultlab_operator.judge.doubts import (
-    ABORTED,
-    INTERRUPTED,
-    LONGER_TIMEOUT,
-    NOT_INJECTED,
-    NOT_STARTED,
-)
+from faultlab_operator.judge.doubts import ABORTED, INTERRUPTED, NOT_INJECTED, NOT_STARTED
 from faultlab_operator.judge.expectations import ANOMALY_OCCURRED
 from faultlab_operator.judge.legacy_verdicts import upgrade_verdict
+from faultlab_operator.judge.retry_advice import format_retry_remedy, make_retry_reason
 from faultlab_operator.judge.summary.outcome import select_failures
 from faultlab_operator.judge.summary.stored import get_summary
 from faultlab_operator.runs.lead import Quote, read_quotes
@@ -146,7 +142,7 @@ def _story_paragraphs(verdict: VerdictDocument, summary: Summary) -> Iterator[Pa
 
 def _check_paragraphs(verdict: VerdictDocument, width: int) -> Iterator[Paragraph]:
     """Yields the checks as aligned rows, the failed ones first."""
-    if verdict.verdict == "Inconclusive" and _find_retry_advice(verdict):
+    if verdict.verdict == "Inconclusive" and verdict.timed_out_before_faults is not UNSET:
         return  # The run never started, so there was nothing to check.
     states = list(CHECK_KINDS)
     others = [check for check in verdict.checks if check.result != "fail"]
@@ -222,21 +218,12 @@ def _reason_paragraphs(verdict: VerdictDocument) -> Iterator[Paragraph]:
 
 def _reasons_beyond_checks(verdict: VerdictDocument) -> list[str]:
     """Returns the verdict's reasons without those that only repeat a check or say how to try again."""
-    repeats = set(_find_retry_advice(verdict))
+    repeats: set[str] = set()
+    if (timed_out := verdict.timed_out_before_faults) is not UNSET:
+        repeats.add(make_retry_reason(verdict.scenario, verdict.namespace, timed_out=timed_out).text)
     for check in verdict.checks:
         repeats |= {f"{check.name}: {check.message}", f"{check.name} is unknown: {check.message}"}
     return [reason for reason in dict.fromkeys(verdict.reasons) if reason not in repeats]
-
-
-def _find_retry_advice(verdict: VerdictDocument) -> dict[str, str]:
-    """Maps the reason that only says how to try again, if there is one, to the remedy that replaces it."""
-    for more_time in ("", LONGER_TIMEOUT):
-        retry = NOT_STARTED.make_reason(
-            more_time=more_time, scenario=verdict.scenario, namespace=verdict.namespace
-        )
-        if retry.text in verdict.reasons:
-            return {retry.text: NOT_STARTED.remedy + more_time}
-    return {}
 
 
 def _remedy_paragraphs(verdict: VerdictDocument, width: int) -> Iterator[Paragraph]:
@@ -244,7 +231,8 @@ def _remedy_paragraphs(verdict: VerdictDocument, width: int) -> Iterator[Paragra
     if verdict.verdict != "Inconclusive":
         return
     doubts = [DOUBTS[name] for name in verdict.doubts if name in DOUBTS]
-    for remedy in _find_retry_advice(verdict).values():
+    if (timed_out := verdict.timed_out_before_faults) is not UNSET:
+        remedy = format_retry_remedy(timed_out=timed_out)
         yield Paragraph(_label("Remedy"), remedy, _Priority.FIRST_REASON, "suggestion", first_share=3)
         doubts = [doubt for doubt in doubts if doubt not in (NOT_STARTED, INTERRUPTED)]
         if not doubts:

@@ -3,6 +3,8 @@
 from datetime import UTC, datetime
 from itertools import chain
 
+from msgspec import UNSET
+
 from faultlab.contract.run import OperationCounts, VerdictDocument
 from faultlab.history.totals import compute_totals
 from faultlab_operator.common.times import format_time, parse_wall_ns
@@ -21,7 +23,7 @@ from faultlab_operator.judge.summary.compose import compose_summary, strip_onset
 from faultlab_operator.judge.summary.figures import rank_figures
 from faultlab_operator.judge.summary.outcome import is_shown_anomaly, select_failures
 from faultlab_operator.judge.traffic import build_traffic_notes
-from faultlab_operator.judge.validity import failed_to_start
+from faultlab_operator.judge.validity import failed_to_start, timed_out_before_faults
 from faultlab_operator.runs.record import RunRecord
 
 
@@ -97,6 +99,7 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
         cpu=cpu,
         traffic=record.traffic,
         lesson=summary,
+        timed_out_before_faults=timed_out_before_faults(record) if failed_to_start(record) else UNSET,
     )
 
 

@@ -26,8 +26,6 @@ NOT_STARTED: Final = Doubt(
     remedy="correct what kept the system or the load from starting, and repeat `faultlab run`",
     invalidates=True,
 )
-LONGER_TIMEOUT: Final = " (`--set timeout=10m` allows more time)"
-"""The `more_time` of NOT_STARTED for a run that timed out."""
 ABORTED: Final = Doubt(
     name="aborted",
     condition="`abortWhen` ended the run. If that is the only doubt, a bound that was broken is a Fail.",

@@ -11,6 +11,7 @@ import msgspec
 from faultlab.contract.run import CheckRecord, VerdictDocument
 from faultlab.contract.summary import Damage
 from faultlab_operator.judge.check_registry import find_check_for_anomaly, get_declaration
+from faultlab_operator.judge.retry_advice import make_retry_reason
 
 _NAME: Final = re.compile(
     r"(?P<anomaly>anomaly )?(?P<what>\S+)(?: of (?P<part>.+?))?(?: during \S+)?", re.DOTALL
@@ -25,13 +26,26 @@ _NOT_EXERCISED: Final = (
 
 
 def upgrade_verdict(verdict: VerdictDocument) -> VerdictDocument:
-    """Fills in the fields that the records of an earlier release lack.
+    """Fills in the fields that the verdict of an earlier release lacks.
 
     Returns a current verdict unchanged.
     """
+    if verdict.timed_out_before_faults is msgspec.UNSET:
+        verdict = _upgrade_retry_advice(verdict)
     if all(record.check for record in verdict.checks):
         return verdict
     return msgspec.structs.replace(verdict, checks=tuple(map(_upgrade_record, verdict.checks)))
+
+
+def _upgrade_retry_advice(verdict: VerdictDocument) -> VerdictDocument:
+    """Sets `timed_out_before_faults` if one of the reasons says that the run never started."""
+    for timed_out in (False, True):
+        if (
+            make_retry_reason(verdict.scenario, verdict.namespace, timed_out=timed_out).text
+            in verdict.reasons
+        ):
+            return msgspec.structs.replace(verdict, timed_out_before_faults=timed_out)
+    return verdict
 
 
 def _upgrade_record(record: CheckRecord) -> CheckRecord:

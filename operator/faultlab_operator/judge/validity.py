@@ -6,7 +6,7 @@ from faultlab.contract.run import FaultRecord, PhaseRecord
 from faultlab.history.operations import Operation
 from faultlab.history.table import select_active_between
 from faultlab.text import join_names
-from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
+from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, parse_time
 from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.availability import Window, select_invoked_within
@@ -15,6 +15,7 @@ from faultlab_operator.judge.fault_hooks import find_untested_doubt
 from faultlab_operator.judge.load_stalls import explain_stalls
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.replaced_pods import never_recovered
+from faultlab_operator.judge.retry_advice import make_retry_reason
 from faultlab_operator.judge.subjects.contract import Subject
 from faultlab_operator.judge.windows import find_load_end, to_history_ns
 from faultlab_operator.resources.duration import Duration
@@ -26,7 +27,8 @@ def find_invalidity_reasons(measured: Measurements, subject: Subject) -> list[Re
     record = measured.record
     reasons = _convert_operator_reasons(measured)
     if failed_to_start(record):
-        return [*reasons, _make_not_started_reason(record)]
+        timed_out = timed_out_before_faults(record)
+        return [*reasons, make_retry_reason(record.scenario, record.namespace, timed_out=timed_out)]
     from_outside = [change.message for change in measured.load_changes if change.from_outside]
     reasons += [doubts.LOAD_CHANGED.make_reason(message=message) for message in from_outside]
     if not measured.run.operations:
@@ -84,12 +86,16 @@ def failed_to_start(record: RunRecord) -> bool:
     return bool(record.reasons) and _find_phase(record.phases, "Fault") is None
 
 
-def _make_not_started_reason(record: RunRecord) -> Reason:
-    timed_out = any("timeout of" in reason for reason in record.reasons)
-    more_time = doubts.LONGER_TIMEOUT if timed_out else ""
-    return doubts.NOT_STARTED.make_reason(
-        more_time=more_time, scenario=record.scenario, namespace=record.namespace
-    )
+def timed_out_before_faults(record: RunRecord) -> bool:
+    """Returns whether a run that failed to start was ended by the scenario's `timeout`.
+
+    Such a run goes straight to Heal, and the operator tests the timeout before any other cause.
+    """
+    heal, timeout = _find_phase(record.phases, "Heal"), record.scenario_spec.timeout
+    if heal is None or timeout is None:
+        return False
+    elapsed = parse_time(heal.started_at) - parse_time(record.started_at)
+    return elapsed.total_seconds() > Duration(timeout).seconds
 
 
 def find_load_stall_doubts(measured: Measurements) -> list[Reason]:

@@ -162,6 +162,7 @@ class RecordedSpec(msgspec.Struct, frozen=True, rename="camel"):
     changes: tuple[ChangeEntry, ...] = ()
     expect: tuple[ExpectEntry, ...] = ()
     failures: tuple[str, ...] = ()
+    timeout: str | None = None
     request_timeout: str | None = None
     endpoint_timeouts: tuple[EndpointTimeout, ...] = ()
     alternatives: tuple[Alternative, ...] = ()

@@ -447,6 +447,8 @@ class VerdictDocument(msgspec.Struct, frozen=True, rename="camel"):
     """The names of the doubts among the `reasons`, as docs/reference/doubts.md lists them."""
     traffic: tuple[FaultTraffic, ...] = ()
     """What each fault met. Empty in simulations and in runs of earlier releases."""
+    timed_out_before_faults: bool | msgspec.UnsetType = msgspec.UNSET
+    """Whether the scenario's `timeout` ended the run. Only present with the doubt `notStarted`."""
 
 
 class Headline(msgspec.Struct, frozen=True, rename="camel"):

@@ -161,7 +161,8 @@ def test_a_refused_fault_has_one_remedy() -> None:
     assert sum(line.startswith("  Remedy") for line in screen(verdict)) == 1
 
 
-def test_a_run_that_never_started_has_one_reason_one_remedy_and_no_checks() -> None:
+@pytest.mark.parametrize("timed_out", [True, msgspec.UNSET], ids=["current", "of an earlier release"])
+def test_a_run_that_never_started_has_one_reason_one_remedy_and_no_checks(timed_out: Any) -> None:
     more_time = " (`--set timeout=10m` allows more time)"
     retry = DOUBTS["notStarted"].make_reason(more_time=more_time, scenario="a", namespace="b").text
     verdict = verdict_of(
@@ -171,6 +172,7 @@ def test_a_run_that_never_started_has_one_reason_one_remedy_and_no_checks() -> N
         doubts=("interrupted", "notStarted"),
         scenario="a",
         namespace="b",
+        timed_out_before_faults=timed_out,
     )
     text = " ".join(" ".join(screen(verdict)).split())
     assert (text.count("Reason"), text.count("Remedy"), text.count("failover")) == (1, 1, 0)

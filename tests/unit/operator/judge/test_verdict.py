@@ -6,7 +6,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from faultlab.contract.run import VerdictDocument
+from faultlab.contract.run import PhaseRecord, VerdictDocument
 from faultlab.history.events import Event
 from faultlab_operator.judge.expectations import find_expectation_errors
 from faultlab_operator.judge.linearizability import run_faultlab_checker
@@ -73,7 +73,9 @@ def test_proof_counts_also_in_a_run_that_does_not(tmp_path: Path) -> None:
 )
 def test_more_time_is_advised_only_after_a_timeout(tmp_path: Path, reason: str, advised: bool) -> None:
     made = sample()
-    made.change(reasons=(reason,), phases=made.record.phases[:1], faults=())
+    broken_off = PhaseRecord("Heal", at(120 * S if advised else 60 * S), None)
+    phases = (made.record.phases[0], broken_off)
+    made.change(reasons=(reason,), phases=phases, faults=(), spec={**SPEC, "timeout": "2m"})
     advice = find_mention(judged(made, tmp_path).reasons, "kubectl delete scenario")
     assert ("--set timeout" in advice) == advised
 
