@@ -20,6 +20,7 @@ from faultlab_cli.lock.supervisor import Abort, JobResult, Renewed, Signalled, s
 from tests.support.concurrently import concurrently
 from tests.support.platforms import needs_linux
 from tests.support.polling import wait_until
+from tests.support.sentences import Mentioning
 from tests.unit.workloads.locks.servers import free_port, redis
 
 FAULTLAB = str(Path(sys.executable).with_name("faultlab"))
@@ -107,7 +108,7 @@ def _worker_is_killed_after(port: int, mishap: str) -> None:
     ("message", "outcome"),
     [
         (Renewed(float("inf")), JobResult(3)),
-        (Renewed(0.0), JobResult(abort_reason="its lease could not be renewed in time")),
+        (Renewed(0.0), JobResult(abort_reason=Mentioning("lease", "not be renewed"))),
         (Abort("gone"), JobResult(abort_reason="gone")),
         (Signalled(signal.SIGINT, from_terminal=True), JobResult(130)),
     ],

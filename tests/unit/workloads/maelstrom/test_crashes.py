@@ -9,7 +9,7 @@ from faultlab.maelstrom.formatting import SECOND
 from faultlab.maelstrom.router.journal import Log
 from faultlab.maelstrom.tracebacks import find_logged_errors
 
-from tests.support.sentences import assert_mentions
+from tests.support.sentences import Mentioning, assert_mentions
 
 PYTHON = """Traceback (most recent call last):
   File "node.py", line 9, in handle
@@ -125,27 +125,45 @@ def test_a_line_that_was_written_in_pieces_is_whole_at_both_ends_of_an_excerpt()
     assert log.lines(SECOND, 2 * SECOND) == []
 
 
+ITS_LOG = ("log", "logged")
+
+
 @pytest.mark.parametrize(
-    ("code", "texts", "ending", "advice"),
+    ("code", "texts", "message", "advice"),
     [
-        (-signal.SIGSEGV, [], "overflow) at 0.0 s, and logged nothing", ""),
-        (-signal.SIGSEGV, ["got echo\n"], "a stack overflow) at 0.0 s", ""),
-        (-signal.SIGTERM, ["got echo\n"], "by SIGTERM at 0.0 s", ""),
-        (-signal.SIGABRT, ["Assertion `x' failed.\n"], "ends with `Assertion `x' failed.`", ""),
-        (3, [], "code 3 at 0.0 s, and logged nothing", ""),
-        (1, [PYTHON, "no handler for read\n"], "ends with `no handler for read`", ""),
-        (1, [PYTHON + "Error: stopping\n"], "logged `KeyError: 'ecko'`", ""),
-        (0, [PYTHON], "logged `KeyError: 'ecko'`", ""),
-        (None, [PYTHON], "logged `KeyError: 'ecko'`", ""),
-        (0, ["bye\n"], "code 0 at 0.0 s", "keep reading"),
-        (127, ["/usr/bin/env: 'python3\\r': No such file or directory\n"], " s", "Windows"),
-        (127, ["node.sh: line 2: $'\\r': command not found\n"], " s", "Windows"),
-        (127, ["node.sh: 2: \r: not found\n"], " s", "Windows"),
+        (-signal.SIGSEGV, [], Mentioning("stack overflow", "0.0 s", "logged nothing"), ""),
+        (-signal.SIGSEGV, ["got echo\n"], Mentioning("stack overflow", "0.0 s", absent=ITS_LOG), ""),
+        (-signal.SIGTERM, ["got echo\n"], Mentioning("SIGTERM", "0.0 s", absent=ITS_LOG), ""),
+        (
+            -signal.SIGABRT,
+            ["Assertion `x' failed.\n"],
+            Mentioning("ends with", "`Assertion `x' failed.`"),
+            "",
+        ),
+        (3, [], Mentioning("code 3", "0.0 s", "logged nothing"), ""),
+        (1, [PYTHON, "no handler for read\n"], Mentioning("ends with", "`no handler for read`"), ""),
+        (1, [PYTHON + "Error: stopping\n"], Mentioning("logged `KeyError: 'ecko'`", absent="stopping"), ""),
+        (0, [PYTHON], Mentioning("logged `KeyError: 'ecko'`"), ""),
+        (None, [PYTHON], Mentioning("logged `KeyError: 'ecko'`"), ""),
+        (0, ["bye\n"], Mentioning("code 0", "0.0 s", absent=ITS_LOG), "keep reading"),
+        (
+            127,
+            ["/usr/bin/env: 'python3\\r': No such file or directory\n"],
+            Mentioning("code 127", absent=ITS_LOG),
+            "Windows",
+        ),
+        (
+            127,
+            ["node.sh: line 2: $'\\r': command not found\n"],
+            Mentioning("code 127", absent=ITS_LOG),
+            "Windows",
+        ),
+        (127, ["node.sh: 2: \r: not found\n"], Mentioning("code 127", absent=ITS_LOG), "Windows"),
     ],
 )
-def test_an_exit_gets_only_the_advice_that_fits(code, texts, ending, advice):
+def test_an_exit_gets_only_the_advice_that_fits(code, texts, message, advice):
     error = end(code, *texts)
-    assert str(error).endswith(ending)
+    assert str(error) == message
     assert advice in error.advice
     assert bool(error.advice) == bool(advice)
 
