@@ -2,23 +2,20 @@
 
 import asyncio
 import base64
-import contextlib
 import shlex
 import time
 from collections.abc import Awaitable, Callable, Mapping
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import aiohttp
-import hiredis
 import msgspec
 
 from faultlab.contract.addresses import url_host
 from faultlab.contract.web_ui import Answer
+from faultlab_operator.members.resp import MAX_REPLY_BYTES, ErrorReply, InvalidReply, Reply, send_commands
 
 TIMEOUT_S: Final = 5.0
 """The request timeout. A member that is cut off usually reports that itself, sooner than this."""
-MAX_REPLY_BYTES: Final = 64 * 1024
-"""The size limit in bytes; a longer reply is rejected."""
 
 
 class NoReply(Exception):
@@ -51,7 +48,7 @@ class KeyClient(NamedTuple):
     """Sends requests in one protocol."""
 
     send: Callable[[aiohttp.ClientSession, MemberAddress, KeyRequest], Awaitable[Answer]]
-    """Sends a request and returns the reply. Raises OSError, NoReply or aiohttp.ClientError."""
+    """Sends a request and returns the reply. Raises OSError, NoReply, InvalidReply or ClientError."""
     command: Callable[[MemberAddress, KeyRequest], tuple[str, ...]]
     """Builds the equivalent shell command."""
 
@@ -69,7 +66,7 @@ async def send_key_request(
         reply = Answer(error=f"no answer within {TIMEOUT_S:.0f} s: {write_note}")
     except ConnectionRefusedError:
         reply = Answer(error="connection refused; nothing was sent")
-    except (OSError, NoReply, aiohttp.ClientError) as error:
+    except (OSError, NoReply, InvalidReply, aiohttp.ClientError) as error:
         reply = Answer(error=f"no answer ({str(error) or type(error).__name__}): {write_note}")
     took_ms = round((time.monotonic() - began) * 1000, 1)
     return msgspec.structs.replace(reply, member=reply.member or member.member, took_ms=took_ms)
@@ -80,56 +77,27 @@ def format_command(protocol: str, member: MemberAddress, request: KeyRequest) ->
     return shlex.join(KEY_CLIENTS[protocol].command(member, request))
 
 
-async def _send_resp(member: MemberAddress, *commands: tuple[str, ...]) -> list[Any]:
-    """Sends pipelined RESP commands, and returns their replies. Raises NoReply or OSError."""
-    reader, writer = await asyncio.open_connection(member.host, member.port)
-    try:
-        parser = hiredis.Reader(replyError=hiredis.ReplyError)
-        writer.write(b"".join(hiredis.pack_command(command) for command in commands))
-        replies: list[Any] = []
-        size = 0
-        while len(replies) < len(commands):
-            received = await reader.read(MAX_REPLY_BYTES)
-            size += len(received)
-            if not received or size > MAX_REPLY_BYTES:
-                raise NoReply("the connection was closed" if not received else "the answer is too long")
-            parser.feed(received)
-            while len(replies) < len(commands) and (reply := parser.gets()) is not False:
-                replies.append(reply)
-        return replies
-    except hiredis.ProtocolError as error:
-        raise NoReply("it does not speak the Redis protocol") from error
-    finally:
-        writer.close()
-        with contextlib.suppress(OSError):
-            await writer.wait_closed()
-
-
 async def _send_to_redis(_http: aiohttp.ClientSession, member: MemberAddress, request: KeyRequest) -> Answer:
-    (reply,) = await _send_resp(member, request.redis_command)
-    return _parse_resp_reply(reply)
+    (reply,) = await send_commands(member.host, member.port, request.redis_command)
+    return _build_answer(reply)
 
 
 async def _send_to_lab_store(
     _http: aiohttp.ClientSession, member: MemberAddress, request: KeyRequest
 ) -> Answer:
     """Sends a request to one of the lab's own stores, which also report who replied and in which term."""
-    _, reply = await _send_resp(member, ("CLIENT", "META", "ON"), request.redis_command)
+    _, reply = await send_commands(member.host, member.port, ("CLIENT", "META", "ON"), request.redis_command)
     if not (isinstance(reply, list) and len(reply) == 2 and isinstance(reply[1], list)):
-        return _parse_resp_reply(reply)
+        return _build_answer(reply)
     value, (responder, term, *_) = reply
-    result = _parse_resp_reply(value)
-    return msgspec.structs.replace(result, member=_to_text(responder) if responder else None, term=term)
+    result = _build_answer(value)
+    return msgspec.structs.replace(result, member=str(responder) if responder else None, term=term)
 
 
-def _parse_resp_reply(reply: Any) -> Answer:
-    if isinstance(reply, hiredis.ReplyError):
-        return Answer(error=str(reply))
-    return Answer(value=None if reply is None else _to_text(reply))
-
-
-def _to_text(value: Any) -> str:
-    return value.decode("utf-8", "backslashreplace") if isinstance(value, bytes) else str(value)
+def _build_answer(reply: Reply) -> Answer:
+    if isinstance(reply, ErrorReply):
+        return Answer(error=reply.message)
+    return Answer(value=None if reply is None else str(reply))
 
 
 async def _send_to_etcd(http: aiohttp.ClientSession, member: MemberAddress, request: KeyRequest) -> Answer:

@@ -7,11 +7,11 @@ replica copies from its primary and replaces when it is promoted.
 from typing import Final
 
 from faultlab.contract.addresses import format_host_port
+from faultlab_operator.members.resp import ErrorReply, InvalidReply, Reply, send_commands
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.redis_cluster import add_cluster_state
-from faultlab_operator.systems.existing.resp import InvalidReply, send_commands
 from faultlab_operator.systems.existing.server_status import Login, ServerStatus, Shard
-from faultlab_operator.systems.existing.tls import TlsTrust
+from faultlab_operator.systems.existing.tls import TlsTrust, build_connect_options
 
 _REFUSALS: Final = {
     "-NOAUTH": (
@@ -49,15 +49,13 @@ async def fetch_status(
 
     async def send(*commands: tuple[str, ...]) -> list[str]:
         auth_commands = [] if login is None else [("AUTH", *login)]
+        options = build_connect_options(trust, address)
         try:
-            replies = await send_commands(address, port, *auth_commands, *commands, trust=trust)
+            replies = await send_commands(address, port, *auth_commands, *commands, **options)
         except InvalidReply as error:
-            raise Unsuitable("NotSpoken", f"{at} does not answer as a Redis server: {error}") from error
-        for reply in replies:
-            refusal = next((advice for prefix, advice in _REFUSALS.items() if reply.startswith(prefix)), None)
-            if refusal is not None:
-                raise Unsuitable(refusal[0], f"{at} {refusal[1]}")
-        return replies[len(auth_commands) :]
+            raise _not_redis_error(at, error.last_line or str(error)) from error
+        texts = [_extract_text(at, reply) for reply in replies]
+        return texts[len(auth_commands) :]
 
     ping, *infos = await send(("PING",), ("INFO", "server"), ("INFO", "replication"))
     status = parse_status(at, ping, "\n".join(infos))
@@ -70,6 +68,23 @@ async def fetch_status(
         return add_cluster_state(status, info, nodes)
     except ValueError as error:
         raise Unsuitable("NotSpoken", f"{at} does not list its cluster's nodes: {nodes[:80]!r}") from error
+
+
+def _extract_text(at: str, reply: Reply) -> str:
+    """Returns a reply as text; an error keeps its `-`. Raises Unsuitable for a refusal or another type."""
+    if isinstance(reply, str):
+        return reply
+    if not isinstance(reply, ErrorReply):
+        raise _not_redis_error(at, repr(reply)[:80])
+    text = f"-{reply.message}"
+    for prefix, (reason, advice) in _REFUSALS.items():
+        if text.startswith(prefix):
+            raise Unsuitable(reason, f"{at} {advice}")
+    return text
+
+
+def _not_redis_error(at: str, received: str) -> Unsuitable:
+    return Unsuitable("NotSpoken", f"{at} does not answer as a Redis server: {received}")
 
 
 def parse_status(at: str, ping: str, info: str) -> ServerStatus:

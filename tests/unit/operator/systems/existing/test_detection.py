@@ -11,12 +11,12 @@ from aiohttp import test_utils, web
 from faultlab.contract.member import MemberStatus
 from faultlab.contract.run import MemberView, find_leader
 from faultlab_embedded.world.credentials import make_certificates
+from faultlab_operator.members.resp import send_commands
 from faultlab_operator.systems.existing import etcd, redis
 from faultlab_operator.systems.existing.poller import StatusPoller
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.protocol_detection import detect_protocol
 from faultlab_operator.systems.existing.resource import ExistingSystemSpec
-from faultlab_operator.systems.existing.resp import send_commands
 from faultlab_operator.systems.existing.selection import ExternalPod
 from faultlab_operator.systems.existing.server_status import Login, ServerStatus
 

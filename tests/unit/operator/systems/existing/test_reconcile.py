@@ -11,8 +11,8 @@ import pytest
 
 from faultlab.contract.load import LoadConfig
 from faultlab_operator.core import Key
+from faultlab_operator.members.resp import send_commands
 from faultlab_operator.systems import SYSTEMS
-from faultlab_operator.systems.existing.resp import send_commands
 
 from tests.support.polling import until
 from tests.unit.operator.lab import NAMESPACE, WELL, Lab, running_lab
