@@ -39,7 +39,7 @@ SELDOM_IMPORTED = r"/site-packages/(kubernetes/|pip/|_pytest/|pygments/lexers/|.
 OF_KUBERNETES = """
 from faultlab_operator.core.lazy_packages import defer_package
 defer_package("kubernetes")
-import kopf, kubernetes.aio.dynamic, kubernetes.utils.quantity
+import kopf, kubernetes.aio.dynamic
 """
 """Imports the few modules of that package which the operator uses, and so compiles them."""
 FILES_PER_JOB = 200

@@ -26,7 +26,6 @@ def defer_unused_libraries() -> None:
     Call this before anything imports `kubernetes` or kopf.
     """
     defer_package("kubernetes")
-    defer_package("kubernetes.utils")  # Only its `quantity` is used.
 
 
 def load_kind_names() -> list[str]:

@@ -26,7 +26,7 @@ from faultlab_operator.faults.pods import PodLocation, get_addresses, locate_con
 from faultlab_operator.kube.agent_key import SECRET
 from faultlab_operator.kube.resources import AGENT_APP, APP_NAME
 from faultlab_operator.kube.shared_key import extract_key_text
-from faultlab_operator.resources.quantity import parse_quantity
+from faultlab_operator.quantities import parse_quantity
 
 T = TypeVar("T")
 _TIMEOUT_S: Final = 15.0

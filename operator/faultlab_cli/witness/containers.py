@@ -19,7 +19,7 @@ from faultlab_operator.common.containers import get_container_spec, get_containe
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.network.figures import TOLERANCE, TOLERANCE_MS
 from faultlab_operator.faults.pods import PodLocation
-from faultlab_operator.resources.quantity import parse_quantity
+from faultlab_operator.quantities import parse_quantity
 
 _WINDOW_MS: Final = 3000
 _CLOCKS: Final = {"CLOCK_REALTIME": "wall", "CLOCK_MONOTONIC": "monotonic"}

@@ -6,6 +6,7 @@ from typing import Final
 from urllib.parse import urlsplit
 
 from faultlab_operator.errors import BadSetting
+from faultlab_operator.quantities import parse_quantity
 
 _AGE: Final = re.compile(r"([0-9]{1,9}(?:\.[0-9]{1,3})?)(s|m|h|d)")
 """One number and unit of an age such as `1h30m`."""
@@ -42,18 +43,14 @@ def read_port(environ: Mapping[str, str], name: str, default: int) -> int:
 
 def read_size_bytes(environ: Mapping[str, str], name: str, default: str, minimum: str) -> int:
     """Reads a size written as a number or as a Kubernetes quantity (`500M`, `2Gi`). Raises BadSetting."""
-    # The import takes half a second. Simulations have no such settings, and need not wait for it.
-    from kubernetes.utils.quantity import parse_quantity
-
     text = environ.get(name) or default
     try:
-        # The library would take "nan" and "2 Gi" too.
-        size = parse_quantity(text) if re.fullmatch(r"[+0-9.]\S*", text) else None
+        size = parse_quantity(text)
     except ValueError:
         size = None
     if size is None or not parse_quantity(minimum) <= size < 2**63:
         raise BadSetting(f"{name} is {text!r}: write a size of at least {minimum}, such as {default} or 500M")
-    return int(size)
+    return round(size)
 
 
 def read_age_s(environ: Mapping[str, str], name: str, default: str, minimum: str) -> float:

@@ -1,4 +1,4 @@
-"""Kubernetes quantities: their types in manifests, and their conversion to numbers."""
+"""The types of Kubernetes quantities in manifests. `quantities.py` converts them to numbers."""
 
 from typing import Annotated, Any, Final
 
@@ -9,10 +9,6 @@ from faultlab_operator.resources.base import pattern_field
 Size = Annotated[str, pattern_field("^[1-9][0-9]{0,5}[MG]i?$", "write a size such as 256Mi or 1Gi", 8)]
 """An amount of memory, in whole megabytes or gigabytes."""
 
-_UNITS: Final = {
-    "": 1.0, "m": 1e-3, "k": 1e3, "M": 1e6, "G": 1e9, "T": 1e12,
-    "Ki": 2.0**10, "Mi": 2.0**20, "Gi": 2.0**30, "Ti": 2.0**40,
-}  # fmt: skip
 _PATTERN: Final = r"^[0-9]+(\.[0-9]+)?(m|k|Ki|[MGT]i?)?$"
 _MAX_LENGTH: Final = 20
 _ADVICE: Final = "write an amount that is not negative, such as 256Mi, 50m or 2"
@@ -42,9 +38,3 @@ Quantity = Annotated[
     Field(max_length=_MAX_LENGTH, pattern=_PATTERN, json_schema_extra=_adjust_schema),
 ]
 """A Kubernetes quantity such as `256Mi` or `50m`. An integer in the manifest becomes a string."""
-
-
-def parse_quantity(text: str) -> float:
-    """Returns the value of a Kubernetes quantity that has passed the CRD's rule."""
-    digits = text.rstrip("kKMGTim")
-    return float(digits) * _UNITS[text[len(digits) :]]

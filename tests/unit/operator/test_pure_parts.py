@@ -13,7 +13,7 @@ from faultlab_embedded.store.patches.merge import merge as apply
 from faultlab_operator.api import RaftCluster
 from faultlab_operator.kube.conditions import set_condition
 from faultlab_operator.kube.merge import compute_merge_patch
-from faultlab_operator.resources.quantity import parse_quantity
+from faultlab_operator.quantities import parse_quantity
 from faultlab_operator.systems.raft.summary import summarise
 from faultlab_operator.systems.raft.validation import find_spec_problem
 
@@ -128,7 +128,17 @@ def test_members_are_listed_by_index_not_by_spelling() -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "value"), [("50m", 0.05), ("256Mi", 256 * 2**20), ("1G", 1e9), ("2", 2), ("1.5Gi", 1.5 * 2**30)]
+    ("text", "value"),
+    [
+        ("50m", 0.05),
+        ("256Mi", 256 * 2**20),
+        ("1G", 1e9),
+        ("2", 2),
+        ("1.5Gi", 1.5 * 2**30),
+        ("2e9", 2e9),
+        ("1E", 1e18),
+        ("1Pi", 2**50),
+    ],
 )
 def test_quantities_are_understood(text: str, value: float) -> None:
     assert parse_quantity(text) == pytest.approx(value)

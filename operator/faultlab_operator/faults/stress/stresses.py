@@ -10,7 +10,7 @@ from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.faults.roles import choose_containers
 from faultlab_operator.faults.stress.resource import CpuStress, MemoryStress, StressFault
 from faultlab_operator.faults.traced.counters import group_targets_by_node
-from faultlab_operator.resources.quantity import parse_quantity
+from faultlab_operator.quantities import parse_quantity
 
 
 def choose(fault: StressFault, scope: Scope, _others: tuple[StressFault, ...]) -> None:

@@ -27,7 +27,7 @@ from faultlab_operator.children.members import (
     list_member_mounts,
 )
 from faultlab_operator.core.images import DEFAULT_PULLS, PullPolicies
-from faultlab_operator.resources.quantity import parse_quantity
+from faultlab_operator.quantities import parse_quantity
 from faultlab_operator.systems.raft.resource import RaftCluster
 
 APP: Final = "raft"

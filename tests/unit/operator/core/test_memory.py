@@ -55,7 +55,6 @@ print(json.dumps(report))
 
 NEEDED = {
     "kopf",
-    "kubernetes.utils.quantity",
     "faultlab_operator.http.server",
     "faultlab_operator.process",
 }
@@ -63,6 +62,7 @@ HEAVY = {
     "kubernetes.config",
     "kubernetes.dynamic",
     "kubernetes.stream",
+    "kubernetes.utils",
     "requests",
     "oauthlib",
     "jinja2",
