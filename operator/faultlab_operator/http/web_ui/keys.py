@@ -87,11 +87,10 @@ async def _send_to_lab_store(
 ) -> Answer:
     """Sends a request to one of the lab's own stores, which also report who replied and in which term."""
     _, reply = await send_commands(member.host, member.port, ("CLIENT", "META", "ON"), request.redis_command)
-    if not (isinstance(reply, list) and len(reply) == 2 and isinstance(reply[1], list)):
-        return _build_answer(reply)
-    value, (responder, term, *_) = reply
-    result = _build_answer(value)
-    return msgspec.structs.replace(result, member=str(responder) if responder else None, term=term)
+    match reply:
+        case [value, [str() | None as responder, int() | None as term, *_]]:
+            return msgspec.structs.replace(_build_answer(value), member=responder or None, term=term)
+    return _build_answer(reply)
 
 
 def _build_answer(reply: Reply) -> Answer:
