@@ -13,7 +13,7 @@ from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.fault_hooks import find_untested_doubt
 from faultlab_operator.judge.figures.catalog import Unmeasurable
-from faultlab_operator.judge.steady.checks import SteadyState
+from faultlab_operator.judge.steady.state import SteadyState
 from faultlab_operator.judge.steady.tally import Tally
 from faultlab_operator.runs.record import RunRecord
 
@@ -59,7 +59,7 @@ def _did_background_traffic_matter(traffic: FaultTraffic, steady: SteadyState) -
     with suppress(Unmeasurable):
         period = steady.timeline.merge_fault_windows(windows)
         during, usual = (
-            Tally(period, steady.requests.select(period)),
+            Tally(period, steady.requests),
             steady.tally("before").error_rate or 0.0,
         )
         return during.failed >= MIN_FAILURES + 2 * usual * during.total

@@ -1,13 +1,14 @@
 """Places faults, changes of the load and the baseline on the history's clock. Pure."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from typing import Any
 
 import msgspec
 
 from faultlab.contract.load import LoadChange
 from faultlab.history.events import Event
-from faultlab.history.operations import Operation
+from faultlab.history.operations import NEMESIS, Operation
 from faultlab.history.table import StoredHistory
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.availability import Window, select_invoked_within
@@ -57,13 +58,16 @@ def find_deferred_writes(record: RunRecord, operations: Sequence[Operation]) -> 
     return [operation for operation in earlier if operation.is_write and operation.outcome != "ok"]
 
 
+def iter_notes(history: Iterable[Event], name: str) -> Iterator[Any]:
+    """Yields the values that the load pod recorded in the history under this name."""
+    for event in history.nemesis if isinstance(history, StoredHistory) else history:
+        if event.process == NEMESIS and event.f == name:
+            yield event.value
+
+
 def read_load_changes(history: Iterable[Event]) -> tuple[LoadChange, ...]:
     """Extracts the load changes that the load pod recorded in the history."""
-    return tuple(
-        msgspec.convert(event.value, LoadChange)
-        for event in (history.nemesis if isinstance(history, StoredHistory) else history)
-        if event.process == "nemesis" and event.f == "load"
-    )
+    return tuple(msgspec.convert(note, LoadChange) for note in iter_notes(history, "load"))
 
 
 def find_load_end(changes: Iterable[LoadChange]) -> LoadChange | None:

@@ -31,8 +31,10 @@ from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.measures import MEASURES
 from faultlab_operator.judge.steady.audits import select_worst_audit
 from faultlab_operator.judge.steady.catalog import AUDIT, POD_CHECKS, STEADY_CHECKS
-from faultlab_operator.judge.steady.checks import SteadyState
+from faultlab_operator.judge.steady.checks import can_check, check_steady_state
 from faultlab_operator.judge.steady.pod_checks import check_pods
+from faultlab_operator.judge.steady.service import check_service
+from faultlab_operator.judge.steady.state import SteadyState
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.errors import SpecError
 from faultlab_operator.runs.record import RunRecord
@@ -123,7 +125,10 @@ def _run_system_history_check(name: str, _entry: ExpectEntry, findings: CheckCon
 
 def _check_figure(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     steady_state = findings.steady_state
-    return steady_state.check(entry) if steady_state.can_check(entry) else findings.figures.check(entry)
+    if not can_check(steady_state, entry):
+        return findings.figures.check(entry)
+    check = check_service if steady_state.is_service else check_steady_state
+    return check(steady_state, entry)
 
 
 def _check_pod_expectation(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:

@@ -11,8 +11,8 @@ from faultlab.contract.summary import Damage
 from faultlab_operator.common.formatting import format_history_time, format_times
 from faultlab_operator.judge.linearizability import serialize_operation
 from faultlab_operator.judge.loaded_run import RecordedRun
-from faultlab_operator.judge.steady.audits import make_one_line
 from faultlab_operator.judge.steady.catalog import AUDIT
+from faultlab_operator.judge.steady.requests import make_one_line
 from faultlab_operator.systems.damage import sample_onsets
 
 MAX_ASSERTIONS: Final = 10

@@ -5,7 +5,6 @@ an audit that may have been misled becomes `unknown`.
 """
 
 from collections.abc import Sequence
-from contextlib import suppress
 from typing import Final
 
 from faultlab.contract.audits import Audit
@@ -16,12 +15,18 @@ from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.doubts import Reason
-from faultlab_operator.judge.figures.catalog import Unmeasurable
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.steady.catalog import AUDIT
-from faultlab_operator.judge.steady.checks import MAX_HEALTHY_ERROR_RATE, SteadyState
 from faultlab_operator.judge.steady.periods import Period
-from faultlab_operator.judge.steady.requests import JudgedRequest, get_status_code, make_printable
+from faultlab_operator.judge.steady.requests import (
+    MAX_NAMED,
+    JudgedRequest,
+    get_status_code,
+    make_one_line,
+    make_printable,
+)
+from faultlab_operator.judge.steady.state import SteadyState
+from faultlab_operator.judge.steady.tally import MAX_HEALTHY_ERROR_RATE
 from faultlab_operator.judge.steady.users import read_users_report
 from faultlab_operator.judge.windows import find_load_end
 from faultlab_operator.runs.record import RunRecord
@@ -31,7 +36,6 @@ FINAL_WINDOW_NS: Final = 2 * NS_PER_S
 MIN_WAIT_NS: Final = NS_PER_S
 """A load takes less than this to end, unless the lab waits for the service."""
 MIN_ERRORS: Final = 3
-MAX_MESSAGES: Final = 3
 MORE_TIME_ADVICE: Final = "a longer settle or auditTimeout gives it more time"
 MISLEADING_DOUBTS: Final = (
     doubts.INTERRUPTED,
@@ -43,6 +47,15 @@ MISLEADING_DOUBTS: Final = (
     doubts.LOAD_BROKEN,
 )
 """The doubts after which a fault may still have been active, or the file's own records may be wrong."""
+_UNDECIDED_CLAUSES: Final = {
+    "unanswered": "it could not read the service, which may still have been down ({text})",
+    "crashed": "it crashed with {text}",
+    "unfinished": "it did not finish in time",
+    "skipped": "it never ran: Locust does not run an `async def` or a generator, so use a plain function",
+    "abandoned": "it returned before `{text}` had finished: join the greenlets and threads that it starts",
+    "swallowed": "it caught a failed assertion, and no retry made up for that: {text}",
+    "alwaysTrue": "it asserts a tuple, which is always true ({text}): remove the parentheses",
+}
 
 
 def check_audits(measured: Measurements, steady: SteadyState, reasons: Sequence[Reason]) -> list[CheckRecord]:
@@ -128,29 +141,13 @@ def _check_listener(name: str, audits: Sequence[Audit], obstacle: str) -> CheckR
 
 def _explain_undecided(audit: Audit) -> str:
     """Returns why an audit reached no result, or an empty string if it passed or failed."""
-    text = make_one_line(audit.message)
-    match audit.outcome:
-        case "unanswered":
-            return f"it could not read the service, which may still have been down ({text})"
-        case "crashed":
-            return f"it crashed with {text}"
-        case "unfinished":
-            return "it did not finish in time"
-        case "skipped":
-            return "it never ran: Locust does not run an `async def` or a generator, so use a plain function"
-        case "abandoned":
-            return f"it returned before `{text}` had finished: join the greenlets and threads that it starts"
-        case "swallowed":
-            return f"it caught a failed assertion, and no retry made up for that: {text}"
-        case "alwaysTrue":
-            return f"it asserts a tuple, which is always true ({text}): remove the parentheses"
-    return ""
+    return _UNDECIDED_CLAUSES.get(audit.outcome, "").format(text=make_one_line(audit.message))
 
 
 def _join_messages(failed: Sequence[Audit]) -> str:
     """Joins the distinct messages. Each worker knows only its own users, so all their messages count."""
     messages = list(dict.fromkeys(make_one_line(audit.message).removesuffix(".") for audit in failed))
-    return "; ".join(messages[:MAX_MESSAGES])
+    return "; ".join(messages[:MAX_NAMED])
 
 
 def _format_location(failed: Sequence[Audit]) -> str:
@@ -192,9 +189,7 @@ def _describe_final_failures(measured: Measurements, steady: SteadyState) -> str
     period = Period((Window(max(0, end_ns - FINAL_WINDOW_NS), end_ns),), max(end_ns, steady.timeline.end_ns))
     last = list(steady.requests.select(period))
     unserved = sum(map(_is_unserved, last))
-    usual = 0.0
-    with suppress(Unmeasurable):
-        usual = steady.tally("before").error_rate or 0.0
+    usual = (steady.before.error_rate if steady.before else None) or 0.0
     if unserved >= min(MIN_ERRORS, len(last)) and unserved > (usual + MAX_HEALTHY_ERROR_RATE) * len(last):
         return f"{unserved:,} of the load's last {format_count(len(last), 'request')} failed"
     return ""
@@ -207,8 +202,3 @@ def _is_unserved(request: JudgedRequest) -> bool:
     """
     status = get_status_code(request.operation)
     return request.failed and (request.hung or status is None or status >= 500)
-
-
-def make_one_line(text: str) -> str:
-    """Replaces control characters by spaces. The load has already limited the length of a message."""
-    return "".join(letter if letter.isprintable() else " " for letter in text)

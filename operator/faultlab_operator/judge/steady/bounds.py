@@ -17,7 +17,7 @@ from faultlab_operator.judge.steady.catalog import (
 )
 from faultlab_operator.judge.steady.evidence import describe_problems
 from faultlab_operator.judge.steady.periods import describe_period
-from faultlab_operator.judge.steady.requests import JudgedRequest, RequestClassifier
+from faultlab_operator.judge.steady.requests import JudgedRequest
 from faultlab_operator.judge.steady.stalls import (
     find_endpoint_stalls,
     find_stuck_users,
@@ -30,6 +30,7 @@ from faultlab_operator.runs.scenario_spec import ExpectEntry
 
 LATENCY_PERCENTILES: Final = {"p99": 99, "latencyMs": 50}
 """The percentile that each latency check measures."""
+BROKEN_BEFORE: Final = "the bound was not met before the fault either"
 
 
 class BoundResult(NamedTuple):
@@ -54,22 +55,13 @@ class BoundResult(NamedTuple):
 class Bounds:
     """The bounds of one entry of `expect`."""
 
-    def __init__(
-        self,
-        entry: ExpectEntry,
-        unit: float,
-        requests: RequestClassifier,
-        before: Tally | None,
-        *,
-        is_service: bool,
-    ) -> None:
+    def __init__(self, entry: ExpectEntry, unit: float, before: Tally | None, *, is_service: bool) -> None:
         """Reads the entry's bounds as multiples of `unit`.
 
         `is_service` means that the requests come from a service's users, who may wait forever. A store's
         clients give up by themselves.
         """
-        self._entry, self._unit, self._requests, self._before = entry, unit, requests, before
-        self._is_service = is_service
+        self._entry, self._unit, self._before, self._is_service = entry, unit, before, is_service
         self._figure = resolve_check_name(entry)
         self._min, self._max = (_parse_bound(entry, field, unit) for field in ("atLeast", "atMost"))
         is_limited = self._figure in LATENCY_PERCENTILES and self._max is not None
@@ -88,16 +80,16 @@ class Bounds:
         if entry.relative_to:
             text += f", {value / self._unit:.2f} times the figure {describe_period(entry.relative_to)}"
         is_met = (self._min is None or value >= self._min) and (self._max is None or value <= self._max)
-        is_evident, seems_met = bool(tally.traffic.hangs), is_met
-        if is_met and (hang := self._describe_hidden_hang(tally) or self._describe_hidden_outage(tally)):
-            is_met, is_evident, text = False, True, f"{text}, but {hang}"
-        if not self._is_proven(tally, count, is_met=is_met, is_evident=is_evident):
+        hidden = (self._describe_hidden_hang(tally) or self._describe_hidden_outage(tally)) if is_met else ""
+        if hidden:
+            is_met, text = False, f"{text}, but {hidden}"
+        if not self._is_proven(tally, count, is_met=is_met, is_evident=bool(hidden or tally.traffic.hangs)):
             return BoundResult(
                 "unknown",
                 f"{describe_too_few_requests(count, needed, during)} ({text}){_describe_unlisted(tally)}",
             )
         message = f"{text}; {self._describe_bounds()} expected{_describe_unlisted(tally)}"
-        return BoundResult("pass" if is_met else "fail", message, self._limit_ns, seems_met and not is_met)
+        return BoundResult("pass" if is_met else "fail", message, self._limit_ns, bool(hidden))
 
     def _describe_bounds(self) -> str:
         """Returns the bounds in the notation of the figure beside them: `at most 5%`, not `at most 0.05`."""
@@ -144,7 +136,7 @@ class Bounds:
         share, whole_ns = self.tolerated_bad_share, tally.period.length_ns
         if share is None or not tally.traffic.hangs:
             return ""
-        min_stall_ns = max(self._requests.timeout_ns, round(self._limit_ns or 0))
+        min_stall_ns = max(tally.requests.timeout_ns, round(self._limit_ns or 0))
         stalls = [measure_service_stall(tally, min_stall_ns)]
         if self._is_service:
             of_endpoints = find_endpoint_stalls(tally, min_stall_ns, self._before)
@@ -155,7 +147,7 @@ class Bounds:
         if self._is_service:
             late = (
                 request
-                for request in self._requests.select(tally.period)
+                for request in tally.requests.select(tally.period)
                 if request.latency_ns > min_stall_ns
             )
             if (stuck := find_stuck_users(tally, late)).share > share:
@@ -169,7 +161,7 @@ class Bounds:
         """
         if self._figure != "errorRate" or self._max is None or not self._is_service:
             return ""
-        length_ns, whole_ns = measure_outages_ns(tally, self._requests.timeout_ns), tally.period.length_ns
+        length_ns, whole_ns = measure_outages_ns(tally, tally.requests.timeout_ns), tally.period.length_ns
         if length_ns <= self._max * whole_ns:
             return ""
         return (

@@ -17,12 +17,11 @@ from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable
 from faultlab_operator.judge.replaced_pods import find_unrecovered_faults
 from faultlab_operator.judge.steady.catalog import MIN_REQUESTS, PERIODS, RECOVERED
-from faultlab_operator.judge.steady.checks import MAX_HEALTHY_ERROR_RATE, SteadyState, describe_recovery
 from faultlab_operator.judge.steady.evidence import MAX_ROWS, describe_problems
-from faultlab_operator.judge.steady.periods import MIN_PERIOD_NS, Period
+from faultlab_operator.judge.steady.periods import MIN_PERIOD_NS, PERIOD_LABELS, Period
 from faultlab_operator.judge.steady.recovery import Recovery
-from faultlab_operator.judge.steady.requests import make_printable
-from faultlab_operator.judge.steady.service import ServiceState
+from faultlab_operator.judge.steady.requests import MAX_NAMED, make_printable
+from faultlab_operator.judge.steady.state import SteadyState
 from faultlab_operator.judge.steady.tally import Tally
 from faultlab_operator.judge.story.faults import describe_fault, describe_restarts
 from faultlab_operator.judge.story.narrative import MAX_SENTENCES, Remark, Story, describe_existing
@@ -31,7 +30,6 @@ from faultlab_operator.systems.contract import Sentence
 
 MIN_OUTAGE_NS: Final = NS_PER_S
 """A shorter time without a success is not reported as an outage."""
-MAX_NAMED: Final = 3
 
 
 class _Chapter(NamedTuple):
@@ -48,12 +46,10 @@ class _Chapter(NamedTuple):
 class ServiceNarrator:
     """Describes what happened to a service in one run, whatever the scenario expected."""
 
-    def __init__(self, record: RunRecord, steady: ServiceState, events: Sequence[RunEvent]) -> None:
+    def __init__(self, record: RunRecord, steady: SteadyState, events: Sequence[RunEvent]) -> None:
         self._record, self._steady, self._events = record, steady, events
-        self._tallies: dict[str, Tally] = {}
-        for period in PERIODS if record.faults else PERIODS[:1]:
-            with suppress(Unmeasurable):
-                self._tallies[period] = steady.tally(period)
+        periods = steady.timeline.list_periods(PERIODS if record.faults else PERIODS[:1])
+        self._tallies = {name: steady.tally(name) for name in periods}
         self._recoveries: list[Recovery] = []
         with suppress(Unmeasurable):
             # A recovery without a symptom says nothing if there were too few requests, or too little time.
@@ -86,7 +82,7 @@ class ServiceNarrator:
         exceptions = self._steady.users.build_tables()
         if not self._tallies:
             return exceptions
-        labels = {name: _LABELS[name] if self._record.faults else "whole run" for name in self._tallies}
+        labels = {name: PERIOD_LABELS[name] if self._record.faults else "whole run" for name in self._tallies}
         columns = {labels[name]: tally for name, tally in self._tallies.items() if name != "after"}
         if (recovering := self._tally_while_recovering()) is not None and recovering.failed:
             columns["while recovering"] = recovering
@@ -108,10 +104,10 @@ class ServiceNarrator:
         period = Period(
             tuple(window for window in windows if window.length_ns >= MIN_PERIOD_NS), timeline.end_ns
         )
-        return Tally(period, self._steady.requests.select(period)) if period.windows else None
+        return Tally(period, self._steady.requests) if period.windows else None
 
     def build_story(self) -> Story:
-        record, before = self._record, self._tallies.get("before")
+        record, before = self._record, self._steady.before
         opening = [] if before is None else self._describe_baseline(before)
         chapters = list(self._build_chapters())
         timed = list(chain.from_iterable(chapter.sentences for chapter in chapters))
@@ -129,7 +125,7 @@ class ServiceNarrator:
                 f"{_describe_outcomes(after)}."
             )
         sentences = (*describe_existing(record), *opening, *timeline, *self._steady.users.describe())
-        if not chapters or (before is not None and _is_unhealthy(before)):
+        if not chapters or (before is not None and before.is_unhealthy):
             return Story(tuple(opening), sentences, tuple(map(Remark, opening)))
         worst = max(reversed(chapters), key=lambda chapter: chapter.severity)
         result = worst.result
@@ -145,7 +141,7 @@ class ServiceNarrator:
 
     def _describe_recovery(self, recovery: Recovery) -> str:
         if recovery.is_confirmed or self._is_unrecovered(recovery):
-            return f"T{describe_recovery(recovery)[1:]}."
+            return f"T{recovery.describe()[1:]}."
         return (
             f"The service looked normal {format_duration(recovery.after_ns)} after the fault ended; "
             f"until then "
@@ -158,9 +154,9 @@ class ServiceNarrator:
         sentences = [
             f"{since} {'until the first fault' if has_faults else 'on'}, {_describe_outcomes(tally)}."
         ]
-        if _is_unhealthy(tally) and self._steady.late_responses.are_all_only_late:
+        if tally.is_unhealthy and self._steady.late_responses.are_all_only_late:
             sentences.append("These answers were good, but later than requestTimeout or their own timeout.")
-        elif _is_unhealthy(tally):
+        elif tally.is_unhealthy:
             error = (
                 f' The first error was "{make_printable(tally.first_error)}".' if tally.first_error else ""
             )
@@ -180,7 +176,7 @@ class ServiceNarrator:
             sentences = describe_fault(records[fault.name], self._record, window)
             severity, result = 0.0, ""
             if period.windows:
-                tally = Tally(period, self._steady.requests.select(period))
+                tally = Tally(period, self._steady.requests)
                 which = "the fault" if len(timeline.faults) == 1 else fault.name
                 result = f"During {which}, {_describe_outcomes(tally)}."
                 sentences += [
@@ -219,9 +215,8 @@ class ServiceNarrator:
         spared = len(tally.sent) > len(tally.failures)
         if spared and len(tally.failures) <= MAX_NAMED:
             yield f"Only {join_names(sorted(tally.failures))} failed."
-        gap: Window = max(tally.iter_gaps(), key=lambda window: window.length_ns)
-        before = self._tallies.get("before")
-        usual_ns = 0 if before is None else max(window.length_ns for window in before.iter_gaps())
+        gap, before = tally.longest_gap, self._steady.before
+        usual_ns = 0 if before is None else before.longest_gap.length_ns
         if gap.length_ns >= max(MIN_OUTAGE_NS, 2 * usual_ns):
             yield (
                 f"No request succeeded from {format_history_time(gap.start_ns)} to "
@@ -229,15 +224,10 @@ class ServiceNarrator:
             )
 
 
-_LABELS: Final = {"before": "before", "fault": "during", "after": "after"}
-
-
 def summarize_cpu_by_period(steady: SteadyState) -> tuple[PeriodCpu, ...]:
     """Returns the machine's CPU figures for each period that the run has, on a service or a store."""
-    summaries: list[PeriodCpu | None] = []
-    for name in PERIODS:
-        with suppress(Unmeasurable):
-            summaries.append(steady.starvation.summarize(name, steady.timeline.get_period(name).windows))
+    periods = steady.timeline.list_periods(PERIODS)
+    summaries = (steady.starvation.summarize(name, period.windows) for name, period in periods.items())
     return tuple(filter(None, summaries))
 
 
@@ -246,7 +236,7 @@ def build_cpu_tables(periods: Sequence[PeriodCpu]) -> tuple[TableRecord, ...]:
     heads = ("period", "CPU pressure", "cores of the run", "cores of others", "busy through others")
     rows = tuple(
         (
-            _LABELS[period.name],
+            PERIOD_LABELS[period.name],
             f"{period.pressure:.0%}",
             f"{period.own_cores:.1f}",
             f"{period.outside_cores:.1f}",
@@ -256,10 +246,6 @@ def build_cpu_tables(periods: Sequence[PeriodCpu]) -> tuple[TableRecord, ...]:
     )
     is_calm = not any(period.busy_seconds for period in periods)
     return (TableRecord("The machine by period", heads, rows, folded=is_calm),) if rows else ()
-
-
-def _is_unhealthy(before: Tally) -> bool:
-    return before.failed > MAX_HEALTHY_ERROR_RATE * before.total
 
 
 def _describe_outcomes(tally: Tally) -> str:

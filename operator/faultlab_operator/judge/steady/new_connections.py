@@ -6,7 +6,7 @@ load can keep its bounds all through an outage for everybody else.
 
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import Final, NamedTuple
 
@@ -14,21 +14,18 @@ import msgspec
 
 from faultlab.contract.connections import CONNECT_TIMEOUT_MS, CONNECTIONS, Attempts, ConnectionsReport
 from faultlab.contract.run import ConnectionFigures, TableRecord
-from faultlab.history.operations import NEMESIS
-from faultlab.history.table import StoredHistory
 from faultlab.text import format_count
 from faultlab_operator.common.formatting import format_duration, format_percent
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.figures.catalog import Unmeasurable
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.steady.catalog import PERIODS
 from faultlab_operator.judge.steady.endpoints import ServiceEndpoints
-from faultlab_operator.judge.steady.periods import Timeline
+from faultlab_operator.judge.steady.periods import PERIOD_LABELS, Timeline
 from faultlab_operator.judge.steady.requests import FAILURE_KINDS, read_timeouts
 from faultlab_operator.judge.steady.tally import Tally
 from faultlab_operator.judge.steady.users import read_users_report
-from faultlab_operator.judge.windows import to_history_ns
+from faultlab_operator.judge.windows import iter_notes, to_history_ns
 from faultlab_operator.runs.record import RunRecord
 
 NOTICE_NS: Final = 5 * NS_PER_S
@@ -42,7 +39,6 @@ _PROBLEMS: Final = {
     "unanswered": ("no answer", "timeout"),
 }
 """Maps each outcome to its description, and to the kind of failure that a request would have had."""
-_LABELS: Final = {"before": "before", "fault": "during", "after": "after"}
 
 
 class ConnectionAttempt(NamedTuple):
@@ -60,20 +56,20 @@ class NewConnections:
 
     def __init__(self, run: RecordedRun) -> None:
         self.endpoints = ServiceEndpoints(run.record)
-        self._report = _read_connections_report(run)
         self._old_connections = read_users_report(run).old_connections
-        self._spec = run.record.scenario_spec
-        self._kinds = self._spec.failures or FAILURE_KINDS
-        self._timeout_ms = read_timeouts(self._spec).request_ms
+        self._kinds = run.record.scenario_spec.failures or FAILURE_KINDS
+        self._timeout_ms = read_timeouts(run.record.scenario_spec).request_ms
         self._leaving_windows = list(_find_leaving_windows(run.record, self.endpoints))
         self._attempts: list[ConnectionAttempt] = []
-        for batch in self._report.attempts:
+        for batch in _read_connections_report(run).attempts:
             self._attempts.extend(self._classify(batch))
 
     def select_attempts(self, windows: Sequence[Window]) -> list[ConnectionAttempt]:
         attempts: list[ConnectionAttempt] = []
         for window in windows:
-            attempts += _slice_window(window, self._attempts)
+            first = bisect_left(self._attempts, window.start_ns, key=lambda attempt: attempt.time_ns)
+            last = bisect_left(self._attempts, window.end_ns, key=lambda attempt: attempt.time_ns)
+            attempts += self._attempts[first:last]
         return attempts
 
     def compute_failed_share(self, windows: Sequence[Window]) -> float:
@@ -92,8 +88,8 @@ class NewConnections:
 
         Like a bound on requests, the limit applies to the whole period and to each fault by itself.
         """
-        whole = tally.period.windows
-        for windows in (whole, *([window] for window in whole)):
+        for period in (tally.period, *tally.period.split()):
+            windows = period.windows
             if self.compute_failed_share(windows) > tolerated and not self._used_only_new_connections(
                 tally, windows
             ):
@@ -103,17 +99,14 @@ class NewConnections:
     def build_figures(self, timeline: Timeline, *, has_faults: bool) -> tuple[ConnectionFigures, ...]:
         """Returns the figures of each period about which anything is known."""
         by_period: list[ConnectionFigures] = []
-        for name in PERIODS if has_faults else PERIODS[:1]:
-            with suppress(Unmeasurable):
-                windows = timeline.get_period(name).windows
-                attempts, fewest = self.select_attempts(windows), self.endpoints.find_min_ready(windows)
-                if attempts or fewest is not None:
-                    failed = sum(attempt.is_failure for attempt in attempts)
-                    excused = sum(bool(attempt.problem) for attempt in attempts) - failed
-                    closed_s = self.endpoints.time_below_ns(1, windows) / NS_PER_S
-                    by_period.append(
-                        ConnectionFigures(name, len(attempts), failed, excused, fewest, closed_s)
-                    )
+        for name, period in timeline.list_periods(PERIODS if has_faults else PERIODS[:1]).items():
+            windows = period.windows
+            attempts, fewest = self.select_attempts(windows), self.endpoints.find_min_ready(windows)
+            if attempts or fewest is not None:
+                failed = sum(attempt.is_failure for attempt in attempts)
+                excused = sum(bool(attempt.problem) for attempt in attempts) - failed
+                closed_s = self.endpoints.time_below_ns(1, windows) / NS_PER_S
+                by_period.append(ConnectionFigures(name, len(attempts), failed, excused, fewest, closed_s))
         return tuple(by_period)
 
     def _classify(self, batch: Attempts) -> Iterator[ConnectionAttempt]:
@@ -174,7 +167,7 @@ def build_connection_tables(
     for period in figures:
         counts = (period.attempts, period.failed, period.excused)
         row = (
-            _LABELS[period.name] if has_faults else "whole run",
+            PERIOD_LABELS[period.name] if has_faults else "whole run",
             *(f"{count:,}" if period.attempts else "-" for count in counts),
             "-" if period.fewest_endpoints is None else f"{period.fewest_endpoints:,}",
             format_duration(round(period.no_endpoint_seconds * NS_PER_S))
@@ -185,32 +178,8 @@ def build_connection_tables(
     return (TableRecord("New connections by period", heads, tuple(rows)),) if rows else ()
 
 
-def _slice_window(window: Window, attempts: Sequence[ConnectionAttempt]) -> Sequence[ConnectionAttempt]:
-    """Returns the attempts within the window. `attempts` must be ordered by time."""
-    first, last = (
-        bisect_left(attempts, ns, key=lambda attempt: attempt.time_ns)
-        for ns in (window.start_ns, window.end_ns)
-    )
-    return attempts[first:last]
-
-
 def _find_leaving_windows(record: RunRecord, endpoints: ServiceEndpoints) -> Iterator[Window]:
     """Yields the times in which the Service may have led to a pod that a fault had killed or removed."""
-    for pods, until_ns in _iter_ended_pods(record):
-        # A container that is restarted at once may never leave the Service.
-        kills_ns = {ns for pod, ns in pods.items() if pod in endpoints.pods or not endpoints.levels}
-        yield from (Window(killed_ns, killed_ns + PROXY_LAG_NS) for killed_ns in kills_ns)
-        for pod, left_ns in endpoints.departures:
-            if pod in pods and pods[pod] - PROXY_LAG_NS <= left_ns <= until_ns:
-                yield Window(max(min(pods[pod], left_ns), left_ns - NOTICE_NS), left_ns + PROXY_LAG_NS)
-
-
-def _iter_ended_pods(record: RunRecord) -> Iterator[tuple[Mapping[str, int], int]]:
-    """Yields a pair for each fault that kills or removes pods.
-
-    The first element says when the fault first hit each pod. The second is the time until which a pod's
-    departure from the Service is attributed to the fault.
-    """
     for fault in record.faults if record.load_started_at else ():
         if fault.onset is None:
             continue
@@ -220,13 +189,18 @@ def _iter_ended_pods(record: RunRecord) -> Iterator[tuple[Mapping[str, int], int
             wall_times = {pod: fault.onsets.get(pod, fault.onset) for pod in fault.pods or fault.onsets}
         else:
             continue
+        hit_ns = {pod: to_history_ns(record, wall_time) for pod, wall_time in wall_times.items()}
         until_ns = to_history_ns(record, fault.healed_at or fault.onset) + NOTICE_NS
-        yield {pod: to_history_ns(record, wall_time) for pod, wall_time in wall_times.items()}, until_ns
+        # A container that is restarted at once may never leave the Service.
+        kills_ns = {ns for pod, ns in hit_ns.items() if pod in endpoints.pods or not endpoints.levels}
+        yield from (Window(killed_ns, killed_ns + PROXY_LAG_NS) for killed_ns in kills_ns)
+        for pod, left_ns in endpoints.departures:
+            if pod in hit_ns and hit_ns[pod] - PROXY_LAG_NS <= left_ns <= until_ns:
+                yield Window(max(min(hit_ns[pod], left_ns), left_ns - NOTICE_NS), left_ns + PROXY_LAG_NS)
 
 
 def _read_connections_report(run: RecordedRun) -> ConnectionsReport:
-    for event in run.history.nemesis if isinstance(run.history, StoredHistory) else run.history:
-        if event.process == NEMESIS and event.f == CONNECTIONS:
-            with suppress(msgspec.ValidationError):
-                return msgspec.convert(event.value, ConnectionsReport)
+    for note in iter_notes(run.history, CONNECTIONS):
+        with suppress(msgspec.ValidationError):
+            return msgspec.convert(note, ConnectionsReport)
     return ConnectionsReport()

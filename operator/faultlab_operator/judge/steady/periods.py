@@ -1,6 +1,7 @@
 """Places the periods of a run on the history's clock: before, during and after its faults. Pure."""
 
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from typing import Final, NamedTuple
 
 from faultlab.contract.load import START_UP_NS, LoadChange
@@ -12,6 +13,9 @@ from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.steady.catalog import get_recovery_allowance_s
 from faultlab_operator.judge.windows import FaultWindow, to_history_ns
 
+BASELINE_PERIODS: Final = ("before", "warmUp")
+PERIOD_LABELS: Final = {"before": "before", "fault": "during", "after": "after"}
+"""The periods' names in tables."""
 MIN_PERIOD_NS: Final = 500 * NS_PER_MS
 _TENTH_NS: Final = 100 * NS_PER_MS
 
@@ -31,6 +35,19 @@ class Period(NamedTuple):
 
     A fault's period includes all requests that were open at its start. Others include only those that hang.
     """
+
+    @classmethod
+    def between(cls, start_ns: int, end_ns: int) -> "Period":
+        """Returns a period of one window, which is cut off at its end."""
+        return cls((Window(start_ns, end_ns),), end_ns)
+
+    def only(self, window: Window) -> "Period":
+        """Returns a period of this window alone, with the same cutoff."""
+        return self._replace(windows=(window,))
+
+    def split(self) -> list["Period"]:
+        """Returns a period for each of several windows. A period of one window has no such parts."""
+        return [self.only(window) for window in self.windows] if len(self.windows) > 1 else []
 
     @property
     def length_ns(self) -> int:
@@ -52,10 +69,7 @@ class Timeline:
         if not run.operations or record.load_started_at is None or not record.history_complete:
             return
         ends = [change.time_ns for change in changes if change.what == "ended"]
-        ends += [
-            to_history_ns(record, phase.started_at) for phase in record.phases if phase.name == "FinalRead"
-        ]
-        self.end_ns = min(ends, default=run.operations[-1].start)
+        self.end_ns = min([*ends, *self._list_phase_starts_ns("FinalRead")], default=run.operations[-1].start)
         onsets = (to_history_ns(record, fault.onset) for fault in record.faults if fault.onset)
         self.onset_ns = min([self.end_ns, *onsets])
         lowered = (
@@ -74,11 +88,19 @@ class Timeline:
             raise Unmeasurable(f"the load did not run long enough {describe_period(name)}")
         return period
 
+    def list_periods(self, names: Iterable[str]) -> dict[str, Period]:
+        """Returns those of the named periods that the run has."""
+        periods: dict[str, Period] = {}
+        for name in names:
+            with suppress(Unmeasurable):
+                periods[name] = self.get_period(name)
+        return periods
+
     def get_whole_period(self) -> Period:
         """Returns all of the load that is judged as one period. Raises Unmeasurable."""
         if not self.end_ns:
             raise Unmeasurable("there is no complete history")
-        return Period((Window(self.start_ns, self.end_ns),), self.end_ns)
+        return Period.between(self.start_ns, self.end_ns)
 
     def merge_fault_windows(self, windows: Iterable[Window]) -> Period:
         """Returns the period in which at least one of these faults was active and the load ran."""
@@ -95,16 +117,13 @@ class Timeline:
         """Returns a period from each heal that leaves no fault active to the next fault or the load's end."""
         broken = self._build_period("fault").windows
         ends = [*(window.start_ns for window in broken[1:]), self.end_ns]
-        return [Period((Window(fault.end_ns, end),), end) for fault, end in zip(broken, ends, strict=False)]
+        return [Period.between(fault.end_ns, end) for fault, end in zip(broken, ends, strict=False)]
 
     def _build_period(self, name: str) -> Period:
         if name == "fault":
             return self.merge_fault_windows(fault.window for fault in self.faults)
-        if name in ("before", "warmUp"):
-            phases = self._record.phases if name == "warmUp" else ()
-            ends = [
-                to_history_ns(self._record, phase.started_at) for phase in phases if phase.name == "Fault"
-            ]
+        if name in BASELINE_PERIODS:
+            ends = self._list_phase_starts_ns("Fault") if name == "warmUp" else []
             return Period((Window(self.start_ns, min([self.onset_ns, *ends])),), self.onset_ns)
         if name in ("after", "settle"):
             allowed_s = get_recovery_allowance_s(self._record.scenario_spec.expect) if name == "after" else 0
@@ -112,7 +131,7 @@ class Timeline:
             if start_ns is None:
                 return Period((), self.end_ns)
             start_ns = _round_up_to_tenth(start_ns + round((allowed_s or 0) * NS_PER_S))
-            return Period((Window(start_ns, self.end_ns),), self.end_ns)
+            return Period.between(start_ns, self.end_ns)
         suffix = get_fault_suffix(name)
         return self.merge_fault_windows(
             self._clip_at_next_fault(fault.window) for fault in self.faults if fault.name.endswith(suffix)
@@ -123,9 +142,12 @@ class Timeline:
 
         In a run with only changes, returns when the last was complete.
         """
-        settled = (phase.started_at for phase in self._record.phases if phase.name == "Settle")
-        otherwise = next((to_history_ns(self._record, started_at) for started_at in settled), None)
+        otherwise = next(iter(self._list_phase_starts_ns("Settle")), None)
         return max((fault.window.end_ns for fault in self.faults), default=otherwise)
+
+    def _list_phase_starts_ns(self, name: str) -> list[int]:
+        record = self._record
+        return [to_history_ns(record, phase.started_at) for phase in record.phases if phase.name == name]
 
     def _clip_at_next_fault(self, window: Window) -> Window:
         later = (fault.window.start_ns for fault in self.faults)

@@ -1,7 +1,7 @@
 """Decides `readyEndpoints` and `restarts`, which rest on the Kubernetes API and not on requests. Pure."""
 
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Sequence
 from typing import Final
 
 from faultlab.contract.run import CheckRecord
@@ -13,9 +13,11 @@ from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable
 from faultlab_operator.judge.starvation import Starvation
 from faultlab_operator.judge.starved_probes import OUT_OF_MEMORY, drop_starved_probes, was_stopped
+from faultlab_operator.judge.steady.bounds import BROKEN_BEFORE
 from faultlab_operator.judge.steady.catalog import READY_ENDPOINTS, RESTARTS
 from faultlab_operator.judge.steady.endpoints import ServiceEndpoints
-from faultlab_operator.judge.steady.periods import Timeline, describe_period
+from faultlab_operator.judge.steady.periods import BASELINE_PERIODS, Timeline, describe_period
+from faultlab_operator.judge.steady.requests import MAX_NAMED
 from faultlab_operator.judge.windows import to_history_ns
 from faultlab_operator.runs.pod_records import Restart
 from faultlab_operator.runs.record import RunRecord
@@ -26,8 +28,6 @@ MAX_UNRECORDED_NS: Final = 3 * NS_PER_S
 """How much of a period may go unrecorded. The last reading always comes a little before its end."""
 AFTERMATH_NS: Final = 10 * NS_PER_S
 """A paused container gets the kubelet's SIGTERM only at the heal, and ends some time later."""
-MAX_NAMED: Final = 3
-_UNHEALTHY: Final = "the bound was not met before the fault either"
 
 
 def check_pods(
@@ -35,21 +35,22 @@ def check_pods(
 ) -> CheckRecord:
     """Checks the entry over its period, or else over the whole run."""
     name, when = str(entry.check), describe_period(entry.during) if entry.during else "under load"
+    decide = _check_restarts if name == RESTARTS else _check_ready_endpoints
     try:
         windows = (
             timeline.get_period(entry.during).windows if entry.during else timeline.get_whole_period().windows
         )
-        check = _DECIDERS[name](entry, record, windows, when)
+        check = decide(entry, record, windows, when)
         if check.result == "fail":
             unstarved = drop_starved_probes(record, starvation)
-            if _DECIDERS[name](entry, unstarved, windows, when).result != "fail":
+            if decide(entry, unstarved, windows, when).result != "fail":
                 return starvation.excuse(check, windows, when)
-        if check.result == "fail" and record.faults and entry.during not in ("before", "warmUp"):
+        if check.result == "fail" and record.faults and entry.during not in BASELINE_PERIODS:
             # A fault is not to blame for a bound that the system did not keep without it.
             before = [Window(timeline.start_ns, timeline.onset_ns)]
-            earlier = _DECIDERS[name](entry, record, before, describe_period("before"))
+            earlier = decide(entry, record, before, describe_period("before"))
             if earlier.result == "fail":
-                return CheckRecord(name, "unknown", 0, 0.0, f"{_UNHEALTHY}: {earlier.message}")
+                return CheckRecord(name, "unknown", 0, 0.0, f"{BROKEN_BEFORE}: {earlier.message}")
     except Unmeasurable as error:
         return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {error}")
     if check.result == "pass" and record.abort_reason:
@@ -131,12 +132,11 @@ def _describe(restarts: Sequence[Restart]) -> str:
     """Returns a suffix such as `: app of web-0 (exit code 137)`, or an empty string without restarts."""
     counts = Counter((restart.pod, restart.container) for restart in restarts)
     latest = {(restart.pod, restart.container): restart for restart in restarts}
-    named: list[str] = []
-    for (pod, container), _ in counts.most_common(MAX_NAMED):
-        named.append(f"{container} of {pod}{_describe_exit(latest[pod, container])}")
-    if len(counts) > MAX_NAMED:
-        named.append(f"{len(counts) - MAX_NAMED:,} more")
-    return f": {join_names(named)}" if named else ""
+    named = [
+        f"{container} of {pod}{_describe_exit(latest[pod, container])}"
+        for (pod, container), _ in counts.most_common()
+    ]
+    return f": {join_names(named, limit=MAX_NAMED)}" if named else ""
 
 
 def _describe_exit(restart: Restart) -> str:
@@ -145,9 +145,3 @@ def _describe_exit(restart: Restart) -> str:
     if restart.has_liveness_probe and was_stopped(restart):
         return f" (exit code {restart.exit_code}, perhaps stopped by its liveness probe)"
     return "" if restart.exit_code is None else f" (exit code {restart.exit_code})"
-
-
-_DECIDERS: Final[Mapping[str, Callable[[ExpectEntry, RunRecord, Sequence[Window], str], CheckRecord]]] = {
-    READY_ENDPOINTS: _check_ready_endpoints,
-    RESTARTS: _check_restarts,
-}

@@ -50,7 +50,7 @@ class Baseline(NamedTuple):
             before.error_rate or 0.0,
             max(2 * usual_ns, usual_ns + MIN_SLOWDOWN_NS),
             before.prompt_per_second if constant_load else 0.0,
-            max(round(OBSERVATION_S * NS_PER_S), *(2 * gap.length_ns for gap in before.iter_gaps())),
+            max(round(OBSERVATION_S * NS_PER_S), 2 * before.longest_gap.length_ns),
             before,
         )
 
@@ -90,18 +90,32 @@ class Recovery(NamedTuple):
         return self.symptom == _FAILED
 
     @property
+    def healthy_ns(self) -> int:
+        """The time from the last symptom to the next fault or the load's end."""
+        return self.period.length_ns - self.after_ns
+
+    @property
     def is_confirmed(self) -> bool:
         """Whether the service then stayed healthy for long enough to call it recovered."""
-        return not self.is_open and self.period.length_ns - self.after_ns >= MIN_HEALTHY_NS
+        return not self.is_open and self.healthy_ns >= MIN_HEALTHY_NS
 
     @property
     def is_too_short_to_tell(self) -> bool:
         """Whether the symptoms seemed to be over, but the time ran out before that could be confirmed."""
-        healthy_ns = self.period.length_ns - self.after_ns
-        seemed_over = (
-            not self.is_open and self.requests_since > 0 and healthy_ns > min(self.after_ns, NS_PER_S)
-        )
-        return seemed_over and not self.is_confirmed
+        is_brief = min(self.after_ns, NS_PER_S) < self.healthy_ns < MIN_HEALTHY_NS
+        return is_brief and not self.is_open and self.requests_since > 0
+
+    def describe(self) -> str:
+        """Describes the time after the heal in a clause, with what was wrong in it."""
+        if not self.symptom:
+            return self.describe_time()
+        return f"{self.describe_time()}{'; until then' if self.is_confirmed else ':'} {self.symptom}"
+
+    def describe_time(self) -> str:
+        if not self.symptom:
+            return "the service was back to normal as soon as the fault ended"
+        state = "was back to normal" if self.is_confirmed else "had not recovered"
+        return f"the service {state} {format_duration(self.after_ns)} after the fault ended"
 
 
 @dataclass(slots=True)
@@ -191,7 +205,7 @@ def _find_endpoint_symptoms(
 ) -> Iterable[tuple[int, str]]:
     """Applies `_find_symptoms` to each endpoint, whose few failures would pass for the usual errors."""
     window, before = period.windows[0], baseline.tally
-    for stall in find_endpoint_stalls(Tally(period, requests.select(period)), requests.timeout_ns, before):
+    for stall in find_endpoint_stalls(Tally(period, requests), requests.timeout_ns, before):
         yield stall.end_ns - window.start_ns, _FAILED
     by_endpoint: dict[str, list[_Second]] = {}
     for name in before.sent:

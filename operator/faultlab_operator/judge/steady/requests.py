@@ -1,14 +1,15 @@
 """Decides which requests belong to a period, and which of them count as failed. Pure."""
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from functools import lru_cache, partial
 from itertools import groupby
 from math import inf
 from typing import Final, NamedTuple
 
 from faultlab.contract.timeouts import DEFAULT_TIMEOUT_MS, Timeouts, route_of
-from faultlab.contract.users import USER_STOPPED
+from faultlab.contract.users import UNCLASSIFIED, USER_STOPPED
 from faultlab.history.events import Event, EventType
 from faultlab.history.operations import CAS_MISMATCH, REQUEST, Operation, Outcome
 from faultlab.history.table import once_per_run, select_started_between
@@ -25,6 +26,8 @@ MIN_TIMED_WAIT_NS: Final = 100 * NS_PER_MS
 """A request that failed without a status after this long has a latency: its user waited for it."""
 MAX_TEXT: Final = 120
 """The longest name or error, in characters. Both may come from the service."""
+MAX_NAMED: Final = 3
+"""The limit on the endpoints, pods or errors that one sentence names."""
 MAX_CACHED_TIMEOUTS: Final = 4096
 
 
@@ -62,6 +65,16 @@ class JudgedRequest(NamedTuple):
         return self.failed and self.problem == self.timeout.problem
 
     @property
+    def is_uncounted_error(self) -> bool:
+        """Whether the request had an unclassified error that does not count as a failure.
+
+        A request with a status got a response, so it has no `problem` unless `failures` lists that status.
+        """
+        return (
+            bool(self.problem) and not self.failed and (self.operation.error or "").startswith(UNCLASSIFIED)
+        )
+
+    @property
     def latency_ns(self) -> int:
         return self.end_ns - self.operation.due - self.excused_ns
 
@@ -91,19 +104,27 @@ class JudgedRequest(NamedTuple):
         return route_of(self.endpoint)
 
 
+@dataclass(eq=False)
 class RequestClassifier:
     """A run's operations, classified by the scenario's `failures` and timeouts."""
 
-    def __init__(self, operations: Sequence[Operation], spec: RecordedSpec, endpoint: str = "") -> None:
-        """If `endpoint` is given, the requests to other endpoints are left out."""
-        self._operations = operations
-        self._endpoint = endpoint
-        self.timeouts = read_timeouts(spec)
+    operations: Sequence[Operation]
+    spec: RecordedSpec
+    endpoint: str = ""
+    """If set, the requests to other endpoints are left out."""
+    further_timeouts_ms: Mapping[str, float] = field(default_factory=dict)
+    """Timeouts by endpoint, which add to the scenario's `endpointTimeouts` or replace them."""
+    counts_unclassified: bool = False
+    """Whether unclassified errors count as failures even if `failures` leaves them out."""
+
+    def __post_init__(self) -> None:
+        self.timeouts = read_timeouts(self.spec)
+        self.timeouts.endpoints_ms.update(self.further_timeouts_ms)
         self._default_timeout = _make_timeout(self.timeouts, None)
         self._own_timeout = lru_cache(MAX_CACHED_TIMEOUTS)(partial(_find_timeout, self.timeouts))
         self.timeout_ns = self._default_timeout.ns
         """`requestTimeout`. It is also the shortest stall, whatever timeouts the endpoints have."""
-        failures = spec.failures or FAILURE_KINDS
+        failures = self.spec.failures or FAILURE_KINDS
         self._kinds = frozenset(failures).intersection(FAILURE_KINDS)
         codes = [failure.replace("x", ".") for failure in failures if failure not in FAILURE_KINDS]
         self._is_listed = re.compile("|".join(codes)).fullmatch
@@ -113,7 +134,7 @@ class RequestClassifier:
         return 0
 
     def has_any(self) -> bool:
-        return any(not self._endpoint or _matches_endpoint(op, self._endpoint) for op in self._operations)
+        return any(not self.endpoint or _matches_endpoint(op, self.endpoint) for op in self.operations)
 
     def select(self, period: Period) -> Iterator[JudgedRequest]:
         """Yields the requests that began in the period or hung in it, in the order in which they began."""
@@ -156,12 +177,12 @@ class RequestClassifier:
         """Returns the entries of `endpointTimeouts` that no request of the whole run matched."""
         if not self.timeouts.endpoints_ms:
             return []
-        used = {self._get_timeout(operation).entry for operation in self._operations}
+        used = {self._get_timeout(operation).entry for operation in self.operations}
         return [entry for entry in self.timeouts.endpoints_ms if entry not in used]
 
     def find_users_since(self, start_ns: int) -> set[int | str]:
         """Returns the users who began a request at this time or later."""
-        return set(map(_get_user, self._select_between(start_ns, self._operations[-1].start + 1)))
+        return set(map(_get_user, self._select_between(start_ns, self.operations[-1].start + 1)))
 
     def classify_completion(self, completion: Event, latency_ns: int) -> EventType:
         """Returns the type that a completion event would have if the load counted as the scenario does."""
@@ -178,16 +199,14 @@ class RequestClassifier:
         return self._own_timeout(operation.key or "") if self.timeouts.endpoints_ms else self._default_timeout
 
     def _select_between(self, start_ns: int, end_ns: int) -> Iterable[Operation]:
-        operations = select_started_between(self._operations, start_ns, end_ns)
+        operations = select_started_between(self.operations, start_ns, end_ns)
         return (
-            (op for op in operations if _matches_endpoint(op, self._endpoint))
-            if self._endpoint
-            else operations
+            (op for op in operations if _matches_endpoint(op, self.endpoint)) if self.endpoint else operations
         )
 
     def _select_open_between(self, start_ns: int, end_ns: int) -> Iterator[Operation]:
         """Yields at least those operations that were open at some time from `start_ns` to `end_ns`."""
-        for from_ns, completed_ns in _index_last_completions(self._operations).items():
+        for from_ns, completed_ns in _index_last_completions(self.operations).items():
             if from_ns + NS_PER_S > min(start_ns, end_ns):
                 yield from self._select_between(from_ns, end_ns)
                 return
@@ -217,10 +236,11 @@ class RequestClassifier:
                 hung,
                 timeout,
             )
-        served = not kind or status is not None
-        return JudgedRequest(
-            operation, end_ns, "" if served else _PROBLEM_BY_KIND[kind], False, hung, timeout
-        )
+        problem = "" if not kind or status is not None else _PROBLEM_BY_KIND[kind]
+        request = JudgedRequest(operation, end_ns, problem, False, hung, timeout)
+        if self.counts_unclassified and request.is_uncounted_error:
+            return request._replace(problem="unclassified error", failed=True)
+        return request
 
 
 _PROBLEM_BY_KIND: Final = {
@@ -303,7 +323,10 @@ def get_status_code(operation: Operation) -> int | None:
 
 def make_printable(text: str) -> str:
     """Returns the text as one short line without control characters."""
-    line = text[:MAX_TEXT]
-    if not line.isprintable():
-        line = "".join(letter if letter.isprintable() else " " for letter in line)
+    line = make_one_line(text[:MAX_TEXT])
     return f"{line}…" if len(text) > MAX_TEXT else line
+
+
+def make_one_line(text: str) -> str:
+    """Replaces control characters by spaces."""
+    return text if text.isprintable() else "".join(letter if letter.isprintable() else " " for letter in text)

@@ -14,7 +14,7 @@ from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.steady.periods import Period, Timeline
 from faultlab_operator.judge.steady.recovery import MIN_HEALTHY_NS, Recovery
-from faultlab_operator.judge.steady.requests import RequestClassifier
+from faultlab_operator.judge.steady.requests import MAX_NAMED, RequestClassifier
 from faultlab_operator.judge.steady.stalls import MIN_DUE_REQUESTS, User
 from faultlab_operator.judge.steady.usage import ONSET_ERROR_NS, EndpointUsage, Pace, find_longest_gap_ns
 
@@ -25,7 +25,6 @@ BACKLOG_NS: Final = 2 * NS_PER_S
 MIN_NEXT_STEP_REQUESTS: Final = 3
 """A user who sends this many requests for an endpoint that is new to it has moved on."""
 MAX_ROUTES: Final = 1000
-MAX_NAMED: Final = 3
 _ANY_NAME: Final = " *"
 
 
@@ -98,7 +97,7 @@ class Silences:
 
     def _read(self, requests: RequestClassifier) -> None:
         end_ns = self._timeline.end_ns
-        for request in requests.select(Period((Window(0, end_ns),), end_ns)):
+        for request in requests.select(Period.between(0, end_ns)):
             route = request.route
             self._last_start_ns[request.user] = request.operation.start
             # Types still find room when URLs without a `name=` have taken that of the routes.

@@ -14,7 +14,7 @@ from faultlab.text import format_count
 from faultlab_operator.common.formatting import format_duration
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.steady.periods import Period
-from faultlab_operator.judge.steady.requests import JudgedRequest, RequestClassifier
+from faultlab_operator.judge.steady.requests import JudgedRequest
 from faultlab_operator.judge.steady.tally import OTHERS, Tally
 
 MIN_MISSED_REQUESTS: Final = 3
@@ -102,7 +102,7 @@ def find_stuck_users(tally: Tally, requests: Iterable[JudgedRequest]) -> SilentU
     return _count_silent_users(tally.period, waits, len(tally.users))
 
 
-def find_idle_users(period: Period, requests: RequestClassifier, before: Tally, departed: int) -> SilentUsers:
+def find_idle_users(period: Period, before: Tally, departed: int) -> SilentUsers:
     """Counts the users who paused for much longer than before the fault.
 
     Such users back off or give up after a failure, or wait for something that is not a recorded request.
@@ -111,13 +111,15 @@ def find_idle_users(period: Period, requests: RequestClassifier, before: Tally, 
     min_pause_ns = min(window.length_ns for window in period.windows) / 2
     users = set(before.users)
     long_pauses: list[_Pause] = []
-    for pause in _iter_pauses(period, requests, before.users):
+    for pause in _iter_pauses(period, before):
         users.add(pause.user)
         if pause.window.length_ns > min_pause_ns:
             long_pauses.append(pause)
-    longest_ns = _measure_usual_pauses(requests, before) if long_pauses else {}
+    longest_ns = _measure_usual_pauses(before) if long_pauses else {}
     # A user who sends again had not left, however many did at other times.
-    stayed = requests.find_users_since(period.windows[-1].end_ns) if long_pauses and departed else set()
+    stayed = (
+        before.requests.find_users_since(period.windows[-1].end_ns) if long_pauses and departed else set()
+    )
     unusual: list[tuple[User, Window]] = []
     for user, window, after_failure, is_last in long_pauses:
         missed = before.users[user] * window.length_ns / before.period.length_ns
@@ -130,18 +132,26 @@ def find_idle_users(period: Period, requests: RequestClassifier, before: Tally, 
     return _count_silent_users(period, unusual, len(users))
 
 
-def is_deserted(period: Period, requests: RequestClassifier, before: Tally) -> bool:
+def is_deserted(period: Period, before: Tally) -> bool:
     """Returns whether no request was open for most of a window of the period, unlike before the fault."""
-    usual_ns = max(gap.length_ns for gap in before.iter_gaps())
     for window in period.windows:
-        longest_ns, open_until_ns = 0, window.start_ns
-        for request in requests.select(period._replace(windows=(window,))):
-            longest_ns = max(longest_ns, request.operation.start - open_until_ns)
-            open_until_ns = max(open_until_ns, request.end_ns)
-        longest_ns = max(longest_ns, window.end_ns - open_until_ns)
-        if longest_ns > max(window.length_ns / 2, MIN_PAUSE_FACTOR * usual_ns):
+        max_gap_ns = max(window.length_ns / 2, MIN_PAUSE_FACTOR * before.longest_gap.length_ns)
+        requests = before.requests.select(period.only(window))
+        spans = ((request.operation.start, request.end_ns) for request in requests)
+        if any(gap.length_ns > max_gap_ns for gap in iter_uncovered(spans, window)):
             return True
     return False
+
+
+def iter_uncovered(spans: Iterable[tuple[int, int]], window: Window) -> Iterator[Window]:
+    """Yields the intervals from the window's start on that no span covers. Spans are ordered by start."""
+    covered_until_ns = window.start_ns
+    for start_ns, end_ns in spans:
+        if start_ns > covered_until_ns:
+            yield Window(covered_until_ns, start_ns)
+        covered_until_ns = max(covered_until_ns, end_ns)
+    if window.end_ns > covered_until_ns:
+        yield Window(covered_until_ns, window.end_ns)
 
 
 def find_abandoned_endpoints(tally: Tally, before: Tally) -> list[str]:
@@ -156,16 +166,16 @@ def find_abandoned_endpoints(tally: Tally, before: Tally) -> list[str]:
     ]
 
 
-def _measure_usual_pauses(requests: RequestClassifier, before: Tally) -> dict[User, int]:
+def _measure_usual_pauses(before: Tally) -> dict[User, int]:
     """Returns, for each user, the longest pause before the fault of any user of the same endpoints.
 
     Users are pooled because a rare pause shows in only a few of them.
     """
     own_ns: defaultdict[User, int] = defaultdict(int)
-    for pause in _iter_pauses(before.period, requests, before.users):
+    for pause in _iter_pauses(before.period, before):
         own_ns[pause.user] = max(own_ns[pause.user], pause.window.length_ns)
     users_by_endpoint: defaultdict[str, set[User]] = defaultdict(set)
-    for request in requests.select(before.period):
+    for request in before.requests.select(before.period):
         users_by_endpoint[before.get_endpoint(request)].add(request.user)
     longest_ns = dict(own_ns)
     for users in users_by_endpoint.values():
@@ -184,16 +194,16 @@ class _Pause(NamedTuple):
     is_last: bool
 
 
-def _iter_pauses(period: Period, requests: RequestClassifier, known: Iterable[User]) -> Iterator[_Pause]:
+def _iter_pauses(period: Period, before: Tally) -> Iterator[_Pause]:
     """Yields the users' pauses, including those at both ends of the period.
 
-    A `known` user who sent nothing in the period has one pause that spans all of it.
+    A user of `before` who sent nothing in the period has one pause that spans all of it.
     """
     start_ns, end_ns = period.windows[0].start_ns, period.windows[-1].end_ns
-    since = dict.fromkeys(known, (start_ns, False))
-    whole = period._replace(windows=(Window(start_ns, end_ns),))
-    open_polls = (request for request in requests.select_pending(whole) if request.timeout.is_long)
-    for request in chain(requests.select(whole), open_polls):
+    since = dict.fromkeys(before.users, (start_ns, False))
+    whole = period.only(Window(start_ns, end_ns))
+    open_polls = (request for request in before.requests.select_pending(whole) if request.timeout.is_long)
+    for request in chain(before.requests.select(whole), open_polls):
         from_ns, failed = since.get(request.user, (request.operation.start, False))
         yield _Pause(request.user, Window(from_ns, request.operation.start), failed, is_last=False)
         since[request.user] = request.operation.start if request.failed else request.end_ns, request.failed

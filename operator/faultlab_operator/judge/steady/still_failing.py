@@ -18,7 +18,12 @@ from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.steady.evidence import FailureCounter
 from faultlab_operator.judge.steady.periods import Period, Timeline
 from faultlab_operator.judge.steady.recovery import MIN_HEALTHY_NS, Baseline, Recovery
-from faultlab_operator.judge.steady.requests import JudgedRequest, RequestClassifier, get_status_code
+from faultlab_operator.judge.steady.requests import (
+    MAX_NAMED,
+    JudgedRequest,
+    RequestClassifier,
+    get_status_code,
+)
 
 GRACE_PERIOD_NS: Final = 2 * NS_PER_S
 """Any request may fail for this long after a heal, while clients reconnect."""
@@ -30,7 +35,6 @@ MIN_FAILURES_OF_NEW_ROUTE: Final = 3
 """The failures needed of an endpoint that was never seen to work. A single URL may just not exist."""
 MAX_ROUTES: Final = 10_000
 """Routes beyond this limit are not tracked."""
-MAX_NAMED: Final = 3
 
 
 class FailingEndpoint(NamedTuple):
@@ -187,7 +191,7 @@ class FailingEndpoints:
         """
         if start_ns >= end_ns:
             return
-        for request in self._requests.select(Period((Window(start_ns, end_ns),), end_ns)):
+        for request in self._requests.select(Period.between(start_ns, end_ns)):
             if request.operation.start < start_ns or (request.problem and not request.failed):
                 continue
             name = request.route

@@ -3,7 +3,7 @@
 from array import array
 from bisect import bisect_left, bisect_right
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Final, NamedTuple
 
@@ -11,11 +11,13 @@ from faultlab.percentiles import percentile
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.steady.periods import Period
-from faultlab_operator.judge.steady.requests import JudgedRequest
+from faultlab_operator.judge.steady.requests import JudgedRequest, RequestClassifier
 
 MAX_ENDPOINTS: Final = 200
 """The limit on endpoints. A Locust file that names no requests has an endpoint for each URL."""
 OTHERS: Final = "(others)"
+MAX_HEALTHY_ERROR_RATE: Final = 0.1
+"""A service with a higher error rate before the fault has no steady state to return to."""
 
 
 class HangingGap(NamedTuple):
@@ -65,9 +67,9 @@ class RequestTimes:
 class Tally:
     """Counts and latencies of a period."""
 
-    def __init__(self, period: Period, requests: Iterable[JudgedRequest], lost_ns: int = 0) -> None:
-        """Counts the requests. `lost_ns` is the time that does not count against the throughput."""
-        self.period, self._lost_ns = period, lost_ns
+    def __init__(self, period: Period, requests: RequestClassifier, lost_ns: int = 0) -> None:
+        """Counts the period's requests. `lost_ns` is the time that does not count against the throughput."""
+        self.period, self.requests, self._lost_ns = period, requests, lost_ns
         self.sent: Counter[str] = Counter()
         """The number of requests to each endpoint. `failures` has the failed ones."""
         self.failures: Counter[str] = Counter()
@@ -90,7 +92,7 @@ class Tally:
         """The numbers of served and of failed requests, by the index in `_seconds`."""
         self._long_successes = 0
         latencies, long_latencies = array("q"), array("q")
-        for request in requests:
+        for request in requests.select(period):
             if request.is_timed:
                 (long_latencies if request.timeout.is_long else latencies).append(request.latency_ns)
             if request.problem and not request.failed:
@@ -160,6 +162,10 @@ class Tally:
         return self.failed / self.total if self.total else None
 
     @property
+    def is_unhealthy(self) -> bool:
+        return self.failed > MAX_HEALTHY_ERROR_RATE * self.total
+
+    @property
     def per_second(self) -> float:
         """The rate of the requests that were served within the period."""
         return len(self.traffic.successes) * NS_PER_S / max(self.period.length_ns - self._lost_ns, 1)
@@ -194,6 +200,11 @@ class Tally:
 
     def count_slower_than(self, limit_ns: float) -> int:
         return len(self.latencies_ns) - bisect_right(self.latencies_ns, limit_ns)
+
+    @property
+    def longest_gap(self) -> Window:
+        """The longest interval in which no request succeeded."""
+        return max(self.iter_gaps(), key=lambda gap: gap.length_ns)
 
     def iter_gaps(self) -> Iterator[Window]:
         return self.traffic.iter_gaps(self.period)

@@ -12,16 +12,18 @@ from faultlab_operator.common.formatting import format_duration
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
-from faultlab_operator.judge.steady.periods import Period
+from faultlab_operator.judge.steady.periods import Period, Timeline
 from faultlab_operator.judge.steady.requests import (
+    MAX_NAMED,
     JudgedRequest,
     RequestClassifier,
     get_status_code,
     make_printable,
 )
+from faultlab_operator.judge.steady.tally import Tally
 from faultlab_operator.judge.steady.unstarved import UnstarvedClassifier
 
-MAX_NAMED: Final = 3
+TOO_LATE: Final = "good answers counted as timeouts even before the fault"
 HEADROOM: Final = 2
 """A suggested timeout is this many times the longest wait."""
 
@@ -40,8 +42,8 @@ class LatePath(NamedTuple):
         return self.longest.timeout.entry or self.path
 
     @property
-    def suggested_timeout(self) -> str:
-        return f"{ceil(HEADROOM * self.longest.latency_ns / NS_PER_S)}s"
+    def suggested_timeout_s(self) -> int:
+        return ceil(HEADROOM * self.longest.latency_ns / NS_PER_S)
 
 
 class LateResponses:
@@ -96,16 +98,16 @@ class LateResponses:
             request.is_only_late and _get_path(request.endpoint) in usual for request in failed
         )
 
-    def suggest_timeouts(self, *, only_usual: bool) -> list[dict[str, str]]:
-        """Returns entries of `endpointTimeouts` within which the late responses would have come.
+    def suggest_timeouts_ms(self, *, only_usual: bool) -> dict[str, float]:
+        """Returns timeouts by endpoint within which the late responses would have come.
 
         With `only_usual`, only the endpoints that were late more often than not get an entry.
         """
-        return [
-            {"endpoint": late.endpoint, "timeout": late.suggested_timeout}
+        return {
+            late.endpoint: late.suggested_timeout_s * 1000
             for path, late in self._by_path.items()
             if (self._is_usually_late(path) if only_usual else late.was_answered)
-        ]
+        }
 
     def _is_usually_late(self, path: str) -> bool:
         return self._by_path[path].was_answered and self._late[path] > self._served[path]
@@ -121,7 +123,7 @@ class LateResponses:
         entries: list[str] = []
         for late in slowest:
             endpoint = json.dumps(late.endpoint, ensure_ascii=False)
-            entries.append(f"{{endpoint: {endpoint}, timeout: {late.suggested_timeout}}}")
+            entries.append(f"{{endpoint: {endpoint}, timeout: {late.suggested_timeout_s}s}}")
         text = (
             f"{join_names([_describe(late) for late in slowest])}. If that is by design, as in a long poll, "
         )
@@ -129,7 +131,7 @@ class LateResponses:
         if not all(late.longest.timeout.entry for late in slowest):
             text += (
                 f", or raise the timeout of all requests with `--set "
-                f"requestTimeout={slowest[0].suggested_timeout}`"
+                f"requestTimeout={slowest[0].suggested_timeout_s}s`"
             )
         if unused := self._requests.find_unused_timeouts():
             text += (
@@ -151,10 +153,10 @@ def _describe(late: LatePath) -> str:
     return f"{late.path} was still open after {waited}, which is longer than {limit}"
 
 
-def advise_on_slow_endpoints(requests: RequestClassifier, period: Period, limit_ns: float) -> str:
+def advise_on_slow_endpoints(tally: Tally, limit_ns: float) -> str:
     """Returns advice if only endpoints with a longer timeout took more than `limit_ns`, and otherwise ""."""
     paths: set[str] = set()
-    for request in requests.select(period):
+    for request in tally.requests.select(tally.period):
         if request.is_timed and request.latency_ns > limit_ns:
             if request.failed or not request.timeout.is_long:
                 return ""
@@ -168,8 +170,16 @@ def advise_on_slow_endpoints(requests: RequestClassifier, period: Period, limit_
     )
 
 
-def find_timeout_doubts(requests: RequestClassifier, whole: Period, judged_until_ns: int) -> Iterator[Reason]:
-    """Yields the reasons why the endpoints' own timeouts rule out a Pass. `whole` spans the whole load."""
+def find_timeout_doubts(
+    requests: RequestClassifier, timeline: Timeline, judged_until_ns: int
+) -> Iterator[Reason]:
+    """Yields the reasons why the endpoints' own timeouts rule out a Pass.
+
+    If `judged_until_ns` is 0, the whole load is judged.
+    """
+    if timeline.end_ns <= timeline.start_ns:
+        return
+    whole, judged_until_ns = Period.between(0, timeline.end_ns), judged_until_ns or timeline.end_ns
     # A longer timeout that matches nothing can only make the run stricter than it was meant to be.
     timeouts = requests.timeouts
     for entry in requests.find_unused_timeouts():

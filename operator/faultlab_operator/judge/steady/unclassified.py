@@ -4,23 +4,12 @@ They count as `rejected`. A scenario that leaves that kind out may still mean th
 own word for a timeout.
 """
 
-from collections.abc import Iterator
 from math import sqrt
 
 from faultlab.contract.users import UNCLASSIFIED
 from faultlab.text import format_count
 from faultlab_operator.judge.steady.periods import Period, Timeline
-from faultlab_operator.judge.steady.requests import JudgedRequest, RequestClassifier, make_printable
-
-
-class StrictRequestClassifier(RequestClassifier):
-    """Classifies requests like its base class, but counts the unclassified errors as failures."""
-
-    def select(self, period: Period) -> Iterator[JudgedRequest]:
-        return map(_count_as_failure, super().select(period))
-
-    def select_left_open(self, period: Period) -> Iterator[JudgedRequest]:
-        return map(_count_as_failure, super().select_left_open(period))
+from faultlab_operator.judge.steady.requests import RequestClassifier, make_printable
 
 
 def describe_uncounted_errors(requests: RequestClassifier, timeline: Timeline, period: Period) -> str:
@@ -48,20 +37,7 @@ def _count(requests: RequestClassifier, period: Period) -> tuple[int, int, str]:
     count, total, first_error = 0, 0, ""
     for request in requests.select(period):
         total += 1
-        if _is_left_out(request):
+        if request.is_uncounted_error:
             count += 1
             first_error = first_error or (request.operation.error or "").removeprefix(UNCLASSIFIED)
     return count, total, first_error
-
-
-def _is_left_out(request: JudgedRequest) -> bool:
-    """Returns whether the request had an unclassified error that did not count as a failure.
-
-    A request with a status got a response, so it has no `problem` unless `failures` lists that status.
-    """
-    is_unlisted = bool(request.problem) and not request.failed
-    return is_unlisted and (request.operation.error or "").startswith(UNCLASSIFIED)
-
-
-def _count_as_failure(request: JudgedRequest) -> JudgedRequest:
-    return request._replace(problem="unclassified error", failed=True) if _is_left_out(request) else request

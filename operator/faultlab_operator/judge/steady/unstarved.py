@@ -8,20 +8,39 @@ from faultlab.contract.timeouts import route_of
 from faultlab.history.operations import REQUEST, Operation
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.starvation import Starvation
+from faultlab_operator.judge.steady.periods import Period
+from faultlab_operator.judge.steady.recovery import Recovery
 from faultlab_operator.judge.steady.requests import JudgedRequest, RequestClassifier, get_status_code
+from faultlab_operator.judge.steady.tally import Tally
+from faultlab_operator.runs.record import RunRecord
 
 
 class UnstarvedClassifier(RequestClassifier):
     """Subtracts the machine's delay from each request. `usual_ns` is the latency before the fault."""
 
-    def __init__(self, run: RecordedRun, endpoint: str, starvation: Starvation, usual_ns: int) -> None:
-        super().__init__(run.operations, run.record.scenario_spec, endpoint)
-        self.starvation, self._usual_ns = starvation, usual_ns
+    def __init__(self, measured: RequestClassifier, starvation: Starvation, usual_ns: int) -> None:
+        # Unclassified errors need not count here: this view can excuse a failure, but gives no pass.
+        super().__init__(measured.operations, measured.spec, measured.endpoint, measured.further_timeouts_ms)
+        self._measured, self.starvation, self._usual_ns = measured, starvation, usual_ns
 
     def lost_ns(self, window: Window) -> int:
         return self.starvation.lost_ns(window)
+
+    def tally(self, period: Period) -> Tally:
+        """Tallies a period without the time that the machine can have taken between its successes."""
+        gaps = Tally(period, self._measured).iter_gaps()
+        delay_ns = sum(self.starvation.delay_ns(gap, self._usual_ns) for gap in gaps)
+        return Tally(period, self, min(delay_ns, sum(map(self.lost_ns, period.windows))))
+
+    def shorten_ns(self, recovery: Recovery, record: RunRecord) -> int:
+        """Returns the length of a recovery without the delays of killed pods and of one failover."""
+        healed_ns = recovery.period.windows[0].start_ns
+        recovering = Window(healed_ns, healed_ns + recovery.after_ns)
+        killed = set[str]().union(*(fault.onsets for fault in record.faults if fault.action == "kill"))
+        start_ns = self.starvation.pod_delay_ns(killed, recovering, assume_cpu_bound=recovery.is_confirmed)
+        failover_ns = self.starvation.delay_ns(recovering) if recovery.is_confirmed else 0
+        return recovery.after_ns - start_ns - failover_ns
 
     def discount(self, request: JudgedRequest) -> JudgedRequest:
         """Returns the request without the machine's delay, and as served if only that made it fail."""
@@ -50,7 +69,7 @@ class UnstarvedClassifier(RequestClassifier):
     @cached_property
     def _successes(self) -> dict[str, list[int]]:
         ends_ns: defaultdict[str, list[int]] = defaultdict(list)
-        for operation in self._operations:
+        for operation in self.operations:
             if operation.outcome == "ok" and operation.end is not None:
                 insort(ends_ns[_get_route(operation)], operation.end)
         return ends_ns

@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.steady.requests import JudgedRequest, get_status_code
-from faultlab_operator.judge.steady.stalls import User
+from faultlab_operator.judge.steady.stalls import User, iter_uncovered
 
 MIN_USE_NS: Final = 2 * NS_PER_S
 LONG_USE_NS: Final = 10 * NS_PER_S
@@ -87,13 +87,7 @@ class EndpointUsage:
 
     def iter_gaps(self, end_ns: int) -> Iterator[Window]:
         """Yields the intervals up to `end_ns` in which no request was open."""
-        open_until_ns = self.starts[0]
-        for start_ns, ended_ns in zip(self.starts, self.ends, strict=True):
-            if start_ns > open_until_ns:
-                yield Window(open_until_ns, start_ns)
-            open_until_ns = max(open_until_ns, ended_ns)
-        if end_ns > open_until_ns:
-            yield Window(open_until_ns, end_ns)
+        return iter_uncovered(zip(self.starts, self.ends, strict=True), Window(self.starts[0], end_ns))
 
     def find_longest_user_gap_ns(self, window: Window) -> int:
         return max(self._iter_user_gaps(window), default=0)

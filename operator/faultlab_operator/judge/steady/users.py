@@ -1,7 +1,6 @@
 """Judges the load on a service: did its users keep sending requests, and did their Locust file work? Pure."""
 
 from collections.abc import Iterator, Sequence
-from typing import Final
 
 import msgspec
 
@@ -9,8 +8,6 @@ from faultlab.contract.load import LoadChange
 from faultlab.contract.locustfile.left_behind import describe_miss
 from faultlab.contract.run import ExceptionRecord, TableRecord, UserCounts
 from faultlab.contract.users import USERS, ExceptionTally, UsersReport, describe_exception
-from faultlab.history.operations import NEMESIS
-from faultlab.history.table import StoredHistory
 from faultlab.text import format_count
 from faultlab_operator.common.formatting import format_history_time, format_times
 from faultlab_operator.judge import doubts
@@ -20,11 +17,8 @@ from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.steady.catalog import RECOVERED, resolve_check_name
 from faultlab_operator.judge.steady.evidence import MAX_ROWS
 from faultlab_operator.judge.steady.periods import Timeline
-from faultlab_operator.judge.steady.requests import make_printable
-from faultlab_operator.judge.windows import find_load_end, to_history_ns
-
-MAX_MENTIONED: Final = 3
-"""The limit on exceptions in the reasons and in the story. The table and verdict.json have more."""
+from faultlab_operator.judge.steady.requests import MAX_NAMED, make_printable
+from faultlab_operator.judge.windows import find_load_end, iter_notes, to_history_ns
 
 
 class LoadUsers:
@@ -121,7 +115,7 @@ class LoadUsers:
             sentences.append(f"{users} ran, and none ended early.")
         raised = [
             f"{error.type} {format_times(error.count)}, in {_format_location(error)}"
-            for error in self.exceptions[:MAX_MENTIONED]
+            for error in self.exceptions[:MAX_NAMED]
         ]
         return [*sentences, *(f"The Locust file raised {what}." for what in raised or ["no exception"])]
 
@@ -159,7 +153,7 @@ class LoadUsers:
 
     def _describe_most_frequent(self, exceptions: Sequence[ExceptionTally]) -> list[str]:
         """Describes the few exceptions that were raised most often."""
-        return [self._describe(raised) for raised in _group_by_line(exceptions)[:MAX_MENTIONED]]
+        return [self._describe(raised) for raised in _group_by_line(exceptions)[:MAX_NAMED]]
 
     def _describe(self, raised: ExceptionRecord) -> str:
         text = describe_exception(raised.type, raised.file, raised.line, raised.message)
@@ -174,7 +168,7 @@ class LoadUsers:
         A failed audit is a check instead.
         """
         report = self._report
-        for requests in report.failed_at_end[:MAX_MENTIONED]:
+        for requests in report.failed_at_end[:MAX_NAMED]:
             text = f"{make_printable(requests.endpoint)} failed {format_times(requests.count)}"
             yield doubts.REPORTED_AT_END.make_reason(what=f"that {text} ({make_printable(requests.error)})")
         for raised in self._describe_most_frequent(
@@ -191,7 +185,7 @@ class LoadUsers:
         missing = {name: users for name, users in self._report.needed_users.items() if name not in ran}
         if ran and missing:
             # The one that needs most comes first: enough users for it are enough for all.
-            for name in sorted(missing, key=lambda name: -missing[name])[:MAX_MENTIONED]:
+            for name in sorted(missing, key=lambda name: -missing[name])[:MAX_NAMED]:
                 users = format_count(missing[name], "user")
                 yield doubts.CLASS_WITHOUT_USERS.make_reason(name=make_printable(name), users=users)
 
@@ -245,11 +239,7 @@ class LoadUsers:
 
 def read_users_report(run: RecordedRun) -> UsersReport:
     """Returns the load's report on its users, or an empty report if the history has none."""
-    events = run.history.nemesis if isinstance(run.history, StoredHistory) else run.history
-    for event in events:
-        if event.process == NEMESIS and event.f == USERS:
-            return msgspec.convert(event.value, UsersReport)
-    return UsersReport()
+    return msgspec.convert(next(iter_notes(run.history, USERS), {}), UsersReport)
 
 
 def _group_by_line(exceptions: Sequence[ExceptionTally]) -> tuple[ExceptionRecord, ...]:

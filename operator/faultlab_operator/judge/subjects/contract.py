@@ -8,7 +8,7 @@ from faultlab.contract.summary import Figure
 from faultlab_operator.common.pod_problems import UnreadyContainer
 from faultlab_operator.judge.availability import MeasuredDuration
 from faultlab_operator.judge.doubts import Reason
-from faultlab_operator.judge.steady.checks import SteadyState
+from faultlab_operator.judge.steady.state import SteadyState
 from faultlab_operator.judge.story.narrative import Story
 from faultlab_operator.systems.contract import ReportSection
 

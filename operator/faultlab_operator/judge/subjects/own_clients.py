@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.measures import mark_all_unmeasurable
-from faultlab_operator.judge.steady.checks import SteadyState
+from faultlab_operator.judge.steady.state import SteadyState
 from faultlab_operator.judge.story.narrative import narrate
 from faultlab_operator.judge.subjects.contract import Description
 from faultlab_operator.systems.contract import ReportSection
@@ -17,7 +17,7 @@ class OwnClientsSubject:
     def __init__(self, measured: Measurements) -> None:
         self._measured = measured
         self.durations = mark_all_unmeasurable("this run had no load whose writes could be measured")
-        self.steady_state = SteadyState(measured.run, measured.faults, measured.load_changes)
+        self.steady_state = SteadyState(measured)
         self.unready = measured.record.unready
 
     def find_load_doubts(self) -> list[Reason]:

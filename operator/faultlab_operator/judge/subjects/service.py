@@ -9,7 +9,8 @@ from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.measures import mark_all_unmeasurable
 from faultlab_operator.judge.steady.narrator import ServiceNarrator
 from faultlab_operator.judge.steady.new_connections import build_connection_tables
-from faultlab_operator.judge.steady.service import ServiceState
+from faultlab_operator.judge.steady.service import find_service_doubts
+from faultlab_operator.judge.steady.state import SteadyState
 from faultlab_operator.judge.subjects.contract import Description
 from faultlab_operator.judge.summary.figures import measure_service_figures
 from faultlab_operator.judge.validity import find_load_stall_doubts, find_warm_up_doubts
@@ -22,7 +23,7 @@ class ServiceSubject:
     def __init__(self, measured: Measurements) -> None:
         self._measured = measured
         self.durations = mark_all_unmeasurable("this run's load sent requests, not writes to a store")
-        self.steady_state = ServiceState(measured.run, measured.faults, measured.load_changes)
+        self.steady_state = SteadyState(measured)
         # A service's crashes are a doubt whatever the scenario expects.
         self.unready = [container for container in measured.record.unready if container.state != "crashed"]
 
@@ -34,7 +35,7 @@ class ServiceSubject:
         return [*find_warm_up_doubts(self._measured), *find_load_stall_doubts(self._measured)]
 
     def find_doubts(self) -> list[Reason]:
-        return [*self.steady_state.users.find_broken_load_doubts(), *self.steady_state.doubts]
+        return [*self.steady_state.users.find_broken_load_doubts(), *find_service_doubts(self.steady_state)]
 
     def describe(self, sections: Sequence[ReportSection]) -> Description:
         del sections  # A service's story is about its requests alone.

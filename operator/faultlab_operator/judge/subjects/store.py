@@ -18,7 +18,7 @@ from faultlab_operator.judge.own_client.findings import (
     find_client_doubts,
 )
 from faultlab_operator.judge.served_ratio import compute_served_share
-from faultlab_operator.judge.steady.checks import SteadyState
+from faultlab_operator.judge.steady.state import SteadyState
 from faultlab_operator.judge.story.narrative import narrate
 from faultlab_operator.judge.subjects.contract import Description
 from faultlab_operator.judge.summary.figures import measure_store_figures
@@ -55,7 +55,7 @@ class StoreSubject:
             measured.elections.events,
         )
         self.durations = measure_durations(inputs, measured.faults, measured.baseline)
-        self.steady_state = SteadyState(measured.run, measured.faults, measured.load_changes)
+        self.steady_state = SteadyState(measured)
         self.unready = measured.record.unready
 
     def find_load_doubts(self) -> list[Reason]:
