@@ -114,7 +114,7 @@ class Lab:
 
     async def leftovers(self) -> list[str]:
         found = await self.node.ask(wire.Leftovers, "GET", "/v1/leftovers")
-        return [each.description for each in found.leftovers]
+        return [leftover.description for leftover in found.leftovers]
 
     def relays(self) -> list[int]:
         network, found = os.readlink(f"/proc/{self.pod.process.pid}/ns/net"), []
@@ -362,7 +362,9 @@ async def test_an_http_fault_ends_with_its_lease_while_the_agent_is_stopped_and_
 
 async def test_the_node_reports_its_http_capabilities_its_bounds_and_a_strangers_table(lab: Lab) -> None:
     found = await lab.node.ask(wire.Capabilities, "GET", "/v1/capabilities")
-    assert {"http", "endConnections"} <= {each.name for each in found.capabilities if each.available}, found
+    assert {"http", "endConnections"} <= {
+        capability.name for capability in found.capabilities if capability.available
+    }, found
     wanted = wire.WantedInjections(OWNER, (lab.fault(loads=("load",)),))
     assert (await lab.node.call("PUT", "/v1/injections", wanted))[0] == 400
     with closing(lab.pod.inside(lambda: Diversion(PORT, with_loopback=False))) as stray:

@@ -50,9 +50,9 @@ class Meter:
         reading = (await self.read(self.pod.ref))[self.pod.ref.name]
         return Counter(
             {
-                (flow.peer, flow.port, flow.is_client, each.sent, each.size): each.messages
+                (flow.peer, flow.port, flow.is_client, count.sent, count.size): count.messages
                 for flow in reading.flows
-                for each in flow.counts
+                for count in flow.counts
             }
         )
 

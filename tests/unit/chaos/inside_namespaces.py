@@ -420,8 +420,8 @@ async def test_probe_sockets_are_bounded_in_number_and_a_socket_is_collected_onc
     first = await node.ask(wire.OpenedProbes, "POST", "/v1/probes/open", request)
     second = await node.ask(wire.OpenedProbes, "POST", "/v1/probes/open", request)
     sockets = [*first.sockets, *second.sockets]
-    assert sum(1 for each in sockets if not each.error) == MAX_PROBE_SOCKETS
-    ids = tuple(each.socket_id for each in sockets if not each.error)
+    assert sum(1 for opened in sockets if not opened.error) == MAX_PROBE_SOCKETS
+    ids = tuple(opened.socket_id for opened in sockets if not opened.error)
     for expected in (MAX_PROBE_SOCKETS, 0):
         collect = wire.CollectProbes(ids, 0)
         answer = await node.ask(wire.CollectedProbes, "POST", "/v1/probes/collect", collect)
@@ -482,8 +482,8 @@ async def test_garbage_is_refused_with_a_reason(node: Node, body: bytes, complai
 
 async def test_what_the_kernel_can_do_is_reported_with_a_message_each(node: Node) -> None:
     answer = await node.ask(wire.Capabilities, "GET", "/v1/capabilities")
-    assert all(each.message for each in answer.capabilities)
-    able = {each.name: each.available for each in answer.capabilities}
+    assert all(capability.message for capability in answer.capabilities)
+    able = {capability.name: capability.available for capability in answer.capabilities}
     assert able["setns"]
     assert able["nftables"]
     assert able["nftables-ipv6"]

@@ -84,7 +84,10 @@ def passes(source: Pod, target: Pod) -> bool:
 
 async def test_the_node_reports_that_it_can_shape_packets(lab: NetworkLab) -> None:
     found = await lab.node.ask(wire.Capabilities, "GET", "/v1/capabilities")
-    problems = {each.name: "" if each.available else each.message for each in found.capabilities}
+    problems = {
+        capability.name: "" if capability.available else capability.message
+        for capability in found.capabilities
+    }
     assert [problems[name] for name in ("shaping", "external", "egress")] == ["", "", ""]
 
 
@@ -113,7 +116,10 @@ async def test_only_the_chosen_edge_and_port_are_affected(lab: NetworkLab) -> No
     await lab.inject(fault)
     await lab.proven(fault)
     sent = [(a, b, 7000), (a, b, 7001), (b, a, 7000), (c, b, 7000), (a, c, 7000)]
-    intact = [(await lab.datagrams(one, other, 1, source_port=port))[0].intact for one, other, port in sent]
+    intact = [
+        (await lab.datagrams(sender, receiver, 1, source_port=port))[0].intact
+        for sender, receiver, port in sent
+    ]
     assert intact == [False, True, True, True, True]
 
 
@@ -148,7 +154,7 @@ async def test_counters_agree_with_the_receiver_and_outlive_the_heal(lab: Networ
     fault = lab.fault(corrupt={"percent": "50"})
     await lab.inject(fault)
     await lab.proven(fault)
-    corrupted = sum(not each.intact for each in await lab.datagrams(a, b, 200))
+    corrupted = sum(not datagram.intact for datagram in await lab.datagrams(a, b, 200))
     await lab.inject()
     assert 80 < corrupted < 120
     assert (await lab.measure(fault) or "").startswith(f"{corrupted / 2:g} % of 200 packets corrupted")
@@ -160,11 +166,15 @@ async def test_overlapping_faults_add_up_and_healing_one_leaves_the_other(lab: N
     broken = lab.fault(delay={"time": "20ms"}, corrupt=EVERYTHING)
     await lab.inject(slow, broken)
     await lab.proven(broken)
-    assert [(each.transit_ms > 49, each.intact) for each in await lab.datagrams(a, b, 1)] == [(True, False)]
+    assert [(datagram.transit_ms > 49, datagram.intact) for datagram in await lab.datagrams(a, b, 1)] == [
+        (True, False)
+    ]
     assert await lab.node.probe([(a, b)], 5000) == {(a, b)}, "a partition's probes pass"
     await lab.inject(slow)
     await lab.proven(broken, active=False)
-    assert [(each.transit_ms > 29, each.intact) for each in await lab.datagrams(a, b, 1)] == [(True, True)]
+    assert [(datagram.transit_ms > 29, datagram.intact) for datagram in await lab.datagrams(a, b, 1)] == [
+        (True, True)
+    ]
     await lab.node.put("other", injection("cut", deaf(b, c)))
     assert "1 edge cut by another fault" in await lab.proven(slow)
     assert not passes(c, b)
@@ -184,8 +194,8 @@ async def test_a_tcp_stream_stays_intact_under_every_effect_but_reset(lab: Netwo
         threading.Thread(target=client.sendall, args=(data,)).start()
         assert stream.read(len(data)) == data
     await lab.measure(fault)
-    assert all(each.seen > len(data) / 1500 for each in fault.status.counts), "packets have the wire's size"
-    assert all(each.hit for each in fault.status.counts if each.effect != "rate")
+    assert all(count.seen > len(data) / 1500 for count in fault.status.counts), "packets have the wire's size"
+    assert all(count.hit for count in fault.status.counts if count.effect != "rate")
 
 
 @pytest.mark.parametrize("ipv6", [False, True])

@@ -59,7 +59,7 @@ class NetworkLab:
         """Returns the shaper's pid."""
         assert self.node.agent is not None
         lists = Path(f"/proc/{self.node.agent.pid}/task").glob("*/children")
-        children = [int(pid) for each in lists for pid in each.read_text().split()]
+        children = [int(pid) for pid_file in lists for pid in pid_file.read_text().split()]
         (pid,) = (pid for pid in children if b"shaper" in Path(f"/proc/{pid}/cmdline").read_bytes())
         return pid
 
@@ -78,7 +78,7 @@ class NetworkLab:
         return fault
 
     async def look_up(self, fault: NetworkFault) -> None:
-        services = cluster(pods=[each for pod in self.node.pods for each in (pod.address, pod.ipv6)])
+        services = cluster(pods=[address for pod in self.node.pods for address in (pod.address, pod.ipv6)])
         await FAULT.look_up(services, self, fault, self.scope)  # type: ignore[arg-type,misc]
 
     def injection(self, fault: NetworkFault, lease_ms: int = 60_000) -> wire.AnyInjection:
@@ -87,7 +87,7 @@ class NetworkLab:
     async def inject(self, *faults: NetworkFault, lease_ms: int = 60_000) -> None:
         """Repeats the request as the operator would, in case the shaper is slow to start."""
         for _ in range(12):
-            states = await self.node.put("network", *(self.injection(each, lease_ms) for each in faults))
+            states = await self.node.put("network", *(self.injection(fault, lease_ms) for fault in faults))
             if bool(states) == bool(faults) and all(state.applied for state in states):
                 return
         raise AssertionError(states)

@@ -249,18 +249,18 @@ class Node:
         opened = await self.ask(
             wire.OpenedProbes, "POST", "/v1/probes/open", wire.OpenProbes(tuple(to.ref for _, to in pairs))
         )
-        assert not any(each.error for each in opened.sockets), opened
-        assert all(each.ipv6 for each in opened.sockets)
+        assert not any(result.error for result in opened.sockets), opened
+        assert all(result.ipv6 for result in opened.sockets)
         nonces = {}
         datagrams = []
-        for (a, b), each in zip(pairs, opened.sockets, strict=True):
+        for (a, b), result in zip(pairs, opened.sockets, strict=True):
             for address in (b.address, b.ipv6):
                 nonce = f"{a.index}-{address}"
                 nonces[nonce] = (a, b)
-                datagrams.append(wire.ProbeDatagram(a.ref, address, each.port, nonce))
+                datagrams.append(wire.ProbeDatagram(a.ref, address, result.port, nonce))
         sent = await self.ask(wire.SentProbes, "POST", "/v1/probes/send", wire.SendProbes(tuple(datagrams)))
         assert not sent.errors
-        ids = tuple(each.socket_id for each in opened.sockets)
+        ids = tuple(result.socket_id for result in opened.sockets)
         collect = wire.CollectProbes(ids, wait_ms, tuple(nonces))
         collected = await self.ask(wire.CollectedProbes, "POST", "/v1/probes/collect", collect)
         arrived = {nonce for some in collected.received.values() for nonce in some}

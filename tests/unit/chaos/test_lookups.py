@@ -21,8 +21,8 @@ async def ask(server: str, query: bytes) -> tuple[ProbeOutcome, bytes]:
         return "timeout", b""
     question = dns.parse_response(query[:2] + b"\x81\x80" + query[4:])
     assert question is not None
-    found = [ip_address(each).packed for each in ZONE.get(question.name, ())]
-    found = [each for each in found if (len(each) == 4) == (question.type == dns.TYPE_A)]
+    found = [ip_address(address).packed for address in ZONE.get(question.name, ())]
+    found = [packed for packed in found if (len(packed) == 4) == (question.type == dns.TYPE_A)]
     records = [b"\xc0\x0c\0\5\0\1\0\0\0\0\0\2\xc0\x0c"]  # An alias comes first, as for most clouds' names.
     records += [
         b"\xc0\x0c" + question.type.to_bytes(2) + b"\0\1\0\0\0\0\0" + bytes([len(x)]) + x for x in found

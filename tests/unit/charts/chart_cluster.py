@@ -74,9 +74,9 @@ class Cluster:
             prefix = f"/apis/{version}" if "/" in version else f"/api/{version}"
             status, found = self.api.request("GET", prefix)
             assert status == 200, f"{version}: {found}"
-            for each in found["resources"]:
-                if "/" not in each["name"]:
-                    self._resources[version, each["kind"]] = {**each, "prefix": prefix}
+            for api_resource in found["resources"]:
+                if "/" not in api_resource["name"]:
+                    self._resources[version, api_resource["kind"]] = {**api_resource, "prefix": prefix}
         resource = self._resources[version, kind]
         namespace = f"/namespaces/{obj['metadata']['namespace']}" if resource["namespaced"] else ""
         return f"{resource['prefix']}{namespace}/{resource['name']}"

@@ -131,10 +131,10 @@ def refusal(values: Object) -> str:
 def one(objects: list[Object], kind: str, name: str, namespace: str | None = None) -> Object:
     """The object of that kind and name."""
     found = [
-        each
-        for each in objects
-        if (each["kind"], each["metadata"]["name"]) == (kind, name)
-        and namespace in (None, each["metadata"].get("namespace"))
+        manifest
+        for manifest in objects
+        if (manifest["kind"], manifest["metadata"]["name"]) == (kind, name)
+        and namespace in (None, manifest["metadata"].get("namespace"))
     ]
     assert len(found) == 1, f"{len(found)} objects are {kind} {name}"
     return found[0]

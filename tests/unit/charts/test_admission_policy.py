@@ -42,7 +42,7 @@ def fault(*namespaces: str, kind: str = "ProcessFault") -> Object:
 
 
 def scenario(*faults: Object) -> Object:
-    timeline = [{"at": "0s", "fault": {"kind": each["kind"], "spec": each["spec"]}} for each in faults]
+    timeline = [{"at": "0s", "fault": {"kind": fault["kind"], "spec": fault["spec"]}} for fault in faults]
     load = {"system": {"kind": "RaftCluster", "name": "demo"}}
     return manifest("Scenario", {"load": load, "timeline": timeline, "expect": [{"check": "linearizable"}]})
 
@@ -143,7 +143,7 @@ def test_the_longest_timeline_is_checked_to_its_end_within_the_cost_budget(tenan
 
 
 def test_beyond_the_cost_budget_only_an_administrator_is_admitted(tenant: User) -> None:
-    wide = scenario(*(fault(*(f"n-{entry}-{each}" for each in range(4))) for entry in range(16)))
+    wide = scenario(*(fault(*(f"n-{entry}-{index}" for index in range(4))) for entry in range(16)))
     assert "faultlab-cross-namespace" in tenant.find_refusal(wide)
     assert not User(tenant.cluster, ADMINISTRATOR).find_refusal(wide)
 

@@ -43,9 +43,9 @@ def queries(file: Path) -> Iterator[tuple[str, str]]:
         yield target["expr"], " ".join(re.findall(r"\{\{(\w+)\}\}", target["legendFormat"]))
     for note in dashboard["annotations"]["list"]:
         yield note["expr"], " ".join(re.findall(r"\{\{(\w+)\}\}", note["titleFormat"] + note["textFormat"]))
-    for item in dashboard["templating"]["list"]:
-        if item["type"] == "query":
-            yield item["definition"], item["name"]
+    for variable in dashboard["templating"]["list"]:
+        if variable["type"] == "query":
+            yield variable["definition"], variable["name"]
 
 
 @pytest.mark.slow
@@ -89,7 +89,11 @@ def test_prometheus_understands_every_query(file: Path, tmp_path: Path) -> None:
     if promtool is None:
         pytest.skip("no promtool on the PATH")
     plain = [re.sub(r"\$__(rate_interval|range)", "1m", query) for query, _ in queries(file)]
-    rules = [{"record": f"r{n}", "expr": each} for n, each in enumerate(plain) if "label_values" not in each]
+    rules = [
+        {"record": f"r{n}", "expr": expression}
+        for n, expression in enumerate(plain)
+        if "label_values" not in expression
+    ]
     (tmp_path / "rules.yaml").write_text(yaml.safe_dump({"groups": [{"name": "all", "rules": rules}]}))
     command = [promtool, "check", "rules", str(tmp_path / "rules.yaml")]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
@@ -98,7 +102,7 @@ def test_prometheus_understands_every_query(file: Path, tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_alerts_are_off_until_they_are_wanted() -> None:
-    assert not [each for each in render() if each["kind"] == "PrometheusRule"]
+    assert not [manifest for manifest in render() if manifest["kind"] == "PrometheusRule"]
     rule = one(
         render({"alerts": {"enabled": True, "labels": {"release": "p"}}}), "PrometheusRule", "faultlab"
     )

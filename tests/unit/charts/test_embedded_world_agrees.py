@@ -77,7 +77,10 @@ def facts(pod: Object) -> dict[str, Any]:
         "privileged": security.pop("privileged", False),
         "security": security,
     }
-    found |= {f"env {item['name']}": item.get("value", item.get("valueFrom")) for item in container["env"]}
+    found |= {
+        f"env {variable['name']}": variable.get("value", variable.get("valueFrom"))
+        for variable in container["env"]
+    }
     found |= {f"port {name}": port for name, port in ports.items()}
     for mount in container["volumeMounts"]:
         volume = {key: value for key, value in volumes[mount["name"]].items() if key != "name"}
@@ -126,7 +129,9 @@ def test_the_embedded_agent_has_no_setting_that_the_charts_agent_lacks() -> None
 
 
 def test_both_install_the_same_kinds_accounts_and_namespaces() -> None:
-    chart = [each for each in render() if "helm.sh/hook" not in each["metadata"].get("annotations", {})]
+    chart = [
+        manifest for manifest in render() if "helm.sh/hook" not in manifest["metadata"].get("annotations", {})
+    ]
     crds = [yaml.load(text, yaml.CSafeLoader) for text in lab_manifests.read_crds()]
     for ours in [*lab_manifests.initial_objects(), *crds]:
         kind, metadata = ours["kind"], ours["metadata"]

@@ -73,7 +73,7 @@ def run(server: Server, folder: Path) -> subprocess.CompletedProcess[str]:
     url = f"http://127.0.0.1:{server.server_port}"
     environment = {
         **os.environ,
-        **{item["name"]: item["value"] for item in container["env"] if "value" in item},
+        **{variable["name"]: variable["value"] for variable in container["env"] if "value" in variable},
         "POD_NAMESPACE": NAMESPACE,
         "OPERATOR_URL": url,
         "API_URL": url,

@@ -22,8 +22,8 @@ def namespace(name: str, **labels: str) -> Object:
 
 @pytest.mark.parametrize("values", [{}, EVERYTHING], ids=["default values", "all values"])
 def test_every_rendered_object_is_taken_in_a_dry_run(cluster: Cluster, values: dict[str, Any]) -> None:
-    objects = [each for each in render(values, namespace="dry") if each["kind"] not in UNKNOWN]
-    homes = {each["metadata"].get("namespace", "dry") for each in objects}
+    objects = [manifest for manifest in render(values, namespace="dry") if manifest["kind"] not in UNKNOWN]
+    homes = {manifest["metadata"].get("namespace", "dry") for manifest in objects}
     for name in homes:  # a dry run makes none
         assert cluster.api.request("POST", "/api/v1/namespaces", namespace(name))[0] in (201, 409)
     done = cluster.kubectl(
@@ -57,10 +57,14 @@ def test_helm_installs_upgrades_and_uninstalls_leaving_what_it_guarantees_to_lea
     upgraded = cluster.api.request("GET", path)[1]
     env = upgraded["spec"]["template"]["spec"]["containers"][0]["env"]
     assert {"name": "FAULTLAB_KEEP_RUNS", "value": "5"} in env
-    objects = [each for each in render({"namespaces": ["faultlab", "second"]}) if not is_hook(each)]
-    assert all(cluster.exists(each) for each in objects)
+    objects = [
+        manifest for manifest in render({"namespaces": ["faultlab", "second"]}) if not is_hook(manifest)
+    ]
+    assert all(cluster.exists(manifest) for manifest in objects)
     cluster.uninstall()
-    left = {(each["kind"], each["metadata"]["name"]) for each in objects if cluster.exists(each)}
+    left = {
+        (manifest["kind"], manifest["metadata"]["name"]) for manifest in objects if cluster.exists(manifest)
+    }
     assert left == {
         *(("CustomResourceDefinition", crd["metadata"]["name"]) for crd in load_crds()),
         ("Namespace", "faultlab"),

@@ -49,7 +49,7 @@ def fault(namespace: str, action: str, *others: str) -> Object:
 
 
 def scenario(*faults: Object) -> Object:
-    timeline = [{"at": "0s", "fault": {"kind": each["kind"], "spec": each["spec"]}} for each in faults]
+    timeline = [{"at": "0s", "fault": {"kind": fault["kind"], "spec": fault["spec"]}} for fault in faults]
     spec = {"load": {"system": {"kind": "RaftCluster", "name": "demo"}}, "timeline": timeline}
     spec["expect"] = [{"check": "linearizable"}]
     return manifest("Scenario", faults[0]["metadata"]["namespace"], spec)

@@ -19,7 +19,7 @@ def policy(values: Object) -> str:
     agent = one(objects, "DaemonSet", "faultlab-agent")["spec"]["template"]
     pods = (operator, agent, one(objects, "Pod", "faultlab-test"))
     found = {container["imagePullPolicy"] for pod in pods for container in pod["spec"]["containers"]}
-    env = {item["name"]: item.get("value") for item in operator["spec"]["containers"][0]["env"]}
+    env = {variable["name"]: variable.get("value") for variable in operator["spec"]["containers"][0]["env"]}
     assert found == {env["FAULTLAB_IMAGE_PULL_POLICY"]}
     return str(found.pop())
 

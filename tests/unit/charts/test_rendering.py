@@ -62,12 +62,18 @@ def test_chart_has_the_version_of_the_package() -> None:
 def test_image_is_that_of_the_version_unless_another_is_named() -> None:
     def images(values: dict[str, Any]) -> set[str]:
         objects = render(values)
-        pods = [each["spec"]["template"] for each in objects if each["kind"] in ("Deployment", "DaemonSet")]
+        pods = [
+            manifest["spec"]["template"]
+            for manifest in objects
+            if manifest["kind"] in ("Deployment", "DaemonSet")
+        ]
         pods.append(one(objects, "Pod", "faultlab-test"))
         operator = one(objects, "Deployment", "faultlab-operator")["spec"]["template"]["spec"]["containers"][
             0
         ]
-        configured = next(item["value"] for item in operator["env"] if item["name"] == "FAULTLAB_IMAGE")
+        configured = next(
+            variable["value"] for variable in operator["env"] if variable["name"] == "FAULTLAB_IMAGE"
+        )
         return {configured} | {container["image"] for pod in pods for container in pod["spec"]["containers"]}
 
     version = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
@@ -107,7 +113,9 @@ def test_crds_of_the_chart_are_the_generated_ones() -> None:
 
 def test_crds_are_templates_that_stay_when_the_chart_goes() -> None:
     rendered = {
-        each["metadata"]["name"]: each for each in render() if each["kind"] == "CustomResourceDefinition"
+        manifest["metadata"]["name"]: manifest
+        for manifest in render()
+        if manifest["kind"] == "CustomResourceDefinition"
     }
     for crd in load_crds():
         mine = rendered.pop(crd["metadata"]["name"])
@@ -117,7 +125,9 @@ def test_crds_are_templates_that_stay_when_the_chart_goes() -> None:
 
 
 def test_crds_can_be_left_to_somebody_else() -> None:
-    assert "CustomResourceDefinition" not in {each["kind"] for each in render({"crds": {"enabled": False}})}
+    assert "CustomResourceDefinition" not in {
+        manifest["kind"] for manifest in render({"crds": {"enabled": False}})
+    }
 
 
 def test_namespaces_allow_faults_are_restricted_and_stay() -> None:
@@ -127,14 +137,14 @@ def test_namespaces_allow_faults_are_restricted_and_stay() -> None:
         assert metadata["annotations"] == KEEP
         assert metadata["labels"]["faultlab.dev/chaos"] == "enabled"
         assert metadata["labels"]["pod-security.kubernetes.io/enforce"] == "restricted"
-    assert "Namespace" not in {each["kind"] for each in render({"namespaces": []})}
+    assert "Namespace" not in {manifest["kind"] for manifest in render({"namespaces": []})}
 
 
 def test_volume_of_the_runs_stays_and_can_be_done_without() -> None:
     claim = one(render(), "PersistentVolumeClaim", "faultlab-artifacts")
     assert claim["metadata"]["annotations"] == KEEP
     without = render({"artifacts": {"persistence": {"enabled": False, "size": "3Gi"}}})
-    assert "PersistentVolumeClaim" not in {each["kind"] for each in without}
+    assert "PersistentVolumeClaim" not in {manifest["kind"] for manifest in without}
     volumes = one(without, "Deployment", "faultlab-operator")["spec"]["template"]["spec"]["volumes"]
     assert {"name": "data", "emptyDir": {"sizeLimit": "3Gi"}} in volumes
 
@@ -154,7 +164,7 @@ def test_every_namespaced_object_names_its_namespace_and_its_release() -> None:
 def test_admission_policy_is_left_out_only_on_request_or_where_kubernetes_has_none() -> None:
     def has_policy(values: dict[str, Any], *arguments: str) -> bool:
         objects = render({"crds": {"enabled": False}, **values}, *arguments)
-        return "ValidatingAdmissionPolicy" in {each["kind"] for each in objects}
+        return "ValidatingAdmissionPolicy" in {manifest["kind"] for manifest in objects}
 
     assert has_policy({"admissionPolicy": None}, "--kube-version", "1.30.2-eks-1")
     assert not has_policy({"admissionPolicy": {"enabled": False}})
@@ -162,7 +172,7 @@ def test_admission_policy_is_left_out_only_on_request_or_where_kubernetes_has_no
 
 
 def test_nothing_secret_is_rendered() -> None:
-    assert "Secret" not in {each["kind"] for each in render(EVERYTHING)}
+    assert "Secret" not in {manifest["kind"] for manifest in render(EVERYTHING)}
 
 
 def test_every_value_has_an_effect_and_a_comment() -> None:

@@ -91,12 +91,16 @@ def test_every_expected_anomaly_is_prevented_or_explained() -> None:
     for name, scenario in LIBRARY.items():
         spec = scenario["spec"]
         expected = {entry["anomaly"] for entry in spec["expect"] if "anomaly" in entry}
-        prevented = {each for other in spec.get("alternatives", ()) for each in other.get("prevents", ())}
+        prevented = {
+            check for alternative in spec.get("alternatives", ()) for check in alternative.get("prevents", ())
+        }
         assert bool(expected - prevented) == ("unpreventable" in spec), name
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", [name for name, each in LIBRARY.items() if "alternatives" in each["spec"]])
+@pytest.mark.parametrize(
+    "name", [name for name, scenario in LIBRARY.items() if "alternatives" in scenario["spec"]]
+)
 def test_each_alternative_is_a_valid_scenario_and_its_command_runs_it(
     name: str, admission: Admission
 ) -> None:
@@ -225,14 +229,14 @@ def test_all_run_into_folders_of_their_own_and_false_advice_fails(monkeypatch: p
     assert result.exit_code == 1, result.output
     assert result.stderr.splitlines()[-1].startswith("FAIL (simulated)  Of ")
     compared = json.loads(result.stdout)
-    assert [(each["label"], Path(each["folder"]).name, each["verdict"]) for each in compared["runs"]] == [
+    assert [(run["label"], Path(run["folder"]).name, run["verdict"]) for run in compared["runs"]] == [
         ("As written", "1-as-written", "Pass"),
         ("Ask a majority", "2-ask-a-majority", "Pass"),
         ("Hope/luck", "4-hope-luck", "Fail"),
     ]
     assert_mentions(result.stderr, "Four", "no verdict", "RaftCluster demo is refused")
     assert Path(compared["page"]) == Path("out/comparison.html")
-    assert [each["label"] for each in compared["withoutVerdict"]] == ["Four"]
+    assert [run["label"] for run in compared["withoutVerdict"]] == ["Four"]
     assert_mentions(Path(compared["page"]).read_text(), "Four", "no verdict", "RaftCluster demo is refused")
     (failed, *_) = json.loads(Path("out/4-hope-luck/verdict.json").read_text())["checks"]
     assert (failed["name"], failed["result"]) == ("freshReads", "fail")

@@ -21,7 +21,7 @@ def test_a_closed_pipe_ends_with_the_code_of_its_signal(arguments: list[str], tm
     os.close(reader)
     try:
         ended = subprocess.run(
-            [*program, *(each.format(history=history) for each in arguments)],
+            [*program, *(argument.format(history=history) for argument in arguments)],
             stdout=writer,
             stderr=subprocess.PIPE,
             text=True,

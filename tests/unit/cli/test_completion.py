@@ -64,5 +64,5 @@ def test_the_library_is_offered_by_name() -> None:
 
 def test_every_name_of_every_kind_of_the_labs_is_offered() -> None:
     names = [crd["spec"]["names"] for crd in load_crds()]
-    wanted = {each for kind in names for each in (kind["plural"], *kind.get("shortNames", ()))}
+    wanted = {name for kind in names for name in (kind["plural"], *kind.get("shortNames", ()))}
     assert wanted <= set(completion.complete_kinds(""))

@@ -97,7 +97,7 @@ EXPLAINED_UNDER = {
 def search(*words: str) -> list[str]:
     result = CliRunner().invoke(app, ["scenarios", *words, "-o", "json"])
     assert result.exit_code == 0, result.exception
-    return [each["name"] for each in json.loads(result.stdout)]
+    return [concept["name"] for concept in json.loads(result.stdout)]
 
 
 def test_the_manual_explains_every_term_and_names_a_scenario_that_shows_it() -> None:
@@ -106,7 +106,7 @@ def test_the_manual_explains_every_term_and_names_a_scenario_that_shows_it() -> 
         term
         for scenario, terms in SHOWN_BY.items()
         for term in terms.split(", ")
-        if not any(each.explains(term) and scenario in each.scenarios for each in known)
+        if not any(concept.explains(term) and scenario in concept.scenarios for concept in known)
     ]
     assert not missing
 
@@ -128,14 +128,14 @@ def test_a_term_without_a_scenario_finds_its_paragraph(section: str) -> None:
 
 
 def test_the_page_names_only_scenarios_that_exist() -> None:
-    named = {name for each in concepts.read_concepts() for name in each.scenarios}
+    named = {name for concept in concepts.read_concepts() for name in concept.scenarios}
     assert named <= set(SCENARIOS.names())
 
 
 def test_the_pages_links_lead_to_headings_that_exist() -> None:
     for file, anchor in re.findall(r"\]\(([^)#]+)#([^)]+)\)", concepts.concepts_page_path().read_text()):
         headings = re.findall(r"(?m)^#+ (.*)", (concepts.concepts_page_path().parent / file).read_text())
-        assert anchor in [re.sub(r"[^\w -]", "", each).lower().replace(" ", "-") for each in headings]
+        assert anchor in [re.sub(r"[^\w -]", "", heading).lower().replace(" ", "-") for heading in headings]
 
 
 @pytest.mark.parametrize("word", ["CAP", "cap"])

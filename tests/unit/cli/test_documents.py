@@ -54,8 +54,8 @@ def test_json_and_yaml_are_the_same_document() -> None:
 
 def test_the_library_is_a_list_of_names_and_what_they_are_about() -> None:
     listed = json.loads(run("scenarios", "-o", "json"))
-    assert [each["name"] for each in listed] == SCENARIOS.names()
-    assert all(each["about"] for each in listed)
+    assert [scenario["name"] for scenario in listed] == SCENARIOS.names()
+    assert all(scenario["about"] for scenario in listed)
 
 
 def test_a_history_is_judged_into_the_same_document_as_ever(tmp_path: Path) -> None:
@@ -67,5 +67,5 @@ def test_a_history_is_judged_into_the_same_document_as_ever(tmp_path: Path) -> N
     words = ("check", str(history), "-m", "register")
     old, new, other = (run(*words, *more) for more in (("--json",), ("-o", "json"), ("-o", "yaml")))
     found = [json.loads(old), json.loads(new), yaml.safe_load(other)]
-    assert all(each["result"] == "valid" for each in found)
+    assert all(report["result"] == "valid" for report in found)
     assert found[0].keys() == found[1].keys() == found[2].keys()

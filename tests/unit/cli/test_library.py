@@ -90,7 +90,7 @@ def test_every_scenario_has_a_chapter() -> None:
 
 def test_scenarios_are_listed_under_their_chapters() -> None:
     sections = dict(
-        each.split("\n", 1) for each in CliRunner().invoke(app, ["scenarios"]).stdout.split("\n\n")
+        section.split("\n", 1) for section in CliRunner().invoke(app, ["scenarios"]).stdout.split("\n\n")
     )
     assert list(sections) == list(CHAPTERS)
     assert "quorum-vector-clocks" in sections["Clocks & Ordering"]

@@ -125,7 +125,7 @@ def test_a_compose_file_with_tags_of_its_own_is_recognised_by_its_name(tmp_path:
 
 def test_a_manifest_is_not_taken_for_a_compose_file(tmp_path: Path) -> None:
     (tmp_path / "compose.yaml").write_text("kind: Stack\nservices: {web: {image: a}}\n")
-    assert [each["kind"] for each in read_manifests(str(tmp_path))] == ["Stack"]
+    assert [manifest["kind"] for manifest in read_manifests(str(tmp_path))] == ["Stack"]
 
 
 def test_an_endless_file_is_refused() -> None:

@@ -87,7 +87,7 @@ def test_a_stream_that_breaks_off_is_taken_up_after_the_last_event(lab: Cluster)
     assert found[3:] == [ConnectionChange(""), Gone(3, "y")], "a trouble that lasts is told once"
     first, *later = asked(lab)
     assert first.url.params["back"] == "60"
-    assert [each.headers["Last-Event-ID"] for each in later] == ["a-2", "a-2"]
+    assert [request.headers["Last-Event-ID"] for request in later] == ["a-2", "a-2"]
 
 
 def test_nobody_waits_for_a_world_that_has_ended(lab: Cluster) -> None:
@@ -113,7 +113,7 @@ def test_the_past_is_over_once_the_present_is_reached() -> None:
         yield Gone(3000, "y")
         time.sleep(60)
 
-    assert [each.at_ms for each in read_until_now(Feed(news()), 2)] == [1000, 1500, 3000]
+    assert [update.at_ms for update in read_until_now(Feed(news()), 2)] == [1000, 1500, 3000]
     with pytest.raises(CliError, match="nobody"):
         list(read_until_now(Feed(iter([ConnectionChange("nobody answers")])), 2))
 
@@ -173,7 +173,9 @@ def test_the_picture_has_members_load_and_faults_with_what_they_went_through() -
 def test_failures_stand_out_where_most_fail_or_nobody_knows() -> None:
     state = full()
     slices = (Slice(5, 1), Slice(1, 5), Slice(9, 0, 1))
-    state.ticks[LOAD] = deque((NOW_MS - 3000 + 1000 * n, each) for n, each in enumerate(slices, 1))
+    state.ticks[LOAD] = deque(
+        (NOW_MS - 3000 + 1000 * n, time_slice) for n, time_slice in enumerate(slices, 1)
+    )
     (row,) = (line.plain for line in draw(state, NOW_MS, 100) if "failures " in line.plain)
     assert row.endswith("·!? ")
 
@@ -215,7 +217,7 @@ def test_what_a_member_says_all_the_time_is_reported_again_only_after_a_silence(
             list(extractor.new_marks(Mark(at_ms, "ElectionStarted", "demo-0 campaigns", member="demo-0")))
         )
 
-    assert [is_shown(each) for each in (1, 5000, 12_000, 12_001 + QUIET_MS)] == [True, False, False, True]
+    assert [is_shown(at_ms) for at_ms in (1, 5000, 12_000, 12_001 + QUIET_MS)] == [True, False, False, True]
 
 
 def test_late_marks_find_their_place() -> None:
@@ -265,7 +267,7 @@ def test_top_shows_one_namespace_with_the_faults_that_hit_it() -> None:
     whole, state = Lab(1, systems=(system(0, "demo-0"), other), faults=faults), LabState("ns")
     state.apply(whole)
     assert [*state.systems, *state.faults] == [SYSTEM, "Cut/other/a"]
-    assert [each["id"] for each in filter_by_namespace(msgspec.to_builtins(whole), "ns")["systems"]] == [
+    assert [system["id"] for system in filter_by_namespace(msgspec.to_builtins(whole), "ns")["systems"]] == [
         SYSTEM
     ]
 

@@ -48,9 +48,9 @@ def measured(link: LinkClaim, sent: int = 1000) -> dict[str, float]:
     ids=str,
 )
 def test_an_effect_is_confirmed_only_at_its_claimed_size(claim: LinkClaim) -> None:
-    actual = (claim, LinkClaim(*(each / 2 for each in claim)), LinkClaim())
+    actual = (claim, LinkClaim(*(share / 2 for share in claim)), LinkClaim())
     verdicts = [
-        combine_verdicts(links.judge_effects(measured(each), claim, same_clock=True)) for each in actual
+        combine_verdicts(links.judge_effects(measured(effects), claim, same_clock=True)) for effects in actual
     ]
     assert verdicts == ["confirmed", "mismatch", "mismatch"]
     assert combine_verdicts(links.judge_effects(measured(claim), LinkClaim(), same_clock=True)) == "mismatch"
@@ -136,7 +136,7 @@ async def test_a_bandwidth_is_measured_once_its_buffer_is_used_up(
     for factor in (1, 2, 1000):
         monkeypatch.setattr(probes, "send", through_a_token_bucket(claim.bits_per_s * factor, buffer))
         found.append(await links.witness_link(cluster, *map(locate, cluster.pods), claim))
-    assert [each.verdict for each in found] == verdicts
+    assert [finding.verdict for finding in found] == verdicts
     assert mentions(found[0].measured, "too long", "buffer") == (verdicts[0] == "inconclusive")
 
 
@@ -147,7 +147,9 @@ class FakeCluster:
     owner: dict[str, Any] | None = None
 
     def __init__(self, *answers: Any, control: Any = None) -> None:
-        self.answers = {f"pod-{index}": each for index, each in enumerate(answers)} | {"control": control}
+        self.answers = {f"pod-{index}": response for index, response in enumerate(answers)} | {
+            "control": control
+        }
         self.pods = [self._pod(f"pod-{index}") for index in range(len(answers))]
 
     def _pod(self, name: str) -> dict[str, Any]:
@@ -218,7 +220,7 @@ async def verdict_on(cluster: Any, kind: str, chosen: str = "", **spec: Any) -> 
 async def test_the_right_pods_must_show_the_effect_at_the_right_time(
     offsets: tuple, spec: dict, verdict: str
 ) -> None:
-    cluster = FakeCluster(*(None if each is None else {"wall": each} for each in offsets))
+    cluster = FakeCluster(*(None if offset is None else {"wall": offset} for offset in offsets))
     assert await verdict_on(cluster, "TimeChaos", timeOffset="1m", **spec) == verdict
 
 
@@ -242,8 +244,10 @@ RESOLVED, FAILED = Outcomes(("ok",), ("192.0.2.1",)), Outcomes(("servfail",), ("
 async def test_each_kind_has_three_verdicts(
     kind: str, spec: dict, confirming: Any, contradicting: Any, unclear: Any
 ) -> None:
-    clusters = (FakeCluster(each, control=RESOLVED) for each in (confirming, contradicting, unclear))
-    assert [await verdict_on(each, kind, **spec) for each in clusters] == [
+    clusters = (
+        FakeCluster(responses, control=RESOLVED) for responses in (confirming, contradicting, unclear)
+    )
+    assert [await verdict_on(cluster, kind, **spec) for cluster in clusters] == [
         "confirmed",
         "mismatch",
         "inconclusive",
@@ -427,7 +431,7 @@ def test_two_files_are_not_pods_and_what_is_left_out_is_named(
     request = run.WitnessRequest.from_arguments(
         [str(file) for file in tmp_path.iterdir()], LinkClaim(), None, ()
     )
-    assert ([each.kind for each in request.manifests], request.pods) == (["PodChaos"], ())
+    assert ([manifest.kind for manifest in request.manifests], request.pods) == (["PodChaos"], ())
     assert "Schedule x cannot be measured" in capsys.readouterr().err
 
 

@@ -113,4 +113,4 @@ async def test_outside_hosts_are_judged_by_the_pods_own_connections_and_never_pr
 ) -> None:
     cluster = Recording(traffic.SeenConnections(tuple(seen)))
     assert await verdict_on(cluster, "NetworkChaos", externalTargets=[host], **spec) == verdict
-    assert {type(each) for each in cluster.requests} <= {traffic.LookUp, traffic.WatchConnections}
+    assert {type(request) for request in cluster.requests} <= {traffic.LookUp, traffic.WatchConnections}

@@ -51,7 +51,7 @@ def test_the_final_stage_is_not_root_and_says_what_it_is() -> None:
 def test_what_is_installed_is_held_by_hashes() -> None:
     installs = re.findall(r"pip[^&]*? install [^&]*", " ".join(instructions()))
     assert len(installs) == 3
-    assert all("--require-hashes" in one or "--no-index" in one for one in installs)
+    assert all("--require-hashes" in command or "--no-index" in command for command in installs)
 
 
 def test_the_context_is_what_the_dockerfile_copies_and_no_more() -> None:

@@ -28,10 +28,10 @@ def pins(lock: str) -> dict[str, str]:
 
 def wanted() -> list[tuple[str, Requirement]]:
     extras = PROJECT["project"]["optional-dependencies"]
-    image = dict.fromkeys(one for extra in EXTRAS for one in extras[extra])
+    image = dict.fromkeys(line for extra in EXTRAS for line in extras[extra])
     build = PROJECT["build-system"]["requires"]
-    return [("requirements.lock", Requirement(one)) for one in image] + [
-        ("requirements-build.lock", Requirement(one)) for one in build
+    return [("requirements.lock", Requirement(line)) for line in image] + [
+        ("requirements-build.lock", Requirement(line)) for line in build
     ]
 
 
@@ -64,9 +64,13 @@ def test_the_lock_names_the_extras_that_its_packages_ask_for() -> None:
             asked = [Requirement(text) for text in metadata.requires(package) or ()]
         except metadata.PackageNotFoundError:
             continue  # of another platform
-        for one in asked:
-            if one.extras and (not one.marker or one.marker.evaluate({"extra": ""})):
-                missing += [f"{package}: {one}"] if one.extras - named[canonicalize_name(one.name)] else []
+        for dependency in asked:
+            if dependency.extras and (not dependency.marker or dependency.marker.evaluate({"extra": ""})):
+                missing += (
+                    [f"{package}: {dependency}"]
+                    if dependency.extras - named[canonicalize_name(dependency.name)]
+                    else []
+                )
     assert not missing, "make lock"
 
 
@@ -78,9 +82,12 @@ def test_a_lock_names_no_index(lock: str) -> None:
 def test_the_package_alone_brings_what_its_parts_need() -> None:
     """Each extra is whole by itself, so what both name must have one range."""
     extras = PROJECT["project"]["optional-dependencies"]
-    parts = {Requirement(one) for extra in (*EXTRAS, "embedded", "cli") for one in extras[extra]}
-    plain = {one.name: one.specifier for one in map(Requirement, PROJECT["project"]["dependencies"])}
-    assert {one.name: one.specifier for one in parts} == {
+    parts = {Requirement(line) for extra in (*EXTRAS, "embedded", "cli") for line in extras[extra]}
+    plain = {
+        requirement.name: requirement.specifier
+        for requirement in map(Requirement, PROJECT["project"]["dependencies"])
+    }
+    assert {requirement.name: requirement.specifier for requirement in parts} == {
         name: specifier for name, specifier in plain.items() if name != "greenlet"
     }
 
@@ -89,14 +96,14 @@ def test_what_the_image_does_without_is_not_locked() -> None:
     """The command line, the embedded world and the developers' tools stay out."""
     environment = default_environment()
     extras = PROJECT["project"]["optional-dependencies"]
-    others = [Requirement(one) for extra in ("embedded", "cli", "dev") for one in extras[extra]]
+    others = [Requirement(line) for extra in ("embedded", "cli", "dev") for line in extras[extra]]
     own = {requirement.name for _, requirement in wanted()}
     # What kopf, kubernetes and locust bring along themselves.
     brought = {"greenlet", "jsonpatch", "pytest"}
     extra = {
-        canonicalize_name(one.name)
-        for one in others
-        if one.name not in own | brought | {"faultlab"}
-        and (not one.marker or one.marker.evaluate(environment))
+        canonicalize_name(requirement.name)
+        for requirement in others
+        if requirement.name not in own | brought | {"faultlab"}
+        and (not requirement.marker or requirement.marker.evaluate(environment))
     }
     assert not extra & pins("requirements.lock").keys()

@@ -118,7 +118,7 @@ def test_the_files_of_a_load_are_chosen_beside_the_test(
     monkeypatch.setattr(lab, "_run_command", command)
     with pytest.raises(FaultlabError, match="no verdict"):
         lab.run({"kind": "Scenario"}, locustfile="locustfile.py", include=include, exclude=exclude)
-    chosen = [each for each in given if each.startswith(("--include", "--exclude"))]
+    chosen = [argument for argument in given if argument.startswith(("--include", "--exclude"))]
     assert chosen == [f"--include={tmp_path}/data/*.csv", "--exclude=*.mp4"]
 
 

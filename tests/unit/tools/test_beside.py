@@ -40,7 +40,9 @@ def test_a_command_that_fails_ends_the_computation(tmp_path: Path) -> None:
     assert not Path(f"/proc/{computation}").exists()
 
 
-@pytest.mark.parametrize("ending", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP], ids=lambda each: each.name)
+@pytest.mark.parametrize(
+    "ending", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP], ids=lambda signal_number: signal_number.name
+)
 def test_a_signal_from_the_terminal_ends_both(tmp_path: Path, ending: signal.Signals) -> None:
     waits = f"exec {sys.executable} -c 'import time; print(input(), flush=True); time.sleep(60)' <meeting"
     with start(tmp_path, "echo $$ >meeting; exec sleep 600", waits) as beside:

@@ -39,7 +39,7 @@ def test_every_cell_has_a_run() -> None:
 
 def test_a_result_has_the_damage_that_the_check_found() -> None:
     harmed = verdict(damage=Damage(3, "count", "3 shifts"))
-    assert [TOOL["result_of"](each, "serializable").damage for each in (harmed, verdict())] == [3, 0]
+    assert [TOOL["result_of"](document, "serializable").damage for document in (harmed, verdict())] == [3, 0]
 
 
 @pytest.mark.parametrize(

@@ -62,8 +62,8 @@ def test_every_field_has_a_description_and_an_anchor(pages: dict[str, str]) -> N
     assert load_kinds().keys() == KINDS.keys()
     for kind in load_kinds().values():
         fields, found = list(kind.root.walk()), anchors(pages[f"resources/{kind.name.lower()}.md"])
-        assert [each.full_name for each in (kind.root, *fields) if not each.description] == []
-        assert {"-".join(each.path).lower() for each in fields} <= {*found}
+        assert [field.full_name for field in (kind.root, *fields) if not field.description] == []
+        assert {"-".join(field.path).lower() for field in fields} <= {*found}
         assert f"[{kind.name}]({kind.name.lower()}.md)" in pages["resources/README.md"]
 
 
@@ -77,12 +77,16 @@ def test_every_command_and_option_has_a_description_and_an_anchor(tool: Any, pag
     for top, group in typer.main.get_command(app).commands.items():
         for name, command in tool.commands.walk(f"faultlab {top}", group):
             heading, parameters = name.replace(" ", "-"), tool.commands.parameters(command)
-            options = {word[2:] for each in parameters for word in each.opts if word.startswith("--")}
+            options = {
+                word[2:] for parameter in parameters for word in parameter.opts if word.startswith("--")
+            }
             assert heading in found
             assert all(f"--{option}" in pages["commands.md"] for option in options)
             assert command.help, name
             undescribed += [
-                (name, each.name) for each in parameters if not tool.commands.help_of(command, each)
+                (name, parameter.name)
+                for parameter in parameters
+                if not tool.commands.help_of(command, parameter)
             ]
     assert "faultlab-run-option-set" in found
     assert undescribed == []
@@ -132,17 +136,23 @@ def test_checks_need_and_take_the_fields_that_the_reference_names(admission: Adm
     optional = {"atMost": "1", "relativeTo": "warmUp", "endpoint": "/"}
     # CEL is slow here, so one check stands for all that take the same fields.
     alike = {
-        (each.required_fields, each.optional_fields, each.group == REQUEST_GROUP): each
-        for each in explain_checks().values()
+        (
+            explanation.required_fields,
+            explanation.optional_fields,
+            explanation.group == REQUEST_GROUP,
+        ): explanation
+        for explanation in explain_checks().values()
     }
-    for each in alike.values():
-        name = each.check.name
-        assert is_admitted(each.example), name
-        assert not (each.required_fields and is_admitted({"check": name})), name
-        named = " ".join((*each.required_fields, *each.optional_fields)).split()
+    for explanation in alike.values():
+        name = explanation.check.name
+        assert is_admitted(explanation.example), name
+        assert not (explanation.required_fields and is_admitted({"check": name})), name
+        named = " ".join((*explanation.required_fields, *explanation.optional_fields)).split()
         for field, value in optional.items():
-            if field not in each.example:
-                assert is_admitted({field: value, **each.example}) == (field in named), f"{name}: {field}"
+            if field not in explanation.example:
+                assert is_admitted({field: value, **explanation.example}) == (field in named), (
+                    f"{name}: {field}"
+                )
 
 
 @pytest.mark.parametrize(

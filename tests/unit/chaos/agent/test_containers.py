@@ -123,7 +123,7 @@ CGROUPS = {
 def test_a_pod_whose_container_is_being_restarted_is_found_by_its_sandbox(
     proc: Path, tmp_path: Path, form: str
 ) -> None:
-    sandbox, container = (CGROUPS[form].replace("{}", each) for each in (SANDBOX, ID))
+    sandbox, container = (CGROUPS[form].replace("{}", container_id) for container_id in (SANDBOX, ID))
     make_process(proc, 7, 10, CGROUPS[form].replace("{}", "b" * 64).replace(UID[:8], "0" * 8))
     make_process(proc, 50, 3000, sandbox)
     finder = ContainerFinder([tmp_path], proc)
@@ -173,10 +173,10 @@ def test_the_container_itself_is_found_and_not_its_monitor(proc: Path, tmp_path:
     """A monitor is older than its container, has its id in the cgroup's name, and the node's network."""
     container, monitor = RUNTIMES[runtime]
     make_process(proc, 1, 0, "0::/init.scope\n")
-    for pid, each in ((40, SANDBOX), (50, ID)):
-        make_process(proc, pid, pid * 10, monitor.replace("{}", each))
-        make_process(proc, pid + 1, pid * 10 + 1, container.replace("{}", each), network="pod")
-        make_process(proc, pid + 2, pid * 10 + 1, container.replace("{}", each), network="pod")
+    for pid, container_id in ((40, SANDBOX), (50, ID)):
+        make_process(proc, pid, pid * 10, monitor.replace("{}", container_id))
+        make_process(proc, pid + 1, pid * 10 + 1, container.replace("{}", container_id), network="pod")
+        make_process(proc, pid + 2, pid * 10 + 1, container.replace("{}", container_id), network="pod")
     finder = ContainerFinder([tmp_path], proc)
     pod = ref(f"cri-o://{ID}", UID)
     assert found_by(finder, pod) == Container(ID, 51, 501)

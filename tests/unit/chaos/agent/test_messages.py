@@ -16,7 +16,7 @@ def segment(time_s, sequence, size, port=40_000):
 
 def sizes(counter, packets, now_s=100):
     flows = counter.count(packets, now_s)
-    return {size: count for each in flows.values() for (_, size), count in each.sizes.items()}
+    return {size: count for flow in flows.values() for (_, size), count in flow.sizes.items()}
 
 
 def test_segments_sent_in_one_go_are_one_message_also_across_readings():

@@ -17,7 +17,11 @@ POD = PodRef("lab", "demo-0", "containerd://1")
 
 def shown(metrics: Metrics) -> dict[tuple[str, ...], float]:
     families = text_string_to_metric_families(metrics.render().decode())
-    return {(each.name, *each.labels.values()): each.value for some in families for each in some.samples}
+    return {
+        (sample.name, *sample.labels.values()): sample.value
+        for family in families
+        for sample in family.samples
+    }
 
 
 def test_an_injection_counts_until_its_lease_is_over_or_its_owner_wants_it_no_more() -> None:

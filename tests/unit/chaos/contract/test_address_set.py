@@ -7,7 +7,7 @@ import pytest
 
 from faultlab_chaos.contract.address_set import AddressSet
 
-SPACES = [ip_network(each) for each in ("0.0.0.0/27", "255.255.255.224/27", "::/123")]
+SPACES = [ip_network(cidr) for cidr in ("0.0.0.0/27", "255.255.255.224/27", "::/123")]
 EVERY = {address for space in SPACES for address in space}
 
 
@@ -20,13 +20,13 @@ def test_operators_agree_with_those_of_sets(seed: int) -> None:
         return [str(chance.choice(some)) for some in subnets]
 
     def plain(networks: list[str]) -> set[object]:
-        return {address for each in networks for address in ip_network(each)}
+        return {address for network in networks for address in ip_network(network)}
 
     one, other = drawn(), drawn()
     for operator in ("__and__", "__or__", "__sub__"):
         got = getattr(AddressSet.of(one), operator)(AddressSet.of(other))
         expected = getattr(plain(one), operator)(plain(other))
-        assert {each for each in EVERY if each.packed in got} == expected == plain(got.networks())
+        assert {address for address in EVERY if address.packed in got} == expected == plain(got.networks())
         assert AddressSet.from_intervals(got.intervals()).networks() == got.networks()
 
 

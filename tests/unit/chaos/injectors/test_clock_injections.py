@@ -142,8 +142,8 @@ class Program:
         reading = self.read_clocks(ask)
         after = time.time(), time.monotonic()
         wall, monotonic = (
-            max(0.0, each - latest) + min(0.0, each - earliest)
-            for each, earliest, latest in zip(reading, before, after, strict=True)
+            max(0.0, value - latest) + min(0.0, value - earliest)
+            for value, earliest, latest in zip(reading, before, after, strict=True)
         )
         return wall, monotonic
 
@@ -444,7 +444,9 @@ def test_on_arm64_a_go_program_that_did_not_find_the_vdso_is_refused(
 ) -> None:
     process = program.process.pid
     data = next(
-        each for each in memory.read_regions(process) if (each.permissions, each.name[:1]) == ("rw-p", "/")
+        region
+        for region in memory.read_regions(process)
+        if (region.permissions, region.name[:1]) == ("rw-p", "/")
     )
     key = old_go.WRONG_KEY + (data.start + 24).to_bytes(8, "little") + found_at.to_bytes(8, "little")
     program.process.send_signal(signal.SIGSTOP)  # It could not run with these data.

@@ -51,7 +51,7 @@ class FakeLink(Link):
         self.server.inbox, self.server.ended = b"", False
 
     def apply(self, *rules: HttpRule) -> None:
-        self.rules.replace([Lease(each, float("inf")) for each in rules])
+        self.rules.replace([Lease(rule, float("inf")) for rule in rules])
         self.step()
 
     @property

@@ -232,7 +232,9 @@ def _echo(message: bytes, _: grpc.ServicerContext) -> bytes:
 def grpc_port() -> Iterator[int]:
     handlers = {
         "Echo": grpc.unary_unary_rpc_method_handler(_echo),
-        "Chat": grpc.stream_stream_rpc_method_handler(lambda messages, _: (each[::-1] for each in messages)),
+        "Chat": grpc.stream_stream_rpc_method_handler(
+            lambda messages, _: (message[::-1] for message in messages)
+        ),
         "Fail": grpc.unary_unary_rpc_method_handler(
             lambda _, call: call.abort(grpc.StatusCode.NOT_FOUND, "no")
         ),
@@ -258,7 +260,7 @@ def test_grpc_calls_streams_and_errors_pass(grpc_relay: tuple[RunningRelay, grpc
     relay, channel = grpc_relay
     relay.apply(rule(percent=50, delay_ms=5, jitter_ms=5))
     messages = [bytes(range(256)) * size for size in (0, 1, 300, 12_000)] * 3
-    calls = [channel.unary_unary("/shop/Echo").future(each, TIMEOUT_S) for each in messages]
+    calls = [channel.unary_unary("/shop/Echo").future(message, TIMEOUT_S) for message in messages]
     assert list(channel.stream_stream("/shop/Chat")(iter(messages), TIMEOUT_S)) == [m[::-1] for m in messages]
     assert [call.result() for call in calls] == messages
     failed = channel.unary_unary("/shop/Fail").future(b"", TIMEOUT_S)

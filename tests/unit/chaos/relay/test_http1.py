@@ -65,7 +65,7 @@ def test_pipelined_exchanges_pass_byte_for_byte_and_the_next_request_is_found(
     exchanges: list[tuple[bytes, bytes]], sizes: list[int]
 ) -> None:
     link = FakeLink(rule(path="/hit", status_code=503))
-    requests, responses = (b"".join(each) for each in zip(*exchanges, strict=True))
+    requests, responses = (b"".join(chunks) for chunks in zip(*exchanges, strict=True))
     for piece in pieces(requests + HIT, sizes):
         link.caller_sends(piece)
     for _, response in exchanges:
@@ -82,7 +82,7 @@ def test_pipelined_exchanges_pass_byte_for_byte_and_the_next_request_is_found(
 
 @st.composite
 def damaged(draw: st.DrawFn, side: int) -> bytes:
-    data = b"".join(each[side] for each in draw(st.lists(st.sampled_from(EXCHANGES), max_size=4)))
+    data = b"".join(exchange[side] for exchange in draw(st.lists(st.sampled_from(EXCHANGES), max_size=4)))
     for _ in range(draw(st.integers(0, 3))):
         at = draw(st.integers(0, len(data)))
         insert = draw(st.binary(max_size=4) | st.sampled_from([b"\r", b"\n", b" ", b"-", b"9" * 30, CHUNKED]))

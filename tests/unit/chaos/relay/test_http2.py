@@ -143,7 +143,7 @@ class Pair:
         self.settle()
 
     def arrived(self) -> list[str]:
-        return [each.heads[0][":path"] for each in self.server.streams.values() if each.heads]
+        return [stream.heads[0][":path"] for stream in self.server.streams.values() if stream.heads]
 
 
 def frames(data: bytes) -> list[Frame]:
@@ -280,7 +280,7 @@ def test_the_same_compressed_bytes_mean_other_headers_once_the_table_has_changed
 def test_hpack_reads_the_headers_that_the_relay_writes(length: int) -> None:
     headers = [(b"x", b"v" * length), hpack.NeverIndexedHeaderTuple(b"cookie", b"1")]
     decoded = hpack.Decoder().decode(encode(headers), raw=True)
-    assert (decoded, [each.indexable for each in decoded]) == (headers, [True, False])
+    assert (decoded, [header.indexable for header in decoded]) == (headers, [True, False])
 
 
 def test_a_reset_ends_only_its_stream() -> None:
@@ -538,7 +538,7 @@ def test_a_servers_goaway_refuses_exactly_the_calls_that_it_did_not_take() -> No
     pair.link.server_sends(GoAwayFrame(0, last_stream_id=1).serialize())
     goaway, *resets = frames(pair.link.caller_gets())
     assert (type(goaway), goaway.last_stream_id) == (GoAwayFrame, 5)
-    assert [(type(each), each.stream_id, each.error_code) for each in resets] == [
+    assert [(type(reset), reset.stream_id, reset.error_code) for reset in resets] == [
         (RstStreamFrame, 1, Code.REFUSED_STREAM),
         (RstStreamFrame, 5, Code.REFUSED_STREAM),
     ]

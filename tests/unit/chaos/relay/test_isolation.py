@@ -24,7 +24,7 @@ async def running() -> AsyncIterator[Running]:
         listener = socket.create_server(("127.0.0.1", 0))
         relay = Relay(asyncio.get_running_loop(), [listener], Settings(server.getsockname()[1]))
         rules = (rule(path="/slow", delay_ms=3_600_000), rule(status_code=204))
-        relay.handle_request(Request(leases=tuple(Lease(each, float("inf")) for each in rules)))
+        relay.handle_request(Request(leases=tuple(Lease(rule, float("inf")) for rule in rules)))
         yield relay, listener.getsockname()[1]
         relay.handle_request(Request(leases=(), drain_until=0))
         await relay.drained

@@ -27,7 +27,7 @@ def packet(number: int) -> bytes:
 
 def fault(*applied: effects.Effect) -> Filter:
     return Filter(
-        Rule("fault", POD, (("10.0.0.1",),), (), applied), {each.name: Counter() for each in applied}
+        Rule("fault", POD, (("10.0.0.1",),), (), applied), {effect.name: Counter() for effect in applied}
     )
 
 

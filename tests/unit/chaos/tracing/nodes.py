@@ -88,22 +88,26 @@ class Node(ContainerFinder):
         return program
 
     def iter_running(self) -> Iterator[Container]:
-        return (each.container for each in self.programs if read_process_state(each.pid) not in ("", "Z"))
+        return (
+            program.container for program in self.programs if read_process_state(program.pid) not in ("", "Z")
+        )
 
     def find(self, pods: Collection[PodRef]) -> dict[PodRef, Container | ContainerNotFound]:
-        running = {each.container_id: each for each in self.iter_running()}
+        running = {container.container_id: container for container in self.iter_running()}
         return {pod: running.get(pod.container_id) or ContainerNotFound("gone") for pod in pods}
 
     def request(self, *injections: Injection) -> list[str]:
         """Makes these the only injections, and returns the refusals."""
-        for each in injections:
-            if type(each) not in self.injectors:
-                self.injectors[type(each)] = INJECTORS[type(each)](self, TIMEOUT_S)  # type: ignore[call-arg]
-            self.injectors[type(each)].check(each)
+        for injection in injections:
+            if type(injection) not in self.injectors:
+                self.injectors[type(injection)] = INJECTORS[type(injection)](self, TIMEOUT_S)  # type: ignore[call-arg]
+            self.injectors[type(injection)].check(injection)
         return [
             state.message
             for kind, injector in self.injectors.items()
-            for state in injector.apply("lab", [each for each in injections if type(each) is kind])
+            for state in injector.apply(
+                "lab", [injection for injection in injections if type(injection) is kind]
+            )
             if not state.applied
         ]
 
@@ -112,7 +116,7 @@ class Node(ContainerFinder):
         assert not refusals, refusals
 
     def state(self, injection: Injection) -> InjectionState:
-        return next(each for each in self.injectors[type(injection)].active() if each.id == injection.id)
+        return next(state for state in self.injectors[type(injection)].active() if state.id == injection.id)
 
     def proven(self, injection: Injection) -> InjectionState:
         wait_until(lambda: self.state(injection).applied, "proven")
@@ -121,7 +125,7 @@ class Node(ContainerFinder):
     def heal(self, injection: Injection) -> InjectionState:
         """Ends all injections, and returns the final state of this one."""
         self.apply()
-        return next(each for each in self.injectors[type(injection)].ended() if each.id == injection.id)
+        return next(state for state in self.injectors[type(injection)].ended() if state.id == injection.id)
 
     def stop_agent(self) -> None:
         while self.injectors:

@@ -132,16 +132,27 @@ def test_a_call_is_made_or_fails_whenever_the_tracer_that_fails_it_dies(node: No
 
 def checking_registers(*, calls: bool, scalable: bool) -> bytes:
     """arm64 code that fills the registers, checks them for ever, and counts its rounds at [x0]."""
-    kept, pwrite = [each for each in range(1, 31) if each not in (8, 27)], NATIVE.calls["pwrite64"]
-    fill = [0xAA0003FB, 0xD2800008 | pwrite << 5, *(0xD2800000 | each << 5 | each for each in kept)]  # mov
-    fill += [0x4F00E400 | each << 5 | each for each in range(32)]  # movi vN.16b, #N
+    kept, pwrite = (
+        [register for register in range(1, 31) if register not in (8, 27)],
+        NATIVE.calls["pwrite64"],
+    )
+    fill = [
+        0xAA0003FB,
+        0xD2800008 | pwrite << 5,
+        *(0xD2800000 | register << 5 | register for register in kept),
+    ]  # mov
+    fill += [0x4F00E400 | register << 5 | register for register in range(32)]  # movi vN.16b, #N
     fill += [0x25D8E3E0] * scalable  # ptrue p0.d
     require = [0x54000040, 0xD4200000]  # b.eq .+8; brk
     loop = [0xD2800C60, SVC] if calls else []  # On descriptor 99, which is not open.
-    for each in kept:
-        loop += [0xF100001F | each << 10 | each << 5, *require]  # cmp xN, #N
-    for each in range(32):
-        loop += [0x0E1F3C00 | each << 5, 0xF100001F | each << 10, *require]  # umov w0, vN.b[15]; cmp x0, #N
+    for register in kept:
+        loop += [0xF100001F | register << 10 | register << 5, *require]  # cmp xN, #N
+    for register in range(32):
+        loop += [
+            0x0E1F3C00 | register << 5,
+            0xF100001F | register << 10,
+            *require,
+        ]  # umov w0, vN.b[15]; cmp x0, #N
     loop += [0x2550C000, 0x54000041, 0xD4200000] * scalable  # ptest p0, p0.b; b.ne .+8; brk
     loop += [0xF9400360, 0x91000400, 0xF9000360]  # [x27] += 1
     return code(*fill, *loop) + NATIVE.jump(4 * len(loop), 0)

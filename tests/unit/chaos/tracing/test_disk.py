@@ -129,7 +129,7 @@ def test_a_crash_leaves_the_file_as_of_its_last_sync(node: Node, program: Progra
     program.crash()
     assert log.read_bytes() == durable
     state = node.heal(fault)
-    assert (state.counters["lostWrites"], [each.path for each in state.damage]) == (10, [str(log)])
+    assert (state.counters["lostWrites"], [change.path for change in state.damage]) == (10, [str(log)])
 
 
 @pytest.mark.parametrize("later", [b"", b"lost"])
@@ -187,10 +187,10 @@ def test_exactly_the_listed_bits_are_flipped_once_and_only_on_the_volume(
     node.stop_agent()
     node.apply(replace(fault, flipped={"demo-0": 20}))
     expected = bytearray(content)
-    for each in damage:
-        expected[each.offset] ^= 1 << (each.bit or 0)
+    for change in damage:
+        expected[change.offset] ^= 1 << (change.bit or 0)
     assert len(set(damage)) == 20
-    assert max(each.offset for each in damage) < 100
+    assert max(change.offset for change in damage) < 100
     assert [file.read_bytes() for file in (target, *spared)] == [expected, content, content]
     node.apply(again := replace(fault, id="g", bits=1, every_ms=100))
     wait_until(lambda: len(node.state(again).damage) > 1, "repeated")

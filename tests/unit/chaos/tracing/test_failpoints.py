@@ -76,7 +76,7 @@ def test_a_clock_jump(node: Node, program: Program) -> None:
     node.apply(fault)
     assert not node.state(fault).applied
     readings = program("[moment('prepared') or time.time() for _ in range(4)]")
-    assert [each > time.time() + 3000 for each in readings] == [False, False, True, True]
+    assert [reading > time.time() + 3000 for reading in readings] == [False, False, True, True]
     node.apply(fault)
     assert node.proven(fault).marked_unix_ns
 

@@ -111,8 +111,8 @@ def test_disk_pause_and_clock_faults_overlap_and_heal_one_by_one(
     jump = ClockInjection("c", LEASE_MS, (program.pod,), jump_ms=3_600_000)
     for active in ((slow, pause, jump), (slow, jump), (slow, pause, jump), (pause, jump)):
         node.apply(*active)
-        for each in active:
-            node.proven(each)
+        for injection in active:
+            node.proven(injection)
         assert (node.folder / "log").read_bytes() == b""
     node.apply(jump)
     assert program.receive() == 4

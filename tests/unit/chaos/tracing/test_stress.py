@@ -57,7 +57,7 @@ def add_cgroup(
 
 
 def hogs(cgroup: Path) -> list[int]:
-    return [int(each) for each in (cgroup / "cgroup.procs").read_text().split()[1:]]
+    return [int(pid) for pid in (cgroup / "cgroup.procs").read_text().split()[1:]]
 
 
 @pytest.mark.parametrize("late_s", [0.0, 0.01])
@@ -142,7 +142,7 @@ def test_an_oom_kill_is_attributed_although_systemd_has_removed_the_cgroup(
     """Under cgroup v2 the kernel kills hog and member together, and counts them in the pod's cgroup too."""
     scope = f"crio-{program.container.container_id}.scope"
     cgroup = add_cgroup(node, program, name=f"{POD_SLICE}/{scope}{below}")
-    pod = next(each for each in cgroup.parents if each.name == POD_SLICE)
+    pod = next(parent for parent in cgroup.parents if parent.name == POD_SLICE)
     (cgroup / "memory.events").write_text("oom 0\noom_kill 0\n")
     (pod / "memory.events").write_text("oom 3\noom_kill 5\n")  # Of earlier containers.
     fault = stress(program, memory_percent=25)
@@ -190,9 +190,9 @@ def test_memory_is_refused_without_a_limit_that_holds(
 
 def test_the_limits_of_all_stressed_containers_must_fit_the_node(node: Node, program: Program) -> None:
     programs = program, node.start("demo-1")
-    for each in programs:
-        add_cgroup(node, each, 600 * MIB)
-    first, second = (stress(each, each.pod.name, memory_bytes=MIB) for each in programs)
+    for target in programs:
+        add_cgroup(node, target, 600 * MIB)
+    first, second = (stress(program, program.pod.name, memory_bytes=MIB) for program in programs)
     (refusal,) = node.request(first, second)
     assert_mentions(refusal, "425 MiB available", "other containers")
     node.apply(second)

@@ -100,7 +100,7 @@ def test_what_was_applied_is_given_back_as_the_server_has_it(kube: Kube, tmp_pat
     )
     found = objects.apply(kube, PlainPrinter(), list(read_manifests(str(file))), namespace="ns")
     assert found["kind"] == "List"
-    assert [each["metadata"]["resourceVersion"] for each in found["items"]] == ["1"]
+    assert [resource["metadata"]["resourceVersion"] for resource in found["items"]] == ["1"]
 
 
 def test_a_manifest_of_an_unknown_kind_names_the_missing_crds(kube: Kube) -> None:

@@ -132,9 +132,9 @@ async def test_older_certificates_pass_and_foreign_ones_do_not(
     cluster = {"server": url, "certificate-authority": "ca.crt"}
     assert await asyncio.to_thread(client(tmp_path, cluster, {}).get, "/version")
     write_certificates(tmp_path)
-    for each in (cluster, server.cluster):
+    for cluster_entry in (cluster, server.cluster):
         with pytest.raises(CliError, match="does not trust"):
-            await asyncio.to_thread(client(tmp_path, each, {}).get, "/version")
+            await asyncio.to_thread(client(tmp_path, cluster_entry, {}).get, "/version")
 
 
 async def test_a_plugin_gets_the_cluster_if_it_asks(server: Server, tmp_path: Path) -> None:

@@ -191,7 +191,7 @@ def test_a_download_goes_on_where_it_broke_off_over_a_new_operator(
     cluster.answers[FILE] = [_breaks(0, 1000), refusal(502, "", "gone"), _breaks(1000, 5000), _ranged]
     pod.fetch("/v1/runs/u/artifacts/history.ndjson", tmp_path / "history.ndjson")
     assert (tmp_path / "history.ndjson").read_bytes() == CONTENT
-    assert [each.name for each in tmp_path.iterdir()] == ["history.ndjson"]
+    assert [path.name for path in tmp_path.iterdir()] == ["history.ndjson"]
     ranges = [r.headers.get("Range") for r in cluster.asked if r.url.path == FILE]
     assert ranges == [None, "bytes=1000-", "bytes=1000-", "bytes=5000-"]
 

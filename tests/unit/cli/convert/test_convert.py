@@ -147,7 +147,7 @@ def test_a_link_stays_in_the_namespaces_of_both_ends(by_labels: Converter) -> No
     (fault,), notes, _ = by_labels.convert(manifest(source))
     assert fault["spec"]["selector"] == {**COMMON["selector"], "namespaces": ["b"], "wholeSystem": True}
     assert "of" not in fault["spec"]
-    assert any(mentions(each, "a, c", "not affected") for each in notes)
+    assert any(mentions(note, "a, c", "not affected") for note in notes)
 
 
 def test_without_labels_a_system_is_needed(by_labels: Converter) -> None:
@@ -235,9 +235,9 @@ def test_each_container_gets_a_fault_on_the_same_pods(
     converter: Converter, source: str, containers: list[str]
 ) -> None:
     faults = converter.convert(manifest(f"{source}, containerNames: [db, proxy, db]")).manifests
-    assert [each["spec"]["container"] for each in faults] == containers
-    assert len({each["metadata"]["name"] for each in faults}) == len(faults)
-    assert len({each["spec"]["seed"] for each in faults}) == 1
+    assert [fault["spec"]["container"] for fault in faults] == containers
+    assert len({fault["metadata"]["name"] for fault in faults}) == len(faults)
+    assert len({fault["spec"]["seed"] for fault in faults}) == 1
 
 
 @pytest.mark.parametrize(
@@ -264,7 +264,7 @@ def test_each_container_gets_a_fault_on_the_same_pods(
     ],
 )
 def test_a_difference_is_noted(converter: Converter, source: str, note: list[Fact]) -> None:
-    assert any(mentions(each, *note) for each in converter.convert(manifest(source)).notes)
+    assert any(mentions(actual, *note) for actual in converter.convert(manifest(source)).notes)
 
 
 @pytest.mark.parametrize(
@@ -299,7 +299,7 @@ def test_the_command_prints_what_converts_and_reports_the_rest() -> None:
     stress["metadata"]["annotations"] = {"experiment.chaos-mesh.org/pause": "true"}
     text = json.dumps({"kind": "List", "items": [stress, manifest("JVMChaos")]})
     result = CliRunner().invoke(app, ["convert", "chaos-mesh", "-"], input=text)
-    cpu, memory = (each["spec"] for each in yaml.safe_load_all(result.stdout))
+    cpu, memory = (document["spec"] for document in yaml.safe_load_all(result.stdout))
     assert (result.exit_code, cpu["paused"], cpu["seed"]) == (1, True, memory["seed"])
     assert "stressors.cpu.options has no equivalent" in result.stderr
     assert "JVMChaos test: not converted" in result.stderr
@@ -344,7 +344,7 @@ def test_a_folder_is_read_with_its_subfolders_and_what_is_skipped_is_named(tmp_p
     write(tmp_path, read | skipped | {".old/e.yaml": json.dumps(named("e"))})
     (tmp_path / "loop").symlink_to(tmp_path)
     result = CliRunner().invoke(app, ["convert", "chaos-mesh", str(tmp_path)])
-    assert [each["metadata"]["name"] for each in yaml.safe_load_all(result.stdout)] == list("abcd")
+    assert [document["metadata"]["name"] for document in yaml.safe_load_all(result.stdout)] == list("abcd")
     for name in (*skipped, ".old", "loop"):
         assert f"{tmp_path / name}: skipped" in result.stderr
     assert result.exit_code == 0

@@ -110,7 +110,7 @@ def test_external_targets_become_a_fault_for_each_set_of_ports(
 ) -> None:
     faults, notes, _ = converter.convert(manifest(source))
     common = "direction: out, loss: {percent: '100'}"
-    assert list(map(own_fields, faults)) == [yaml.safe_load(f"{{{common}, {each}}}") for each in expected]
+    assert list(map(own_fields, faults)) == [yaml.safe_load(f"{{{common}, {fields}}}") for fields in expected]
     assert note in " ".join(notes)
 
 

@@ -55,12 +55,12 @@ def workflow(*steps: Step) -> dict[str, Any]:
 
 
 def serial(*steps: Step, deadline: str = "") -> dict[str, Any]:
-    return workflow(step("all", "Serial", deadline, children=[each["name"] for each in steps]), *steps)
+    return workflow(step("all", "Serial", deadline, children=[step["name"] for step in steps]), *steps)
 
 
 def times(conversion: Conversion) -> list[tuple[str, str]]:
     (scenario,) = conversion.manifests
-    return [(each["at"], each["fault"]["spec"]["duration"]) for each in scenario["spec"]["timeline"]]
+    return [(step["at"], step["fault"]["spec"]["duration"]) for step in scenario["spec"]["timeline"]]
 
 
 def said(conversion: Conversion, text: str) -> bool:
@@ -245,7 +245,9 @@ def test_too_many_faults_are_refused_before_all_are_validated(
 ) -> None:
     validated: list[Step] = []
     admit = Admission.admit
-    monkeypatch.setattr(Admission, "admit", lambda self, each: validated.append(each) or admit(self, each))
+    monkeypatch.setattr(
+        Admission, "admit", lambda self, document: validated.append(document) or admit(self, document)
+    )
     with pytest.raises(NoEquivalent, match=r"^it has more than \d+ [^;]*$"):
         converter.convert(source)
     assert len(validated) <= 17

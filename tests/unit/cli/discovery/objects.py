@@ -54,7 +54,7 @@ def workload(
     kind: str = "StatefulSet",
     **more: Any,
 ) -> Object:
-    native = [{**each, "restartPolicy": "Always"} for each in sidecars]
+    native = [{**sidecar, "restartPolicy": "Always"} for sidecar in sidecars]
     pod = {"containers": list(containers or [redis()]), "initContainers": native}
     template = {"metadata": {"labels": labelled(labels)}, "spec": pod}
     spec = {"selector": {"matchLabels": labelled(labels)}, "template": template, **more}
@@ -100,15 +100,15 @@ def proposed(*objects: Object, service: str | None = None, logins: tuple[str, ..
 
 def validated(plan: Plan, *, with_rules: bool = False) -> dict[str, Object]:
     """The rules in CEL are slow, and about which fields go together, so one test of each kind is enough."""
-    for each in plan.scenarios:
-        scenario, (system,) = Scenario.parse(each), each["spec"]["systems"]
+    for document in plan.scenarios:
+        scenario, (system,) = Scenario.parse(document), document["spec"]["systems"]
         assert not find_unsupported_expectations(scenario)
-        for manifest in (each, system, build_fault_manifest(scenario, 0, "", 0)):
+        for manifest in (document, system, build_fault_manifest(scenario, 0, "", 0)):
             _admit(manifest["kind"], json.dumps(manifest["spec"]), manifest["metadata"]["name"], with_rules)
         spec = ExistingSystem.parse(system).spec
         check_selector(spec)
         assert not matches_selector(spec.selector, {SYSTEM_KIND: "ExistingSystem", "app": "load"})
-    specs = {each["metadata"]["name"]: each["spec"] for each in plan.scenarios}
+    specs = {scenario["metadata"]["name"]: scenario["spec"] for scenario in plan.scenarios}
     assert len(specs) == len(plan.scenarios)
     return specs
 
@@ -120,9 +120,13 @@ def fault_of(spec: Object) -> Any:
 def members(spec: Object, *objects: Object) -> str:
     """The workloads and pods that the operator would select for the scenario's system."""
     selector = ExistingSystem.parse(spec["systems"][0]).spec.selector
-    pods = [(each, each["spec"].get("template", each)) for each in objects if "spec" in each]
-    chosen = [each for each, pod in pods if matches_selector(selector, pod["metadata"].get("labels", {}))]
-    return " ".join(each["metadata"]["name"] for each in chosen if each["kind"] != "Service")
+    pods = [
+        (manifest, manifest["spec"].get("template", manifest)) for manifest in objects if "spec" in manifest
+    ]
+    chosen = [
+        manifest for manifest, pod in pods if matches_selector(selector, pod["metadata"].get("labels", {}))
+    ]
+    return " ".join(manifest["metadata"]["name"] for manifest in chosen if manifest["kind"] != "Service")
 
 
 @cache

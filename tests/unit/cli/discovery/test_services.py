@@ -105,7 +105,7 @@ def test_one_service_that_the_front_calls_gets_an_http_fault() -> None:
     front, stock = app("web", A="stock:80", B="cart:8080"), app("stock", 9000, "grpc", C="prices:8080")
     stock[1]["spec"]["ports"] = [{"name": "grpc", "port": 80, "targetPort": 9000}]
     found = validated(build_plan(inventory(*front, *stock, *app("prices"))), with_rules=True)
-    (name,) = (each for each in found if each.startswith("fail-"))
+    (name,) = (name for name in found if name.startswith("fail-"))
     fault = fault_of(found[name])
     assert (name, fault["port"], fault["grpcStatus"]) == ("fail-stock", 9000, "UNAVAILABLE")
     assert fault_of(proposed(*front, *app("cart"))["fail-cart"])["statusCode"] == 503
@@ -168,9 +168,9 @@ def test_a_graph_of_services_gets_one_experiment_for_each_question() -> None:
     objects = (
         *app("site", A_ADDR="stock:1000", B_ADDR="booking:1000", C_ADDR="reviews:1000", D_ADDR="search:1000"),
         *app("booking", A_ADDR="stock:1000", B_ADDR="tickets:1000", C_ADDR="sessions:6379"),
-        *(each for name in ("search", "stock", "reviews", "tickets") for each in app(name)),
+        *(manifest for name in ("search", "stock", "reviews", "tickets") for manifest in app(name)),
         *app("sessions", 6379),
-        *(each for name in ("booking-db", "stock-db", "search-db") for each in app(name, 27017)),
+        *(manifest for name in ("booking-db", "stock-db", "search-db") for manifest in app(name, 27017)),
     )
     found = proposed(*objects)
     assert list(found) == [
@@ -178,7 +178,11 @@ def test_a_graph_of_services_gets_one_experiment_for_each_question() -> None:
         *("restart-site", "kill-site", "kill-stock", "kill-sessions", "kill-stock-db"),
     ]
     bounds = {
-        name: [each.get("atMost") for each in spec["expect"] if each["check"] not in POD_CHECKS]
+        name: [
+            expectation.get("atMost")
+            for expectation in spec["expect"]
+            if expectation["check"] not in POD_CHECKS
+        ]
         for name, spec in found.items()
     }
     assert bounds["cut-reviews"] == ["0.05", "1s", "10s"]
@@ -203,7 +207,10 @@ def test_every_kind_of_proposal_passes_the_rules_of_its_resources() -> None:
 
 def bounds_on_pods(spec: Object) -> tuple[str | None, ...]:
     """The fewest ready endpoints, the most restarts, and how often users reconnect."""
-    bounds = {each["check"]: each.get("atLeast") or each.get("atMost") for each in spec["expect"]}
+    bounds = {
+        expectation["check"]: expectation.get("atLeast") or expectation.get("atMost")
+        for expectation in spec["expect"]
+    }
     return bounds.get("readyEndpoints"), bounds.get("restarts"), spec["load"].get("reconnectEvery")
 
 
@@ -300,7 +307,7 @@ def test_no_proposal_has_more_pods_than_the_lab_takes() -> None:
 
 
 def test_more_workloads_than_a_selector_can_list_are_all_members() -> None:
-    objects = [each for name in ("web", *(f"s{n}" for n in range(20)), "k6") for each in app(name)]
+    objects = [manifest for name in ("web", *(f"s{n}" for n in range(20)), "k6") for manifest in app(name)]
     chosen = members(proposed(*objects)["kill-web"], *objects).split()
     assert (len(chosen), "k6" in chosen) == (21, False)
 
@@ -328,7 +335,7 @@ def test_it_asks_for_the_consent_to_replace_pods_where_that_is_needed(
     needs = build_plan(
         replace(inventory(*app("web")), checks_authors=checks_authors, labels=labels)
     ).prerequisites
-    assert next((each.split()[0] for each in needs if "pod-faults=enabled" in each), None) == step
+    assert next((need.split()[0] for need in needs if "pod-faults=enabled" in need), None) == step
 
 
 @pytest.mark.parametrize(
@@ -352,7 +359,7 @@ def test_kinds_that_are_missing_or_forbidden_do_not_stop_the_survey() -> None:
 
     kube = Kube(httpx.Client(transport=httpx.MockTransport(answer), base_url="http://cluster"), "ns")
     found = read_inventory(kube, "ns")
-    assert ([each.name for each in found.workloads], found.checks_authors) == (["web"], None)
+    assert ([workload.name for workload in found.workloads], found.checks_authors) == (["web"], None)
     assert found.left_out == (Mentioning("may not list nodes"),)
     statuses["pods"] = 403
     with pytest.raises(ApiError):

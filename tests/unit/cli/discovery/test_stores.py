@@ -230,7 +230,7 @@ def test_a_store_is_told_from_a_sidecar_in_its_image_by_what_they_run(beside: Ob
 def test_a_guess_is_not_written_as_the_container(containers: list[Object], ports: list[int]) -> None:
     services = [service(f"port-{port}", "app=a", port) for port in ports]
     objects = workload("a", "app=a", *containers), *services
-    assert not any("container" in fault_of(each) for each in proposed(*objects).values())
+    assert not any("container" in fault_of(spec) for spec in proposed(*objects).values())
     text = said(*objects)
     assert "which container of a" in text
     assert "`container: NAME`" in text

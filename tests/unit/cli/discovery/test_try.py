@@ -56,7 +56,7 @@ def test_pods_in_two_zones_get_a_real_zone_cut() -> None:
 
 
 def test_stores_without_a_front_are_loaded_directly() -> None:
-    stores = [each for each in SHOP if each["metadata"]["name"] == "cache"]
+    stores = [manifest for manifest in SHOP if manifest["metadata"]["name"] == "cache"]
     assert faults(inventory(stores))["kill-cache"]["target"] == {"role": "leader"}
 
 

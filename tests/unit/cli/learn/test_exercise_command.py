@@ -111,13 +111,13 @@ def test_it_runs_again_on_saving_and_gives_one_hint_at_a_time(
         "Passed.",
         "return max(",
     ]
-    places = [output.index(each) for each in in_order]
+    places = [output.index(text) for text in in_order]
     assert places == sorted(places)
     assert (output.count("Running"), "Hint 2" in output, waits) == (3, False, [])
 
 
 def test_list_hints_and_solution_create_no_file() -> None:
-    assert all(each.name in exercise().output for each in catalogue())
+    assert all(listed.name in exercise().output for listed in catalogue())
     hints = words(exercise("lamport-clock", "--hint", "2").output)
     assert [hint in hints for hint in LAMPORT.hints] == [True, True, False]
     assert LAMPORT.solution in exercise("lamport-clock", "--solution").output

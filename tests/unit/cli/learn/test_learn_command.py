@@ -84,7 +84,7 @@ def test_progress_is_kept_listed_and_reset() -> None:
 def test_programs_get_the_list_and_what_is_done() -> None:
     learn("example", answers="a\na\n")
     course = json.loads(learn("-o", "json"))
-    assert [each["name"] for chapter in course["chapters"] for each in chapter["lessons"]] == ["example"]
+    assert [lesson["name"] for chapter in course["chapters"] for lesson in chapter["lessons"]] == ["example"]
     assert course["done"] == {"lessons": ["example"], "exercises": []}
     with pytest.raises(CliError, match="only to the list"):
         learn("example", "-o", "json")

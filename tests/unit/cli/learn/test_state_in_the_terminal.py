@@ -115,13 +115,13 @@ def test_transactions_their_cycle_and_a_time_line_are_tables_too() -> None:
         Statement(transaction="T1", text="reads", result="7"),
     )
     schedule = to_table(Schedule(title="", transactions=("T1", "T2"), statements=statements))
-    assert [[cell.text for cell in each.cells] for each in schedule.rows] == [
+    assert [[cell.text for cell in row.cells] for row in schedule.rows] == [
         ["", "BEGIN"],
         ["reads\n→ 7", ""],
     ]
 
     cycle = Cycle(title="", dependencies=(Dependency(name="T1", why="rw"), Dependency(name="T2", why="wr")))
-    assert [(each.name, each.cells[0].text) for each in to_table(cycle).rows] == [
+    assert [(row.name, row.cells[0].text) for row in to_table(cycle).rows] == [
         ("T1 → T2", "rw"),
         ("T2 → T1", "wr"),
     ]

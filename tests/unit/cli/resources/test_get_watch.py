@@ -61,10 +61,10 @@ class Session:
             watch = self._watches.pop(0) if self._watches else 403
             if isinstance(watch, int):
                 return httpx.Response(watch, json={"message": "that is enough"})
-            return httpx.Response(200, text="".join(f"{json.dumps(each)}\n" for each in watch))
+            return httpx.Response(200, text="".join(f"{json.dumps(event)}\n" for event in watch))
         listed = self._lists.pop(0) if path == PODS else self._lists[0]
         name = path.removeprefix(PODS)[1:] or params.get("fieldSelector", "").removeprefix("metadata.name=")
-        rows = [each for each in listed["rows"] if name in ("", each["cells"][0])]
+        rows = [row for row in listed["rows"] if name in ("", row["cells"][0])]
         if path != PODS and not rows:
             return httpx.Response(404, json={"reason": "NotFound", "message": f"pods {name} not found"})
         return httpx.Response(200, json={**listed, "rows": rows})

@@ -95,7 +95,7 @@ def test_several_objects_are_one_list(kube: Kube) -> None:
     words = ["pod/web-0", "pod/web-0"]
     text = printed(lambda c: objects.get(kube, c, words, namespace="shop", output="json"))
     assert json.loads(text)["kind"] == "List"
-    assert [item["metadata"]["name"] for item in json.loads(text)["items"]] == ["web-0", "web-0"]
+    assert [resource["metadata"]["name"] for resource in json.loads(text)["items"]] == ["web-0", "web-0"]
 
 
 def test_what_manifests_describe_is_deleted_from_the_last_to_the_first(

@@ -80,7 +80,7 @@ def test_late_events_are_sorted_in_and_times_never_run_backwards() -> None:
     assert first.startswith(f"{' ' * MESSAGE_COLUMN}first (reported late")
 
 
-CUT = tuple(CutEdge(*ends) for one in "ad" for other in "bce" for ends in ((one, other), (other, one)))
+CUT = tuple(CutEdge(*ends) for left in "ad" for right in "bce" for ends in ((left, right), (right, left)))
 
 
 @pytest.mark.parametrize(

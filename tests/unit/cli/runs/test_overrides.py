@@ -48,7 +48,7 @@ def test_a_variable_is_set_as_text_in_every_container_that_has_it() -> None:
     after = apply_settings(before, ["env.SYNC=on"])["spec"]["systems"][1]["spec"]["template"]["spec"]
 
     containers = after["initContainers"] + after["containers"]
-    assert [each["env"][0]["value"] for each in containers] == ["on", "on", "off"]
+    assert [container["env"][0]["value"] for container in containers] == ["on", "on", "off"]
     for setting in ("env.SYNK=on", "env.POD=a", "env=on"):
         with pytest.raises(CliError, match=r"no container.*LOG, SYNC$"):
             apply_settings(before, [setting])

@@ -59,10 +59,10 @@ def lab(cluster: Cluster) -> Cluster:
     cluster.has_pods(operator())
     runs = [run("aaaa1111-x", 1), run("aaaa2222-x", 2), UNDER_WAY]
     cluster.answers[proxied("v1/runs")] = {"runs": runs}
-    for each in runs:
-        base = f"v1/runs/{each['uid']}/artifacts"
-        cluster.answers[proxied(f"{base}/verdict.json")] = {**VERDICT, "seed": len(each["uid"])}
-        cluster.answers[proxied(f"{base}/report.html")] = {"of": each["uid"]}
+    for listed_run in runs:
+        base = f"v1/runs/{listed_run['uid']}/artifacts"
+        cluster.answers[proxied(f"{base}/verdict.json")] = {**VERDICT, "seed": len(listed_run["uid"])}
+        cluster.answers[proxied(f"{base}/report.html")] = {"of": listed_run["uid"]}
     return cluster
 
 

@@ -282,7 +282,7 @@ def test_a_scenario_that_was_refused_leaves_no_files_and_says_why_once(lab: Lab,
     with pytest.raises(CliError) as refused:
         lab.run(tmp_path / "out")
     assert refused.value.code == 2
-    assert str(refused.value).splitlines()[1:] == [f"  {each}" for each in expected]
+    assert str(refused.value).splitlines()[1:] == [f"  {line}" for line in expected]
     assert "is refused" not in lab.screen.getvalue()
     assert not (tmp_path / "out").exists()
 

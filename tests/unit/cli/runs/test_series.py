@@ -54,7 +54,7 @@ def test_junit_summary_and_json_have_all_scenarios() -> None:
     assert not isinstance(result.exception, CliError)
 
     printed = json.loads(result.stdout)["scenarios"]
-    assert [(each["name"], each["verdict"]["verdict"]) for each in printed] == [
+    assert [(run["name"], run["verdict"]["verdict"]) for run in printed] == [
         ("shown", "Pass"),
         ("broken", "Fail"),
     ]

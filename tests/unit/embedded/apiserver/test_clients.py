@@ -115,7 +115,7 @@ async def test_the_dynamic_client_discovers_applies_patches_status_and_watches(
         for name in ("a", "b"):
             await maps.create({"metadata": {"name": name, "labels": {"x": "y"}}}, namespace="default")
         listed = await maps.get(label_selector="x=y")
-        assert [item.metadata.name for item in listed.items] == ["a", "b"]
+        assert [resource.metadata.name for resource in listed.items] == ["a", "b"]
         seen = []
         async for event in maps.watch(namespace="default", timeout=20):
             seen.append((event["type"], event["object"].metadata.name))

@@ -83,7 +83,7 @@ def test_deleting_a_crd_takes_its_objects_and_waits_for_their_finalizers() -> No
     obj["metadata"]["finalizers"] = ["x.dev/hold"]
     registry.update(THINGS, obj)
     assert registry.delete(CRDS, None, THINGS) is not None
-    assert [item["metadata"]["name"] for item in registry.list(THINGS)] == ["held"]
+    assert [resource["metadata"]["name"] for resource in registry.list(THINGS)] == ["held"]
     with pytest.raises(Forbidden, match="create not allowed while custom resource definition is terminating"):
         make(registry, {}, "late")
     registry.patch(THINGS, "default", "held", {"metadata": {"finalizers": None}})

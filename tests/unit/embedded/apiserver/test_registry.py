@@ -308,7 +308,7 @@ def test_objects_and_versions_survive_a_restart(tmp_path: Path) -> None:
     first.close()
     second = open_registry(path)
     assert second.get("configmaps", "default", "kept") == kept
-    assert [item["metadata"]["name"] for item in second.list("configmaps")] == ["kept"]
+    assert [config_map["metadata"]["name"] for config_map in second.list("configmaps")] == ["kept"]
     assert second.version == version
     assert int(second.create("configmaps", config("new"))["metadata"]["resourceVersion"]) > version
     second.close()

@@ -66,7 +66,9 @@ async def test_the_slice_shows_which_of_the_pods_published_early_serve(cluster: 
     def states() -> list[tuple[bool, bool]]:
         found = cluster.registry.find("endpointslices.discovery.k8s.io", "default", "web")
         entries = (found.decode().get("endpoints") or []) if found else []
-        return sorted((each["conditions"]["ready"], each["conditions"]["serving"]) for each in entries)
+        return sorted(
+            (endpoint["conditions"]["ready"], endpoint["conditions"]["serving"]) for endpoint in entries
+        )
 
     make_service(cluster, publishNotReadyAddresses=True)
     make_set(podManagementPolicy="Parallel")
@@ -112,7 +114,7 @@ async def test_slice_is_made_anew_where_pods_have_addresses_of_the_other_family(
         def slice_is(address: str = address, family: str = family) -> bool:
             found = cluster.registry.find(resource, "default", "web")
             piece = found.decode() if found else {}
-            listed = [each["addresses"] for each in piece.get("endpoints") or ()]
+            listed = [endpoint["addresses"] for endpoint in piece.get("endpoints") or ()]
             return (piece.get("addressType"), listed) == (family, [[address]])
 
         await cluster.until(slice_is)

@@ -24,7 +24,9 @@ GENERIC = {"ObjectMeta", "LabelSelector", "JSONSchemaProps"}
 """The API server handles these alike in every kind, which tests/parity compares."""
 ENVELOPE = {"apiVersion", "kind", "metadata", "status"}
 RESOURCES = [
-    each for each in build_builtin_catalog() if each.kind not in " ".join(STORAGE_ONLY_KINDS).split()
+    resource
+    for resource in build_builtin_catalog()
+    if resource.kind not in " ".join(STORAGE_ONLY_KINDS).split()
 ]
 
 
@@ -44,12 +46,12 @@ def types_within(schema: Schema) -> Iterator[Schema]:
 def types_of(resource: Any) -> dict[str, Schema]:
     schema = get_schema(resource.group, resource.storage_version, resource.kind)
     assert schema is not None
-    return {get_type_name(each): each for each in types_within(schema)}
+    return {get_type_name(nested): nested for nested in types_within(schema)}
 
 
 @pytest.mark.parametrize("resource", RESOURCES, ids=lambda resource: resource.kind)
 def test_every_field_is_in_exactly_one_class(resource: Any) -> None:
-    kinds = {each.kind for each in RESOURCES}
+    kinds = {resource.kind for resource in RESOURCES}
     for name, schema in types_of(resource).items():
         in_schema = set(schema["properties"]) - (ENVELOPE if name in kinds else set())
         assert sorted(named(TYPES.get(name, FieldSupport()))) == sorted(in_schema), name
@@ -57,8 +59,10 @@ def test_every_field_is_in_exactly_one_class(resource: Any) -> None:
 
 def test_every_entry_is_reached_and_every_kind_with_an_unsupported_field_is_watched() -> None:
     assert {name for resource in RESOURCES for name in types_of(resource)} == set(TYPES)
-    limited = [each for each in RESOURCES if any(TYPES[name].unsupported for name in types_of(each))]
-    assert sorted(f"{each.plural}.{each.group}".rstrip(".") for each in limited) == sorted(
+    limited = [
+        resource for resource in RESOURCES if any(TYPES[name].unsupported for name in types_of(resource))
+    ]
+    assert sorted(f"{resource.plural}.{resource.group}".rstrip(".") for resource in limited) == sorted(
         RESOURCES_WITH_UNSUPPORTED_FIELDS
     )
 
@@ -132,7 +136,7 @@ FIRST = "spec.containers[0]"
     ],
 )
 def test_only_what_is_asked_for_in_vain_is_found(registry: Any, resource: str, text: str, path: Any) -> None:
-    assert [each.path for each in find_unsupported_fields(stored(registry, resource, text))] == (
+    assert [field.path for field in find_unsupported_fields(stored(registry, resource, text))] == (
         [path] if path else []
     )
 
@@ -153,9 +157,11 @@ def own_objects() -> Iterator[Any]:
 
 def test_the_labs_own_objects_ask_for_nothing_in_vain() -> None:
     objects = list(own_objects())
-    assert {"Pod", "StatefulSet", "Deployment", "Service"} <= {each["kind"] for each in objects}
+    assert {"Pod", "StatefulSet", "Deployment", "Service"} <= {manifest["kind"] for manifest in objects}
     assert [
-        (each["metadata"]["name"], found) for each in objects if (found := find_unsupported_fields(each))
+        (manifest["metadata"]["name"], found)
+        for manifest in objects
+        if (found := find_unsupported_fields(manifest))
     ] == []
 
 
@@ -164,7 +170,7 @@ async def test_a_workload_and_its_pods_get_the_event_once(cluster: Any) -> None:
     stored(cluster.registry, "deployments.apps", workload("", "shareProcessNamespace: true"))
     await cluster.until(lambda: cluster.status("deployments.apps", "x").get("readyReplicas"))
     await cluster.settle()
-    events = [each for each in cluster.registry.list("events") if each["reason"] == "Unsupported"]
-    seen = sorted((each["involvedObject"]["kind"], each["type"], each["count"]) for each in events)
+    events = [event for event in cluster.registry.list("events") if event["reason"] == "Unsupported"]
+    seen = sorted((event["involvedObject"]["kind"], event["type"], event["count"]) for event in events)
     assert seen == [("Deployment", "Warning", 1), ("Pod", "Warning", 1)]
-    assert all("spec.shareProcessNamespace: containers do not see" in each["message"] for each in events)
+    assert all("spec.shareProcessNamespace: containers do not see" in event["message"] for event in events)

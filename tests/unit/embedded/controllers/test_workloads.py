@@ -88,14 +88,14 @@ def begin_restart(registry: Any, template: Any, available: tuple[int, int]) -> A
     reconciler = DeploymentReconciler(registry, Mock(EventRecorder))
     deploy(Mock(registry=registry), template, replicas=3)
     reconciler.reconcile("default", "web")
-    (old,) = (each["metadata"]["name"] for each in registry.list(SETS))
+    (old,) = (replica_set["metadata"]["name"] for replica_set in registry.list(SETS))
     registry.patch(
         SETS, "default", old, {"status": {"replicas": 3, "availableReplicas": available[0]}}, "status"
     )
     restarted = {"metadata": {"annotations": {"kubectl.kubernetes.io/restartedAt": "2026-01-01T00:00:00Z"}}}
     registry.patch(DEPLOYMENTS, "default", "web", {"spec": {"template": restarted}})
     reconciler.reconcile("default", "web")
-    (new,) = {each["metadata"]["name"] for each in registry.list(SETS)} - {old}
+    (new,) = {replica_set["metadata"]["name"] for replica_set in registry.list(SETS)} - {old}
     registry.patch(
         SETS, "default", new, {"status": {"replicas": 1, "availableReplicas": available[1]}}, "status"
     )
@@ -118,9 +118,9 @@ def test_unready_old_pods_stay_until_new_ones_are_available(registry: Any, templ
 
 def test_a_budget_expects_the_deployments_replicas_during_a_rollout(registry: Any, template: Any) -> None:
     begin_restart(registry, template, available=(3, 0))
-    for each in registry.list(SETS):
-        pod = from_template(each, template, {})
-        pod["metadata"]["name"] = each["metadata"]["name"]
+    for replica_set in registry.list(SETS):
+        pod = from_template(replica_set, template, {})
+        pod["metadata"]["name"] = replica_set["metadata"]["name"]
         registry.create("pods", pod)
     spec = {"maxUnavailable": 1, "selector": {"matchLabels": {"app": "web"}}}
     registry.create("poddisruptionbudgets.policy", {"metadata": {"name": "web"}, "spec": spec})

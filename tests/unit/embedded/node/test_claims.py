@@ -24,8 +24,8 @@ async def test_pods_that_end_together_give_up_their_deleted_claims(tmp_path: Pat
     claims = ClaimStorage(registry, tmp_path)
     made = [registry.create("persistentvolumeclaims", claim(f"data-{number}")) for number in range(5)]
     directories = [claims.acquire("default", f"data-{number}", f"pod-{number}") for number in range(5)]
-    for each in made:
-        await claims.on_claim_event("DELETED", each)
+    for created_claim in made:
+        await claims.on_claim_event("DELETED", created_claim)
     assert all(directory.is_dir() for directory in directories), "pods still use them"
     await asyncio.gather(*(claims.release(f"pod-{number}") for number in range(5)))
     assert not any(directory.exists() for directory in directories)

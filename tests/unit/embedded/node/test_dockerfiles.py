@@ -201,7 +201,7 @@ def test_what_is_not_copied(tmp_path: Path) -> None:
     stage = read(tmp_path, APP)
     kept = ("requirements.txt", "shop/main.py", "shop/a.sh", "data/keep.csv", "link.py")
     assert copied(stage) == {f"/app/{name}" for name in kept}
-    assert [each.split()[2] for each in stage.skipped] == ["out,", "shop/circle,"]
+    assert [line.split()[2] for line in stage.skipped] == ["out,", "shop/circle,"]
 
 
 @pytest.mark.parametrize(
@@ -232,7 +232,7 @@ def test_what_is_not_copied(tmp_path: Path) -> None:
 )
 def test_what_pip_is_asked_for(tmp_path: Path, lines: str, expected: list[tuple[str, ...]]) -> None:
     stage = read(tmp_path, APP + lines)
-    assert ([each.arguments for each in stage.installs], stage.skipped) == (expected, [])
+    assert ([install.arguments for install in stage.installs], stage.skipped) == (expected, [])
 
 
 def test_an_install_depends_on_the_files_that_the_requirements_name(tmp_path: Path) -> None:
@@ -288,7 +288,7 @@ def test_what_is_left_out_is_named_and_the_requirements_stand_in(
     tmp_path: Path, lines: str, named: str
 ) -> None:
     stage = read(tmp_path, APP + lines)
-    assert (stage.skipped, [each.arguments for each in stage.installs]) == ([named], [LISTED])
+    assert (stage.skipped, [install.arguments for install in stage.installs]) == ([named], [LISTED])
 
 
 @pytest.mark.parametrize(

@@ -103,7 +103,7 @@ def build(folder: Path) -> builder.BuiltImage:
 @pytest.mark.usefixtures("installs")
 def test_a_name_is_added_listed_and_removed(folder: Path) -> None:
     assert_mentions(images("add", "docker.io/shop:1.0", folder), "shop:1.0", folder)
-    listed = {each["name"]: each["builds"] for each in json.loads(images("list", "-o", "json"))}
+    listed = {image["name"]: image["builds"] for image in json.loads(images("list", "-o", "json"))}
     assert listed["shop:1.0"][0]["directory"] == str(folder)
     assert str(folder) in images("pull", "shop:1.0")
     with pytest.raises(CliError, match=r"`faultlab images add shop:2 FOLDER`.*one of shop:1\.0"):
@@ -214,7 +214,7 @@ def test_packages_are_installed_once_for_each_content(folder: Path, installs: li
     (folder / "name.txt").write_text("second")
     second = build(folder.rename(folder.with_name("moved")))
     assert (installs, second.packages) == (["greeter\n"], first.packages)
-    assert [(each.code / "app/name.txt").read_text() for each in (first, second)] == ["first", "second"]
+    assert [(build.code / "app/name.txt").read_text() for build in (first, second)] == ["first", "second"]
     (folder.with_name("moved") / "requirements.txt").write_text("other")
     build(folder.with_name("moved"))
     assert installs == ["greeter\n", "other"]
@@ -279,7 +279,7 @@ def test_pods_run_the_folder_with_its_packages(
     try:
         images("add", "shop:1", folder)
         assert output("plain") == "hello first 1234\n"
-        conditions = {each["type"]: each for each in api.pod("plain")["status"]["conditions"]}
+        conditions = {condition["type"]: condition for condition in api.pod("plain")["status"]["conditions"]}
         assert "without RUN apt-get install (line 2)" in conditions["ImageSubstituted"]["message"]
 
         built = build(folder)

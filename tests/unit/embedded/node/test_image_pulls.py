@@ -236,7 +236,7 @@ def test_an_invalid_table_is_explained(tmp_path: Path, text: str, message: str) 
 def test_prune_keeps_the_images_of_the_library() -> None:
     images("pull", ETCD, f"{SHOP}:2")
     assert "Removed shop 2.0.0" in images("prune")
-    builds = {each["name"]: each["builds"] for each in json.loads(images("list", "-o", "json"))}
+    builds = {image["name"]: image["builds"] for image in json.loads(images("list", "-o", "json"))}
     assert (builds["shop"], builds["etcd"][0]["version"]) == ([], "3.4.16")
     assert "Removed etcd 3.4.16" in images("prune", "--all")
 
@@ -289,7 +289,7 @@ def test_pods_report_pulls_substitutions_and_failures(
         seen = events("near")
         assert seen["Pulling"] == f'Pulling image "{SHOP}:1.3"'
         assert "shop 1.2.10 from conda-forge" in seen["Pulled"]
-        conditions = {each["type"]: each for each in api.pod("near")["status"]["conditions"]}
+        conditions = {condition["type"]: condition for condition in api.pod("near")["status"]["conditions"]}
         assert conditions["ImageSubstituted"]["message"] == seen["ImageSubstituted"]
         assert "ErrImagePull: no valkey is available" in wait_until(lambda: events("missing").get("Failed"))
         assert "a running pod uses it" in images("prune", "--all")

@@ -281,7 +281,7 @@ def test_the_command_pulls_lists_and_prunes_jars() -> None:
 
 @pytest.mark.slow
 def test_the_librarys_kafka_is_pinned_and_waits_for_its_first_use() -> None:
-    (name,) = (each for each in list_library_images(with_findings=True) if "kafka" in each)
+    (name,) = (image for image in list_library_images(with_findings=True) if "kafka" in image)
     assert name == KAFKA_IMAGE
     assert name not in list_library_images()
     pins = Resolver().find_program(name).maven

@@ -209,7 +209,7 @@ def test_a_forgotten_build_argument_does_not_mean_the_default_index(
 def test_only_the_conditional_part_of_a_run_is_left_out(tmp_path: Path, conditional: str) -> None:
     lines = f"RUN {PIP} && {conditional} && pip install last"
     stage = recipe.read("shop:1", prepare(tmp_path, lines, {}))
-    assert [each.arguments for each in stage.installs] == [("-r", "./requirements.txt"), ("last",)]
+    assert [install.arguments for install in stage.installs] == [("-r", "./requirements.txt"), ("last",)]
     (skipped,) = stage.skipped
     assert "conditional pip install" in skipped
 

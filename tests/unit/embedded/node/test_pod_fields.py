@@ -82,7 +82,10 @@ def test_a_job_with_a_sidecar_completes_and_its_policy_sees_an_eviction(api: Any
         api.call("POST", JOBS, {"metadata": {"name": name}, "spec": spec})
 
     def reasons(name: str) -> set[str]:
-        return {each["reason"] for each in api.call("GET", f"{JOBS}/{name}")["status"].get("conditions", ())}
+        return {
+            condition["reason"]
+            for condition in api.call("GET", f"{JOBS}/{name}")["status"].get("conditions", ())
+        }
 
     job("meshed", "true")
     job("evicted", SERVE)

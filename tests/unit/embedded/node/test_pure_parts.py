@@ -262,7 +262,7 @@ def test_a_pod_is_ready_only_with_its_readiness_gates(gate: str | None, ready: s
     pod = {**POD, "spec": spec, "status": {"conditions": held}}
     state = ContainerState("c", "i", state={"running": {}}, ready=True)
     status = build_pod_status(pod, [], [state], pod_ip="1.2.3.4", host_ip="1.2.3.1", start_time="")
-    conditions = {each["type"]: each["status"] for each in status["conditions"]}
+    conditions = {condition["type"]: condition["status"] for condition in status["conditions"]}
     assert (conditions["ContainersReady"], conditions["Ready"]) == ("True", ready)
 
 

@@ -40,11 +40,18 @@ def run(api: Any, name: str, shared: Path, init: list[Any], main: list[Any], **s
 def status_of(api: Any, pod: str, name: str) -> dict[str, Any]:
     status = api.pod(pod)["status"]
     statuses = [*status.get("initContainerStatuses", ()), *status.get("containerStatuses", ())]
-    return next((each for each in statuses if each["name"] == name), {})
+    return next((status for status in statuses if status["name"] == name), {})
 
 
 def condition(api: Any, pod: str, kind: str) -> dict[str, Any]:
-    return next((each for each in api.pod(pod)["status"].get("conditions", ()) if each["type"] == kind), {})
+    return next(
+        (
+            condition
+            for condition in api.pod(pod)["status"].get("conditions", ())
+            if condition["type"] == kind
+        ),
+        {},
+    )
 
 
 def test_what_follows_a_sidecar_waits_for_its_startup_probe(api: Any, tmp_path: Path) -> None:
@@ -52,7 +59,7 @@ def test_what_follows_a_sidecar_waits_for_its_startup_probe(api: Any, tmp_path: 
     run(api, "waits", tmp_path, init, [container("web", SERVE), container("metrics", SERVE)])
     events = "/api/v1/namespaces/default/events?fieldSelector=involvedObject.name=waits,reason=Unhealthy"
     wait_until(
-        lambda: any(each["count"] > 1 for each in api.call("GET", events)["items"]), "two probes failed"
+        lambda: any(event["count"] > 1 for event in api.call("GET", events)["items"]), "two probes failed"
     )
     assert api.phase("waits") == "Pending"
     assert status_of(api, "waits", "setup")["state"] == {"waiting": {"reason": "PodInitializing"}}
@@ -60,8 +67,8 @@ def test_what_follows_a_sidecar_waits_for_its_startup_probe(api: Any, tmp_path: 
     (tmp_path / "up").touch()
     wait_until(lambda: condition(api, "waits", "Ready")["status"] == "True")
     status = api.pod("waits")["status"]
-    assert [each["name"] for each in status["initContainerStatuses"]] == ["proxy", "setup"]
-    assert [each["name"] for each in status["containerStatuses"]] == ["metrics", "web"]
+    assert [container["name"] for container in status["initContainerStatuses"]] == ["proxy", "setup"]
+    assert [container["name"] for container in status["containerStatuses"]] == ["metrics", "web"]
     api.delete("pods", "waits", 0)
 
 

@@ -173,7 +173,7 @@ def history_of(*rows: Row) -> list[Event]:
         if outcome != "open":
             answer = value if result is ... else result
             timed.append((end, 1, number, Event(process, outcome, f, key, answer, end)))
-    return [event for _, _, _, event in sorted(timed, key=lambda item: item[:3])]
+    return [event for _, _, _, event in sorted(timed, key=lambda timed_event: timed_event[:3])]
 
 
 @pytest.fixture(scope="session")

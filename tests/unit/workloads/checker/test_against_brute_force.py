@@ -49,7 +49,7 @@ def events_of(pattern: Sequence[tuple[int, int]], choices: Sequence[Choice]) -> 
             timed.append((end, Event(process, "ok", f, "k", result, end)))
         else:
             timed.append((end, Event(process, "info", f, "k", value, end)))
-    return [event for _, event in sorted(timed, key=lambda item: item[0])]
+    return [event for _, event in sorted(timed, key=lambda timed_event: timed_event[0])]
 
 
 READS: list[Choice] = [("read", None, value, "ok") for value in (None, 1, 2)]

@@ -93,7 +93,7 @@ def test_standard_input_is_a_dash(stale: Path, monkeypatch: pytest.MonkeyPatch) 
 
 
 def test_states_and_values_are_shown_as_json(tmp_path: Path, history: History) -> None:
-    for model, (one, other), shown in [
+    for model, (first, second), message in [
         ("register", (0.5, 0.25), "after write 0.5, write 0.25 the state is 0.25, where read -> 0.5"),
         ("register", ({"a": None}, [True]), 'after write {"a": null}, write [true] the state is [true]'),
         ("register", ("1", 1), 'after write "1", write 1 the state is 1, where read -> "1"'),
@@ -102,9 +102,9 @@ def test_states_and_values_are_shown_as_json(tmp_path: Path, history: History) -
     ]:
         write, read = ("put", "get") if model == "append" else ("write", "read")
         write_events(
-            tmp_path / "h", history((0, write, one, 0, 1), (0, write, other, 2, 3), (1, read, one, 4, 5))
+            tmp_path / "h", history((0, write, first, 0, 1), (0, write, second, 2, 3), (1, read, first, 4, 5))
         )
-        assert shown in ran(tmp_path / "h", model)[1]
+        assert message in ran(tmp_path / "h", model)[1]
 
 
 def test_what_is_wrong_is_reported_with_its_line(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

@@ -200,6 +200,9 @@ def test_a_stale_read_returns_what_was_once_there(specification: Specification) 
     def allows(calls: list[Call]) -> bool:
         reads = [call for call in calls if (call.f, call.outcome) == ("read", "ok")]
         writes = [call for call in calls if call.f != "read"]
-        return any(all(was_there(read, each) for read in reads) for each in executions(specification, writes))
+        return any(
+            all(was_there(read, execution) for read in reads)
+            for execution in executions(specification, writes)
+        )
 
     compare("stale-reads", specification, allows)

@@ -30,7 +30,7 @@ def plain(
 
 def verdict(*operations: list[tuple[int, Event]]) -> str:
     events = [
-        event for _, event in sorted((item for pair in operations for item in pair), key=lambda i: i[0])
+        event for _, event in sorted((event for pair in operations for event in pair), key=lambda i: i[0])
     ]
     return check(events, "kv").result
 
@@ -124,7 +124,7 @@ def random_history(seed: int) -> list[Event]:
         result = value if outcome == "info" else answer
         events.append((start, Event(process, "invoke", f, key, value, round(start * 1000) + 5000)))
         events.append((end, Event(process, outcome, f, key, result, round(end * 1000) + 5000)))  # type: ignore[arg-type]
-    return [event for _, event in sorted(events, key=lambda item: item[0])]
+    return [event for _, event in sorted(events, key=lambda timed_event: timed_event[0])]
 
 
 def has_an_order(operations: Sequence[Operation]) -> bool:

@@ -26,7 +26,7 @@ def test_the_labs_own_lock_histories_are_judged_by_their_holds(model: str) -> No
     found = check(in_turn(f"{held}, 0 release, 1 acquire"), model)
     assert (found.result, found.operations) == ("valid", 3)
     clash = check(in_turn(f"{held}, 1 acquire"), model)
-    assert (clash.result, [each.index for each in clash.window]) == ("invalid", [3, 13])
+    assert (clash.result, [operation.index for operation in clash.window]) == ("invalid", [3, 13])
     with pytest.raises(HistoryError, match="not unlock"):
         check(in_turn("0 acquire, 0 unlock"), model)
 

@@ -22,7 +22,7 @@ def test_a_stale_read_is_stuck_where_only_the_newer_value_is_left(history: Histo
     found = course_of("register", history((0, "write", 1, 0, 1), (0, "write", 2, 2, 4), (1, "read", 1, 5, 6)))
     assert found is not None
     assert (found.stuck.f, found.at) == ("read", 6)
-    assert [tuple(each) for each in found.stretches] == [
+    assert [tuple(stretch) for stretch in found.stretches] == [
         (0, 1, ("1", "null")), (1, 2, ("1",)), (2, 4, ("1", "2")), (4, 6, ("2",)),
     ]  # fmt: skip
 

@@ -66,7 +66,7 @@ def test_coarse_times_get_the_same_result_without_the_shortcuts(monkeypatch: pyt
     monkeypatch.setattr(rounds, "register_has_order", lambda _: False)
     monkeypatch.setitem(check.__globals__, "prove_registers", lambda *_, **__: None)
     assert quick == list(map(answer, histories))
-    assert {each.result for each in quick} == {"valid", "invalid", "unknown"}
+    assert {outcome.result for outcome in quick} == {"valid", "invalid", "unknown"}
 
 
 def test_the_direct_proof_accepts_nothing_that_the_general_path_refuses(

@@ -31,7 +31,7 @@ class Clock:
 
     def sleep(self, seconds: float) -> None:
         self.now += int(seconds * 1e9)
-        for moment in sorted(each for each in self.at if each <= self.now):
+        for moment in sorted(time_s for time_s in self.at if time_s <= self.now):
             act = self.at.pop(moment)
             assert callable(act)
             act()

@@ -63,7 +63,9 @@ class Lab:
         )
         self.mixture = WorkloadMix(Mix(), Keys(), seed=1, worker=0)
         ports = (port, *other_ports)
-        members = [PeerAddress(f"m-{at}", "127.0.0.1", client_port=each) for at, each in enumerate(ports)]
+        members = [
+            PeerAddress(f"m-{index}", "127.0.0.1", client_port=port) for index, port in enumerate(ports)
+        ]
         self.client = LoadClient(
             members[0],
             self.recorder,

@@ -65,7 +65,7 @@ def test_a_moving_hot_spot_goes_far_away_when_it_is_time_and_is_the_same_for_all
     hottest = [next(iter(shares(drawn(keys, READS, at_s=at_s)))) for at_s in (0, 4.9, 5, 9.9, 10, 15)]
     assert hottest[0] == hottest[1] != hottest[2] == hottest[3] != hottest[4]
     numbers = [int(key[1:7]) for key in hottest[1::2]]
-    assert all(abs(one - other) > 20 for one, other in pairwise(numbers))
+    assert all(abs(previous - current) > 20 for previous, current in pairwise(numbers))
     assert next(iter(shares(drawn(keys, READS, at_s=7.0, worker=3, workers=4)))) == hottest[2]
 
 
@@ -79,26 +79,36 @@ def test_reads_of_the_latest_favour_what_was_written_last() -> None:
         elif operation.key in written[-100:]:
             ages[written[::-1].index(operation.key)] += 1
     assert ages[0] > 1.5 * ages[1] > 2 * ages[9]
-    assert max(shares([each for each in operations if each.f == "write"]).values()) < 0.03
+    assert max(shares([operation for operation in operations if operation.f == "write"]).values()) < 0.03
 
 
 def test_sequential_writes_take_new_keys_in_the_order_of_their_bytes() -> None:
     keys = Keys(5000, "sequential")
-    parts = [[each.key for each in drawn(keys, WRITES, 600, worker=at, workers=3)] for at in range(3)]
+    parts = [
+        [operation.key for operation in drawn(keys, WRITES, 600, worker=at, workers=3)] for at in range(3)
+    ]
     in_turn = [key for turn in zip(*parts, strict=True) for key in turn]
     assert in_turn == sorted(set(in_turn))
     mixed = drawn(keys, Mix(1, 1), 600)
-    written = {each.key for each in mixed if each.f == "write"}
-    assert {each.key for each in mixed if each.f == "read"} <= written | {"p-k000000"}
+    written = {operation.key for operation in mixed if operation.f == "write"}
+    assert {operation.key for operation in mixed if operation.f == "read"} <= written | {"p-k000000"}
 
 
 def test_after_the_last_new_key_the_first_comes_again() -> None:
-    assert [int(each.key[-6:]) for each in drawn(Keys(3, "sequential"), WRITES, 7)] == [0, 1, 2, 0, 1, 2, 0]
+    assert [int(operation.key[-6:]) for operation in drawn(Keys(3, "sequential"), WRITES, 7)] == [
+        0,
+        1,
+        2,
+        0,
+        1,
+        2,
+        0,
+    ]
 
 
 def test_names_are_as_they_always_were_unless_an_order_is_wanted() -> None:
-    assert {each.key for each in drawn(Keys(12), READS)} == {f"p-k{number}" for number in range(12)}
-    in_order = {each.key for each in drawn(Keys(12, "zipfian", ordered=True), READS)}
+    assert {operation.key for operation in drawn(Keys(12), READS)} == {f"p-k{number}" for number in range(12)}
+    in_order = {operation.key for operation in drawn(Keys(12, "zipfian", ordered=True), READS)}
     assert in_order == {f"k{number:06}-p" for number in range(12)}
 
 

@@ -171,7 +171,9 @@ def test_whoever_changes_the_load_is_written_down_with_the_moment(
             os.kill(load, signal.SIGSTOP)
             time.sleep(1.5)
             os.kill(load, signal.SIGCONT)
-            wait_for_status(base, lambda status: any(each["what"] == "heldUp" for each in status["changes"]))
+            wait_for_status(
+                base, lambda status: any(change["what"] == "heldUp" for change in status["changes"])
+            )
             fetch(f"{base}/swarm", "POST", b"user_count=2&spawn_rate=100")
             wait_for_status(base, lambda status: status["users"] == 2)
             fetch(f"{base}/stats/reset", "POST")

@@ -108,7 +108,7 @@ def test_each_key_is_one_thing_only() -> None:
     for operation in drawn:
         types.setdefault(operation.key, set()).add(operation.type)
     assert all(len(found) == 1 for found in types.values())
-    assert {found for each in types.values() for found in each} == {"register", "list", "counter"}
+    assert {found for group in types.values() for found in group} == {"register", "list", "counter"}
 
 
 def test_reads_are_spread_as_what_changes_the_keys_is() -> None:

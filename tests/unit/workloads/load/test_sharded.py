@@ -24,7 +24,9 @@ class Lab:
     def __init__(self, folder: Path, *members: FakeMember, **settings: Any) -> None:
         self.folder = folder
         self.now_ns = 0
-        addresses = tuple(PeerAddress(f"m-{at}", "127.0.0.1", each.port) for at, each in enumerate(members))
+        addresses = tuple(
+            PeerAddress(f"m-{index}", "127.0.0.1", member.port) for index, member in enumerate(members)
+        )
         config = LoadConfig(
             "demo", addresses, mix=Mix(0, 1), keys=Keys(1), data_dir=str(folder), speaks="sharded", **settings
         )

@@ -71,7 +71,7 @@ def test_errors_are_counted_by_kind_and_not_by_port_or_term() -> None:
     for word in range(3 * MAX_ERRORS):
         one.add("fail", "x" * word, 0)
     assert len(one.totals()) == MAX_ERRORS + 1
-    assert max(one.totals(), key=lambda each: each.count).error == OTHERS
+    assert max(one.totals(), key=lambda total: total.count).error == OTHERS
 
 
 def test_the_timeline_reports_each_change_once_and_a_state_only_when_it_is_another() -> None:
@@ -115,7 +115,7 @@ def test_beyond_its_bound_a_timeline_keeps_the_state_that_all_led_to() -> None:
     assert news.whole
     told = _changes(news)
     assert told[0] == msgspec.structs.replace(SYSTEM, at_ms=1000)
-    assert {type(each) for each in told[1:]} == {TickChange}
+    assert {type(event) for event in told[1:]} == {TickChange}
     assert sum(map(len, news.changes)) < 6000
 
 

@@ -78,10 +78,10 @@ class Relay:
 
     def __exit__(self, *_: object) -> None:
         self.let_pass()
-        for each in self._sockets:
+        for connection in self._sockets:
             with suppress(OSError):
-                each.shutdown(socket.SHUT_RDWR)
-            each.close()
+                connection.shutdown(socket.SHUT_RDWR)
+            connection.close()
 
     def let_pass(self) -> None:
         for flow in self.flows.values():

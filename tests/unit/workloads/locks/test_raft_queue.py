@@ -74,7 +74,7 @@ class World:
         while self._tasks:
             self.now = max(self.now, min(task.wake_at for task in self._tasks))
             self._running = task = self.random.choice(
-                [each for each in self._tasks if each.wake_at <= self.now]
+                [task for task in self._tasks if task.wake_at <= self.now]
             )
             task.go.release()
             self._back.acquire()
@@ -138,7 +138,7 @@ def text_of(answer: Any) -> Any:
     if isinstance(answer, bytes):
         return answer.decode()
     assert not (isinstance(answer, str) and answer.startswith("-")), answer
-    return [text_of(each) for each in answer] if isinstance(answer, list | dict) else answer
+    return [text_of(element) for element in answer] if isinstance(answer, list | dict) else answer
 
 
 class Client(RaftLock):
@@ -180,7 +180,9 @@ def test_one_holds_it_at_a_time_and_each_has_a_greater_index_as_its_token(
                 hold = client.acquire("x", LEASE_S, None)
             except Unsure:
                 continue
-            assert not [each for each in inside if each.valid_until > world.now + CLOCKS_S], "two at once"
+            assert not [tenure for tenure in inside if tenure.valid_until > world.now + CLOCKS_S], (
+                "two at once"
+            )
             assert before < (hold.token or 0) <= world.store.applied_index
             assert not holds or (holds[-1].token or 0) < (hold.token or 0)
             holds.append(hold)

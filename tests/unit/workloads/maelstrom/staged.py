@@ -25,7 +25,7 @@ def short(workload: str, nodes: int = 1, **changes: Any) -> Options:
 
 
 def finding(judgement: Judgement, check: str) -> Finding:
-    (found,) = (each for each in judgement.findings if each.check.name == check)
+    (found,) = (finding for finding in judgement.findings if finding.check.name == check)
     return found
 
 

@@ -111,13 +111,15 @@ def test_the_challenges_are_the_published_commands(read):
     for name, lines in PUBLISHED.items():
         runs = [replace(options, bounds=None) for options in CHALLENGES[name].runs]
         assert runs == [read(f"--bin ./node {line}").runs[0] for line in lines], name
-    bounds = {name: run.bounds for name, each in CHALLENGES.items() for run in each.runs if run.bounds}
+    bounds = {
+        name: run.bounds for name, challenge in CHALLENGES.items() for run in challenge.runs if run.bounds
+    }
     assert bounds == {"3d": Bounds(30, 400, 600), "3e": Bounds(20, 1000, 2000)}
 
 
 def test_further_faults_get_a_run_of_their_own_and_a_topology_goes_into_all(read):
     runs = read("--challenge 3D --bin ./node --nemesis loss,partition --topology tree4").runs
-    assert [(each.nemesis, each.topology) for each in runs] == [
+    assert [(run.nemesis, run.topology) for run in runs] == [
         ((), "tree4"),
         (("partition",), "tree4"),
         (("loss", "partition"), "tree4"),

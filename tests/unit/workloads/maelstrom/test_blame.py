@@ -63,7 +63,7 @@ def test_a_value_sent_during_the_final_reads_is_its_senders_fault(before_the_rep
         "final reads",
         absent="too late",
     )
-    assert any(each.origin == add.member and b"merge" in each.body for each in scene.messages)
+    assert any(message.origin == add.member and b"merge" in message.body for message in scene.messages)
 
 
 def test_of_a_chain_of_nodes_the_one_that_waited_is_named():
@@ -144,7 +144,7 @@ def test_a_reply_without_in_reply_to_fails_the_protocol_quickly_and_is_shown():
     assert_mentions(judgement.decisive.message, "in_reply_to", "msg_id, 1")
     assert record.end_ns < 1.1 * SECOND
     shown = build_scene(record, judgement.decisive).messages
-    assert [json.loads(each.body)["type"] for each in shown] == ["echo", "echo_ok"]
+    assert [json.loads(message.body)["type"] for message in shown] == ["echo", "echo_ok"]
 
 
 @pytest.mark.parametrize("extra_first", [True, False])
@@ -234,7 +234,7 @@ def test_a_reply_that_does_not_fit_is_shown_with_its_own_request_and_no_other():
             return self.after(1, lambda: self.reply(message))
 
     _, scene = explained(SlowAndWrong, short("echo", concurrency="2"))
-    assert [(each.origin, each.dest) for each in scene.messages] == [("c0", "n0"), ("n0", "c0")]
+    assert [(message.origin, message.dest) for message in scene.messages] == [("c0", "n0"), ("n0", "c0")]
 
 
 def test_a_stale_answer_is_not_blamed_if_the_node_asked_again():
@@ -257,7 +257,7 @@ def test_a_stale_answer_is_not_blamed_if_the_node_asked_again():
     totals = []
     wrong, scene = explained(CountsTwice, short("g-counter", 2))
     assert wrong.operations[0].member == "n1"
-    assert any(each.note for each in scene.messages)
+    assert any(message.note for message in scene.messages)
     assert scene.stale is None
 
 
@@ -310,7 +310,9 @@ def test_a_number_that_equals_a_value_by_chance_does_not_blame_the_receiver(fiel
         "none",
         "number",
     )
-    assert [(each.origin, json.loads(each.body)["type"]) for each in lost.messages] == [(add.member, "hint")]
+    assert [(message.origin, json.loads(message.body)["type"]) for message in lost.messages] == [
+        (add.member, "hint")
+    ]
 
 
 def test_if_only_a_doubtful_number_is_lost_nothing_is_claimed_about_messages():
@@ -365,7 +367,7 @@ class Waits(Node):
 def test_a_call_that_a_peer_never_answers_is_named():
     failure, scene = explained(Waits, short("echo", 2, concurrency="1"))
     assert_mentions(failure.advice, "echo", "n0", "n1", "no reply")
-    assert [json.loads(each.body)["type"] for each in scene.messages] == ["echo", "ask"]
+    assert [json.loads(message.body)["type"] for message in scene.messages] == ["echo", "ask"]
 
 
 def test_a_node_that_falls_silent_after_a_call_is_told_that_the_reply_came():
@@ -379,7 +381,7 @@ def test_a_node_that_falls_silent_after_a_call_is_told_that_the_reply_came():
 
     failure, scene = explained(Blocks, short("echo", 2, concurrency="1"))
     assert_mentions(failure.advice, "echo", "n0", "n1", "replied", "n0 printed", absent="no reply")
-    assert [json.loads(each.body)["type"] for each in scene.messages] == ["echo", "ask", "ask_ok"]
+    assert [json.loads(message.body)["type"] for message in scene.messages] == ["echo", "ask", "ask_ok"]
 
 
 @pytest.mark.parametrize("answered", [True, False])
@@ -414,11 +416,11 @@ def test_a_lost_update_is_told_with_the_read_and_both_writes(store, seed):
 
     wrong, scene = explained(Overwrites, short("g-counter", 3, rate=100, seed=seed))
     assert wrong.advice.startswith("An update was lost: ")
-    assert all(each in scene.messages for each in wrong.messages)
-    add, _, answer, other, own = (json.loads(each.body) for each in wrong.messages)
+    assert all(message in scene.messages for message in wrong.messages)
+    add, _, answer, other, own = (json.loads(message.body) for message in wrong.messages)
     assert own["value"] == answer.get("value", 0) + add["delta"]
     assert other["value"] != answer.get("value", 0)
-    writes = [each for each in wrong.messages if b'"write"' in each.body]
+    writes = [message for message in wrong.messages if b'"write"' in message.body]
     assert writes[0].ended_ns <= writes[1].ended_ns
     assert f"{writes[1].origin} wrote {own['value']}," in wrong.advice
     assert_mentions(wrong.advice, f"become {other['value']}", f"{writes[0].origin}'s write")
@@ -429,7 +431,11 @@ def test_stale_final_reads_of_the_other_nodes_are_named():
         pass
 
     record = recorded(Stale, short("g-counter", 3, rate=100))
-    stale = {each.dest for each in record.journal.messages if each.note and each.sent_ns >= record.final_ns}
+    stale = {
+        message.dest
+        for message in record.journal.messages
+        if message.note and message.sent_ns >= record.final_ns
+    }
     wrong = judge(record).decisive
     others = sorted(stale - {wrong.operations[0].member})
     assert others

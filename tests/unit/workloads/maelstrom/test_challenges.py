@@ -20,14 +20,14 @@ from tests.unit.workloads.maelstrom.virtual import judged, recorded, variant
 
 NODES = ROOT / "tests" / "nodes"
 CASES = [
-    pytest.param(name, node, "Pass" if node == each.correct else "Fail", id=f"{name}-{node}")
-    for name, each in SUBJECTS.items()
-    for node in (each.correct, *each.broken)
+    pytest.param(name, node, "Pass" if node == subject.correct else "Fail", id=f"{name}-{node}")
+    for name, subject in SUBJECTS.items()
+    for node in (subject.correct, *subject.broken)
 ]
 OTHER_SOLUTIONS = [
     pytest.param(name, node, "Pass", id=f"{name}-{node}")
-    for name, each in SUBJECTS.items()
-    for node in each.also_correct
+    for name, subject in SUBJECTS.items()
+    for node in subject.also_correct
 ]
 MOST_OPERATIONS = 300
 """Of a shortened run."""
@@ -49,15 +49,15 @@ def verdict_of(name, node, runs):
 def test_every_challenge_and_workload_has_a_correct_node_and_two_broken_ones():
     assert SUBJECTS.keys() >= CHALLENGES.keys()
     assert {options.workload for name in SUBJECTS for options in runs_of(name)} == WORKLOADS.keys()
-    assert all(len(each.broken) >= 2 for each in SUBJECTS.values())
+    assert all(len(subject.broken) >= 2 for subject in SUBJECTS.values())
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "node", "expected"), [*CASES, *OTHER_SOLUTIONS])
 def test_a_shortened_run_tells_correct_from_broken(name, node, expected):
     runs = [
-        replace(each, time_limit=min(each.time_limit, max(1.5, MOST_OPERATIONS / each.rate)))
-        for each in runs_of(name)
+        replace(options, time_limit=min(options.time_limit, max(1.5, MOST_OPERATIONS / options.rate)))
+        for options in runs_of(name)
     ]
     verdict, why = verdict_of(name, node, runs)
     assert verdict == expected, why
@@ -67,13 +67,13 @@ def test_a_shortened_run_tells_correct_from_broken(name, node, expected):
 @pytest.mark.parametrize(("name", "node", "expected"), CASES)
 def test_ten_seeds_in_virtual_time(name, node, expected):
     for seed in range(1, 11):
-        verdict, why = verdict_of(name, node, [replace(each, seed=seed) for each in runs_of(name)])
+        verdict, why = verdict_of(name, node, [replace(options, seed=seed) for options in runs_of(name)])
         assert verdict == expected, f"seed {seed}: {why}"
 
 
 @pytest.mark.soak
 @pytest.mark.parametrize(
-    ("name", "node", "expected"), [each for each in CASES if each.values[0] in CHALLENGES]
+    ("name", "node", "expected"), [case for case in CASES if case.values[0] in CHALLENGES]
 )
 def test_the_command_on_real_processes(name, node, expected, tmp_path):
     """Needs a quiet machine for the bounds of 3d and 3e."""
@@ -137,7 +137,7 @@ def test_minus_one_for_a_key_without_a_commit_is_no_invented_offset():
 def test_faults_at_one_time_take_different_nodes_and_so_each_hits():
     options = replace(runs_of("3c")[0], nemesis=("partition", "one-way", "pause"))
     record = recorded(variant("broadcast.py", "correct"), options)
-    assert len({each.target for each in record.injections}) == 3
+    assert len({injection.target for injection in record.injections}) == 3
     assert judge(record).verdict == "Pass"
 
 

@@ -31,7 +31,9 @@ LOG = [(10, 1), (12, 2), (15, 3)]
 
 
 def log_findings(*operations, nodes=1):
-    return {each.check.name: each for each in logs.judge(written("kafka", nodes, *SENT, *operations))}
+    return {
+        finding.check.name: finding for finding in logs.judge(written("kafka", nodes, *SENT, *operations))
+    }
 
 
 def test_gaps_short_polls_and_unknown_sends_are_allowed():
@@ -43,7 +45,7 @@ def test_gaps_short_polls_and_unknown_sends_are_allowed():
         poll(FINAL, 0, *LOG[:2]),
         poll(FINAL + 1, 13, LOG[2], (16, 5)),
     )
-    assert {each.result for each in found.values()} == {"pass"}
+    assert {finding.result for finding in found.values()} == {"pass"}
 
 
 @pytest.mark.parametrize(

@@ -134,7 +134,7 @@ def test_another_name_in_src_does_not_cross_a_cut(src):
     under(wires, "partition")
     wires.say("n1", "n0", src, n=1)
     wires.say("n2", "n0", "n1", n=2)
-    assert [(each["src"], each["body"]["n"]) for each in wires.got["n0"]] == [("n1", 2)]
+    assert [(message["src"], message["body"]["n"]) for message in wires.got["n0"]] == [("n1", 2)]
 
 
 def test_a_cut_drops_a_message_when_it_would_arrive():
@@ -145,7 +145,7 @@ def test_a_cut_drops_a_message_when_it_would_arrive():
     wires.say("n1", "n0", n=2)
     wires.wait(1)
     assert wires.numbers("n0") == [2]
-    assert [each.fate for each in wires.network.journal.messages[-2:]] == ["partition", "arrived"]
+    assert [message.fate for message in wires.network.journal.messages[-2:]] == ["partition", "arrived"]
 
 
 def test_loss_drops_a_quarter():
@@ -168,7 +168,9 @@ def test_reorder_loses_nothing_and_counts_the_messages_that_were_overtaken():
     (injection,) = under(wires, "reorder")
     arrived = stream(wires)
     assert sorted(arrived) == list(range(MANY))
-    assert injection.hits == sum(each < max(arrived[: place + 1]) for place, each in enumerate(arrived)) > 0
+    assert (
+        injection.hits == sum(number < max(arrived[: index + 1]) for index, number in enumerate(arrived)) > 0
+    )
     assert max(message["at"] for message in wires.got["n1"]) <= 500 * MS
 
 
@@ -305,11 +307,11 @@ def test_faults_come_at_the_same_times_for_every_seed_and_the_last_ends_with_the
         options = short(
             "echo", 3, time_limit=time_limit, nemesis_interval=interval, nemesis=("loss",), seed=seed
         )
-        assert [(each.start_ns / SECOND, each.end_ns / SECOND) for each in plan_faults(options)] == spans
-        assert [each.nth_last for each in plan_faults(options)] == list(reversed(range(len(spans))))
+        assert [(fault.start_ns / SECOND, fault.end_ns / SECOND) for fault in plan_faults(options)] == spans
+        assert [fault.nth_last for fault in plan_faults(options)] == list(reversed(range(len(spans))))
 
 
 def test_a_single_node_has_no_links_to_break_and_a_kind_counts_once():
-    assert [each.kind for each in plan_faults(short("echo", nemesis=("partition", "kill", "kill")))] == [
+    assert [fault.kind for fault in plan_faults(short("echo", nemesis=("partition", "kill", "kill")))] == [
         "kill"
     ]

@@ -81,7 +81,7 @@ def faultlab_test(*arguments):
 
 
 def checks(folder="out"):
-    return {each["name"]: each for each in json.loads(Path(folder, "verdict.json").read_text())["checks"]}
+    return {check["name"]: check for check in json.loads(Path(folder, "verdict.json").read_text())["checks"]}
 
 
 def advance_until(host, condition):
@@ -107,8 +107,8 @@ def test_a_pass_exits_with_0_and_leaves_its_files_in_a_new_folder():
     asked, answered, *_ = read_events(folder / "history.ndjson")
     assert (asked.type, answered.type, answered.value) == ("invoke", "ok", asked.value)
     messages = [json.loads(line) for line in (folder / "messages.ndjson").read_text().splitlines()]
-    assert [each["body"]["type"] for each in messages[:4]] == ["init", "init_ok", "echo", "echo_ok"]
-    assert {each["fate"] for each in messages} == {"arrived"}
+    assert [message["body"]["type"] for message in messages[:4]] == ["init", "init_ok", "echo", "echo_ok"]
+    assert {message["fate"] for message in messages} == {"arrived"}
     assert "hello" not in result.output
     assert "init_ok" not in result.output
 
@@ -123,7 +123,7 @@ def test_test_count_tries_the_next_seeds_and_json_is_alone_on_stdout():
     result = faultlab_test(*ECHO, "--test-count", 2, "--seed", 7, "--out", "out", "-o", "json", *program())
     document = json.loads(result.stdout)
     assert (result.exit_code, document["verdict"]) == (0, "Pass")
-    assert [each["seed"] for each in document["runs"]] == [7, 8]
+    assert [run["seed"] for run in document["runs"]] == [7, 8]
     assert document["runs"] == [json.loads(Path(f"out/run-{n}/verdict.json").read_text()) for n in (1, 2)]
 
 
@@ -263,7 +263,7 @@ def test_latest_and_the_list_follow_the_tests():
         Path("results", name).mkdir()
         Path("results", name, "verdict.json").write_text(text)
     tests = json.loads(faultlab_test("--list", "-o", "json").stdout)["tests"]
-    assert [(each["seed"], each["verdict"]) for each in tests] == [(1, "Pass"), (2, "Pass"), (3, "Fail")]
+    assert [(test["seed"], test["verdict"]) for test in tests] == [(1, "Pass"), (2, "Pass"), (3, "Fail")]
     _, *rows = faultlab_test("--list").stdout.splitlines()
     assert rows[-1].split()[2:8] == ["echo", "Fail", "1", "pause", "3", tests[-1]["folder"]]
     page = Page("results/tests.html")
@@ -285,7 +285,7 @@ def test_the_list_names_each_program_without_its_secrets():
         assert "<second>.sh" in text
         assert "hunter2" not in text
     tests = json.loads(faultlab_test("--list", "-o", "json").stdout)["tests"]
-    assert [each["program"][:11] for each in tests] == ["sh first.sh", "sh '<second", ""]
+    assert [test["program"][:11] for test in tests] == ["sh first.sh", "sh '<second", ""]
 
 
 def test_a_folder_named_latest_is_left_alone_and_out_writes_nothing_elsewhere():
@@ -368,9 +368,9 @@ def test_a_pause_stops_a_nodes_children_too_and_a_kill_ends_them():
         host.start("n0")
         advance_until(host, lambda: got)
         host.pause("n0")
-        wait_until(lambda: all(each.status() == psutil.STATUS_STOPPED for each in got))
+        wait_until(lambda: all(child.status() == psutil.STATUS_STOPPED for child in got))
         host.resume("n0")
-        wait_until(lambda: all(each.status() != psutil.STATUS_STOPPED for each in got))
+        wait_until(lambda: all(child.status() != psutil.STATUS_STOPPED for child in got))
         host.kill("n0")
         wait_until(lambda: not any(map(is_running, got)))
 

@@ -39,13 +39,13 @@ def stored(record, folder):
 
 
 def check(verdict, name):
-    return next(each for each in verdict["checks"] if each["name"] == name)
+    return next(result for result in verdict["checks"] if result["name"] == name)
 
 
 def test_all_lost_values_are_stored_and_shown_by_node(tmp_path):
     record = recorded(Flood, CUT)
     verdict, report = stored(record, tmp_path)
-    added = {each.value for each in record.get_operations("broadcast")}
+    added = {operation.value for operation in record.get_operations("broadcast")}
     lost = {
         node: sorted(added - set(reads[0].result))
         for node, reads in record.get_final_operations("read").items()
@@ -66,12 +66,12 @@ def test_a_table_of_very_many_lost_values_is_cut_but_the_evidence_is_not(tmp_pat
 
 def test_the_totals_count_every_message_even_after_the_journal_is_full(tmp_path, monkeypatch):
     messages = recorded(Flood, CUT).journal.messages
-    clients = [each for each in messages if "c" in (each.origin[0], each.dest[0])]
-    servers, dropped = len(messages) - len(clients), sum(each.dropped for each in messages)
+    clients = [message for message in messages if "c" in (message.origin[0], message.dest[0])]
+    servers, dropped = len(messages) - len(clients), sum(message.dropped for message in messages)
     assert dropped
     monkeypatch.setattr(journal, "MAX_MESSAGES", 20)
     verdict, report = stored(recorded(Flood, CUT), tmp_path)
-    assert {each["name"]: each["value"] for each in check(verdict, "protocol")["figures"]} == {
+    assert {figure["name"]: figure["value"] for figure in check(verdict, "protocol")["figures"]} == {
         "clientMessagesSent": len(clients),
         "clientMessagesReceived": len(clients),
         "serverMessagesSent": servers,
@@ -97,10 +97,10 @@ def test_the_report_plots_each_operation_under_the_faults(tmp_path):
     record = recorded(Flood, CUT)
     section = stored(record, tmp_path)[1].partition('id="latency"')[2].partition("</section>")[0]
     _, *charts = section.split("<h3>")
-    assert [len(marks(each, "ok")) for each in charts] == [
+    assert [len(marks(chart, "ok")) for chart in charts] == [
         len(record.get_operations(f)) for f in ("broadcast", "read")
     ]
-    assert all('<rect class="band"' in each for each in charts)
+    assert all('<rect class="band"' in chart for chart in charts)
 
 
 def test_an_operation_is_drawn_at_its_start_and_at_its_latency_on_a_logarithmic_scale():

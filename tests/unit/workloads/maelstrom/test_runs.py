@@ -34,7 +34,7 @@ class Ids(Node):
 def test_the_load_has_its_rate_and_each_client_stays_with_its_node():
     record = recorded(Echo, short("echo", 2, concurrency="2n", rate=100, time_limit=5))
     assert len(record.operations) == pytest.approx(500, rel=0.1)
-    assert {(each.process, each.member) for each in record.operations} == {
+    assert {(operation.process, operation.member) for operation in record.operations} == {
         (0, "n0"),
         (1, "n1"),
         (2, "n0"),
@@ -44,7 +44,10 @@ def test_the_load_has_its_rate_and_each_client_stays_with_its_node():
 
 def test_a_seed_fixes_the_load():
     def load(seed):
-        return [(each.start, each.value) for each in recorded(Echo, short("echo", 2, seed=seed)).operations]
+        return [
+            (operation.start, operation.value)
+            for operation in recorded(Echo, short("echo", 2, seed=seed)).operations
+        ]
 
     assert load(1) == load(1) != load(2)
 
@@ -64,13 +67,17 @@ def test_a_run_without_load_proves_nothing():
 def test_an_errors_code_says_whether_the_operation_may_have_happened(code, outcome):
     node = answering("generate", lambda _: {"type": "error", "code": code, "further": "keys are allowed"})
     operations = recorded(node, short("unique-ids", time_limit=0.3)).operations
-    assert {each.outcome for each in operations} == {outcome}
-    assert len({each.process for each in operations}) == (len(operations) if outcome == "info" else 1)
+    assert {operation.outcome for operation in operations} == {outcome}
+    assert len({operation.process for operation in operations}) == (
+        len(operations) if outcome == "info" else 1
+    )
 
 
 @pytest.mark.parametrize("workload", ["g-set", "g-counter"])
 def test_sets_and_counters_take_no_error_for_definite(workload):
-    assert {each.outcome for each in recorded(Node, short(workload)).get_operations("add")} == {"info"}
+    assert {operation.outcome for operation in recorded(Node, short(workload)).get_operations("add")} == {
+        "info"
+    }
 
 
 def test_error_20_of_lin_kv_is_a_read_of_nothing():
@@ -111,7 +118,7 @@ def test_a_reply_that_does_not_fit_fails_at_once(workload, kind, answer, says):
     assert decided(judgement) == ("Fail", "protocol")
     assert judgement.decisive.message.startswith("n0 ")
     assert_mentions(judgement.decisive.message, *says)
-    assert [each.f for each in judgement.decisive.operations] == [kind]
+    assert [operation.f for operation in judgement.decisive.operations] == [kind]
     assert record.end_ns < 2 * SECOND
 
 
@@ -178,15 +185,17 @@ def test_a_restarted_node_gets_init_and_topology_before_all_else_but_services_an
     assert record.error is None
     assert len(lives) == 4
     assert {tuple(life.heard[:3]) for life in lives} == {("init", "ts_ok", "topology")}
-    ids = {each.id for each in record.journal.messages if each.ended_ns - each.sent_ns > SECOND // 4}
+    ids = {
+        message.id for message in record.journal.messages if message.ended_ns - message.sent_ns > SECOND // 4
+    }
     assert ids, "nothing came while a node was starting"
-    assert not any(record.journal.messages[each].dropped for each in ids)
+    assert not any(record.journal.messages[message_id].dropped for message_id in ids)
 
 
 @pytest.mark.parametrize(("kind", "interval"), [("kill", 1), ("pause", 6)])
 def test_requests_to_a_stopped_node_are_not_held_against_it(kind, interval):
     record = recorded(Echo, short("echo", 2, nemesis=(kind,), time_limit=2 * interval, rate=10))
-    assert any(each.outcome != "ok" for each in record.operations)
+    assert any(operation.outcome != "ok" for operation in record.operations)
     assert judge(record).verdict == "Pass"
 
 
@@ -194,7 +203,7 @@ def test_requests_to_a_stopped_node_are_not_held_against_it(kind, interval):
 def test_a_node_that_retries_passes_each_fault_that_keeps_its_memory(kind):
     record = recorded(Broadcast, short("broadcast", 3, nemesis=(kind,)))
     assert judge(record).verdict == "Pass"
-    assert [each.kind for each in record.injections if each.hits or each.node] == [kind]
+    assert [injection.kind for injection in record.injections if injection.hits or injection.node] == [kind]
 
 
 @pytest.mark.parametrize("kind", ["partition", "one-way", "loss", "duplicate", "reorder"])
@@ -252,7 +261,7 @@ def test_a_hang_before_the_final_reads_fails():
 
 def test_availability_is_the_share_of_operations_that_succeeded():
     record = recorded(silent_between(1, 2), short("unique-ids", 2))
-    outcomes = Counter(each.outcome for each in record.operations)
+    outcomes = Counter(operation.outcome for operation in record.operations)
     share = outcomes["ok"] / outcomes.total()
 
     def wanting(availability):
@@ -290,9 +299,9 @@ def shrunk(node, options):
         return judge(recorded(node, options, faults))
 
     check = judged(node, options).decisive.check
-    return [(each.kind, each.nth_last) for each in shrink_faults(plan_faults(options), check, attempt)], len(
-        attempts
-    )
+    return [
+        (fault.kind, fault.nth_last) for fault in shrink_faults(plan_faults(options), check, attempt)
+    ], len(attempts)
 
 
 def test_shrinking_finds_the_kind_of_fault_that_matters_and_then_one_of_them():

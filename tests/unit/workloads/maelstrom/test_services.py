@@ -87,7 +87,7 @@ def test_timestamps_count_from_zero_across_senders():
 def test_a_service_answers_the_client_that_a_proxy_names():
     wires = Wires()
     wires.say("n0", "lin-tso", "c0", type="ts", msg_id=9)
-    assert [each["body"] for each in wires.got["c0"]] == [{"type": "ts_ok", "ts": 0, "in_reply_to": 9}]
+    assert [message["body"] for message in wires.got["c0"]] == [{"type": "ts_ok", "ts": 0, "in_reply_to": 9}]
 
 
 def test_seq_kv_reads_any_state_since_the_senders_last():

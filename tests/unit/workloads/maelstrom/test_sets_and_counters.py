@@ -27,7 +27,7 @@ CUT = short("broadcast", 3, nemesis=("partition",), topology="line", time_limit=
 
 
 def results(workload, nodes, *operations):
-    return [each.result for each in WORKLOADS[workload].judge(written(workload, nodes, *operations))]
+    return [finding.result for finding in WORKLOADS[workload].judge(written(workload, nodes, *operations))]
 
 
 def final(result, on="n0", **more):
@@ -43,7 +43,7 @@ def final(result, on="n0", **more):
         ("tree2", "01 02 13 14 25 26"),
         ("tree3", "01 02 03 14 15 16"),
         ("tree4", "01 02 03 04 15 16"),
-        ("total", " ".join(f"{one}{other}" for other in range(7) for one in range(other))),
+        ("total", " ".join(f"{low}{high}" for high in range(7) for low in range(high))),
     ],
 )
 def test_topologies_of_seven_nodes(topology, links):
@@ -62,7 +62,7 @@ def test_every_nodes_final_read_counts_even_without_a_client_of_its_own(forgetfu
     class Forgets(Broadcast):
         def on_read(self, message):
             self.reply(
-                message, messages=[each for each in self.messages if (self.id, each) != (forgetful, 2)]
+                message, messages=[value for value in self.messages if (self.id, value) != (forgetful, 2)]
             )
 
     judgement = judged(Forgets, short("broadcast", 3, concurrency=concurrency))
@@ -130,7 +130,7 @@ def test_null_is_an_empty_list():
 
 
 def test_g_set_adds_some_elements_again():
-    added = [each.value for each in recorded(GSet, short("g-set", rate=100)).get_operations("add")]
+    added = [operation.value for operation in recorded(GSet, short("g-set", rate=100)).get_operations("add")]
     assert len(set(added)) < len(added)
 
 
@@ -139,7 +139,7 @@ def test_a_value_lost_in_a_cut_is_told_with_just_its_messages():
     lost = judge(record).decisive
     add, read = lost.operations
     scene = build_scene(record, lost)
-    (dropped,) = (each for each in scene.messages if each.dropped)
+    (dropped,) = (message for message in scene.messages if message.dropped)
     assert_mentions(
         lost.message,
         read.member,
@@ -150,13 +150,17 @@ def test_a_value_lost_in_a_cut_is_told_with_just_its_messages():
         "partition",
         "never again",
     )
-    bodies = [json.loads(each.body) for each in scene.messages]
+    bodies = [json.loads(message.body) for message in scene.messages]
     assert sorted(body["type"] for body in bodies) == sorted(
         ["broadcast", "broadcast_ok", "broadcast", "read", "read_ok"]
     )
     assert {body["message"] for body in bodies if body["type"] == "broadcast"} == {add.value}
-    everywhere = set.intersection(*(set(each.result) for each in record.get_operations("read")[-3:]))
-    missing = [each.value for each in record.get_operations("broadcast") if each.value not in everywhere]
+    everywhere = set.intersection(*(set(read.result) for read in record.get_operations("read")[-3:]))
+    missing = [
+        broadcast.value
+        for broadcast in record.get_operations("broadcast")
+        if broadcast.value not in everywhere
+    ]
     assert (add.value, lost.figures[0].value) == (missing[0], len(missing))
 
 

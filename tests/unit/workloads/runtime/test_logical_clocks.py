@@ -37,7 +37,7 @@ def test_a_restarted_member_is_a_new_host_and_its_first_event_is_stamped_too() -
         ring.add(MemberEvent(1, "a", "Started", None, "then", 0, "x"))
         hosts.add(start_clocks("a", ring).host)
         ring.add(MemberEvent(2, "a", "Other", None, "now", 0, "x"))
-        assert [(each.clocks.step, each.clocks.wall_time) for each in ring] == [(1, "then"), (2, "now")]
+        assert [(event.clocks.step, event.clocks.wall_time) for event in ring] == [(1, "then"), (2, "now")]
     assert len(hosts) == 2
 
 

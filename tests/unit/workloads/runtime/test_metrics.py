@@ -20,10 +20,10 @@ from tests.unit.workloads.load.stores import free_ports
 def shown(text: bytes) -> dict[str, float]:
     families = text_string_to_metric_families(text.decode())
     return {
-        each.name.removeprefix("faultlab_")
-        + "".join(f" {value}" for value in each.labels.values()): each.value
+        sample.name.removeprefix("faultlab_")
+        + "".join(f" {value}" for value in sample.labels.values()): sample.value
         for family in families
-        for each in family.samples
+        for sample in family.samples
     }
 
 

@@ -49,7 +49,7 @@ def test_a_leaders_election_precedes_its_first_messages() -> None:
         own = [
             e for e in events if e.kind == "sent" and (e.member, e.at_ns) == (elected.member, elected.at_ns)
         ]
-        assert any(elected.clocks.happened_before(each.clocks) for each in own)
+        assert any(elected.clocks.happened_before(event.clocks) for event in own)
 
 
 def test_the_diagram_has_both_ends_of_each_arrow_with_their_clocks() -> None:

@@ -47,7 +47,9 @@ def allows(model: str, history: Sequence[Txn], *, transactional: bool, versions:
             for txn, kept in zip(history, chosen, strict=True)
             if kept
         ]
-        if any(_allows(model, each, transactional, versions) for each in _attributions(effective)):
+        if any(
+            _allows(model, attribution, transactional, versions) for attribution in _attributions(effective)
+        ):
             return True
     return False
 
@@ -67,9 +69,9 @@ def _attributions(txns: list[Txn]) -> Iterator[list[Txn]]:
                 writes.setdefault((key, value), []).append(step[2])
     choices = [
         [
-            each
-            for each in product(*(writes.get((key, one), []) for one in value))
-            if len({*each}) == len(each)
+            writers
+            for writers in product(*(writes.get((key, element), []) for element in value))
+            if len({*writers}) == len(writers)
         ]
         if key.isupper()
         else [(number,) for number in writes.get((key, value), [])] + [()] * (value is None)
@@ -118,12 +120,12 @@ def _orders(
     """All total orders that extend the relation, and in which each item may follow those before it."""
 
     def extend(done: list[int]) -> Iterator[list[int]]:
-        left = [item for item in items if item not in done]
+        left = [candidate for candidate in items if candidate not in done]
         if not left:
             yield done
-        for item in left:
-            if not any((other, item) in before for other in left) and may_follow(done, item):
-                yield from extend([*done, item])
+        for candidate in left:
+            if not any((other, candidate) in before for other in left) and may_follow(done, candidate):
+                yield from extend([*done, candidate])
 
     return extend([])
 

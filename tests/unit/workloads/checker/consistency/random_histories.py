@@ -26,7 +26,9 @@ def random_history(rng: Random, *, transactional: bool, unique: bool = True) -> 
     for t, txn in enumerate(history):
         for at, step in enumerate(txn.steps):
             if step[0] == "r":
-                seen = [each for other in view(t, step[1]) for each in history[other].steps] + txn.steps[:at]
+                seen = [
+                    visible_step for other in view(t, step[1]) for visible_step in history[other].steps
+                ] + txn.steps[:at]
                 values = _values(seen, step[1])
                 step[2] = values if step[1].isupper() else values[-1] if values else None
     if rng.random() < (0.7 if store is _serial else 0.15):

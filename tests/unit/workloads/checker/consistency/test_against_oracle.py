@@ -31,7 +31,9 @@ def values_of(operation: Operation, *, read: bool) -> set[Any]:
         found = [operation.value[0 if read else 1]]
     else:
         found = [operation.result if read else operation.value] if (operation.f == "read") == read else []
-    return {each for value in found for each in (value if isinstance(value, list) else [value])} - {None}
+    return {element for value in found for element in (value if isinstance(value, list) else [value])} - {
+        None
+    }
 
 
 def assert_sound(found: ConsistencyResult) -> None:
@@ -66,7 +68,9 @@ def test_the_verdict_is_the_oracles(model: str, transactional: bool) -> None:
         assert found.result == verdict_of(model, history, transactional), (seed, history, found.message)
         assert_sound(found)
         verdicts["cycle" if found.cycle else found.result] += 1
-    assert min(verdicts[each] for each in ("valid", "invalid", "cycle")) > verdicts.total() / 100, verdicts
+    assert min(verdicts[result] for result in ("valid", "invalid", "cycle")) > verdicts.total() / 100, (
+        verdicts
+    )
 
 
 @pytest.fixture
@@ -150,10 +154,14 @@ def converged(events: list[Event], healed_s: int) -> str:
         if (done.f, done.type) == ("read", "ok") and asked.time >= settled
     }
     keys, members = {write.key for write in writes}, {event.member for event in events}
-    pairs_of_reads = [((key, one), (key, other)) for key in keys for one, other in combinations(members, 2)]
-    if any(one in last and other in last and last[one] != last[other] for one, other in pairs_of_reads):
+    pairs_of_reads = [
+        ((key, first), (key, second)) for key in keys for first, second in combinations(members, 2)
+    ]
+    if any(
+        first in last and second in last and last[first] != last[second] for first, second in pairs_of_reads
+    ):
         return "invalid"
-    complete = pairs_of_reads and all(one in last and other in last for one, other in pairs_of_reads)
+    complete = pairs_of_reads and all(first in last and second in last for first, second in pairs_of_reads)
     return "valid" if complete else "unknown"
 
 
@@ -180,4 +188,6 @@ def test_eventual_compares_every_pair_of_members() -> None:
         found = check_events([*events, *nemesis], "eventual")
         assert found.result == converged(events, healed_s), (seed, events, found.message)
         verdicts[found.result] += 1
-    assert min(verdicts[each] for each in ("valid", "invalid", "unknown")) > verdicts.total() / 10, verdicts
+    assert min(verdicts[result] for result in ("valid", "invalid", "unknown")) > verdicts.total() / 10, (
+        verdicts
+    )

@@ -94,7 +94,12 @@ def test_damaged_histories_get_the_answer_of_the_graph(kind: str, monkeypatch: p
     for seed, operations in enumerate(histories):
         assert quick[seed] == answer(operations), seed
     assert min(Counter(map(is_proven, histories)).values()) > SEEDS // 5
-    assert {getattr(each, "result", "error") for each in quick} == {"valid", "invalid", "unknown", "error"}
+    assert {getattr(outcome, "result", "error") for outcome in quick} == {
+        "valid",
+        "invalid",
+        "unknown",
+        "error",
+    }
 
 
 def test_a_session_that_overlaps_by_its_times_alone_is_refused() -> None:

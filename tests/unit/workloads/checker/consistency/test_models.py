@@ -63,7 +63,7 @@ def test_a_history_separates_models(history: str, keeps: str, breaks: str) -> No
 )
 def test_each_session_guarantee_breaks_alone(history: str, guarantee: str, kinds: str) -> None:
     found = {model: check_events(parse(history), model) for model in (*GUARANTEES, "session")}
-    assert [model for model, each in found.items() if each.result == "invalid"] == [guarantee, "session"]
+    assert [model for model, report in found.items() if report.result == "invalid"] == [guarantee, "session"]
     assert [step.kind for step in found[guarantee].cycle] == kinds.split()
 
 
@@ -107,7 +107,7 @@ def test_after_a_failed_write_only_a_list_may_be_read_as_empty(empty, f, value, 
         Event(0, "ok", "read", "x", empty, 3),
     ]
     answers = [check_events(events, model) for model in ORDERED]
-    assert {(each.result, each.anomaly or None) for each in answers} == {
+    assert {(report.result, report.anomaly or None) for report in answers} == {
         ("invalid" if anomaly else "valid", anomaly)
     }
 

@@ -58,7 +58,7 @@ FORMS: dict[str, Callable[[Record], Record | None]] = {
 
 def edn(value: Any) -> str:
     if isinstance(value, dict):
-        return "{" + ", ".join(f":{name} {edn(each)}" for name, each in value.items()) + "}"
+        return "{" + ", ".join(f":{name} {edn(field)}" for name, field in value.items()) + "}"
     if isinstance(value, list):
         return "[" + " ".join(map(edn, value)) + "]"
     return "nil" if value is None else f":{value}" if isinstance(value, str) else str(value)
@@ -84,13 +84,14 @@ def judged(folder: Path, text: str, consistency: str, model: str = "mixed") -> d
 def test_a_long_fork_is_found_and_its_sound_twin_passes(tmp_path: Path, form: str, syntax: str) -> None:
     def verdict(transactions: Any, consistency: str) -> str:
         records = [
-            each if each["process"] == "nemesis" else FORMS[form](each) for each in records_of(transactions)
+            record if record["process"] == "nemesis" else FORMS[form](record)
+            for record in records_of(transactions)
         ]
-        found = judged(tmp_path, SYNTAXES[syntax]([each for each in records if each]), consistency)
+        found = judged(tmp_path, SYNTAXES[syntax]([record for record in records if record]), consistency)
         return found.get("error", found["result"])
 
-    assert [verdict(SOUND, each) for each in ("linearizable", "sequential")] == ["valid", "valid"]
-    assert [verdict(FORKED, each) for each in ("linearizable", "sequential", "causal")] == [
+    assert [verdict(SOUND, model) for model in ("linearizable", "sequential")] == ["valid", "valid"]
+    assert [verdict(FORKED, model) for model in ("linearizable", "sequential", "causal")] == [
         "invalid",
         "invalid",
         "valid",

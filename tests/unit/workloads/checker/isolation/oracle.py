@@ -90,11 +90,13 @@ def _read_uncommitted(operations: Sequence[Operation], level: str) -> bool:
         (key, value) for op in operations for f, key, value in _steps(op) if f == "r" and value
     ]:
         elements = value if isinstance(value, list) else [value]
-        if len(set(elements)) < len(elements) or any((key, each) not in writer for each in elements):
+        if len(set(elements)) < len(elements) or any((key, element) not in writer for element in elements):
             return False
         if isinstance(value, list):
-            lists.setdefault(key, []).append([each for each in value if writer[key, each].outcome != "fail"])
-            seen |= {writer[key, each].index for each in lists[key][-1]}
+            lists.setdefault(key, []).append(
+                [element for element in value if writer[key, element].outcome != "fail"]
+            )
+            seen |= {writer[key, element].index for element in lists[key][-1]}
     committed = [op for op in operations if op.outcome == "ok" or op.index in seen]
     return any(
         not any(_precedes(second, first, level) for first, second in combinations(order, 2))

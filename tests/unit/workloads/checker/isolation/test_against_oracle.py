@@ -24,7 +24,7 @@ def test_verdicts_are_exact_and_proofs_are_cycles(f: str, unique: bool) -> None:
         found = check_isolation(operations, "serializable", all_levels=True)
         assert found.levels == expected, f"seed {seed}"
         assert {level: check_isolation(operations, level).result for level in LEVELS} == expected, seed
-        untimed = [msgspec.structs.replace(each, start=0, end=0) for each in operations]
+        untimed = [msgspec.structs.replace(operation, start=0, end=0) for operation in operations]
         for level in ("snapshotIsolation", "serializable"):
             assert check_isolation(untimed, level).result == expected[level], seed
         for anomaly in found.anomalies:

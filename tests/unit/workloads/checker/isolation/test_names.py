@@ -34,7 +34,7 @@ def title(text: str, level: str) -> str:
 
 def test_a_transaction_that_saw_the_other_write_before_its_own_lost_no_update() -> None:
     found = checked("x: x+1, x: x:1 x+2; x:12", "snapshotIsolation")
-    assert {each.plain for each in found.anomalies} == {"internal inconsistency", "non-repeatable read"}
+    assert {anomaly.plain for anomaly in found.anomalies} == {"internal inconsistency", "non-repeatable read"}
 
 
 @pytest.mark.parametrize(

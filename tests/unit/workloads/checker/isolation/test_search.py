@@ -58,6 +58,6 @@ def test_a_long_history_of_registers_takes_a_few_steps_for_each_transaction(leve
 
 
 def test_without_times_the_order_of_completions_guides_the_search() -> None:
-    completed = sorted(register_history(2000, 0), key=lambda each: each.end)
-    operations = [msgspec.structs.replace(each, start=0, end=0) for each in completed]
+    completed = sorted(register_history(2000, 0), key=lambda operation: operation.end)
+    operations = [msgspec.structs.replace(operation, start=0, end=0) for operation in completed]
     assert check_isolation(operations, "snapshotIsolation", time_limit_s=16_000).result == "valid"

@@ -93,14 +93,14 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
                 *without_root(),
                 executable(IMAGE),
                 "-D",
-                folder / each.name,
+                folder / server.name,
                 "-p",
-                str(each.client_port),
+                str(server.client_port),
                 *settings,
             ],
             stderr=subprocess.DEVNULL,
         )
-        for each in (primary, replica)
+        for server in (primary, replica)
     ]
     try:
         wait_for_server(
@@ -481,9 +481,9 @@ def test_serializable_transactions_of_each_pattern_fit_one_order_and_are_read_ag
     )
     load.each(12)
     operations = pair_events(load.finish())
-    assert {each.error for each in operations} <= {None, NOT_SERIALIZABLE}
+    assert {operation.error for operation in operations} <= {None, NOT_SERIALIZABLE}
     assert check_consistency(operations, "sequential").result == "valid"
-    steps = [step for each in operations for step in each.result or ()]
+    steps = [step for operation in operations for step in operation.result or ()]
     appended = {value for f, _, value in steps if f == "append"}
     assert appended
     assert appended == {entry for f, _, entries in steps if f == "r" for entry in entries}

@@ -157,8 +157,8 @@ def judged(folder: Path, history: bytes, workload: str, expect: Sequence[str] = 
 
 
 def check(verdict: VerdictDocument, name: str) -> CheckRecord:
-    return next(each for each in verdict.checks if each.check == name)
+    return next(result for result in verdict.checks if result.check == name)
 
 
 def failed(verdict: VerdictDocument) -> set[str]:
-    return {each.check for each in verdict.checks if each.result == "fail"}
+    return {result.check for result in verdict.checks if result.result == "fail"}

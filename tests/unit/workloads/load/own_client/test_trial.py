@@ -105,7 +105,9 @@ def test_cas_is_needed_only_if_the_mix_asks_for_it(tmp_path, weights, phase):
         assert worker.phase == phase
         done = [worker.run_one(client) for _ in range(50)]
         client.close()
-    assert {each[0].f for each in done if each} == ({"read", "write"} if phase == "running" else set())
+    assert {operations[0].f for operations in done if operations} == (
+        {"read", "write"} if phase == "running" else set()
+    )
 
 
 class _Future:

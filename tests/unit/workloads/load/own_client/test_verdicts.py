@@ -46,7 +46,11 @@ def test_each_dropped_write_is_counted_and_named(tmp_path, workload, method):
     verdict = run(tmp_path, workload, _dropping(method))
     assert (verdict.verdict, verdict.lost_writes, failed(verdict)) == ("Fail", 3, {KEPT})
     # The trial made two writes.
-    assert [each["value"] % 1000 for each in check(verdict, KEPT).evidence["gone"]] == [18, 19, 38]
+    assert [lost_write["value"] % 1000 for lost_write in check(verdict, KEPT).evidence["gone"]] == [
+        18,
+        19,
+        38,
+    ]
 
 
 BUGS = {

@@ -372,7 +372,7 @@ def test_only_a_failed_assertion_on_what_the_service_answered_is_a_failure(
         "when_quitting": ("failed", "quitting"),
         "when_quit": ("failed", "quit"),
     }
-    raised = [(each.type, each.message) for each in report.exceptions]
+    raised = [(exception.type, exception.message) for exception in report.exceptions]
     assert raised == [
         ("AssertionError", "users still run"),
         ("AssertionError", ""),

@@ -31,9 +31,9 @@ def delay(
 ) -> Stall | None:
     """`after` describes the first sample after the delay."""
     samples, at_ns = [], start_ns
-    for each in [*steps, step(None, **after)]:
-        at_ns += each.length_ns
-        samples.append(each._replace(at_ns=at_ns))
+    for sample in [*steps, step(None, **after)]:
+        at_ns += sample.length_ns
+        samples.append(sample._replace(at_ns=at_ns))
     return (stalls or StallDetector()).add_delay(start_ns, samples[-2].at_ns, samples)
 
 
@@ -88,7 +88,7 @@ def test_short_blocks_add_up(steps: list[Sample], every_ms: int, adds_up: bool) 
     stalls = StallDetector()
     found = [stall for turn in range(40) if (stall := delay(steps, stalls, turn * every_ms * MS))]
     assert bool(found) == adds_up
-    assert all(each.blocker and each.blocker.repeated and each.blocker.blocked_ns >= S for each in found)
+    assert all(stall.blocker and stall.blocker.repeated and stall.blocker.blocked_ns >= S for stall in found)
 
 
 BLOCKING = """
@@ -169,7 +169,10 @@ def test_a_real_load_names_the_line(
 
     def named(status: dict[str, Any]) -> set[tuple[Any, ...]]:
         blockers = filter(None, (change["blocker"] for change in status["changes"]))
-        return {(each["file"], each["line"], each["library"], each["computed"]) for each in blockers}
+        return {
+            (blocker["file"], blocker["line"], blocker["library"], blocker["computed"])
+            for blocker in blockers
+        }
 
     with serving() as service:
         config = _config(tmp_path, service.server_port, BLOCKING, workers=workers)
@@ -219,4 +222,4 @@ def test_a_real_load_that_is_stopped_in_a_users_line_blames_the_machine(
             finally:
                 os.kill(pid, signal.SIGCONT)
             stalls = long_stalls(wait_for_status(base, lambda status: bool(long_stalls(status))))
-    assert {(each["by"], each["blocker"]) for each in stalls} == {("machine", None)}
+    assert {(stall["by"], stall["blocker"]) for stall in stalls} == {("machine", None)}

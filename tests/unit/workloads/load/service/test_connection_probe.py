@@ -17,7 +17,7 @@ MS = 1_000_000
 
 
 def probe_of(*servers: socket.socket, ports=PROBE_PORTS) -> Probe:
-    return Probe(lambda: [(socket.AF_INET, each.getsockname()) for each in servers], ports)
+    return Probe(lambda: [(socket.AF_INET, server.getsockname()) for server in servers], ports)
 
 
 def listening() -> socket.socket:
@@ -77,7 +77,9 @@ def test_a_service_is_open_if_any_of_its_addresses_is(monkeypatch, servers, outc
         monkeypatch.setattr(probe_process, "CONNECT_TIMEOUT_MS", 20)
     monkeypatch.setattr(probe_process, "STEP_MS", 10)
     with ExitStack() as stack:
-        assert probe_of(*(stack.enter_context(each()) for each in servers)).attempt()[1] == outcome
+        assert (
+            probe_of(*(stack.enter_context(open_server()) for open_server in servers)).attempt()[1] == outcome
+        )
 
 
 def test_attempts_that_fared_alike_are_joined_in_the_order_in_which_they_began():

@@ -192,7 +192,7 @@ ERRORS: dict[str, list[object]] = {
 }
 
 
-@pytest.mark.parametrize(("kind", "error"), [(kind, each) for kind in ERRORS for each in ERRORS[kind]])
+@pytest.mark.parametrize(("kind", "error"), [(kind, error) for kind in ERRORS for error in ERRORS[kind]])
 def test_an_error_has_its_kind(kind: str, error: object) -> None:
     assert kind_of(error) == kind
 

@@ -219,7 +219,7 @@ def test_a_pytest_style_test_may_raise_only_what_a_failed_request_has_recorded(
         _requests(base)
         last = msgspec.json.decode(fetch(f"{base}/faultlab/history").splitlines()[-1])
     report = msgspec.convert(last["value"], UsersReport)
-    assert {(each.task, each.type) for each in report.exceptions} == {
+    assert {(exception.task, exception.type) for exception in report.exceptions} == {
         ("test_builtin", "ConnectionError"),
         ("test_of_requests", "HTTPError"),
         ("test_of_locust", "CatchResponseError"),

@@ -103,18 +103,18 @@ def test_a_finished_load_has_all_that_its_file_reported_and_the_classes_without_
     tmp_path: Path, workers: int, unused_tcp_port: int
 ) -> None:
     report = _report(tmp_path, AUDITS, workers, unused_tcp_port)
-    assert {each.endpoint: (each.error, each.count) for each in report.failed_at_end} == {
+    assert {failure.endpoint: (failure.error, failure.count) for failure in report.failed_at_end} == {
         "GET /broken": ("status: 503", 4),
         "GET audit": ("rejected: 4 scans lost", 4),
     }
     raised: dict[str, int] = {}
-    for each in report.exceptions:
-        assert each.at_end
-        raised[each.message.strip("'")] = raised.get(each.message.strip("'"), 0) + each.count
+    for exception in report.exceptions:
+        assert exception.at_end
+        raised[exception.message.strip("'")] = raised.get(exception.message.strip("'"), 0) + exception.count
     processes = 1 if workers == 1 else workers + 1
     assert raised == {"tasks": 4, "user": 4, "stopping": processes, "stop": processes, "quitting": processes}
     assert (report.exit_code, report.unfinished) == (3, False)
-    assert [each.name for each in report.classes] == ["Scanner"]
+    assert [user_class.name for user_class in report.classes] == ["Scanner"]
     assert report.needed_users == {"Scanner": 1, "Exporter": 14}
 
 
@@ -123,6 +123,6 @@ def test_failures_of_tasks_and_an_on_stop_that_is_cut_off_are_no_reports(
     tmp_path: Path, workers: int, unused_tcp_port: int
 ) -> None:
     report = _report(tmp_path, SOUND, workers, unused_tcp_port)
-    assert not any(each.at_end for each in report.exceptions)
+    assert not any(exception.at_end for exception in report.exceptions)
     assert (report.failed_at_end, report.exit_code, report.unfinished) == ((), 0, False)
     assert report.needed_users == {"Visitor": 1}

@@ -116,7 +116,9 @@ def test_each_exception_counts_once_and_is_reported_with_its_line(
             wait_for_status(base, lambda status: status["info"] == 9 and status["users"] == 1)
             requests = _requests(base)
             last = msgspec.json.decode(fetch(f"{base}/faultlab/history").splitlines()[-1])
-    seen = {key: [(each.error or "ok").partition(":")[0] for each in some] for key, some in requests.items()}
+    seen = {
+        key: [(request.error or "ok").partition(":")[0] for request in some] for key, some in requests.items()
+    }
     expected = {
         "TASK before_request": ["rejected"] * 2,
         "TASK talk": ["timeout"],
@@ -137,8 +139,10 @@ def test_each_exception_counts_once_and_is_reported_with_its_line(
 
     report = msgspec.convert(last["value"], UsersReport)
     counts: dict[tuple[int | None, str], int] = {}
-    for each in report.exceptions:
-        counts[each.line, each.after] = counts.get((each.line, each.after), 0) + each.count
+    for exception in report.exceptions:
+        counts[exception.line, exception.after] = (
+            counts.get((exception.line, exception.after), 0) + exception.count
+        )
     assert counts == {
         (line_of("assert"), "success"): 2,
         (line_of("status"), "failure"): 2,
@@ -149,8 +153,11 @@ def test_each_exception_counts_once_and_is_reported_with_its_line(
         (line_of("on_start"), "nothing"): 2,
         (line_of("listener"), "nothing"): 1 if workers == 1 else workers + 1,
     }
-    assert {each.type for each in report.exceptions if each.deaths} == {"IndexError"}
-    assert {each.name: (each.started, each.running, each.died, each.stopped) for each in report.classes} == {
+    assert {exception.type for exception in report.exceptions if exception.deaths} == {"IndexError"}
+    assert {
+        user_class.name: (user_class.started, user_class.running, user_class.died, user_class.stopped)
+        for user_class in report.classes
+    } == {
         "Plain": (1, 0, 0, 1),
         "Fast": (1, 0, 0, 1),
         "Raw": (1, 1, 0, 0),
@@ -241,7 +248,7 @@ SHAPED = """
 
 def _users(base: str) -> dict[str, UserClass]:
     last = msgspec.json.decode(fetch(f"{base}/faultlab/history").splitlines()[-1])
-    return {each.name: each for each in msgspec.convert(last["value"], UsersReport).classes}
+    return {user_class.name: user_class for user_class in msgspec.convert(last["value"], UsersReport).classes}
 
 
 @pytest.mark.soak
@@ -256,13 +263,18 @@ def test_users_whom_a_shape_takes_away_did_not_stop_by_themselves_and_their_hang
             (tmp_path / "locustfile" / "fewer").touch()
             wait_for_status(base, lambda status: status["users"] == 0)
             requests, users = _requests(base), _users(base)
-    assert [each.error for each in (*requests["GET /hang"], *requests["TASK talk"])] == [USER_STOPPED] * 2
-    assert {name: (each.started, each.running, each.died, each.stopped) for name, each in users.items()} == {
+    assert [request.error for request in (*requests["GET /hang"], *requests["TASK talk"])] == [
+        USER_STOPPED
+    ] * 2
+    assert {
+        name: (user_class.started, user_class.running, user_class.died, user_class.stopped)
+        for name, user_class in users.items()
+    } == {
         "Visitor": (2, 0, 0, 0),
         "Waits": (1, 0, 0, 0),
         "Raw": (1, 0, 0, 0),
     }
-    assert all(each.first_dismissed_ns for each in users.values())
+    assert all(user_class.first_dismissed_ns for user_class in users.values())
 
 
 @pytest.mark.soak
@@ -277,10 +289,14 @@ def test_the_end_of_a_shape_takes_no_user_away_and_keeps_what_hangs(
             (tmp_path / "locustfile" / "end").touch()
             status = wait_for_status(base, lambda status: status["ended"])
             requests, users = _requests(base), _users(base)
-    assert [(each["what"], each["by"]) for each in status["changes"] if each["by"] != "machine"] == [
+    assert [(change["what"], change["by"]) for change in status["changes"] if change["by"] != "machine"] == [
         ("ended", "file")
     ]
-    assert {name: each.running for name, each in users.items()} == {"Visitor": 2, "Waits": 1, "Raw": 1}
+    assert {name: user_class.running for name, user_class in users.items()} == {
+        "Visitor": 2,
+        "Waits": 1,
+        "Raw": 1,
+    }
     for key in ("GET /hang", "TASK talk"):
         (request,) = requests[key]
         assert str(request.error).endswith("when the load ended")
@@ -304,7 +320,7 @@ def test_a_worker_that_stands_still_is_noticed(tmp_path: Path, unused_tcp_port: 
         if not (since.exists() and (text := since.read_text())):
             return False
         since_ns = int(text) - status["startedAtMonotonicNs"]
-        stalls = ((each["timeNs"] - since_ns, each["lastedNs"]) for each in status["changes"])
+        stalls = ((change["timeNs"] - since_ns, change["lastedNs"]) for change in status["changes"])
         return any(start_ns <= 0.5e9 and start_ns + lasted_ns >= 2.4e9 for start_ns, lasted_ns in stalls)
 
     with serving() as service:

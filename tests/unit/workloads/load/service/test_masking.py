@@ -349,7 +349,7 @@ def test_names_that_differ_stay_distinct_in_all_workers(
 def test_only_so_many_secrets_are_numbered(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("faultlab.load.service.numbering.MAX_NUMBERED", 2)
     secrets = LoadSecrets()
-    names = [secrets.mask_name(f"/?token={each}").partition("~")[2] for each in "abcdb"]
+    names = [secrets.mask_name(f"/?token={token}").partition("~")[2] for token in "abcdb"]
     assert names == ["", "2", "others", "others", "2"]
 
 

@@ -327,7 +327,7 @@ def test_the_misses_of_all_processes_are_in_the_history_once(tmp_path: Path, unu
             _requests(base)
             last = msgspec.json.decode(fetch(f"{base}/faultlab/history").splitlines()[-1])
     misses = msgspec.convert(last["value"], UsersReport).misses
-    assert [(each.line, each.include) for each in misses] == [(4, ("users.csv",)), (11, ("orders.csv",))]
+    assert [(miss.line, miss.include) for miss in misses] == [(4, ("users.csv",)), (11, ("orders.csv",))]
 
 
 def test_a_file_that_cannot_start_without_them_names_the_files(tmp_path: Path) -> None:

@@ -98,7 +98,7 @@ def neighbours(port: int, directory: Path) -> Iterator[None]:
 
 def reports_of(base: str) -> list[ConnectionsReport]:
     events = msgspec.json.Decoder(Event).decode_lines(fetch(f"{base}/faultlab/history"))
-    return [msgspec.convert(each.value, ConnectionsReport) for each in events if each.f == CONNECTIONS]
+    return [msgspec.convert(event.value, ConnectionsReport) for event in events if event.f == CONNECTIONS]
 
 
 @pytest.mark.slow
@@ -119,8 +119,8 @@ def test_the_probe_goes_on_while_the_load_is_blocked_and_makes_no_request(tmp_pa
             wait_for_status(base, _at_least(3))
             requests, [report] = _requests(base), reports_of(base)
     assert set(requests) == {"GET /"}
-    assert {each.outcome for each in report.attempts} == {"opened"}
-    assert sum(each.count for each in report.attempts) >= 5
+    assert {attempts.outcome for attempts in report.attempts} == {"opened"}
+    assert sum(attempts.count for attempts in report.attempts) >= 5
 
 
 @pytest.mark.soak
@@ -131,7 +131,9 @@ def test_a_load_with_several_workers_has_one_probe_and_all_reconnect(tmp_path: P
             wait_for_status(base, lambda _: len(ports) >= 200 and len(set(ports) & set(PROBE_PORTS)) >= 3)
             _requests(base)
             [report] = reports_of(base)
-    assert sum(each.count for each in report.attempts) >= len([each for each in ports if each in PROBE_PORTS])
+    assert sum(attempts.count for attempts in report.attempts) >= len(
+        [port for port in ports if port in PROBE_PORTS]
+    )
 
 
 @pytest.mark.slow
@@ -155,7 +157,7 @@ def test_users_reconnect_without_an_error_and_keep_their_cookies(tmp_path: Path,
         with running(config, unused_tcp_port) as base:
             wait_for_status(base, lambda _: len(ports) >= 20)
             requests = _requests(base)
-    assert {each.outcome for each in requests["GET /"]} == {"ok"}
+    assert {request.outcome for request in requests["GET /"]} == {"ok"}
     assert service.cookies["/"] == (base_class and "session=1")
 
 

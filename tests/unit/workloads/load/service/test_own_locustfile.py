@@ -127,12 +127,12 @@ def _requests(base: str) -> dict[str, list[Operation]]:
     assert [event.time for event in events] == sorted(event.time for event in events)
     operations = pair_events(events)
     for outcome in ("ok", "fail", "info"):
-        assert status[outcome] == sum(each.outcome == outcome for each in operations)
+        assert status[outcome] == sum(operation.outcome == outcome for operation in operations)
     by_key = defaultdict(list)
-    for each in operations:
-        assert each.f == "request"
-        assert each.completed is not None
-        by_key[str(each.key)].append(each)
+    for operation in operations:
+        assert operation.f == "request"
+        assert operation.completed is not None
+        by_key[str(operation.key)].append(operation)
     return by_key
 
 
@@ -152,13 +152,17 @@ def test_a_plain_file_runs_as_it_is_and_its_requests_are_the_history(
             assert b"faultlab/page/tab.js" in fetch(base)
             requests = _requests(base)
             assert b"GET,/product," in fetch(f"{base}/stats/requests/csv") or workers > 1
-            assert not [each for each in wait_for_status(base, bool)["changes"] if each["by"] != "machine"]
+            assert not [
+                change for change in wait_for_status(base, bool)["changes"] if change["by"] != "machine"
+            ]
     assert set(requests) == {"POST /login", "GET /", "GET /product"}
     assert len(requests["POST /login"]) == 4
     assert (service.cookies["/login"], service.cookies["/product?id=0"]) == (None, "session=1")
-    everything = [each for some in requests.values() for each in some]
-    assert {(each.outcome, each.result, each.last_member) for each in everything} == {("ok", 200, "web-1")}
-    assert len({each.process for each in everything}) == 4, "one for each user"
+    everything = [request for same_key in requests.values() for request in same_key]
+    assert {(request.outcome, request.result, request.last_member) for request in everything} == {
+        ("ok", 200, "web-1")
+    }
+    assert len({request.process for request in everything}) == 4, "one for each user"
     assert 0 <= len(service.paths) - len(everything) <= 4 * 3, "all but the rest of the last tasks"
 
 
@@ -212,7 +216,7 @@ def test_every_way_in_which_a_request_can_end_is_in_the_history(tmp_path: Path, 
             requests = _requests(base)
             wait_for_status(base, lambda _: (tmp_path / "locustfile" / "stopped").exists())
     seen = {
-        key: [(each.outcome, (each.error or "").partition(":")[0]) for each in some]
+        key: [(request.outcome, (request.error or "").partition(":")[0]) for request in some]
         for key, some in requests.items()
     }
     expected = {
@@ -238,9 +242,9 @@ def test_every_way_in_which_a_request_can_end_is_in_the_history(tmp_path: Path, 
     assert requests["GET Plain failure"][0].error == "rejected: no cart"
     assert requests["GET Fast raises"][0].error == "rejected: KeyError: 'price'"
     assert requests["RAW slow"][0].last_member == "db-0"
-    for each in (*requests["GET Plain together"], *requests["RAW slow"], *requests["GET Fast hangs"]):
-        assert (each.latency or 0) >= SLOW_S * 1e9
-    assert len({each.process for each in requests["GET Fast together"]}) == 3
+    for request in (*requests["GET Plain together"], *requests["RAW slow"], *requests["GET Fast hangs"]):
+        assert (request.latency or 0) >= SLOW_S * 1e9
+    assert len({request.process for request in requests["GET Fast together"]}) == 3
 
 
 @pytest.mark.soak
@@ -259,7 +263,7 @@ def test_a_shape_sets_the_users_and_ends_the_load(tmp_path: Path, workers: int, 
             status = wait_for_status(base, lambda status: status["phase"] == "finished")
             assert len(_requests(base)["POST /login"]) == 2
     assert (status["shapedBy"], status["ended"]) == ("Short", Mentioning("locustfile"))
-    assert [each["what"] for each in status["changes"] if each["by"] != "machine"] == ["ended"]
+    assert [change["what"] for change in status["changes"] if change["by"] != "machine"] == ["ended"]
 
 
 @pytest.mark.soak
@@ -274,12 +278,12 @@ def test_without_a_file_users_keep_a_rate_and_notice_a_service_that_is_gone(
             wait_for_status(base, _at_least(50))
             requests = _requests(base)
     assert set(requests) == {key}
-    due = sorted(each.due for each in requests[key])
+    due = sorted(request.due for request in requests[key])
     assert (due[40] - due[10]) / 1e9 == pytest.approx(30 / 50, rel=0.05)
     config = _config(tmp_path, service.server_port, None, speaks=speaks, stop={"operations": 10})
     with running(config, unused_tcp_port_factory()) as base:
         wait_for_status(base, lambda status: status["phase"] == "finished")
-        errors = {(each.outcome, each.error) for each in _requests(base)[key]}
+        errors = {(request.outcome, request.error) for request in _requests(base)[key]}
     assert errors == {("fail", "connection: Connection refused")}
 
 
@@ -360,7 +364,7 @@ def test_both_http_clients_verify_the_service_with_the_ca(
             requests = _requests(base)
     assert set(requests) == {"GET Plain", "GET Fast"}
     for some in requests.values():
-        assert {each.outcome for each in some} == {outcome}, some
+        assert {request.outcome for request in some} == {outcome}, some
         assert outcome == "ok" or "certificate verify failed" in (some[0].error or "")
 
 

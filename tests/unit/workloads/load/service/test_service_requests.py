@@ -77,8 +77,12 @@ def test_overlapping_and_slow_requests_make_a_well_formed_history_in_order(tmp_p
     events = msgspec.json.Decoder(Event).decode_lines(b"".join(merge_history(config(data_dir=folder), ())))
     assert [event.time for event in events] == sorted(event.time for event in events)
     operations = pair_events(events)
-    assert {(each.key, each.start, each.completed, each.outcome) for each in operations} == set(made)
-    assert len({each.process if each.session is None else each.session for each in operations}) == len(users)
+    assert {
+        (operation.key, operation.start, operation.completed, operation.outcome) for operation in operations
+    } == set(made)
+    assert len(
+        {operation.process if operation.session is None else operation.session for operation in operations}
+    ) == len(users)
 
 
 def test_a_clients_own_cache_miss_is_not_named_as_the_cause() -> None:

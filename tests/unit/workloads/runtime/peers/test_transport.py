@@ -113,7 +113,7 @@ async def test_a_frame_too_long_is_refused_by_both_sides() -> None:
 def test_frames_come_out_as_they_went_in_however_they_are_cut(seed: int) -> None:
     rng = random.Random(seed)
     frames = [(rng.randrange(256), rng.randbytes(rng.choice([0, 1, 5, 300]))) for _ in range(50)]
-    data = b"".join(encode_frame(*item) for item in frames)
+    data = b"".join(encode_frame(*frame) for frame in frames)
     reader, found, at = FrameReader(), [], 0
     while at < len(data):
         size = rng.choice([1, 4, 5, 17, 1000])

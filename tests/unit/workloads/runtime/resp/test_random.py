@@ -73,7 +73,7 @@ def comparable(line, reply, modern):
     """Sorts what has no order. Redis before 7.2 prints scores with 17 digits: there their values count."""
     kind, content = reply
     if isinstance(content, list):
-        items = [comparable(line, item, modern) for item in content]
+        items = [comparable(line, element, modern) for element in content]
         return kind, sorted(items) if line.startswith(("KEYS", "SMEMBERS", "SPOP")) else items
     if not modern and line.startswith("Z") and re.fullmatch(rb"-?[\d.]+(e.\d+)?", content):
         return kind, float(content)

@@ -63,7 +63,7 @@ class Group:
         return self.answers
 
     def deliver(self, *messages: Message) -> None:
-        queue = deque([*messages, *(each for name in self.names for each in self._output(name))])
+        queue = deque([*messages, *(message for name in self.names for message in self._output(name))])
         while queue:
             message = queue.popleft()
             if isinstance(message, Answer):
@@ -79,13 +79,13 @@ class Group:
                 0,
                 "",
                 "member",
-                each.type,
-                each.message,
+                event.type,
+                event.message,
                 subject=name,
-                term=each.term,
-                facts=each.facts and each.facts.as_json(),
+                term=event.term,
+                facts=event.facts and event.facts.as_json(),
             )
-            for each in ready.events
+            for event in ready.events
         ]
         return list(ready.messages)
 
@@ -103,8 +103,8 @@ class Group:
 
 @pytest.mark.parametrize("size", range(4, 11))
 def test_any_two_quorums_share_an_honest_member_and_the_honest_make_one(size: int) -> None:
-    quorums = [set(each) for each in combinations(range(size), safe_quorum(size))]
-    assert min(len(one & other) for one, other in combinations(quorums, 2)) > max_faulty(size)
+    quorums = [set(quorum) for quorum in combinations(range(size), safe_quorum(size))]
+    assert min(len(first & second) for first, second in combinations(quorums, 2)) > max_faulty(size)
     assert safe_quorum(size) <= size - max_faulty(size)
 
 

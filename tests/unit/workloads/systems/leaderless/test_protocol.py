@@ -130,7 +130,9 @@ def test_anti_entropy_moves_only_the_records_that_differ():
     cluster.ask("a", "SET", b"7", b"new")
     cluster.wait(3)
     assert cluster.values("c", b"7") == [b"new"]
-    assert {key for each in cluster.delivered if isinstance(each, Repair) for key in each.records} == {b"7"}
+    assert {
+        key for message in cluster.delivered if isinstance(message, Repair) for key in message.records
+    } == {b"7"}
 
 
 @pytest.mark.parametrize(
@@ -154,11 +156,11 @@ def test_a_read_counts_the_local_copy_even_if_another_answers_first():
     node = cluster.nodes["a"]
     node.step(Request("client", "a", "GET", (b"k",)))
     node.step(Got("b", "a", list(node.operations)[-1], Record()))
-    assert [each.result for each in node.ready().messages if isinstance(each, Answer)] == [b"mine"]
+    assert [message.result for message in node.ready().messages if isinstance(message, Answer)] == [b"mine"]
 
 
 def replies(request):
-    return {each["member"]: each["reply"] for each in request["asked"]}
+    return {replica["member"]: replica["reply"] for replica in request["asked"]}
 
 
 def test_a_sample_tells_the_quorum_from_late_and_outdated_copies():
@@ -179,7 +181,7 @@ def test_a_sample_shows_a_substitute_and_its_hint_until_that_is_delivered():
     first, _, away, substitute, _ = preference_list(b"k", tuple("abcde"))
     cluster.wait(1, cut_off=away)
     cluster.ask(first, "SET", b"k", b"v")
-    assert {each["member"]: each["owner"] for each in cluster.sample(first)["write"]["asked"]}[
+    assert {replica["member"]: replica["owner"] for replica in cluster.sample(first)["write"]["asked"]}[
         substitute
     ] == away
     assert cluster.sample(substitute)["hints"] == {away: 1}

@@ -24,7 +24,9 @@ class Section:
         self.events: list[str] = []
 
     def ask(self, command: str, *args: str) -> object:
-        self.guard.step(Request("client 1", "demo-guard", command, tuple(each.encode() for each in args)))
+        self.guard.step(
+            Request("client 1", "demo-guard", command, tuple(argument.encode() for argument in args))
+        )
         ready = self.guard.ready()
         self.events += [event.type for event in ready.events]
         (answer,) = ready.messages

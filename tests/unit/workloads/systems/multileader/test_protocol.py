@@ -102,7 +102,7 @@ def test_the_later_of_two_concurrent_writes_wins_and_the_report_names_both():
         ("#1", "b", "x", 'write "early"', "lost to #2 of a"),
         ("#2", "a", "x", 'write "late"', "won against what b wrote"),
     ]
-    assert ["<details>" in render_tables([each]) for each in told.tables] == [False, True]
+    assert ["<details>" in render_tables([table]) for table in told.tables] == [False, True]
     _, proof, damage = check_no_conflicts(store.run()).violation
     assert [op.index for op in proof] == [1, 2]
     assert_mentions(damage.clause, "2 writes", "conflicted")

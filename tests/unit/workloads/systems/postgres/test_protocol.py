@@ -67,8 +67,8 @@ class World:
             self.now += TICK_S
             if faults and self.rng.random() < 0.05:
                 self._break_something()
-            due = [each for each in self.flying if each[0] <= self.now]
-            self.flying = [each for each in self.flying if each[0] > self.now]
+            due = [delivery for delivery in self.flying if delivery[0] <= self.now]
+            self.flying = [delivery for delivery in self.flying if delivery[0] > self.now]
             for _, pod, report in due:
                 if pod.keeper and (report.member, pod.name) not in self.cuts:
                     pod.keeper.hear(report, self.now * pod.speed)
@@ -274,7 +274,13 @@ def test_a_winner_is_not_promoted_until_the_fencing_is_confirmed(monkeypatch):
 
 
 def test_an_election_asks_enough_members_to_meet_every_commit():
-    assert [votes_needed(*each) for each in [(3, 0), (3, 1), (5, 0), (5, 1), (5, 2)]] == [2, 2, 3, 4, 3]
+    assert [votes_needed(*arguments) for arguments in [(3, 0), (3, 1), (5, 0), (5, 1), (5, 2)]] == [
+        2,
+        2,
+        3,
+        4,
+        3,
+    ]
 
 
 def test_a_log_is_a_prefix_only_up_to_the_next_promotion():

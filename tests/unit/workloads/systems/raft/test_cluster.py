@@ -56,7 +56,7 @@ def test_redis_py_works_on_every_member(shared_cluster: "Cluster", protocol: int
         pipeline = client.pipeline(transaction=False)
         for number in range(100):
             pipeline.set("p", number).get("p")
-        assert pipeline.execute() == [item for n in range(100) for item in (True, b"%d" % n)]
+        assert pipeline.execute() == [reply for n in range(100) for reply in (True, b"%d" % n)]
 
 
 @pytest.mark.parametrize("protocol", [2, 3])

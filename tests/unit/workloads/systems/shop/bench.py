@@ -24,7 +24,9 @@ class Shop:
         } | (counts or {})
         roles = (*SYSTEM.roles, *SYSTEM.drivers)
         self.group = {role: tuple(f"{role}-{n}" for n in range(counts.get(role, 1))) for role in roles}
-        self.servers = {f"{each}-db-0": FakePostgres() for each in SERVICES} | {"broker-0": FakeRabbitMQ()}
+        self.servers = {f"{service}-db-0": FakePostgres() for service in SERVICES} | {
+            "broker-0": FakeRabbitMQ()
+        }
         self.members, self.stored, self.events, self.answers = {}, {}, [], {}
         self.kill_at = None
         """A member and the moment at which it dies."""
@@ -85,10 +87,12 @@ class Shop:
         member = self.members[name]
         ready = member.ready()
         self.stored[name] = (member.durable, dict(member.table))
-        if any(isinstance(each, Moment) and (name, each.name) == self.kill_at for each in ready.messages):
+        if any(
+            isinstance(message, Moment) and (name, message.name) == self.kill_at for message in ready.messages
+        ):
             self.kill_at = None
             del self.members[name]
             return
         self.events += [event.type for event in ready.events]
         self.facts += [(name, event.facts) for event in ready.events]
-        self._queue += (each for each in ready.messages if not isinstance(each, Moment))
+        self._queue += (message for message in ready.messages if not isinstance(message, Moment))

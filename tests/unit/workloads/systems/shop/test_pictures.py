@@ -45,7 +45,7 @@ def test_consumers_take_what_publishers_counted_for_them(messages, offset):
 
 
 def second(log):
-    (summary,) = [each for each in (log.tick() for _ in range(100)) if each] or [None]
+    (summary,) = [output for output in (log.tick() for _ in range(100)) if output] or [None]
     return summary
 
 
@@ -80,7 +80,7 @@ def test_participants_show_their_doubt_its_rows_and_who_gave_up():
 
     shop.start("shipping-0")
     shop.run(1000)
-    assert [each["order"] for each in picture(shop, "shipping-0")["inDoubt"]] == ["o1"]
+    assert [transaction["order"] for transaction in picture(shop, "shipping-0")["inDoubt"]] == ["o1"]
 
     shop.start("coordinator-0")
     shop.run(500)
@@ -96,7 +96,7 @@ def test_only_an_order_that_needs_a_locked_row_is_shown_as_waiting():
     for number in range(6):
         shop.ask(f"ORDER bob lamps{number} lamp 1")
     shop.run(200)
-    assert [each["order"] for each in picture(shop, "inventory-0")["waiting"]] == [
+    assert [transaction["order"] for transaction in picture(shop, "inventory-0")["waiting"]] == [
         f"lamps{n}" for n in range(4)
     ]
 

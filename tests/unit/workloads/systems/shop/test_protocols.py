@@ -254,4 +254,4 @@ def test_an_offset_that_was_stored_without_origins_covers_the_messages_without_o
     position, envelope = LogPosition(DurableState(5)), Envelope("charged", Order("o1", "ann", "mug", 1))
     assert position.locate(Fetch("shipping", 10, 1)) == Fetch("shipping", 10, 1, offset=5, follows="")
     deliveries = [Delivery(envelope, 4), Delivery(envelope, 5), Delivery(envelope, 4, "new")]
-    assert [position.has_read(each) for each in deliveries] == [True, False, False]
+    assert [position.has_read(delivery) for delivery in deliveries] == [True, False, False]

@@ -244,7 +244,10 @@ class Cluster:
         """Only members of one group hear each other."""
         sets = [set(group) for group in groups]
         self.cut = {
-            (a, b) for a in self.hosts for b in self.hosts if not any(a in one and b in one for one in sets)
+            (a, b)
+            for a in self.hosts
+            for b in self.hosts
+            if not any(a in group and b in group for group in sets)
         }
 
     def majorities_ring(self) -> None:
@@ -341,10 +344,10 @@ class Cluster:
     def check_logs(self) -> None:
         """Log matching: where two logs have the same term at an index, they are the same up to it."""
         logs = {name: {entry.index: entry for entry in log_of(host)} for name, host in self.hosts.items()}
-        for (a, one), (b, other) in itertools.combinations(logs.items(), 2):
-            common = sorted(one.keys() & other.keys())
-            agree = max((i for i in common if one[i].term == other[i].term), default=0)
-            if any(one[i] != other[i] for i in common if i <= agree):
+        for (a, log_a), (b, log_b) in itertools.combinations(logs.items(), 2):
+            common = sorted(log_a.keys() & log_b.keys())
+            agree = max((i for i in common if log_a[i].term == log_b[i].term), default=0)
+            if any(log_a[i] != log_b[i] for i in common if i <= agree):
                 self._violate(f"log matching: {a} and {b} differ below {agree}")
 
     def _violate(self, text: str) -> None:

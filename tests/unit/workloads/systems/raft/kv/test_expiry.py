@@ -107,10 +107,10 @@ def test_a_snapshot_holds_deadlines_and_log_time(member: Member) -> None:
     other = Member()
     other.store.restore(member.store.freeze().chunks())
     assert other.store.expiring_count == 5
-    for each in (member, other):
-        each.now_ms = 1_000_030
-        each.run("PEXPIRE", "k4", "1000")
-        assert len(each.store) == 3
+    for replica in (member, other):
+        replica.now_ms = 1_000_030
+        replica.run("PEXPIRE", "k4", "1000")
+        assert len(replica.store) == 3
     assert member.store.fingerprint() == other.store.fingerprint()
 
 
@@ -123,14 +123,14 @@ def test_many_keys_go_a_part_at_a_time_and_alike_after_a_snapshot(
         member.run("PEXPIRE", f"k{number}", "10")
     other = Member()
     other.store.restore(member.store.freeze().chunks())
-    for each in (member, other):
-        each.now_ms += 1000
-        each.run("PEXPIRE", "none", "1")
-        assert each.run("MGET", "k0", "k2", "k3", "k6") == [None, None, b"v", b"v"]
-        assert each.store.is_due(each.now_ms)
-        each.run("PEXPIRE", "none", "1")
-        each.run("PEXPIRE", "none", "1")
-        assert (len(each.store), each.store.expiring_count) == (0, 0)
+    for replica in (member, other):
+        replica.now_ms += 1000
+        replica.run("PEXPIRE", "none", "1")
+        assert replica.run("MGET", "k0", "k2", "k3", "k6") == [None, None, b"v", b"v"]
+        assert replica.store.is_due(replica.now_ms)
+        replica.run("PEXPIRE", "none", "1")
+        replica.run("PEXPIRE", "none", "1")
+        assert (len(replica.store), replica.store.expiring_count) == (0, 0)
 
 
 def test_the_leader_says_when_it_is_time(make_trio: MakeTrio) -> None:

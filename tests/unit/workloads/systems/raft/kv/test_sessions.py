@@ -371,7 +371,7 @@ def test_no_number_is_applied_twice_and_replicas_agree_whatever_is_repeated_dela
         pushed = steady.read(encoded("LRANGE", "l", 0, -1))
         assert isinstance(pushed, list)
         assert len(set(map(str, pushed))) == len(pushed)
-        assert [str(item) for item in pushed] == [
+        assert [str(message) for message in pushed] == [
             str(f"{session}:{number}".encode())
             for (session, number), _ in sorted(answers.items(), key=lambda a: a[1])
         ]

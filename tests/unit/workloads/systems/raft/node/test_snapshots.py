@@ -130,8 +130,8 @@ class Breaking:
                         break
         except OSError:
             pass
-        for one in (source, sink):
-            one.close()
+        for endpoint in (source, sink):
+            endpoint.close()
 
 
 @pytest.fixture
@@ -143,8 +143,8 @@ def breaking() -> Iterator[Callable[[int], Breaking]]:
         return made[-1]
 
     yield make
-    for one in made:
-        one.listener.close()
+    for endpoint in made:
+        endpoint.listener.close()
 
 
 @pytest.mark.slow

@@ -60,7 +60,7 @@ def _end(
         return tuple(name for name in recovery._sim.machines if name != outside)
 
     monkeypatch.setattr(Recovery, "_choose_core", choose)
-    monkeypatch.setattr(LastingFaults, "is_tolerable", lambda _trouble, each, _name: each == kind)
+    monkeypatch.setattr(LastingFaults, "is_tolerable", lambda _faults, fault_kind, _name: fault_kind == kind)
     return RaftRun(1, Options(members=3, **options), (), None, trace).run()
 
 

@@ -59,9 +59,9 @@ def test_however_often_disks_are_hit_a_majority_of_every_configuration_has_good_
         nonlocal hits
         hits += 1
         supervisor.damaged[member_id] = None
-        for each in supervisor.list_configurations():
-            good = [voter for voter in each.voters if voter not in supervisor.damaged]
-            assert len(good) >= majority(len(each.voters))
+        for configuration in supervisor.list_configurations():
+            good = [voter for voter in configuration.voters if voter not in supervisor.damaged]
+            assert len(good) >= majority(len(configuration.voters))
 
     monkeypatch.setattr(Supervisor, "mark_damaged", damage)
     outcome = RaftRun(seed, options, draw_plan(RandomStreams(seed).stream("plan"), options), None, None).run()

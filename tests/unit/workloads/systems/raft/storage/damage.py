@@ -344,7 +344,7 @@ def _damage_for_certain(
         swapped = data[one : one + SECTOR_BYTES], data[other : other + SECTOR_BYTES]
         data[other : other + SECTOR_BYTES], data[one : one + SECTOR_BYTES] = swapped
     elif kind == "duplicated" and others:
-        other = rng.choice([each for each in others if each is not group] or others)
+        other = rng.choice([other for other in others if other is not group] or others)
         size = min(group.end - group.start, other.end - other.start)
         data[group.start : group.start + size] = data[other.start : other.start + size]
     if data == before:  # flipped, or a group that is too small for the rest

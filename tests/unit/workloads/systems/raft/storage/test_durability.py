@@ -67,8 +67,8 @@ async def test_jobs_run_in_the_order_given_and_each_done_follows_its_job() -> No
         )
     disk.run(lambda: None, last.set)
     await asyncio.wait_for(last.wait(), MAX_WAIT_S)
-    assert [each for each in seen if each.startswith("job")] == [f"job {n}" for n in range(50)]
-    assert [each for each in seen if each.startswith("done")] == [f"done {n}" for n in range(50)]
+    assert [step for step in seen if step.startswith("job")] == [f"job {n}" for n in range(50)]
+    assert [step for step in seen if step.startswith("done")] == [f"done {n}" for n in range(50)]
     assert all(seen.index(f"job {n}") < seen.index(f"done {n}") for n in range(50))
     assert disk.close(5)
 

@@ -30,7 +30,7 @@ SEGMENT = Path("demo-0") / "wal" / "0000000001.wal"
 
 
 def call(*arguments: object) -> Result:
-    return CliRunner().invoke(app, [str(each) for each in arguments], env={"COLUMNS": "200"})
+    return CliRunner().invoke(app, [str(argument) for argument in arguments], env={"COLUMNS": "200"})
 
 
 def write(data_dir: Path, count: int = 40) -> Storage:

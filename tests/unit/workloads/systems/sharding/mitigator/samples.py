@@ -14,7 +14,7 @@ EVEN = {shard: {"reads": 100} for shard in range(1, 9)}
 
 def shard_map(**changes):
     """Of eight shards, the first led by the first node, and so on in turn."""
-    starts = [b"%d" % each for each in range(8)] if changes.pop("by_key", False) else None
+    starts = [b"%d" % number for number in range(8)] if changes.pop("by_key", False) else None
     return replace(make_map(dict.fromkeys(NODES), shards=8, starts=starts, replicas=4), **changes)
 
 
@@ -27,7 +27,7 @@ def samples(a_map, loads):
         sample = ShardSample(shard, **{**rates, **load, "hot": hot})
         reported[a_map.shards[shard].nodes[0]].append(sample)
     return [
-        NodeSample(node, sum(each.reads + each.writes for each in of), 0.0, tuple(of))
+        NodeSample(node, sum(sample.reads + sample.writes for sample in of), 0.0, tuple(of))
         for node, of in reported.items()
     ]
 

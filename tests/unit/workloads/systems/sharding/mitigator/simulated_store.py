@@ -42,7 +42,7 @@ def make_map(capacities, *, starts=None, shards=16, replicas=3):
     """With `starts`, keys in order; else slots. Leaders take turns."""
     names = list(capacities)
     if starts is None:
-        space, starts = TokenSpace(), [(SLOTS * each // shards).to_bytes(2) for each in range(shards)]
+        space, starts = TokenSpace(), [(SLOTS * index // shards).to_bytes(2) for index in range(shards)]
     else:
         space = TokenSpace("keys")
     return ShardMap(
@@ -53,7 +53,7 @@ def make_map(capacities, *, starts=None, shards=16, replicas=3):
             at + 1: Shard(at + 1, tuple((names * 2)[at % len(names) :][: min(replicas, len(names))]))
             for at in range(len(starts))
         },
-        nodes={name: Node(PeerAddress(name, name, 1), each) for name, each in capacities.items()},
+        nodes={name: Node(PeerAddress(name, name, 1), capacity) for name, capacity in capacities.items()},
         last_shard=len(starts),
     )
 
@@ -94,11 +94,11 @@ def carry_out(action, shard_map):
             )
             return replace(shard_map, version=version, regions=regions, shards=shards)
         case SetRule(rule):
-            others = [each for each in shard_map.rules if _about(each) != _about(rule)]
+            others = [other for other in shard_map.rules if _about(other) != _about(rule)]
             return replace(shard_map, version=version, rules=(*others, rule))
         case DropRule(rule):
             assert rule in shard_map.rules
-            rules = tuple(each for each in shard_map.rules if each != rule)
+            rules = tuple(other for other in shard_map.rules if other != rule)
             return replace(shard_map, version=version, rules=rules)
     return replace(shard_map, version=version, shards=shards)
 
@@ -168,9 +168,9 @@ class SimulatedStore:
             self.at_leader(key, b"%s#%d" % (key, self.chance.randrange(rule.parts)), reads)
         else:
             name = key
-            for each in self.scattered:
-                if key.startswith(each.prefix) and key >= each.first:
-                    name = b"%x:%s" % (zlib.crc32(key) % each.parts, key)
+            for scatter in self.scattered:
+                if key.startswith(scatter.prefix) and key >= scatter.first:
+                    name = b"%x:%s" % (zlib.crc32(key) % scatter.parts, key)
             self.at_leader(key, name, reads)
 
     def token_of(self, name):
@@ -202,7 +202,7 @@ class SimulatedStore:
         for done_s, action, move in list(self.under_way):
             if self.now_s >= done_s:
                 self.under_way.remove((done_s, action, move))
-                moves = tuple(each for each in self.map.moves if each != move)
+                moves = tuple(other for other in self.map.moves if other != move)
                 self.use(replace(carry_out(action, self.map), moves=moves))
         samples = [
             meter.sample(
@@ -243,8 +243,8 @@ class SimulatedStore:
         """Of what came in the last seconds."""
         now = int(self.now_s)
         came, served = (
-            sum(each[second].total() for second in range(now - seconds, now))
-            for each in (self.came, self.served)
+            sum(counts[second].total() for second in range(now - seconds, now))
+            for counts in (self.came, self.served)
         )
         return served / came
 
@@ -271,7 +271,7 @@ def zipf(count, exponent=0.99, reads=0.8, name=b"user:%06d"):
     """Keys of which a few are asked for most, mixed so that neighbours are not alike."""
     order = list(range(count))
     Random(0).shuffle(order)
-    keys = [name % each for each in order]
+    keys = [name % number for number in order]
     weights = list(accumulate((rank + 1) ** -exponent for rank in range(count)))
     return lambda _now_s, chance: (
         chance.choices(keys, cum_weights=weights)[0],

@@ -31,7 +31,11 @@ def test_kinds_are_distinguished(loads, kind, where):
 
 def test_a_node_with_much_of_everything_is_hot_itself():
     a_map = shard_map()
-    shards = {shard: replace(each, nodes=tuple(NODES)) for shard, each in a_map.shards.items() if shard < 6}
+    shards = {
+        shard: replace(description, nodes=tuple(NODES))
+        for shard, description in a_map.shards.items()
+        if shard < 6
+    }
     a_map = replace(a_map, shards=a_map.shards | shards)
     (spot,) = find_hot_spots(LoadSnapshot(a_map, samples(a_map, EVEN)), 1.25)
     assert (spot.kind, spot.label, spot.heat) == ("node", "demo-0", 2.5)

@@ -22,7 +22,9 @@ def test_new_keys_in_order_go_beyond_even_if_requests_overtake_each_other():
 
 
 def test_a_series_has_an_end_of_its_own_in_the_middle_of_a_shard():
-    slices = [[b"user:3", *(b"order:%06d" % (100 * at + each) for each in range(100))] for at in range(10)]
+    slices = [
+        [b"user:3", *(b"order:%06d" % (100 * at + offset) for offset in range(100))] for at in range(10)
+    ]
     assert share_ahead(slices) > 0.9
 
 
@@ -40,8 +42,8 @@ def test_keys_in_any_order_do_not_go_beyond():
 def test_what_is_remembered_is_bounded():
     frontier = Frontier()
     for at in range(20):
-        for each in range(100):
-            frontier.record_write(b"%d:%d:1" % (at, each))
+        for number in range(100):
+            frontier.record_write(b"%d:%d:1" % (at, number))
         frontier.end_slice()
     assert len(frontier._highest_by_series) <= MAX_SERIES
 

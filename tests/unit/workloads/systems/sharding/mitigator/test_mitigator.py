@@ -21,7 +21,7 @@ pytestmark = pytest.mark.slow
 
 CAPACITIES = {f"demo-{number}": 300.0 for number in range(4)}
 KEYS = 10_000
-OVER_USERS = [b"user:%06d" % (KEYS * each // 16) for each in range(16)]
+OVER_USERS = [b"user:%06d" % (KEYS * index // 16) for index in range(16)]
 OVER_LETTERS = [bytes([letter]) for letter in b"acegikmoqsuw"]
 ONSET_S = 6
 

@@ -55,8 +55,10 @@ def test_the_mitigator_waits_for_a_move_that_will_cool_the_node():
     def decisions(a_map):
         mitigator = Mitigator(Mitigation(mode="act", allow=("move",)))
         reported = samples(shard_map(), HOT)
-        return [each for now_s in range(6) for each in mitigator.evaluate(now_s, a_map, reported)]
+        return [decision for now_s in range(6) for decision in mitigator.evaluate(now_s, a_map, reported)]
 
     assert decisions(shard_map())
     away = replace(MOVE, nodes=("demo-1", "demo-2"))
-    assert all(each.action.shard != 1 for each in decisions(shard_map(moves=(away,))) if each.action)
+    assert all(
+        decision.action.shard != 1 for decision in decisions(shard_map(moves=(away,))) if decision.action
+    )

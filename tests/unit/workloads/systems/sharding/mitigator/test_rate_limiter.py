@@ -33,7 +33,9 @@ def test_each_action_is_taken_back_by_its_opposite_and_no_other():
     for at, (action, before) in enumerate(actions):
         restraint = RateLimiter()
         restraint.record_action(action, 10, before)
-        assert [restraint.is_reversal(each, 11) for each in opposites] == [at == each for each in range(5)]
+        assert [restraint.is_reversal(action, 11) for action in opposites] == [
+            at == index for index in range(5)
+        ]
         assert not restraint.is_reversal(opposites[at], 10 + REVERSAL_WINDOW_S)
 
 
@@ -42,7 +44,7 @@ def test_one_reversal_is_open_in_five_minutes():
     for shard in (1, 2):
         restraint.record_action(TransferLeadership(shard, "b"), 0, "a")
     back = [TransferLeadership(shard, "a") for shard in (1, 2)]
-    assert [restraint.is_allowed(each, 100, BUDGET) for each in back] == [True, True]
+    assert [restraint.is_allowed(action, 100, BUDGET) for action in back] == [True, True]
     restraint.record_action(back[0], 100, "b")
     assert not restraint.is_allowed(back[1], 120, BUDGET)
     assert restraint.is_allowed(back[1], REVERSAL_WINDOW_S, BUDGET)

@@ -33,7 +33,7 @@ def test_a_hot_key_is_cached_and_its_reads_go_to_all_nodes():
 def test_keys_that_must_be_linearizable_are_neither_cached_nor_read_from_followers():
     strict = Mitigation(linearizable_keys=("user:",))
     assert proposals("cache", CELEBRITY, strict) == []
-    freely, strictly = (proposals("readReplicas", CELEBRITY, each)[0] for each in (None, strict))
+    freely, strictly = (proposals("readReplicas", CELEBRITY, policy)[0] for policy in (None, strict))
     assert freely.shift["demo-0"] == -300
     assert strictly.shift["demo-0"] == -50
 

@@ -17,7 +17,7 @@ def settings(count):
 
 
 def nodes(count, *, settled=False):
-    return {each.address.name: Node(each.address, settled=settled) for each in settings(count)}
+    return {node.address.name: Node(node.address, settled=settled) for node in settings(count)}
 
 
 def held(placement, names):

@@ -41,7 +41,7 @@ def test_shards_share_everything_and_each_owns_something(way, shards):
     assert len(owned) == shards
     assert all(owned)
     assert union(*owned) == EVERYTHING
-    assert not any(intersection(one, other) for one, other in pairwise(owned))
+    assert not any(intersection(first, second) for first, second in pairwise(owned))
 
 
 def test_no_shard_is_left_without_a_slot_on_the_ring():
