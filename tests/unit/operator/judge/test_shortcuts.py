@@ -52,7 +52,7 @@ def random_window(rng: Random) -> Window:
 class ReadsAll(RequestClassifier):
     def _select_open_between(self, start_ns: int, end_ns: int) -> Iterator[Operation]:
         del start_ns
-        return (each for each in self._operations if each.start < end_ns)
+        return (each for each in self.operations if each.start < end_ns)
 
 
 def test_a_period_has_the_requests_that_a_read_from_the_start_finds() -> None:
