@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from faultlab_embedded.store import objects
+from faultlab_embedded.schema import times
 from faultlab_operator.core import SystemClock
 
 from tests.support.virtual_time import use_virtual_time
@@ -17,4 +17,4 @@ def skip_idle_time(loop: asyncio.AbstractEventLoop, monkeypatch: pytest.MonkeyPa
     monkeypatch.setattr(SystemClock, "monotonic", lambda _: clock.monotonic())
     monkeypatch.setattr(SystemClock, "now", lambda _: clock.now())
     # The API server too, or on a slow machine it would create objects in the operator's future.
-    monkeypatch.setattr(objects, "datetime", SimpleNamespace(now=lambda _zone: clock.now()))
+    monkeypatch.setattr(times, "datetime", SimpleNamespace(now=lambda _zone: clock.now()))
