@@ -32,7 +32,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_collection() -> Generator[None, object, object]:
-    """Thousands of tests are there to stay: no search for garbage need look at them, now or later."""
+    """Keeps the garbage collector away from the thousands of collected tests, which live until the end."""
     gc.disable()
     try:
         return (yield)
@@ -46,7 +46,7 @@ def pytest_collection() -> Generator[None, object, object]:
 
 @pytest.fixture
 def unused_tcp_port_factory() -> Callable[[], int]:
-    """In place of pytest-asyncio's, whose ports an outgoing connection may take before a server starts."""
+    """Replaces pytest-asyncio's fixture, whose ports an outgoing connection may take before the server."""
     return free_port
 
 
@@ -71,7 +71,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Tests marked for one world are not part of a session in the other."""
     foreign = "kind" if config.getoption("--world") == "embedded" else "embedded"
-    deselected = [item for item in items if item.get_closest_marker(foreign)]
+    deselected = [test for test in items if test.get_closest_marker(foreign)]
     if deselected:
         config.hook.pytest_deselected(items=deselected)
-        items[:] = [item for item in items if not item.get_closest_marker(foreign)]
+        items[:] = [test for test in items if not test.get_closest_marker(foreign)]

@@ -27,7 +27,10 @@ def lower_own_priority() -> None:
 
 
 def renice_session(leader: int, niceness: int) -> None:
-    """With autogroups (sched(7)), a process's own priority counts only within its session."""
+    """Sets a session's niceness.
+
+    With autogroups (sched(7)), a process's own counts only within its session.
+    """
     for _ in range(100):
         try:
             Path(f"/proc/{leader}/autogroup").write_text(str(niceness))

@@ -29,40 +29,39 @@ MODELS = (*IMPLIES, "causal", *GUARANTEES, "eventual")
 SIGNS = {"valid": "✔", "pass": "✔", "invalid": "✘", "fail": "✘"}
 
 
-def result(run: RecordedRun, model: str) -> str:
+def check_run(run: RecordedRun, model: str) -> str:
     """Checks one run against one model."""
     if model == "linearizable":
         return check(run.history, "mixed").result
     return run_consistency_check(run, time.monotonic() + 120, None, model).result
 
 
-def diagram(signs: Mapping[str, Mapping[str, str | None]]) -> str:
+def draw_diagram(signs: Mapping[str, Mapping[str, str | None]]) -> str:
     """Returns the Mermaid source, given each run's sign for each model."""
     lines = []
     for model in MODELS:
-        stronger = [each for each, weaker in IMPLIES.items() if model in weaker]
-        marks = [
-            f"{sign} {run}"
-            for sign, implying in (("✔", stronger), ("✘", IMPLIES.get(model, ())))
-            for run, own in signs.items()
-            if own[model] == sign and all(own[each] != sign for each in implying)
-        ]
+        stronger = [other for other, weaker in IMPLIES.items() if model in weaker]
+        # A run is marked only at a model whose sign does not follow from a neighbour's.
+        marks: list[str] = []
+        for sign, implying in (("✔", stronger), ("✘", IMPLIES.get(model, ()))):
+            for name, own in signs.items():
+                if own[model] == sign and all(own[other] != sign for other in implying):
+                    marks.append(f"{sign} {name}")
         lines.append(f'{model}["{"<br/>".join([f"<b>{model}</b>", *marks])}"]')
     for model, weaker in IMPLIES.items():
-        for each in weaker:
-            run = next((run for run, own in signs.items() if (own[model], own[each]) == ("✘", "✔")), None)
-            lines.append(f"{model} -->{f'|{run}|' if run else ''} {each}")
+        for implied in weaker:
+            run = next((run for run, own in signs.items() if (own[model], own[implied]) == ("✘", "✔")), None)
+            lines.append(f"{model} -->{f'|{run}|' if run else ''} {implied}")
     return "\n  ".join(["flowchart TD", *lines, "causalConvergence -.->|if every write arrives| eventual"])
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("runs", nargs="+", type=Path)
-    signs = {
-        run.record.scenario: {model: SIGNS.get(result(run, model)) for model in MODELS}
-        for run in map(load_run, parser.parse_args().runs)
-    }
-    source = diagram(signs)
+    signs: dict[str, dict[str, str | None]] = {}
+    for run in map(load_run, parser.parse_args().runs):
+        signs[run.record.scenario] = {model: SIGNS.get(check_run(run, model)) for model in MODELS}
+    source = draw_diagram(signs)
     PAGE.write_text(re.sub(r"(?s)(?<=```mermaid\n).*?(?=```)", f"{source}\n", PAGE.read_text()))
 
 

@@ -11,17 +11,19 @@ MARK: Final = "<!-- From here on, `make generate` writes this page from the less
 
 
 def coverage() -> dict[str, list[str]]:
-    """The names of each heading's lessons, in the course's order."""
-    lessons = [catalogue.load(entry.name) for each in play.contents().chapters for entry in each.lessons]
-    return {
-        heading: [lesson.name for lesson in lessons if heading in lesson.covers]
-        for chapter in load_outline().chapters
-        for heading in chapter.headings
-    }
+    """Returns the names of each heading's lessons, in the course's order."""
+    lessons = []
+    for chapter in play.contents().chapters:
+        lessons += [catalogue.load(entry.name) for entry in chapter.lessons]
+    by_heading: dict[str, list[str]] = {}
+    for outline_chapter in load_outline().chapters:
+        for heading in outline_chapter.headings:
+            by_heading[heading] = [lesson.name for lesson in lessons if heading in lesson.covers]
+    return by_heading
 
 
 def page() -> str:
-    """The page, with its table up to date."""
+    """Returns the page, with its table up to date."""
     covered = coverage()
     lines = [MARK, "", "| chapter | heading of the guide | lessons |", "|---|---|---|"]
     for chapter in load_outline().chapters:

@@ -23,7 +23,7 @@ RATE_INTERVAL: Final = "20s"
 
 
 class Prometheus:
-    """Its HTTP API, for the last so many minutes."""
+    """A client of Prometheus' HTTP API, whose queries cover the last `minutes` minutes."""
 
     def __init__(self, url: str, minutes: float) -> None:
         self._url = url.rstrip("/")
@@ -31,61 +31,67 @@ class Prometheus:
         self._end_s = time.time()
 
     def series(self, query: str) -> list[dict[str, Any]]:
-        """Each with its labels and what it was at every step. Raises HTTPError for a query that is wrong."""
+        """Returns the query's series, with their labels and values. Raises HTTPError for an invalid query."""
         query = query.replace("$__rate_interval", RATE_INTERVAL).replace("$__range", f"{self._range_s}s")
         window = {"start": self._end_s - self._range_s, "end": self._end_s, "step": STEP_S}
         found: list[dict[str, Any]] = self._get("query_range", {"query": query, **window})["result"]
         return found
 
     def values(self, definition: str) -> list[str]:
-        """The possible values of a variable `label_values(SERIES, LABEL)`."""
+        """Returns the possible values of a variable `label_values(SERIES, LABEL)`."""
         match = re.fullmatch(r"label_values\((.*), (\w+)\)", definition)
         assert match is not None, definition
-        return sorted({each["metric"][match[2]] for each in self.series(match[1])})
+        return sorted({series["metric"][match[2]] for series in self.series(match[1])})
 
-    def _get(self, what: str, asked: Mapping[str, object]) -> Any:
-        url = f"{self._url}/api/v1/{what}?{urllib.parse.urlencode(asked)}"
+    def _get(self, what: str, parameters: Mapping[str, object]) -> Any:
+        url = f"{self._url}/api/v1/{what}?{urllib.parse.urlencode(parameters)}"
         with urllib.request.urlopen(url, timeout=30) as answer:
             return json.load(answer)["data"]
 
 
-def choices(dashboard: Mapping[str, Any], prometheus: Prometheus) -> list[dict[str, str]]:
-    """All that a reader can choose in the dashboard's lists: one dictionary of variables for each."""
+def list_choices(dashboard: Mapping[str, Any], prometheus: Prometheus) -> list[dict[str, str]]:
+    """Returns every combination of values that a reader can choose for the dashboard's variables."""
     chosen: list[dict[str, str]] = [{}]
     for variable in dashboard["templating"]["list"]:
         if variable["type"] == "query":
-            chosen = [
-                {**before, variable["name"]: value}
-                for before in chosen
-                for value in prometheus.values(filled(variable["definition"], before))
-            ]
+            extended: list[dict[str, str]] = []
+            for before in chosen:
+                values = prometheus.values(fill_variables(variable["definition"], before))
+                extended += [{**before, variable["name"]: value} for value in values]
+            chosen = extended
     return chosen
 
 
-def filled(query: str, chosen: Mapping[str, str]) -> str:
-    """The query for this choice."""
+def fill_variables(query: str, chosen: Mapping[str, str]) -> str:
+    """Returns the query with the chosen values in place of its variables."""
     return re.sub(r"\$(\w+)", lambda match: chosen.get(match[1], match[0]), query)
 
 
 def lines(dashboard: Mapping[str, Any], prometheus: Prometheus, chosen: Mapping[str, str]) -> Iterator[str]:
-    """A line for each series of a panel or an annotation; where there is none, one that ends in `nothing`."""
+    """Yields a line for each series of a panel or an annotation, or one that ends in `nothing` if it has
+    none.
+    """
     for panel in dashboard["panels"]:
         unit = panel["fieldConfig"]["defaults"].get("unit", "")
         for target in panel["targets"]:
-            yield from _shown(
-                panel["title"], unit, target["legendFormat"], prometheus, filled(target["expr"], chosen)
+            yield from _describe_query(
+                panel["title"],
+                unit,
+                target["legendFormat"],
+                prometheus,
+                fill_variables(target["expr"], chosen),
             )
     for note in dashboard["annotations"]["list"]:
-        yield from _shown(
-            f"({note['name']})", "", note["titleFormat"], prometheus, filled(note["expr"], chosen)
+        yield from _describe_query(
+            f"({note['name']})", "", note["titleFormat"], prometheus, fill_variables(note["expr"], chosen)
         )
 
 
-def _shown(title: str, unit: str, legend: str, prometheus: Prometheus, query: str) -> Iterator[str]:
+def _describe_query(title: str, unit: str, legend: str, prometheus: Prometheus, query: str) -> Iterator[str]:
     found = prometheus.series(query)
-    for each in found:
-        numbers = [float(value) for _, value in each["values"] if value != "NaN"]
-        name = re.sub(r"\{\{(\w+)\}\}", lambda match, of=each["metric"]: of.get(match[1], "?"), legend)
+    for series in found:
+        numbers = [float(value) for _, value in series["values"] if value != "NaN"]
+        name = re.sub(r"\{\{(\w+)\}\}", lambda match, of=series["metric"]: of.get(match[1], "?"), legend)
         if numbers:
             span = f"{min(numbers):10.4g} to {max(numbers):10.4g}, last {numbers[-1]:10.4g}"
             yield f"  {title:24} {name:32} {span} {unit}"
@@ -111,7 +117,7 @@ def main() -> int:
     empty = False
     for name in options.dashboard or sorted(path.stem for path in FOLDER.glob("*.json")):
         dashboard = json.loads((FOLDER / f"{name}.json").read_text(encoding="utf-8"))
-        for chosen in choices(dashboard, prometheus):
+        for chosen in list_choices(dashboard, prometheus):
             print(f"{dashboard['title']}, {', '.join(f'{key} {value}' for key, value in chosen.items())}")
             for line in lines(dashboard, prometheus, chosen):
                 print(line)

@@ -56,11 +56,11 @@ OF_PIP = {
 
 
 class Failed(Exception):
-    """A program did not do what it was asked; the message is its last words."""
+    """A program failed. The message is the end of its output."""
 
 
-def complaint() -> str:
-    """Why this Python can neither run the lab nor make a venv for it; empty where it can."""
+def explain_unfit_python() -> str:
+    """Returns why this Python cannot run the lab or make a venv for it, or an empty string if it can."""
     if not (3, 11) <= sys.version_info < (3, 15):
         return (
             f"Faultlab needs Python 3.11 to 3.14, and this is {sys.version_info[0]}.{sys.version_info[1]}.\n"
@@ -73,8 +73,8 @@ def complaint() -> str:
     return ""
 
 
-def wanted() -> str:
-    """A digest of all that decides what an installation gives; linters' settings are not among it."""
+def digest_requirements() -> str:
+    """Returns a digest of everything that determines an installation. Linters' settings are not included."""
     import tomllib
 
     project = tomllib.loads(PROJECT.read_text(encoding="utf-8"))
@@ -83,7 +83,10 @@ def wanted() -> str:
 
 
 def is_filled(what: str, digest: str) -> bool:
-    """Whether .venv has it, for these requirements. An empty stamp is one of before: its time counts."""
+    """Returns whether .venv has `what` for these requirements.
+
+    An older, empty stamp is judged by its time.
+    """
     for stamp in {STAMPS[what], STAMPS["all"]}:
         with contextlib.suppress(OSError):
             held = stamp.read_text()
@@ -93,7 +96,7 @@ def is_filled(what: str, digest: str) -> bool:
 
 
 def run(*command: str, environment: dict[str, str] | None = None) -> None:
-    """Runs it; on a terminal the packages are counted meanwhile. Raises Failed."""
+    """Runs the command, and counts the installed packages meanwhile if on a terminal. Raises Failed."""
     begun = time.monotonic()
     with subprocess.Popen(
         command, cwd=ROOT, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
@@ -170,7 +173,7 @@ def uv_environment() -> dict[str, str]:
 
 
 def fill(what: str) -> None:
-    """Installs it; raises Failed where neither uv nor pip can."""
+    """Installs `what`, which is `runs` or `all`. Raises Failed if neither uv nor pip can."""
     pip = [str(PYTHON), "-m", "pip", "install", "--quiet", "--disable-pip-version-check"]
     uv = shutil.which("uv", path=str(PYTHON.parent)) or shutil.which("uv")
     try:
@@ -191,12 +194,12 @@ def fill(what: str) -> None:
 
 
 def compile_own() -> None:
-    """Pods cannot write bytecode, so each would compile what it imports at every start."""
+    """Compiles the lab's sources. Pods cannot write bytecode, so they would compile them at every start."""
     compile_with(["-m", "compileall", "-q", *SOURCES])
 
 
 def compile_packages() -> None:
-    """The same for the installed packages. `compileall -j` would spend a third more on handing out files."""
+    """Compiles the installed packages. `compileall -j` would spend a third more on handing out files."""
     installed = map(str, VENV.glob("lib/python*/site-packages/**/*.py"))
     files = [os.path.relpath(file, ROOT) for file in installed if not re.search(SELDOM_IMPORTED, file)]
     jobs = [["-c", OF_KUBERNETES]]
@@ -219,7 +222,9 @@ def is_complete(what: str, pip: list[str]) -> bool:
     project = tomllib.loads(PROJECT.read_text(encoding="utf-8"))["project"]
     extras = project["optional-dependencies"]
     sets = [project["dependencies"], *(extras.values() if what == "all" else ())]
-    others = [one for required in sets for one in required if not one.startswith(project["name"])]
+    others = []
+    for requirements in sets:
+        others += [requirement for requirement in requirements if not requirement.startswith(project["name"])]
     try:
         run(str(PYTHON), "-c", f"import {project['name']}")
         run(*pip, "--no-index", *others)
@@ -230,7 +235,7 @@ def is_complete(what: str, pip: list[str]) -> bool:
 
 @contextlib.contextmanager
 def one_at_a_time() -> Iterator[None]:
-    """Two makes at once take turns, and the second finds the work done."""
+    """Holds a lock, so that of two concurrent makes the second waits and finds the work done."""
     try:
         import fcntl
     except ImportError:
@@ -247,13 +252,13 @@ def one_at_a_time() -> Iterator[None]:
 
 def main() -> int:
     what = sys.argv[1]
-    problem = complaint()
+    problem = explain_unfit_python()
     if problem:
         report(problem)
     if problem or what == "fits":
         return bool(problem)
     with one_at_a_time():
-        digest = wanted()
+        digest = digest_requirements()
         if not is_filled(what, digest):
             make_venv()
             begun = time.monotonic()

@@ -44,7 +44,7 @@ COLUMNS: Final = {
     "write-skew": Column("write skew", "noWriteSkew", "empty shifts: {:,}"),
     "long-fork": Column("long fork", "noLongFork", "forks: {:,}"),
 }
-"""By scenario."""
+"""The table's columns, by scenario."""
 
 
 class Result(msgspec.Struct, frozen=True):
@@ -53,11 +53,11 @@ class Result(msgspec.Struct, frozen=True):
     scenario: str
     level: str
     damage: int
-    """In the check's unit; 0 if the check held."""
+    """The size of the damage in the check's unit, or 0 if the check held."""
     committed: int
-    """Transactions, including those that only read."""
+    """The number of committed transactions, including those that only read."""
     aborted: float
-    """The share of the writing transactions."""
+    """The share of the writing transactions that were aborted."""
     server: str
     started: str
 
@@ -67,7 +67,7 @@ class Unproven(Exception):
 
 
 def cells() -> Iterator[tuple[str, Live]]:
-    """Each level with each scenario, set to it."""
+    """Yields each level with each scenario's run at that level."""
     for level in LEVELS:
         for scenario in COLUMNS:
             settings = [f"load.transactions.isolation={level}"]
@@ -81,14 +81,17 @@ def cells() -> Iterator[tuple[str, Live]]:
 
 
 def result_of(verdict: VerdictDocument | None, level: str) -> Result:
-    """A Fail counts too, as the scenario expects what its own level does. Raises Unproven."""
+    """Returns a run's result, or raises Unproven.
+
+    A Fail counts, as the scenario expects its own level's outcome.
+    """
     if verdict is None or verdict.verdict == "Inconclusive" or verdict.aborted:
         raise Unproven("; ".join(verdict.reasons) if verdict else "the run has no verdict")
     name = COLUMNS[verdict.scenario].check
-    check = next((each for each in verdict.checks if each.check == name), None)
+    check = next((candidate for candidate in verdict.checks if candidate.check == name), None)
     if check is None or check.result == "unknown" or not check.exercised:
         raise Unproven(f"the run did not decide {name}")
-    (aborted,) = (each.value for each in check.figures if each.name == "transactionsAborted")
+    (aborted,) = (figure.value for figure in check.figures if figure.name == "transactionsAborted")
     (server,) = verdict.programs.values()
     damage = round(check.damage.size) if check.damage else 0
     return Result(
@@ -97,9 +100,9 @@ def result_of(verdict: VerdictDocument | None, level: str) -> Result:
 
 
 def results() -> dict[tuple[str, str], Result]:
-    """By level and scenario."""
+    """Returns the stored results, by level and scenario."""
     kept = msgspec.json.decode(RESULTS.read_bytes(), type=list[Result])
-    return {(each.level, each.scenario): each for each in kept}
+    return {(result.level, result.scenario): result for result in kept}
 
 
 def _cell(result: Result) -> str:
@@ -111,12 +114,14 @@ def _cell(result: Result) -> str:
 def page() -> str:
     """The page, with its table up to date."""
     kept = results()
-    servers = " and ".join(sorted({each.server for each in kept.values()}))
+    servers = " and ".join(sorted({result.server for result in kept.values()}))
     rows = [
         ["level", *(column.title for column in COLUMNS.values())],
         ["---"] * (1 + len(COLUMNS)),
-        *([words, *(_cell(kept[level, name]) for name in COLUMNS)] for level, words in LEVELS.items()),
     ]
+    for level, title in LEVELS.items():
+        row = [_cell(kept[level, name]) for name in COLUMNS]
+        rows.append([title, *row])
     lines = [
         MARK,
         "",
@@ -133,14 +138,14 @@ def page() -> str:
 def _run(live: Live, folder: Path) -> Path:
     out = Path(tempfile.mkdtemp(dir=folder))
     command = [str(Path(sys.executable).with_name("faultlab")), "run", live.scenario, "--no-open"]
-    command += ["--out", str(out), *(f"--set={each}" for each in live.set)]
+    command += ["--out", str(out), *(f"--set={setting}" for setting in live.set)]
     subprocess.run(command, check=False)  # The verdict says more than the exit code.
     return out
 
 
-def _stored(live: Live, folders: Sequence[Path]) -> Path | None:
+def _find_stored_run(live: Live, folders: Sequence[Path]) -> Path | None:
     manifest = build_lesson_manifest(live, SCENARIOS.folder)
-    return next((each for each in reversed(folders) if is_run_of(read_record(each), manifest)), None)
+    return next((folder for folder in reversed(folders) if is_run_of(read_record(folder), manifest)), None)
 
 
 def update(folders: Sequence[Path] | None) -> bool:
@@ -149,7 +154,7 @@ def update(folders: Sequence[Path] | None) -> bool:
     with tempfile.TemporaryDirectory(prefix="faultlab-isolation-") as scratch:
         for level, live in cells():
             try:
-                folder = _run(live, Path(scratch)) if folders is None else _stored(live, folders)
+                folder = _run(live, Path(scratch)) if folders is None else _find_stored_run(live, folders)
                 if folder:
                     kept[level, live.scenario] = result_of(read_verdict(folder), level)
                 print(f"{live.scenario} at {level}: {'recorded' if folder else 'no stored run fits'}")

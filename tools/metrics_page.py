@@ -87,7 +87,7 @@ _SECTIONS: Final = {
 
 
 class Described(NamedTuple):
-    """One metric."""
+    """The description of one metric."""
 
     type: str
     labels: tuple[str, ...]
@@ -95,15 +95,15 @@ class Described(NamedTuple):
 
 
 Table = Mapping[str, Described]
-"""By the name that queries use; of a histogram without its endings."""
+"""Metrics by the name that queries use. A histogram's name is without its suffixes."""
 
 
-def described() -> dict[str, Table]:
-    """All metrics, by section."""
+def describe_metrics() -> dict[str, Table]:
+    """Returns all metrics, by section."""
     logging.disable(logging.WARNING)
     try:
         with tempfile.TemporaryDirectory() as folder:
-            tables = asyncio.run(_of_members(Path(folder)))
+            tables = asyncio.run(_describe_member_metrics(Path(folder)))
     finally:
         logging.disable(logging.NOTSET)
     guard = tables.pop("guard")
@@ -112,11 +112,10 @@ def described() -> dict[str, Table]:
     }
     systems = [tables[name] for name in ("RaftCluster", "PaxosGroup", "ShardedStore")]
     common = set.intersection(*map(set, systems))
-    every = {name: what for name, what in systems[0].items() if name in common}
-    rest = {
-        section: {name: what for name, what in table.items() if name not in common}
-        for section, table in tables.items()
-    }
+    every = {name: metric for name, metric in systems[0].items() if name in common}
+    rest: dict[str, Table] = {}
+    for section, table in tables.items():
+        rest[section] = {name: metric for name, metric in table.items() if name not in common}
     operator = {
         f"faultlab_{name}{'_total' if what.type == 'counter' else ''}": Described(*what)
         for name, what in FAMILIES.items()
@@ -134,9 +133,9 @@ def read(text: bytes) -> Table:
     return table
 
 
-async def _of_members(folder: Path) -> dict[str, Table]:
+async def _describe_member_metrics(folder: Path) -> dict[str, Table]:
     address = PeerAddress("a", _HOST)
-    guard = _hosted(GUARD, folder)
+    guard = _create_hosted_member(GUARD, folder)
     guard._protocol.step(Request("", "", "ENTER", (b"lock", b"hold", b"", b"0")))  # or it has no lock to show
     shards = ShardsConfig(
         "c", StoreSettings((NodeSettings(address),)), ("a",), replicas=1, data_dir=str(folder / "shards")
@@ -144,7 +143,7 @@ async def _of_members(folder: Path) -> dict[str, Table]:
     clients = LockersConfig("a", "redis", f"redis://{_HOST}:6379", f"{_HOST}:7000")
     members = {
         "RaftCluster": RaftMember(RaftConfig("c", (address,), data_dir=str(folder / "raft")), "a", _HOST),
-        "PaxosGroup": _hosted(PAXOS, folder),
+        "PaxosGroup": _create_hosted_member(PAXOS, folder),
         "guard": guard,
         "ShardedStore": ShardMember(shards, "a", _HOST),
         "LockComparison": LockClientsProcess(clients, _HOST, 0, 0),
@@ -152,7 +151,7 @@ async def _of_members(folder: Path) -> dict[str, Table]:
     return {section: read(await member.metrics()) for section, member in members.items()}
 
 
-def _hosted(system: HostedSystem, folder: Path) -> HostedMember:
+def _create_hosted_member(system: HostedSystem, folder: Path) -> HostedMember:
     group = tuple(GroupMember(role, _HOST, role=role) for role in system.roles)
     return HostedMember(system, GroupConfig("c", group, str(folder / system.name)), group[0].name, _HOST)
 
@@ -160,17 +159,17 @@ def _hosted(system: HostedSystem, folder: Path) -> HostedMember:
 def page(tables: Mapping[str, Table]) -> str:
     """The page's text."""
     parts = [_INTRODUCTION]
-    for section, words in _SECTIONS.items():
-        lines = [f"## {section}", "", *([words, ""] if words else [])]
+    for section, introduction in _SECTIONS.items():
+        lines = [f"## {section}", "", *([introduction, ""] if introduction else [])]
         lines += ["| metric | type | labels | meaning |", "|---|---|---|---|"]
         for name, (kind, labels, meaning) in tables[section].items():
-            lines.append(f"| `{name}` | {kind} | {', '.join(f'`{each}`' for each in labels)} | {meaning} |")
+            lines.append(f"| `{name}` | {kind} | {', '.join(f'`{label}`' for label in labels)} | {meaning} |")
         parts.append("\n".join(lines) + "\n")
     return "\n".join(parts)
 
 
 def main() -> int:
-    PAGE.write_text(page(described()), encoding="utf-8")
+    PAGE.write_text(page(describe_metrics()), encoding="utf-8")
     return 0
 
 

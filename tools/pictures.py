@@ -52,8 +52,8 @@ async def visit(page: Browser, address: str, ready: str, width: int, height: int
     await page.until(f"!!document.querySelector({json.dumps(ready)})", TIMEOUT_S)
 
 
-async def photograph(page: Browser, selector: str = "") -> Image.Image:
-    """Of the element, or else of the window."""
+async def take_screenshot(page: Browser, selector: str = "") -> Image.Image:
+    """Takes a screenshot of the element that matches `selector`, or of the window if it is empty."""
     await page.run("new Promise(drawn => requestAnimationFrame(() => requestAnimationFrame(drawn)))")
     options = {}
     if selector:
@@ -78,7 +78,7 @@ async def seek(page: Browser, share: float) -> None:
 
 async def show_the_demo(page: Browser, work: Path, address: str) -> None:
     await visit(page, (work / "demo" / "report.html").as_uri(), ".member", 1100, 1000)
-    (await photograph(page)).save(IMAGES / "report.png", optimize=True)
+    (await take_screenshot(page)).save(IMAGES / "report.png", optimize=True)
 
     await visit(page, address, "body", 1200)
     runs = await page.run("fetch('v1/runs').then(answer => answer.json())")
@@ -88,12 +88,12 @@ async def show_the_demo(page: Browser, work: Path, address: str) -> None:
     # The replay starts by itself, and would undo a seek that came before that.
     await page.until("document.querySelector('.play').innerText === 'Pause'", 60)
     await seek(page, 0.6)
-    (await photograph(page)).save(IMAGES / "page.png", optimize=True)
+    (await take_screenshot(page)).save(IMAGES / "page.png", optimize=True)
 
     frames = []
     for number in range(FRAMES):
         await seek(page, 0.3 + 0.6 * number / (FRAMES - 1))
-        frames.append(await photograph(page))
+        frames.append(await take_screenshot(page))
     durations = [FRAME_MS] * (FRAMES - 1) + [LAST_FRAME_MS]
     # One palette for all frames lets the file hold only what changes between them.
     palette = frames[FRAMES // 2].quantize(128)
@@ -105,10 +105,10 @@ async def take_all(work: Path, address: str) -> None:
     async with browser(work / "chromium") as page:
         await show_the_demo(page, work, address)
         await visit(page, (work / "shards" / "report.html").as_uri(), ".heat-told", 1100)
-        (await photograph(page, ".card:has(.heat-told)")).save(IMAGES / "sharding.png", optimize=True)
+        (await take_screenshot(page, ".card:has(.heat-told)")).save(IMAGES / "sharding.png", optimize=True)
         (diagram,) = (work / "simulation").rglob("diagram.html")
         await visit(page, diagram.as_uri(), "h1", 1400, 720)
-        (await photograph(page)).save(IMAGES / "diagram.png", optimize=True)
+        (await take_screenshot(page)).save(IMAGES / "diagram.png", optimize=True)
 
 
 async def show_the_sandbox(work: Path) -> None:
@@ -125,7 +125,7 @@ async def show_the_sandbox(work: Path) -> None:
         # Only a step that is taken on the page marks what it has changed.
         await page.run("document.querySelector('.step').click()")
         await page.until("!!document.querySelector('.solved')")
-        (await photograph(page)).save(IMAGES / "sandbox.png", optimize=True)
+        (await take_screenshot(page)).save(IMAGES / "sandbox.png", optimize=True)
 
 
 def main() -> None:

@@ -25,7 +25,7 @@ from faultlab_operator.runs.record import read_record
 
 
 def lessons(names: Sequence[str]) -> Iterator[Lesson]:
-    """Those with these names, or else all that have recordings. Raises CourseError."""
+    """Yields the lessons with these names, or else all that have recordings. Raises CourseError."""
     for name in names or catalogue.list_lesson_names():
         lesson = catalogue.load(name)
         if lesson.simulated is None:
@@ -35,7 +35,7 @@ def lessons(names: Sequence[str]) -> Iterator[Lesson]:
 
 
 def stored_run(lesson: Lesson, settings: Mapping[str, Value], folders: Sequence[Path]) -> Run | None:
-    """Raises CourseError if the last one that fits proves nothing."""
+    """Returns the last stored run that fits, or None. Raises CourseError if that run proves nothing."""
     manifest = build_lesson_manifest(lesson.build_live_run(settings), SCENARIOS.folder)
     for folder in reversed(folders):
         if is_run_of(read_record(folder), manifest):
@@ -44,7 +44,10 @@ def stored_run(lesson: Lesson, settings: Mapping[str, Value], folders: Sequence[
 
 
 def write(lesson: Lesson, run: Run) -> None:
-    """One step a line, so that a change can be read. Raises CourseError if it does not fit the lesson."""
+    """Writes the recording, one step a line for readable diffs.
+
+    Raises CourseError if it does not fit the lesson.
+    """
     if problems := play.outcome(lesson, run).problems:
         raise CourseError(
             f"the run does not fit the lesson: {'; '.join(problems)}; its facts are {run.facts}"

@@ -64,7 +64,7 @@ _MAX_S = 3600
 
 
 class Unavailable(Exception):
-    """A tool or a package cannot be had here."""
+    """A required tool or package is not available on this machine."""
 
 
 def _run(*command: str | Path, cwd: Path | None = None) -> str:
@@ -109,14 +109,17 @@ def _fetch_packages(work: Path, root: Path, kernel: str) -> None:
 
 def _fetch_wheels(root: Path, pins: list[str]) -> None:
     version = (root / "usr/bin/python3").readlink().name.removeprefix("python")
-    platforms = [f"--platform=manylinux{each}_aarch64" for each in ("2014", "_2_28")]
+    platforms = [f"--platform=manylinux{tag}_aarch64" for tag in ("2014", "_2_28")]
     target = root / "usr/lib/python3/dist-packages"
     pip = (sys.executable, "-m", "pip", "install", "--no-compile", "--only-binary=:all:")
     _run(*pip, *platforms, f"--python-version={version}", f"--target={target}", *pins)
 
 
 def _compile(folder: Path) -> None:
-    """Saves the machine minutes, if its Python has the version of this one."""
+    """Compiles the sources here.
+
+    That saves the emulated machine minutes, if its Python has the same version.
+    """
     compileall.compile_dir(folder, quiet=2, invalidation_mode=py_compile.PycInvalidationMode.UNCHECKED_HASH)
 
 
@@ -197,7 +200,7 @@ def run_tests(system: Path, arguments: list[str], cpu: str) -> int:
         with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE) as machine:
             assert machine.stdout is not None
             try:
-                for line in (each.decode(errors="replace").rstrip() for each in machine.stdout):
+                for line in (raw_line.decode(errors="replace").rstrip() for raw_line in machine.stdout):
                     if line.startswith(_RESULT):
                         result = int(line.removeprefix(_RESULT))
                     elif result is None:
@@ -231,7 +234,7 @@ def main() -> int:
         return UNAVAILABLE
     if options.short:
         for_pytest += ["-k", " or ".join(name for names in SHORT.values() for name in names), *SHORT]
-    elif not any(each.startswith("tests/") for each in for_pytest):
+    elif not any(argument.startswith("tests/") for argument in for_pytest):
         for_pytest += ALL
     return run_tests(system, for_pytest, options.cpu)
 

@@ -1,4 +1,4 @@
-"""What tests of clusters that change while they serve do: begin one, load it, look at it, judge it."""
+"""Helpers for tests that change a cluster while it serves: start it, load it, inspect it and judge it."""
 
 from pathlib import Path
 from typing import Any
@@ -68,10 +68,10 @@ def read_condition(lab: Lab, namespace: str, condition: str) -> tuple[str, str, 
 
 
 def holds_now(lab: Lab, namespace: str, *conditions: str) -> bool:
-    """Whether these are True of the newest spec."""
+    """Returns whether all these conditions are True for the newest spec."""
     found = lab.object("raft", NAME, namespace)
     assert found is not None
-    known = {each["type"]: each for each in found["status"]["conditions"]}
+    known = {condition["type"]: condition for condition in found["status"]["conditions"]}
     return all(
         known[kind]["status"] == "True"
         and known[kind]["observedGeneration"] == found["metadata"]["generation"]
@@ -80,7 +80,7 @@ def holds_now(lab: Lab, namespace: str, *conditions: str) -> bool:
 
 
 def is_settled(lab: Lab, namespace: str, members: int) -> bool:
-    """Whether so many members decide, all of them serve, and nothing is under way."""
+    """Returns whether the cluster has `members` voters, all of them serve, and no change is under way."""
     return (
         holds_now(lab, namespace, "MembershipSettled", "Ready", "RolledOut")
         and status(lab, namespace)["readyMembers"] == f"{members}/{members}"
@@ -88,24 +88,27 @@ def is_settled(lab: Lab, namespace: str, members: int) -> bool:
 
 
 def pods(lab: Lab, namespace: str) -> dict[str, dict[str, Any]]:
-    """The members' pods that are not being ended."""
+    """Returns the members' pods that are not terminating, by name."""
     found = lab.objects("pods", namespace, f"app.kubernetes.io/name=raft,app.kubernetes.io/instance={NAME}")
     return {pod["metadata"]["name"]: pod for pod in found if not pod["metadata"].get("deletionTimestamp")}
 
 
 def uids(lab: Lab, namespace: str) -> dict[str, str]:
-    """Of the members' pods."""
+    """Returns the UID of each member's pod, by the pod's name."""
     return {name: pod["metadata"]["uid"] for name, pod in pods(lab, namespace).items()}
 
 
 def claims(lab: Lab, namespace: str) -> dict[str, str]:
-    """The volume claims' uids."""
+    """Returns the UID of each volume claim, by its name."""
     found = lab.objects("persistentvolumeclaims", namespace)
     return {claim["metadata"]["name"]: claim["metadata"]["uid"] for claim in found}
 
 
 def events(lab: Lab, namespace: str, reason: str = "") -> list[str]:
-    """The messages of the cluster's Events of a reason; the reasons of all, without one."""
+    """Returns the messages of the cluster's Events with this reason.
+
+    Without a reason, returns all Events' reasons.
+    """
     found = [
         event
         for event in lab.objects("events", namespace)
@@ -131,7 +134,7 @@ def load_status(lab: Lab, namespace: str) -> dict[str, Any]:
 
 
 def more_load(lab: Lab, namespace: str, operations: int) -> None:
-    """Waits until the load has had so many more operations served."""
+    """Waits until `operations` more operations of the load have been served."""
     wanted = load_status(lab, namespace)["ok"] + operations
     wait_until(lambda: load_status(lab, namespace)["ok"] > wanted, "the load goes on", 60)
 
@@ -150,8 +153,9 @@ def history(lab: Lab, namespace: str, file: Path) -> list[Event]:
 
 
 def assert_nothing_was_lost(lab: Lab, namespace: str, folder: Path, acknowledged: int) -> None:
-    """Ends the load: its history has an order in which nothing acknowledged is missing, and is long enough
-    to say so."""
+    """Ends the load, and asserts that its history is long enough and has an order in which no acknowledged
+    write is missing.
+    """
     seen = history(lab, namespace, folder / "history.ndjson")
     found = load_status(lab, namespace)
     assert found["unread"] == 0, "every key was read once more"

@@ -18,8 +18,8 @@ from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, NEEDS_A_CORE, Lab
 from tests.support.cpu_share import can_share_cpu, double_cpu_share
 from tests.support.timeouts import pytest_itemcollected as pytest_itemcollected
 
-LONGEST = ("test_scenarios.py", "test_nemesis.py", "test_added_system.py", "test_shop.py")
-SHORTEST = ("test_deletions.py", "test_kubectl.py", "test_refusals.py")
+RUN_FIRST = ("test_scenarios.py", "test_nemesis.py", "test_added_system.py", "test_shop.py")
+RUN_LAST = ("test_deletions.py", "test_kubectl.py", "test_refusals.py")
 """The modules whose tests take longest come first and these last, so that all workers end together."""
 
 
@@ -29,14 +29,14 @@ def pytest_xdist_auto_num_workers() -> int:
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    def place(item: pytest.Item) -> int:
+    def rank(item: pytest.Item) -> int:
         if item.path.parent != Path(__file__).parent:
             return 0
-        if item.path.name in LONGEST:
-            return LONGEST.index(item.path.name) - len(LONGEST)
-        return 1 if item.path.name in SHORTEST else 0
+        if item.path.name in RUN_FIRST:
+            return RUN_FIRST.index(item.path.name) - len(RUN_FIRST)
+        return 1 if item.path.name in RUN_LAST else 0
 
-    items.sort(key=place)
+    items.sort(key=rank)
 
 
 @pytest.fixture(autouse=True)
@@ -48,10 +48,10 @@ def _cpu_share(request: pytest.FixtureRequest) -> Iterator[None]:
 
 @pytest.fixture(scope="session")
 def world_lab(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
-    """A world that all tests of a session share, each in its own way of leaving it as it was.
+    """A world that all tests of a session share. Each test must leave it as it found it.
 
-    Embedded, its pods have addresses of both families where the kernel has both: so every cut is made and
-    proven twice. Worlds of single tests (`own_lab`) have the default, IPv4.
+    In the embedded world, its pods have addresses of both families if the kernel supports both, so every
+    partition is made and verified twice. Worlds of single tests (`own_lab`) have the default, IPv4.
     """
     if request.config.getoption("--world") == "kind":
         kind = KindLab(request.config.getoption("--kube-context"))
@@ -77,7 +77,10 @@ def kind_lab(world_lab: Lab) -> KindLab:
 
 @pytest.fixture
 def own_lab(tmp_path: Path) -> Iterator[EmbeddedLab]:
-    """A home of its own, with no world yet; whatever the test left is ended."""
+    """An embedded lab with a home of its own and no world yet.
+
+    Whatever the test leaves running is stopped.
+    """
     lab = EmbeddedLab(tmp_path / "home")
     try:
         yield lab
@@ -91,10 +94,11 @@ def own_lab(tmp_path: Path) -> Iterator[EmbeddedLab]:
 def namespace(world_lab: Lab, request: pytest.FixtureRequest) -> Iterator[str]:
     """A namespace of the test's own in the shared world, open to faults and closed to unsafe pods.
 
-    Its end is asked for after the test and awaited at the session's end: pods on a cluster take their time.
+    Its deletion is requested after the test and awaited only at the session's end, since pods on a cluster
+    are slow to terminate.
     """
-    words = "".join(c if c.isalnum() else "-" for c in request.node.name.lower())
-    name = f"t-{words[:40].strip('-')}-{secrets.token_hex(2)}"
+    slug = "".join(c if c.isalnum() else "-" for c in request.node.name.lower())
+    name = f"t-{slug[:40].strip('-')}-{secrets.token_hex(2)}"
     world_lab.make_namespace(name, CHAOS_NAMESPACE_LABELS)
     try:
         yield name

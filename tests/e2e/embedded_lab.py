@@ -72,10 +72,14 @@ class EmbeddedLab(Lab):
 
     @contextmanager
     def operator_away(self) -> Iterator[None]:
-        """For less than ten seconds, the shortest back-off between a container's starts."""
+        """Keeps the operator down.
+
+        The block must take less than ten seconds, the shortest restart back-off.
+        """
         first = self.pid_of("faultlab-operator")
         os.kill(first, signal.SIGKILL)
-        # The node starts a first death's successor at once: that one is stopped before it has said a word.
+        # After a first crash the node restarts the operator at once. Stop that process before it does
+        # anything.
         second = _within(1.0, lambda: self._another("faultlab-operator", first))
         if second is not None:
             os.kill(second, signal.SIGSTOP)
@@ -110,7 +114,7 @@ class EmbeddedLab(Lab):
 
     @contextmanager
     def api_server_frozen(self) -> Iterator[None]:
-        """It is the world's PID 1."""
+        """Freezes the API server, which is the world's PID 1, for the duration of the block."""
         first = re.compile(r"^NSpid:.*\d\t1$", re.MULTILINE)
         pid = next(pid for pid in self.descendants() if first.search(Path(f"/proc/{pid}/status").read_text()))
         os.kill(pid, signal.SIGSTOP)
@@ -207,7 +211,7 @@ class EmbeddedLab(Lab):
         return found
 
     def pid_of(self, program: str) -> int:
-        """The one process of this world whose command line holds `program`."""
+        """Returns the only process of this world whose command line contains `program`."""
         return next(pid for pid in reversed(self.descendants()) if _runs(pid, program))
 
     def _another(self, program: str, than: int) -> int | None:
@@ -229,7 +233,7 @@ def _runs(pid: int, program: str) -> bool:
 
 
 def alive(pids: list[int]) -> list[int]:
-    """Those of the processes that still run."""
+    """Returns the PIDs among `pids` whose processes still run."""
     return [pid for pid in pids if Path(f"/proc/{pid}").exists() and not _is_zombie(pid)]
 
 

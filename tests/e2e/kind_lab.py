@@ -1,4 +1,4 @@
-"""The lab on a kind cluster: its parts are pods, its nodes are containers of this machine's engine."""
+"""The lab on a kind cluster: its components are pods, and its nodes are containers on this machine."""
 
 import subprocess
 from collections.abc import Iterator
@@ -33,7 +33,7 @@ class KindLab(Lab):
         return self._kube
 
     def kubectl(self, *arguments: str, timeout_s: float = 60, check: bool = True) -> str:
-        """Standard output of kubectl; raises with what it said where it failed."""
+        """Returns kubectl's standard output. If kubectl fails and `check` is set, raises with its message."""
         ended = subprocess.run(
             ["kubectl", "--context", self.context, *arguments],
             capture_output=True,
@@ -76,7 +76,7 @@ class KindLab(Lab):
         self.kubectl("-n", namespace, "exec", pod, "--", "python", "-c", there)
 
     def page_link(self) -> str:
-        """To the lab's page, as `make kind-up` prints it."""
+        """Returns the link to the lab's web UI, as `make kind-up` prints it."""
         command = ("exec", "deployment/faultlab-operator", "--", "faultlab-operator", "--page")
         return self.kubectl("-n", SYSTEM_NAMESPACE, *command).strip()
 
@@ -108,7 +108,7 @@ class KindLab(Lab):
         return found
 
     def nodes(self) -> list[str]:
-        return [item["metadata"]["name"] for item in self.kube().get("/api/v1/nodes")["items"]]
+        return [node["metadata"]["name"] for node in self.kube().get("/api/v1/nodes")["items"]]
 
     def node_of(self, pod: str, namespace: str) -> str:
         found = self.object("pod", pod, namespace)
@@ -116,12 +116,12 @@ class KindLab(Lab):
         return str(found["spec"]["nodeName"])
 
     def await_operator(self, timeout_s: float = 60) -> None:
-        """Until it is ready."""
+        """Waits until the operator is ready."""
         wait = ("rollout", "status", "deploy/faultlab-operator", f"--timeout={timeout_s:.0f}s")
         self.kubectl("-n", SYSTEM_NAMESPACE, *wait, timeout_s=timeout_s + 10)
 
     def await_agents(self, timeout_s: float = 60) -> None:
-        """Until every node's agent is ready."""
+        """Waits until every node's agent is ready."""
         wait = ("rollout", "status", "ds/faultlab-agent", f"--timeout={timeout_s:.0f}s")
         self.kubectl("-n", SYSTEM_NAMESPACE, *wait, timeout_s=timeout_s + 10)
 
@@ -129,7 +129,7 @@ class KindLab(Lab):
         self.kubectl("-n", SYSTEM_NAMESPACE, "scale", "deploy/faultlab-operator", f"--replicas={replicas}")
 
     def _kill_pods(self, selector: str, node: str | None = None) -> None:
-        """Without grace: the kubelet ends the processes with SIGKILL."""
+        """Deletes the pods without a grace period, so that the kubelet ends their processes with SIGKILL."""
         pods = self.objects("pods", SYSTEM_NAMESPACE, selector)
         for pod in pods:
             if node is None or pod["spec"].get("nodeName") == node:

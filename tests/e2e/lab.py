@@ -43,16 +43,19 @@ true
 """Given a member's IPv4 address and directories in /proc, prints its processes and what affects them."""
 
 NEEDS_A_CORE = pytest.mark.xdist_group("needs a core")
-"""For tests that fail without CPU in time, as a starved run is Inconclusive. One worker runs them all, one
-after the other, and gets half of the machine's CPU for them. Other tests only take longer."""
+"""Marks tests that fail if they have to wait for a CPU, since a starved run is Inconclusive.
+
+One worker runs them all, one after the other, and gets half of the machine's CPU for them. Other tests only
+take longer.
+"""
 
 
 class Lab(ABC):
-    """One installed lab. The worlds differ in how their parts are killed, and in nothing else."""
+    """One installed lab. The worlds differ only in how their components are killed."""
 
     def __init__(self, environment: dict[str, str]) -> None:
         self.environment = environment
-        """Of every command."""
+        """The environment variables of every command."""
         self._resources: dict[str, Resource] = {}
         self._going: list[str] = []
 
@@ -62,19 +65,19 @@ class Lab(ABC):
 
     @abstractmethod
     def cluster_options(self) -> list[str]:
-        """What the command line needs to mean this world."""
+        """Returns the command-line options that select this world."""
 
     @abstractmethod
     def kill_operator(self) -> None:
-        """Ends the operator's process without a word; the world starts it again as it does by itself."""
+        """Kills the operator's process. The world restarts it by itself."""
 
     @abstractmethod
     def operator_away(self) -> AbstractContextManager[None]:
-        """No operator from the entry on (killed without a word) until the exit."""
+        """Kills the operator, and keeps it down for the duration of the block."""
 
     @abstractmethod
     def kill_agent(self, pod: str, namespace: str) -> None:
-        """Ends the agent of the pod's node without a word; the world starts one again by itself."""
+        """Kills the agent of the pod's node. The world restarts it by itself."""
 
     @abstractmethod
     def agent_frozen(self, pod: str, namespace: str) -> AbstractContextManager[None]:
@@ -154,7 +157,10 @@ class Lab(ABC):
         return items
 
     def _resource(self, kind: str) -> Resource:
-        """Remembers each kind that was found. One that was not may still be installed later."""
+        """Looks up a kind's resource and caches it.
+
+        A miss is not cached, since the kind may be installed later.
+        """
         if kind not in self._resources:
             self.kube().forget_kinds()
             self._resources[kind] = self.kube().resource(kind)
@@ -205,7 +211,7 @@ class Lab(ABC):
         self.kube().request("POST", "/api/v1/namespaces", json=document)
 
     def begin_to_delete_namespace(self, name: str) -> None:
-        """Asks for its deletion; `await_namespaces_gone` waits for all that were asked for."""
+        """Requests the namespace's deletion. `await_namespaces_gone` waits for all requested deletions."""
         self.kube().delete(f"/api/v1/namespaces/{name}")
         self._going.append(name)
 
@@ -214,7 +220,7 @@ class Lab(ABC):
             self.delete_namespace(self._going.pop(), timeout_s)
 
     def delete_namespace(self, name: str, timeout_s: float = 60) -> None:
-        """Deletes it and waits until it is gone."""
+        """Deletes the namespace and waits until it is gone."""
         path = f"/api/v1/namespaces/{name}"
         self.kube().delete(path, wait_s=timeout_s)
         assert self.kube().find(path) is None, f"namespace {name} is still there after {timeout_s} s"

@@ -17,7 +17,10 @@ killed earlier leaves its run going, and the next scenarios find their system in
 
 
 def passes(lab: Lab, scenario: Path, folder: Path) -> dict[str, Any]:
-    """Runs it into `folder/out`; the verdict, which is Pass, with every fault proven and healed."""
+    """Runs the scenario into `folder/out` and returns its verdict.
+
+    Asserts that the verdict is Pass, and that every fault was proven and healed.
+    """
     out = folder / "out"
     code, verdict = lab.run(scenario, out, timeout_s=RUN_TIMEOUT_S)
     assert (code, verdict.get("verdict")) == (0, "Pass"), (folder / "out.log").read_text()
@@ -35,27 +38,29 @@ def passes(lab: Lab, scenario: Path, folder: Path) -> dict[str, Any]:
 
 def assert_story_is_true(out: Path, verdict: dict[str, Any]) -> None:
     assert verdict["headline"], "the run has no headline"
-    _assert_lesson_comes_first(verdict)
+    _assert_summary_comes_first(verdict)
     wrong = discrepancies(out, verdict)
     assert not wrong, "\n".join([f"the recount of {out} disagrees:", *wrong])
 
 
-def _assert_lesson_comes_first(verdict: dict[str, Any]) -> None:
+def _assert_summary_comes_first(verdict: dict[str, Any]) -> None:
     """Each expected anomaly is in the first sentence with its size, which the recount then checks."""
-    lesson = verdict["lesson"]
+    summary = verdict["lesson"]
     expected = [check for check in verdict["checks"] if check["anomaly"] and check["result"] == "pass"]
     shown = [check for check in expected if not check["preventedBy"]]
     for check in shown:
         damage = check["damage"]
         # The size of this damage is the availability that was left, so an outage has size zero.
-        is_outage = check["check"] == "availability" and any(each["value"] == 0 for each in check["figures"])
+        is_outage = check["check"] == "availability" and any(
+            figure["value"] == 0 for figure in check["figures"]
+        )
         assert damage["size"] > 0 or (is_outage and damage["size"] == 0), f"{check['name']} has no size"
         assert re.search(r"\d|\b(once|twice)\b", damage["clause"]), f"no size in {damage['clause']!r}"
-        assert damage["clause"] in lesson["happened"]
+        assert damage["clause"] in summary["happened"]
         assert damage["clause"] in " ".join(verdict["headline"])
     if verdict["verdict"] == "Pass":
-        assert (lesson["tone"] == "shown") == bool(shown)
-    assert lesson["cause"], "the lesson does not say which fault it was"
+        assert (summary["tone"] == "shown") == bool(shown)
+    assert summary["cause"], "the lesson does not say which fault it was"
 
 
 def _assert_history_is_well_formed(path: Path, counts: dict[str, int]) -> None:

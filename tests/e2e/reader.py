@@ -31,7 +31,7 @@ class Reader:
             (folder / name).symlink_to(ROOT / name)
 
     def enter(self, folder: Path) -> None:
-        """Types the later commands there."""
+        """Makes `folder` the working directory of later commands."""
         self._lasting.append(f"cd {shlex.quote(str(folder))}")
 
     def save(self, name: str, *documents: dict[str, Any]) -> None:
@@ -43,14 +43,14 @@ class Reader:
     ) -> str:
         """Returns what the command prints. One that `lasts` changes the shell for those after it."""
         line = self._line(command, instead)
-        said = self.shell(line, exits=exits)
+        printed = self.shell(line, exits=exits)
         if lasts:
             self._lasting.append(line)
-        return said
+        return printed
 
     @contextmanager
     def leave_running(self, command: str, *, instead: Mapping[str, str] = {}) -> Iterator[Path]:
-        """For a command that does not return; yields the file with what it prints."""
+        """Starts a command that does not return, and yields the file that receives its output."""
         output = self.folder / "running.log"
         with output.open("w") as file:
             process = self._start(self._line(command, instead), file)
@@ -60,15 +60,15 @@ class Reader:
             _end(process)
 
     def shell(self, line: str, *, exits: int = 0) -> str:
-        """For what the manual leaves to the reader."""
+        """Runs a line that the manual leaves to the reader, checks its exit code, and returns its output."""
         process = self._start(line, subprocess.PIPE)
         try:
-            said, _ = process.communicate()
+            output, _ = process.communicate()
         except BaseException:
             _end(process)
             raise
-        assert process.returncode == exits, f"{line}\n{said}"
-        return said
+        assert process.returncode == exits, f"{line}\n{output}"
+        return output
 
     def _line(self, command: str, instead: Mapping[str, str]) -> str:
         assert any(command in page.read_text() for page in pages()), f"not in the manual: {command}"

@@ -23,10 +23,10 @@ ALTERNATIVES = [
 
 
 def _violations(verdict: dict[str, Any], anomaly: str) -> list[bool]:
-    """For each record of the anomaly's check, whether it was violated."""
-    records = [each for each in verdict["checks"] if each["check"] == find_check_for_anomaly(anomaly)]
+    """Returns, for each record of the anomaly's check, whether the check was violated."""
+    records = [check for check in verdict["checks"] if check["check"] == find_check_for_anomaly(anomaly)]
     assert records, f"nothing looked for {anomaly}"
-    return [each["damage"] is not None for each in records]
+    return [record["damage"] is not None for record in records]
 
 
 @pytest.mark.parametrize(("name", "index"), ALTERNATIVES)
@@ -40,5 +40,5 @@ def test_an_alternative_keeps_its_promise(world_lab: Lab, tmp_path: Path, name: 
     verdict = passes(world_lab, file, tmp_path)
 
     promise = scenario["spec"]["alternatives"][index]
-    assert [each for each in promise.get("prevents", ()) if any(_violations(verdict, each))] == []
-    assert [each for each in promise.get("shows", ()) if not any(_violations(verdict, each))] == []
+    assert [anomaly for anomaly in promise.get("prevents", ()) if any(_violations(verdict, anomaly))] == []
+    assert [anomaly for anomaly in promise.get("shows", ()) if not any(_violations(verdict, anomaly))] == []

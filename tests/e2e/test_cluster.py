@@ -41,7 +41,7 @@ LONG_FAULT_S = 45
 
 
 def _deploy(lab: KindLab, namespace: str, tmp_path: Path) -> str:
-    """A cluster that is Ready; returns its leader."""
+    """Deploys a cluster, waits until it is Ready, and returns its leader."""
     applied = lab.apply(tmp_path, namespace, CLUSTER)
     assert applied.returncode == 0, applied.stderr
     wait_until(lambda: lab.holds("raft", "kept", "Ready", namespace), "the cluster is Ready", 60)
@@ -167,9 +167,13 @@ def test_members_that_are_cut_off_or_paused_for_long_are_not_restarted(
     wait_until(lambda: _ready(kind_lab, namespace) == 3, "all members are ready", 30)
     for kind in kinds:
         status = kind_lab.status_of(kind, "cut", namespace)
-        assert not {"Interrupted", "Restarted"} & {each["type"] for each in status["conditions"]}, status
+        assert not {"Interrupted", "Restarted"} & {condition["type"] for condition in status["conditions"]}, (
+            status
+        )
     pods = kind_lab.objects("pods", namespace)
-    assert {each["restartCount"] for pod in pods for each in pod["status"]["containerStatuses"]} == {0}
+    assert {
+        container["restartCount"] for pod in pods for container in pod["status"]["containerStatuses"]
+    } == {0}
 
 
 @pytest.mark.shares_cluster

@@ -120,7 +120,7 @@ def witness(lab: Lab, original: Path, *options: str) -> str:
     done = lab.faultlab("witness", str(original), *options, "-o", "json", *lab.cluster_options())
     assert done.stdout, done.stderr
     (report,) = json.loads(done.stdout)["experiments"]
-    print(report["summary"], [(each["subject"], each["measured"]) for each in report["findings"]])
+    print(report["summary"], [(finding["subject"], finding["measured"]) for finding in report["findings"]])
     return str(report["verdict"])
 
 
@@ -206,12 +206,15 @@ def test_a_workflow_runs_as_a_scenario(shop: Lab, tmp_path: Path) -> None:
     try:
         proven(shop, "NetworkFault", "chaos-fault-1")
         assert witness(shop, original, "--step", "slow") == "confirmed"
-        said, _ = run.communicate(timeout=150)
+        printed, _ = run.communicate(timeout=150)
     finally:
         run.kill()
-    print(said)
+    print(printed)
     assert witness(shop, original, "--step", "kill", "--since", since) == "confirmed"
     verdict = json.loads((tmp_path / "out" / "verdict.json").read_text())
-    assert [bool(each["observedAt"] and each["healVerifiedAt"]) for each in verdict["faults"]] == [True, True]
+    assert [bool(fault["observedAt"] and fault["healVerifiedAt"]) for fault in verdict["faults"]] == [
+        True,
+        True,
+    ]
     assert run.returncode == 0
     assert_story_is_true(tmp_path / "out", verdict)

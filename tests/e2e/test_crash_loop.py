@@ -64,7 +64,7 @@ def test_a_stale_lock_that_keeps_a_pod_down_is_no_pass(
 ) -> None:
     code, verdict = run(world_lab, tmp_path, f"t-{name}-loop", yaml.safe_load(SCENARIO), *shop(at_stale_lock))
     assert code == 2, (tmp_path / "out.log").read_text()
-    assert sum(reason in each for each in verdict["reasons"]) == 1, verdict["reasons"]
+    assert sum(reason in stated for stated in verdict["reasons"]) == 1, verdict["reasons"]
 
 
 def test_a_pod_that_starts_more_slowly_than_the_run_settles_passes(world_lab: Lab, tmp_path: Path) -> None:
@@ -98,8 +98,8 @@ def test_a_store_s_replica_that_crashes_for_good_is_named(world_lab: Lab, tmp_pa
     }
     scenario = yaml.safe_load(SCENARIO) | {"spec": spec}
     code, verdict = run(world_lab, tmp_path, "t-dead-replica", scenario, pods, service)
-    said = (tmp_path / "out.log").read_text()
-    assert (code, verdict["doubts"]) == (2, ["memberNotServing"]), said
+    printed = (tmp_path / "out.log").read_text()
+    assert (code, verdict["doubts"]) == (2, ["memberNotServing"]), printed
     note = "cache-1 was not Ready again at the end: its container redis had exited with code 1"
-    assert note in " ".join(said.split())
+    assert note in " ".join(printed.split())
     assert_story_is_true(tmp_path / "out", verdict)

@@ -41,7 +41,7 @@ CUT = {
 
 
 def _stand_up(lab: Lab, namespace: str) -> None:
-    """A cluster under load with its leader cut off, and no other cut anywhere."""
+    """Sets up a cluster under load with its leader cut off, and no other cut anywhere."""
     wait_until(lambda: not lab.tables(), "earlier cuts are gone", GONE_WITHIN_S)
     lab.put(namespace, CLUSTER, LOAD)
     wait_until(lambda: lab.holds("raft", "doomed", "Ready", namespace), "the cluster is Ready", 60)
@@ -87,7 +87,7 @@ def test_a_namespace_is_deleted_with_all_its_contents(world_lab: Lab, with_opera
             _delete_namespace_in_time(world_lab, namespace)
         else:
             with world_lab.operator_away():
-                # The deletion is asked for, and is over only when the kubelets have ended every pod.
+                # The deletion has only been requested. It is over when the kubelets have ended every pod.
                 world_lab.kube().delete(f"/api/v1/namespaces/{namespace}")
                 time.sleep(1)
             _delete_namespace_in_time(world_lab, namespace)

@@ -17,7 +17,7 @@ EVIDENCE = {
     "commit-without-majority": {"linearizable", "logMatching", "memberInvariants"},
     "forget-vote": {"electionSafety"},
 }
-"""Of these checks at least one must have failed, for the run to have failed for the right reason."""
+"""A run has failed for the right reason only if at least one of these checks failed."""
 
 
 @NEEDS_A_CORE

@@ -45,10 +45,10 @@ def run(lab: Lab, example: str, **spec: Any) -> dict[str, Any]:
     return wait_until(final, "the fault is over")
 
 
-def test_a_kill_at_a_moment_is_dated_by_that_moment(demo: Lab) -> None:
+def test_a_kill_at_a_failpoint_is_dated_by_that_failpoint(demo: Lab) -> None:
     status = run(demo, "kill-at-a-moment", duration="4s")
     assert status.get("observedAt"), status
-    assert [each["name"] for each in status["onsets"]] == status["targets"]
+    assert [onset["name"] for onset in status["onsets"]] == status["targets"]
     assert not status.get("restarts")
 
 
@@ -85,4 +85,4 @@ def test_a_failing_disk_is_proven_and_healed(demo: Lab, example: str) -> None:
 
 def test_flipped_bits_are_listed_after_the_heal(demo: Lab) -> None:
     status = run(demo, "disk-flip-bits", duration="2s")
-    assert [each["path"].endswith(".wal") for each in status["damage"]] == [True] * 3
+    assert [damage["path"].endswith(".wal") for damage in status["damage"]] == [True] * 3

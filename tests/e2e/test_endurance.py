@@ -25,11 +25,11 @@ CYCLE = (
     "raft-leader-starved",
 )
 """All kinds of the agent's faults. They repeat, so that the periods that are compared do the same work."""
-FEWEST_CYCLES = 5
+MIN_CYCLES = 5
 SAMPLES = ROOT / "results" / "endurance.ndjson"
 
 
-def test_what_the_operator_and_the_agent_hold_levels_off(own_lab: EmbeddedLab, tmp_path: Path) -> None:
+def test_resource_usage_of_operator_and_agent_levels_off(own_lab: EmbeddedLab, tmp_path: Path) -> None:
     started = own_lab.faultlab("up")
     assert started.returncode == 0, started.stderr
     programs = ("faultlab-operator", "faultlab-agent")
@@ -38,11 +38,11 @@ def test_what_the_operator_and_the_agent_hold_levels_off(own_lab: EmbeddedLab, t
     samples: list[Usage] = []
     deadline = time.monotonic() + 60 * MINUTES
     with SAMPLES.open("w") as file:
-        while time.monotonic() < deadline or len(samples) < FEWEST_CYCLES * len(CYCLE):
+        while time.monotonic() < deadline or len(samples) < MIN_CYCLES * len(CYCLE):
             name = CYCLE[len(samples) % len(CYCLE)]
             out = tmp_path / f"{len(samples)}-{name}"
             _, verdict = own_lab.run(Path(name), out)
-            # The verdict itself is the matter of test_scenarios.py. Here it only has to have done its work.
+            # test_scenarios.py checks the verdict itself. Here the run only has to have done its work.
             assert any(fault["injectedAt"] for fault in verdict.get("faults", ())), f"see {out}.log"
             samples.append(usage_of(own_lab))
             print(

@@ -35,7 +35,7 @@ SPECS: dict[str, dict[str, Any]] = {
     "NetworkPartition": {"topology": {"type": "oneWay", "with": VICTIM, "direction": "in"}},
     "ProcessFault": {"target": VICTIM, "action": "pause"},
 }
-"""In this order, no fault keeps a later one from being proven."""
+"""A fault of each kind, in an order in which no fault keeps a later one from being proven."""
 
 
 class Cluster:
@@ -68,7 +68,9 @@ class Cluster:
         wait_until(lambda: self.status(kind, name).get("observedAt"), f"{kind} {name} is proven")
 
     def inject_all(self, **options: Any) -> None:
-        """Also checks that the kernel shows the faults on the victim, and none on its neighbor."""
+        """Injects a fault of every kind, and checks that the kernel shows them on the victim but not on its
+        neighbor.
+        """
         # A lie does not show in the kernel; tests/unit/operator/faults/test_lie_fault.py tests its lease.
         # A PodFault has no lease: it leaves nothing on a node.
         # An HttpFault needs requests; tests/unit/chaos/inside_http.py tests its lease.
@@ -92,7 +94,7 @@ class Cluster:
         return round((parsedate_to_datetime(date).timestamp() - time.time()) / 3600)
 
     def assert_heals_in_time(self) -> None:
-        time.sleep(HEALS_WITHIN_S)  # The guarantee is about this moment.
+        time.sleep(HEALS_WITHIN_S)  # The guarantee is about exactly this time.
         assert not self.effects()
         assert self.hours_ahead() == 0
 
@@ -136,7 +138,7 @@ def demo(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     "failing",
     [
         pytest.param("both", marks=[pytest.mark.extended, pytest.mark.smoke]),
-        *(pytest.param(each, marks=pytest.mark.soak) for each in ("operator", "agent", "frozen")),
+        *(pytest.param(failing, marks=pytest.mark.soak) for failing in ("operator", "agent", "frozen")),
     ],
 )
 def test_heals_without_operator_or_agent(demo: Cluster, failing: str) -> None:

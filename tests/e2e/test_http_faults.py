@@ -97,12 +97,12 @@ def test_a_pooled_client_meets_the_fault_until_it_is_healed(world_lab: Lab, name
         return (
             len(members) == 2
             and lab.holds("existingsystem", "shop", "Ready", namespace)
-            and all(lab.holds("pod", each["name"], "Ready", namespace) for each in members)
+            and all(lab.holds("pod", member["name"], "Ready", namespace) for member in members)
         )
 
     def pool_is_ended() -> bool:
         relays = status().get("relays", ())
-        return any(each["endedConnections"] >= 4 and not each["directConnections"] for each in relays)
+        return any(relay["endedConnections"] >= 4 and not relay["directConnections"] for relay in relays)
 
     wait_until(is_up, "both pods are Ready members", 120)
     assert get("web", "/charge") == 200
@@ -126,7 +126,7 @@ def test_a_pooled_client_meets_the_fault_until_it_is_healed(world_lab: Lab, name
     wait_until(lambda: status().get("healVerifiedAt"), "the heal is proven")
     assert status()["requests"] == {"seen": 7, "matched": 6, "affected": 6}, "probes are not counted"
     assert status().get("reason") is None
-    wait_until(lambda: not [each for each in lab.tables() if "-http-" in each], "the table is gone")
+    wait_until(lambda: not [table for table in lab.tables() if "-http-" in table], "the table is gone")
     assert 503 not in [get("web", "/charge") for _ in range(6)]
     wait_until(lambda: get("web", "/charge") == 200, "calls succeed again")
 

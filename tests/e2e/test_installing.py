@@ -39,9 +39,9 @@ def run(folder: Path, *command: str, **variables: str) -> subprocess.CompletedPr
 )
 def test_an_isolated_install_runs_a_scenario(home: Path, typed: str, program: list[str]) -> None:
     _, _, arguments = typed.partition(" ")
-    places = {name: str(home / "tools") for name in ("UV_TOOL_DIR", "PIPX_HOME", "PIPX_MAN_DIR")}
-    places |= {name: str(home / "bin") for name in ("UV_TOOL_BIN_DIR", "PIPX_BIN_DIR")}
-    installed = run(home, *program, *arguments.split(), UV_PYTHON=sys.executable, **places)
+    folders = {name: str(home / "tools") for name in ("UV_TOOL_DIR", "PIPX_HOME", "PIPX_MAN_DIR")}
+    folders |= {name: str(home / "bin") for name in ("UV_TOOL_BIN_DIR", "PIPX_BIN_DIR")}
+    installed = run(home, *program, *arguments.split(), UV_PYTHON=sys.executable, **folders)
     assert installed.returncode == 0, installed.stdout
 
     command = [str(home / "bin" / "faultlab"), "run", "raft-leader-partition", "--no-open"]

@@ -37,6 +37,6 @@ def test_a_leader_is_cut_off_under_load_and_the_run_passes_with_ipv6_alone(
     (fault,) = verdict["faults"]
     assert all(fault[proof] for proof in ("injectedAt", "observedAt", "healedAt", "healVerifiedAt"))
     pods = [pod for space in ("faultlab", "faultlab-system") for pod in ipv6_lab.objects("pod", space)]
-    addresses = [each["ip"] for pod in pods for each in pod["status"]["podIPs"]]
+    addresses = [pod_ip["ip"] for pod in pods for pod_ip in pod["status"]["podIPs"]]
     assert len(addresses) == len(pods) >= 2
     assert {ipaddress.ip_address(address).version for address in addresses} == {6}

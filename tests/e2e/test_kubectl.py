@@ -132,7 +132,7 @@ spec:
 
 @functools.cache
 def unusable() -> str:
-    """Why no kubectl can be used here; empty where one can."""
+    """Returns why no kubectl can be used here, or an empty string if one can."""
     program = shutil.which("kubectl")
     if program is None:
         return "kubectl is not installed"
@@ -171,13 +171,13 @@ class Kubectl:
         )
 
     def __call__(self, *words: str, stdin: str = "", namespace: bool = True) -> str:
-        """Its standard output; fails where it does."""
+        """Runs kubectl, asserts that it succeeds, and returns its standard output."""
         ended = self.run(*words, stdin=stdin, namespace=namespace)
         assert ended.returncode == 0, f"kubectl {' '.join(words)}: {ended.stderr}{ended.stdout}"
         return ended.stdout
 
     def refusal(self, *words: str, stdin: str = "") -> str:
-        """What it says as it fails; fails where it does not."""
+        """Runs kubectl, asserts that it fails, and returns its message."""
         ended = self.run(*words, stdin=stdin)
         assert ended.returncode != 0, f"kubectl {' '.join(words)} succeeded: {ended.stdout}"
         return ended.stderr
@@ -198,7 +198,7 @@ def kubectl(request: pytest.FixtureRequest) -> Kubectl:
 
 
 def waiting(kubectl: Kubectl, pod: str) -> dict[str, Any]:
-    """Why the pod's container waits; empty where it does not."""
+    """Returns why the pod's container is waiting. Empty if it is not waiting."""
     statuses = kubectl.json("get", "pod", pod).get("status", {}).get("containerStatuses") or [{}]
     found: dict[str, Any] = statuses[0].get("state", {}).get("waiting") or {}
     return found
@@ -263,7 +263,7 @@ def test_workloads_roll_out_and_reach_each_other_by_name(kubectl: Kubectl) -> No
     assert kubectl("get", "pods", "-l", "app=redis", "-o", "name") == ""
 
 
-def test_trouble_is_named_and_logs_are_kept(kubectl: Kubectl) -> None:
+def test_failures_are_named_and_logs_are_kept(kubectl: Kubectl) -> None:
     kubectl("apply", "-f", "-", stdin=TROUBLE)
     wait_until(lambda: kubectl.run("logs", "talk").returncode == 0, "talk has begun")
     assert kubectl("logs", "-f", "talk").splitlines() == ["tick 1", "tick 2", "tick 3"]

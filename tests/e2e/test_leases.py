@@ -19,7 +19,7 @@ CLUSTER = {
 }
 LEASE_S = 3.0
 SURELY_LEFT_S = LEASE_S - 1.0 - 0.1
-"""Of a lease that is renewed every second."""
+"""The time that is certainly left of a lease that is renewed every second."""
 
 
 def _cut(duration: str) -> dict[str, Any]:
@@ -36,7 +36,7 @@ def _cut(duration: str) -> dict[str, Any]:
 
 
 def _begin_cut(lab: Lab, namespace: str, duration: str) -> str:
-    """A cluster whose leader is cut off, proven; returns the leader's name."""
+    """Starts a cluster, cuts off its leader, waits for the proof, and returns the leader's name."""
     lab.put(namespace, CLUSTER)
     wait_until(lambda: lab.holds("raft", "held", "Ready", namespace), "the cluster is Ready", 60)
     leader = wait_until(lambda: lab.status_of("raft", "held", namespace).get("leader"), "a leader")
@@ -132,7 +132,7 @@ def test_a_killed_agents_cut_is_active_until_its_lease_and_its_successor_takes_i
 
 
 def _await_held(lab: Lab, member: str, namespace: str, *, for_s: float, within_s: float) -> None:
-    """Until the member was cut off for longer than a lease lasts: then somebody renews it."""
+    """Waits until the member has been cut off for longer than a lease, so the lease was renewed."""
     since: float | None = None
     deadline = time.monotonic() + within_s
     while (now := time.monotonic()) < deadline:

@@ -19,8 +19,8 @@ pytestmark = [
 LESSON = "leader-cut-off"
 
 
-async def _photograph(chromium: Browser, file: Path) -> None:
-    """No assertion sees the layout, so the pictures are kept to be looked at."""
+async def _save_screenshot(chromium: Browser, file: Path) -> None:
+    """Saves a screenshot for a person to inspect, since no assertion checks the layout."""
     shot = await chromium.send("Page.captureScreenshot")
     file.write_bytes(base64.b64decode(shot["data"]))  # noqa: ASYNC240
 
@@ -43,7 +43,7 @@ async def test_a_lesson_is_taken_live_to_its_end(own_lab: EmbeddedLab, tmp_path:
             await student.presses("[data-step='3'] .primary")
             await student.sees("[data-step='3'] .meanwhile .topology .member")
             assert 6 <= len(await student.watches()) <= 30
-            await _photograph(chromium, tmp_path / "run.png")
+            await _save_screenshot(chromium, tmp_path / "run.png")
             assert "in your lab, on real processes" in await student.sees("[data-step='3'] > .hint")
             await student.answers(4, 0)
             await student.sees("[data-step='4'] .answers .right")
@@ -55,10 +55,10 @@ async def test_a_lesson_is_taken_live_to_its_end(own_lab: EmbeddedLab, tmp_path:
             await student.sees("[data-step='6'] .meanwhile .topology .member")
             assert "not measured" not in await student.sees(".comparison")
             await student.sees(".comparison .differs")
-            await _photograph(chromium, tmp_path / "comparison.png")
+            await _save_screenshot(chromium, tmp_path / "comparison.png")
             assert await chromium.run("document.querySelectorAll('.both .run-view').length") == 2
             await student.presses("[data-step='6'] .onward")
             assert "Lesson done" in await student.sees(".finished")
             assert chromium.complaints == []
         finally:
-            await _photograph(chromium, tmp_path / "last.png")
+            await _save_screenshot(chromium, tmp_path / "last.png")

@@ -40,7 +40,7 @@ def test_a_lesson_is_played_live_with_each_answer(
     settings = (lesson.resolve(), lesson.get_comparison_settings())
     for values in settings:
         skip_if_scenario_cannot_run(Path(lesson.build_live_run(values).scenario))
-    runs = [live.run_in_cluster(world_lab.kube(), namespace, lesson, each) for each in settings]
+    runs = [live.run_in_cluster(world_lab.kube(), namespace, lesson, values) for values in settings]
     assert play.side_by_side(lesson, *runs).problems == ()
     for both in (runs, runs[::-1]):
         outcome = play.outcome(lesson, both[0])

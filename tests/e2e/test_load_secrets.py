@@ -47,7 +47,7 @@ def test_a_load_takes_only_secrets_that_opt_in(world_lab: Lab, namespace: str, t
         return str((world_lab.condition("LoadTest", "mine", "Ready", namespace) or {}).get("reason"))
 
     def secrets() -> set[str]:
-        return {each["metadata"]["name"] for each in world_lab.objects("Secret", namespace)}
+        return {secret["metadata"]["name"] for secret in world_lab.objects("Secret", namespace)}
 
     scenario = yaml.safe_load(SERVICE.read_text())
     deployment, service, system = scenario["spec"].pop("systems")
@@ -71,9 +71,9 @@ def test_a_load_takes_only_secrets_that_opt_in(world_lab: Lab, namespace: str, t
     (tmp_path / "scenario.yaml").write_text(yaml.safe_dump(scenario))
     options = ("-n", namespace, "--secret", "API_TOKEN=api/token")
     code, _ = world_lab.run(tmp_path / "scenario.yaml", tmp_path / "out", *options)
-    said = " ".join((tmp_path / "out.log").read_text().split())
-    assert code == 2, said
-    assert "label --overwrite secret api faultlab.dev/load=enabled" in said
+    printed = " ".join((tmp_path / "out.log").read_text().split())
+    assert code == 2, printed
+    assert "label --overwrite secret api faultlab.dev/load=enabled" in printed
     # The run did not create these pods, so on a cluster their logs need the namespace's label too.
     reasons = {entry.reason for entry in read_containers(tmp_path / "out").withheld_logs}
     assert ("noConsent" in reasons) == isinstance(world_lab, KindLab)

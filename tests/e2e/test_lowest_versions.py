@@ -16,7 +16,10 @@ UV = Path(sys.executable).with_name("uv")
 
 @pytest.fixture
 def venv(tmp_path: Path) -> Iterator[Path]:
-    """Large, and pytest keeps its folders."""
+    """A directory for a virtual environment.
+
+    It is removed afterwards, since it is large and pytest keeps its folders.
+    """
     folder = tmp_path / "venv"
     yield folder
     shutil.rmtree(folder, ignore_errors=True)
@@ -24,7 +27,7 @@ def venv(tmp_path: Path) -> Iterator[Path]:
 
 def run(*command: object) -> None:
     ended = subprocess.run(
-        [str(each) for each in command],
+        [str(argument) for argument in command],
         cwd=ROOT,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,

@@ -101,7 +101,9 @@ def test_reading_a_report(reader: Reader) -> None:
 def test_your_own_store(reader: Reader) -> None:
     start_with_kubectl(reader)
     etcd = yaml.safe_load((ROOT / "chaos/scenarios/etcd-leader-partition.yaml").read_text())
-    reader.save("etcd.yaml", *(each for each in etcd["spec"]["systems"] if each["kind"] != "ExistingSystem"))
+    reader.save(
+        "etcd.yaml", *(system for system in etcd["spec"]["systems"] if system["kind"] != "ExistingSystem")
+    )
     reader.shell("kubectl create namespace mine; faultlab apply -f etcd.yaml -n mine")
     await_ready(reader, "mine", 3)
     mine = {"NAMESPACE": "mine"}
@@ -144,10 +146,10 @@ def test_a_python_service(reader: Reader) -> None:
         "faultlab run examples/bookshop/scenario.yaml --locustfile examples/bookshop/load/locustfile.py "
         "--junit junit.xml"
     )
-    said = json.dumps(last_verdict(reader)["tables"])
-    assert "GET /books" in said
-    assert "POST /quotes" in said
-    assert "GET /docs" not in said
+    tables = json.dumps(last_verdict(reader)["tables"])
+    assert "GET /books" in tables
+    assert "POST /quotes" in tables
+    assert "GET /docs" not in tables
     junit = ElementTree.parse(reader.folder / "junit.xml")
     assert len(junit.findall(".//testcase")) >= 3
     assert not junit.findall(".//failure") + junit.findall(".//error")
@@ -357,7 +359,9 @@ def test_installing_the_plugin(reader: Reader) -> None:
 def test_the_step_for_github(reader: Reader) -> None:
     (reader.folder / "faultlab").symlink_to(ROOT)
     (step,) = (
-        each for each in yaml.safe_load(blocks("integrations/github-actions.md", "yaml")[0]) if "run" in each
+        candidate
+        for candidate in yaml.safe_load(blocks("integrations/github-actions.md", "yaml")[0])
+        if "run" in candidate
     )
     summary = reader.folder / "summary.md"
     reader.environment |= {"RUNNER_TEMP": str(reader.folder), "GITHUB_STEP_SUMMARY": str(summary)}
@@ -383,7 +387,7 @@ def test_the_probes_for_litmus(reader: Reader) -> None:
     reader.save("judge.yaml", scenario)
     reader.shell("faultlab apply -f judge.yaml")
     began, ended = (
-        each["cmdProbe/inputs"] for each in yaml.safe_load(blocks("integrations/litmus.md", "yaml")[0])
+        probe["cmdProbe/inputs"] for probe in yaml.safe_load(blocks("integrations/litmus.md", "yaml")[0])
     )
     wait_until(lambda: reader.shell(began["command"]) == began["comparator"]["value"], "the load runs", 120)
     verdict = reader.shell(ended["command"]).strip()

@@ -20,7 +20,10 @@ pytestmark = [pytest.mark.e2e, pytest.mark.kind, pytest.mark.soak, pytest.mark.t
 
 @pytest.fixture
 def reader(kind_lab: KindLab, tmp_path: Path) -> Iterator[Reader]:
-    """In the checkout, with a kubeconfig that names no other cluster: the commands name no context."""
+    """A reader in the checkout.
+
+    Its kubeconfig names no other cluster, since the manual's commands name no context.
+    """
     reader = Reader(kind_lab, tmp_path)
     (tmp_path / "kubeconfig").write_text(kind_lab.kubectl("config", "view", "--minify", "--raw"))
     reader.environment["KUBECONFIG"] = str(tmp_path / "kubeconfig")
@@ -38,8 +41,8 @@ def test_the_first_run_and_its_logs(reader: Reader) -> None:
             wait_until(
                 lambda: re.search(r"raft-leader-partition .*Pass", output.read_text()), "it passes", 240
             )
-        said = reader.type("kubectl -n faultlab describe scenario,raftcluster,networkpartition,loadtest")
-        assert "raft-leader-partition" in said
+        printed = reader.type("kubectl -n faultlab describe scenario,raftcluster,networkpartition,loadtest")
+        assert "raft-leader-partition" in printed
     finally:
         reader.shell("kubectl -n faultlab delete scenario raft-leader-partition")
     assert "serving" in reader.type("kubectl -n faultlab-system logs deployment/faultlab-operator")

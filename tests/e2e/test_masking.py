@@ -137,14 +137,14 @@ def plant(folder: Path) -> list[str]:
         (folder / name).write_text(text)
     arguments = [str(folder / "careless.yaml"), "--locustfile", str(folder / "locustfile.py")]
     arguments += ["--include", str(folder / "client.key"), "--include", str(folder / "users.csv")]
-    return [*arguments, "--secret", "tenant", *(f"--set={each}" for each in SETTINGS)]
+    return [*arguments, "--secret", "tenant", *(f"--set={setting}" for setting in SETTINGS)]
 
 
-def said_by_the_lab(lab: Lab, namespace: str) -> dict[str, bytes | str]:
-    """Events, status, the load's log, and the operator's routes without the token."""
+def collect_lab_outputs(lab: Lab, namespace: str) -> dict[str, bytes | str]:
+    """Returns events, status, the load's log, and the operator's routes without the token."""
     outputs: dict[str, bytes | str] = {"events": json.dumps(lab.objects("events", namespace))}
     for kind in ("scenarios", "loadtests", "existingsystems", "processfaults"):
-        outputs[kind] = json.dumps([each["status"] for each in lab.objects(kind, namespace)])
+        outputs[kind] = json.dumps([resource["status"] for resource in lab.objects(kind, namespace)])
     for command in ("logs site-load", "describe scenario careless", "describe loadtest site"):
         ended = lab.faultlab(*command.split(), "-n", namespace)
         assert ended.returncode == 0, ended.stderr
@@ -191,7 +191,7 @@ def test_no_output_of_a_run_has_a_secret(world_lab: Lab, namespace: str, tmp_pat
     sent = world_lab.objects("scenarios", namespace)[0]["spec"]
     assert len(markers_in(json.dumps(sent))) == 14
     assert "users.csv" in sent["load"]["locustfile"]["packedFiles"]
-    public = said_by_the_lab(world_lab, namespace)
+    public = collect_lab_outputs(world_lab, namespace)
     assert [name for name, output in public.items() if "ONLY-IN-" in str(output)] == []
     outputs = public | {"terminal": ran.stdout + ran.stderr}
     outputs |= {file.name: file.read_bytes() for file in out.rglob("*") if file.is_file()}
@@ -207,9 +207,9 @@ def test_no_output_of_a_run_has_a_secret(world_lab: Lab, namespace: str, tmp_pat
 
     # The service got the real values, and what repeated them was recorded.
     history = [json.loads(line) for line in (out / "run" / "history.ndjson").read_text().splitlines()]
-    logins = [each for each in history if each["type"] != "invoke" and "/login/" in (each["key"] or "")]
-    assert {each["value"] for each in logins} == {200}
-    assert any(f"got {PLACEHOLDER} for" in each.get("error", "") for each in history)
+    logins = [event for event in history if event["type"] != "invoke" and "/login/" in (event["key"] or "")]
+    assert {login["value"] for login in logins} == {200}
+    assert any(f"got {PLACEHOLDER} for" in event.get("error", "") for event in history)
     assert f"starting with {PLACEHOLDER}" in str(outputs["logs site-load"])
     assert "Give a value with --set" in (out / "run" / "report.html").read_text()
 

@@ -57,7 +57,7 @@ def witness(lab: Lab, *arguments: str) -> str:
     done = lab.faultlab("witness", *arguments, "-n", NAMESPACE, "-o", "json", *lab.cluster_options())
     assert done.stdout, done.stderr
     result = json.loads(done.stdout)
-    print([(each["subject"], each["measured"]) for each in result["experiments"][0]["findings"]])
+    print([(finding["subject"], finding["measured"]) for finding in result["experiments"][0]["findings"]])
     assert result["verdict"] == ("confirmed", "mismatch", "inconclusive")[done.returncode]
     return str(result["verdict"])
 

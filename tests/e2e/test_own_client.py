@@ -78,7 +78,7 @@ def test_a_redis_without_persistence_loses_what_a_client_added(
     assert (code_of_run, verdict.get("verdict")) == (1, "Fail"), (tmp_path / "out.log").read_text()
     assert verdict["lostWrites"] > 0
     assert verdict["leaderBefore"] == "store-0"
-    assert {each["met"] for each in verdict["traffic"]} == {"work"}
+    assert {traffic["met"] for traffic in verdict["traffic"]} == {"work"}
     assert "Setup" in [phase["name"] for phase in json.loads((out / "run.json").read_text())["phases"]]
     assert "the password is __MASKED__" in (out / "load.log").read_text()
     assert not [file.name for file in out.iterdir() if PASSWORD.encode() in file.read_bytes()]

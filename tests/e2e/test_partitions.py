@@ -1,6 +1,7 @@
 """Every fault on offer in chaos/faults: it does what it says, proven, and nothing of it is left."""
 
 from collections.abc import Iterator
+from itertools import permutations, product
 from pathlib import Path
 from typing import Any
 
@@ -25,14 +26,18 @@ FAULTS = sorted((ROOT / "chaos" / "faults").glob("*.yaml"))
 PARTITIONS = [path for path in FAULTS if yaml.safe_load(path.read_text())["kind"] == "NetworkPartition"]
 TESTED_APART = ("clients", "flapping", "scheduled", "zones")
 NEED_MORE = ("disk-", "dns", "http-", "kill-at-a-moment", "lie", "pod-", "reset", "stress-")
-"""These need clients or a real cluster: see test_disk_and_stress.py, test_network_faults.py,
-test_http_faults.py, test_pod_faults.py, and the scenario raft-leader-lies."""
+"""Prefixes of the example faults that need clients or a real cluster.
+
+See test_disk_and_stress.py, test_network_faults.py, test_http_faults.py, test_pod_faults.py, and the scenario
+raft-leader-lies.
+"""
 ON_AN_IDLE_CLUSTER = [
     path for path in FAULTS if path not in PARTITIONS and not path.stem.startswith(NEED_MORE)
 ]
 HELD_S = 3.0
 WITHIN_S = 20.0
-"""What is held up by a busy machine only; benchmarks/cluster.py tells how long it takes."""
+"""The timeout for steps that only a busy machine delays. benchmarks/cluster.py measures how long they take.
+"""
 
 Edges = set[tuple[str, str]]
 """(source, target): the target does not hear the source."""
@@ -75,12 +80,12 @@ def test_a_topology_is_cut_proven_and_healed_without_a_trace(demo: Lab, manifest
 
     found = demo.object("networkpartition", name, NAMESPACE)
     assert found is not None
-    conditions = {each["type"]: each["status"] for each in found["status"]["conditions"]}
+    conditions = {condition["type"]: condition["status"] for condition in found["status"]["conditions"]}
     assert "Interrupted" not in conditions, found["status"]
     left = make_table_name("faultlab-operator", f"{NAMESPACE}/{name}/{found['metadata']['uid']}")
     assert not [line for line in demo.tables() if line.endswith(left)]
     for pod in demo.objects("pod", NAMESPACE, "app.kubernetes.io/component=member"):
-        assert [each["restartCount"] for each in pod["status"]["containerStatuses"]] == [0]
+        assert [container["restartCount"] for container in pod["status"]["containerStatuses"]] == [0]
 
 
 @pytest.mark.parametrize("manifest", ON_AN_IDLE_CLUSTER, ids=lambda path: path.stem)
@@ -113,7 +118,7 @@ def test_rounds_and_pausing_leave_nothing_that_the_doctor_finds(demo: Lab) -> No
     apply("scheduled", schedule="@every 2s", repeat={"times": 2}, duration="1s")
     # Each round is briefly Healed before its heal is verified.
     wait_until(lambda: demo.status_of("partition", "scheduled", NAMESPACE).get("round") == 2, "round 2", 60)
-    assert [each["round"] for each in reaches("scheduled", "Healed")["rounds"]] == [1]
+    assert [round_["round"] for round_ in reaches("scheduled", "Healed")["rounds"]] == [1]
     for paused in (False, True, False):
         apply("zones", duration="5m", paused=paused)
         assert reaches("zones", "Paused" if paused else "Active")["cutOff"] == ["demo-2"]
@@ -140,7 +145,7 @@ def _one_leader(lab: Lab) -> str | None:
 
 
 def _expected(topology: dict[str, Any], status: dict[str, Any]) -> Edges:
-    """What the topology's words say, from the members that the operator chose."""
+    """Returns the edges that the topology should cut, given the members that the operator chose."""
     cut_off = set(status["cutOff"])
     rest = set(MEMBERS) - cut_off
     match topology["type"]:
@@ -169,12 +174,14 @@ def _expected(topology: dict[str, Any], status: dict[str, Any]) -> Edges:
             return {(leader, other) for leader in cut_off for other in rest}
         case "groups":
             sides = [set(group) for group in topology["groups"]]
-            pairs = [(a, b) for a in sides for b in sides if a is not b]
-            return {(source, target) for a, b in pairs for source in a for target in b}
+            edges: Edges = set()
+            for side, other_side in permutations(sides, 2):
+                edges.update(product(side, other_side))
+            return edges
         case other:
             raise AssertionError(f"chaos/faults offers {other}, and this test does not know it")
 
 
 def _apart(one: set[str], other: set[str]) -> Edges:
-    """Neither hears the other."""
-    return {edge for a in one for b in other for edge in ((a, b), (b, a))}
+    """Returns the edges, in both directions, between two sets of members."""
+    return {*product(one, other), *product(other, one)}

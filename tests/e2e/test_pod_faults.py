@@ -42,7 +42,7 @@ def workload(kind: str, app: str, **spec: Any) -> Object:
 
 def uids(lab: Lab, app: str) -> dict[str, str]:
     found = lab.objects("pods", NAMESPACE, f"app={app}")
-    return {each["metadata"]["name"]: each["metadata"]["uid"] for each in found}
+    return {pod["metadata"]["name"]: pod["metadata"]["uid"] for pod in found}
 
 
 @pytest.fixture(scope="module")
@@ -50,7 +50,7 @@ def shop(world_lab: Lab) -> Iterator[Lab]:
     world_lab.make_namespace(NAMESPACE, CHAOS_NAMESPACE_LABELS)
     selector = {"matchLabels": {"shop": "yes"}}
     try:
-        for each in (
+        for manifest in (
             workload("Deployment", "web", replicas=2),
             workload("StatefulSet", "db", serviceName="db"),
             {"apiVersion": "v1", "kind": "Pod", **pod("bare")},
@@ -71,7 +71,7 @@ def shop(world_lab: Lab) -> Iterator[Lab]:
                 service={"name": "web", "port": 8080},
             ),
         ):
-            wait_until(lambda each=each: apply(world_lab, each), "it is accepted")
+            wait_until(lambda manifest=manifest: apply(world_lab, manifest), "it is accepted")
         yield world_lab
     finally:
         world_lab.begin_to_delete_namespace(NAMESPACE)
@@ -88,13 +88,13 @@ def apply(lab: Lab, manifest: Object) -> bool:
 def create(lab: Lab, name: str, kind: str = "PodFault", **spec: Any) -> None:
     def is_whole() -> bool:
         members = {
-            each["name"] for each in lab.status_of("ExistingSystem", "shop", NAMESPACE).get("members", ())
+            member["name"] for member in lab.status_of("ExistingSystem", "shop", NAMESPACE).get("members", ())
         }
-        pods = {each["metadata"]["name"] for each in lab.objects("pods", NAMESPACE, "shop=yes")}
+        pods = {pod["metadata"]["name"] for pod in lab.objects("pods", NAMESPACE, "shop=yes")}
         return (
             len(pods) == 4
             and members == pods
-            and all(lab.holds("pods", each, "Ready", NAMESPACE) for each in pods)
+            and all(lab.holds("pods", pod_name, "Ready", NAMESPACE) for pod_name in pods)
         )
 
     wait_until(is_whole, "the shop is whole", WITHIN_S)
@@ -126,8 +126,11 @@ def test_the_old_pods_go_and_ready_ones_take_their_place(
     assert status["observedAt"] <= status["healVerifiedAt"], status
     assert len(status["pods"]) == len(status["successors"]) == 1
     running = uids(shop, app)
-    assert not {each["uid"] for each in status["pods"]} & {*running.values()}
-    assert all(running[each["name"]] == each["uid"] and each["readyAt"] for each in status["successors"])
+    assert not {pod["uid"] for pod in status["pods"]} & {*running.values()}
+    assert all(
+        running[successor["name"]] == successor["uid"] and successor["readyAt"]
+        for successor in status["successors"]
+    )
 
 
 def test_a_partition_follows_the_pods_of_a_restarted_deployment(shop: Lab) -> None:
@@ -152,9 +155,7 @@ def test_a_budget_refuses_an_eviction_which_proves_it(shop: Lab) -> None:
     create(shop, "protected", action="evict", target={"labels": {"app": "db"}}, duration="3s")
     status = ended(shop, "protected")
     assert status["observedAt"] <= status["healVerifiedAt"], status
-    assert [(each["budget"], each["uid"]) for each in status["pods"]] == [
-        ("keep-db", uids(shop, "db")["db-0"])
-    ]
+    assert [(pod["budget"], pod["uid"]) for pod in status["pods"]] == [("keep-db", uids(shop, "db")["db-0"])]
 
 
 def test_a_pod_without_a_controller_is_refused(shop: Lab) -> None:

@@ -86,13 +86,13 @@ def save_examples(page: str, folder: Path) -> None:
 def outcomes(project: Path) -> dict[str, str]:
     """Each test's failure message; empty if it passed."""
     cases = ElementTree.parse(project / "junit.xml").iter("testcase")
-    return {case.attrib["name"]: "".join(each.text or "?" for each in case) for case in cases}
+    return {case.attrib["name"]: "".join(problem.text or "?" for problem in case) for case in cases}
 
 
 def processes_of(project: Path) -> list[psutil.Process]:
-    """Pods have another environment, but cannot outlive their world."""
+    """Returns the project's processes. Pods have another environment, but cannot outlive their world."""
     every = psutil.process_iter(["environ"])
-    return [each for each in every if (each.info["environ"] or {}).get("PROJECT") == str(project)]
+    return [process for process in every if (process.info["environ"] or {}).get("PROJECT") == str(project)]
 
 
 @pytest.fixture

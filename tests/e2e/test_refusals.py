@@ -1,4 +1,6 @@
-"""What cannot be is refused: at apply where the resource alone tells it, else by a condition in a second."""
+"""Invalid resources are refused: at apply if the resource alone shows the error, else by a condition within a
+second.
+"""
 
 from pathlib import Path
 from typing import Any

@@ -44,7 +44,7 @@ def _delete_pod(lab: Lab, namespace: str, name: str) -> None:
 
 
 def _lose_volume(lab: Lab, namespace: str, member: str) -> None:
-    """As when a node takes its disk with it: the claim is gone with all that was in it, and made anew."""
+    """Deletes the member's volume claim and pod, as when a node's disk is lost, and waits for a new claim."""
     kube = lab.kube()
     claim = kube.resource("persistentvolumeclaims").path(namespace, f"data-{member}")
     before = kube.get(claim)["metadata"]["uid"]
@@ -60,7 +60,7 @@ def _lose_volume(lab: Lab, namespace: str, member: str) -> None:
 
 def _id_of(lab: Lab, namespace: str, member: str) -> str:
     configuration = status(lab, namespace)["configuration"]
-    return str(next(each["id"] for each in configuration["voters"] if each["name"] == member))
+    return str(next(voter["id"] for voter in configuration["voters"] if voter["name"] == member))
 
 
 def _damage_log(lab: Lab, namespace: str, member: str) -> None:
@@ -115,5 +115,5 @@ def test_nobody_is_replaced_where_no_majority_is_left_to_decide_it(world_lab: La
     blocked = lambda: read_condition(world_lab, namespace, "MembershipSettled")[1] == "ReplacementBlocked"  # noqa: E731
     wait_until(blocked, "it says that it cannot replace them", 60)
     assert "not a majority" in read_condition(world_lab, namespace, "MembershipSettled")[2]
-    ids = {each["id"] for each in status(world_lab, namespace)["configuration"]["voters"]}
+    ids = {voter["id"] for voter in status(world_lab, namespace)["configuration"]["voters"]}
     assert ids == {f"{NAME}-{index}" for index in range(3)}

@@ -39,15 +39,15 @@ def _rolled_out(lab: Lab, namespace: str) -> bool:
 
 
 @dataclass
-class Seen:
-    """What was seen of the members while somebody watched, ten times a second."""
+class Observations:
+    """What was observed of the members during a rollout, sampled ten times a second."""
 
     generations: dict[str, list[str]] = field(default_factory=lambda: {name: [] for name in MEMBERS})
     """The uids of each member's pods, in order."""
     order: list[str] = field(default_factory=list)
     """Members in the order in which their pods were replaced."""
     leader_at: list[str | None] = field(default_factory=list)
-    """Who led just before each of them."""
+    """The leader just before each replacement."""
     fewest: int = len(MEMBERS)
     """The fewest pods that were there at once."""
 
@@ -65,8 +65,8 @@ class Seen:
 
 
 @contextmanager
-def _watched(lab: Lab, namespace: str) -> Iterator[Seen]:
-    seen, stop, failures = Seen(), Event(), []
+def _watched(lab: Lab, namespace: str) -> Iterator[Observations]:
+    seen, stop, failures = Observations(), Event(), []
     seen.sample(lab, namespace, None)
 
     def watch() -> None:

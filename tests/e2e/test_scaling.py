@@ -57,7 +57,7 @@ def _ids(lab: Lab, namespace: str) -> dict[str, str]:
 
 
 def _hand_over(lab: Lab, namespace: str, to: str) -> None:
-    """Asks the leader for it, with the key that members and operator share, as a person could."""
+    """Asks the leader to hand over to `to`, using the key that members and operator share."""
     kube = lab.kube()
     secret = kube.get(f"/api/v1/namespaces/{namespace}/secrets/{NAME}-peers")
     key = base64.b64decode(secret["data"]["key"])
@@ -73,7 +73,7 @@ def _hand_over(lab: Lab, namespace: str, to: str) -> None:
 
 
 def _member_events(lab: Lab, namespace: str, member: str, changes: int) -> list[dict[str, Any]]:
-    """What a member tells of its life, up to the configuration of that number."""
+    """Returns a member's events, until it has reported `changes` changes of configuration."""
     seen = []
     with lab.kube().stream(pod_proxy_path(namespace, member, 7002, "/events"), timeout=10) as answer:
         for line in answer.iter_lines():
@@ -86,7 +86,7 @@ def _member_events(lab: Lab, namespace: str, member: str, changes: int) -> list[
 
 
 def _led_each_configuration(seen: list[dict[str, Any]]) -> list[str]:
-    """Who led when each configuration came to count, in order."""
+    """Returns who led when each configuration took effect, in order."""
     leader, led = "", []
     for event in seen:
         if event["type"] == "LeaderElected":

@@ -70,21 +70,21 @@ FRUGAL = frozenset(
         "timestamps-mislead",
     }
 )
-"""These pass with a fraction of a core."""
+"""The scenarios that pass with a fraction of a core."""
 CLIENTS = frozenset({"stranger"})
 """Deployments that use a server's image only for its command-line client."""
 CERTAIN = frozenset({"lock-holder-pauses", "redlock-clock-jump", "redlock-forgets"})
-"""What these show has to be seen in 100 of 100 runs."""
+"""The scenarios whose anomaly has to appear in 100 of 100 runs."""
 
 
 def _lost_writes(verdict: dict[str, Any]) -> None:
-    (check,) = (each for each in verdict["checks"] if each["name"] == "anomaly acknowledgedWritesLost")
+    (check,) = (check for check in verdict["checks"] if check["name"] == "anomaly acknowledgedWritesLost")
     assert check["evidence"], "which writes are gone has to be shown"
     assert "after the network was healed" in check["message"]
 
 
 def _lost_update(verdict: dict[str, Any]) -> None:
-    (check,) = (each for each in verdict["checks"] if each["check"] == "snapshotIsolation")
+    (check,) = (check for check in verdict["checks"] if check["check"] == "snapshotIsolation")
     assert check["evidence"]["anomaly"] == "P4 (lost update)"
 
 
@@ -105,9 +105,11 @@ def _shard_by_shard(verdict: dict[str, Any]) -> None:
 
 def _names_its_programs(verdict: dict[str, Any]) -> None:
     """Servers report the pinned version, or the verdict says which other one ran."""
-    reported = {each for programs in verdict["programs"].values() for each in programs.split(", ")}
+    reported = {program for programs in verdict["programs"].values() for program in programs.split(", ")}
     assert reported or not verdict["leaderAfter"]
-    servers = [each for each in verdict["settings"]["systems"] if each["metadata"]["name"] not in CLIENTS]
+    servers = [
+        system for system in verdict["settings"]["systems"] if system["metadata"]["name"] not in CLIENTS
+    ]
     for image in list_scenario_images({"spec": {**verdict["settings"], "systems": servers}}):
         if verdict["settings"].get("load", {}).get("client"):
             assert image in reported
@@ -135,7 +137,7 @@ def _assert_locust_agrees_with_the_history(out: Path, backends: set[str]) -> Non
     assert all(float(row["Max Response Time"]) > 0 for row in rows.values())
 
 
-def _tells(*phrases: str) -> Callable[[dict[str, Any]], None]:
+def _expect_phrases(*phrases: str) -> Callable[[dict[str, Any]], None]:
     def check(verdict: dict[str, Any]) -> None:
         for phrase in phrases:
             assert any(re.search(phrase, sentence) for sentence in verdict["story"]), verdict["story"]
@@ -144,22 +146,22 @@ def _tells(*phrases: str) -> Callable[[dict[str, Any]], None]:
 
 
 SHOWS: dict[str, Callable[[dict[str, Any]], None]] = {
-    "two-phase-commit-blocks": _tells("the stock row for .* stayed locked", "was aborted"),
-    "two-phase-commit-restart": _tells("was still prepared"),
-    "two-phase-commit-recovers": _tells("was committed", "was aborted"),
-    "saga-orchestrator-killed": _tells("last command again", "was asked again to refund"),
-    "saga-late-step": _tells("had been compensated already"),
-    "outbox-skips": _tells("was still unsent after row"),
-    "broker-power-failure": _tells("The broker lost messages that it had confirmed"),
-    "log-retention": _tells("projector-0 asked its log for offset"),
+    "two-phase-commit-blocks": _expect_phrases("the stock row for .* stayed locked", "was aborted"),
+    "two-phase-commit-restart": _expect_phrases("was still prepared"),
+    "two-phase-commit-recovers": _expect_phrases("was committed", "was aborted"),
+    "saga-orchestrator-killed": _expect_phrases("last command again", "was asked again to refund"),
+    "saga-late-step": _expect_phrases("had been compensated already"),
+    "outbox-skips": _expect_phrases("was still unsent after row"),
+    "broker-power-failure": _expect_phrases("The broker lost messages that it had confirmed"),
+    "log-retention": _expect_phrases("projector-0 asked its log for offset"),
     "redis-sentinel-split-brain": _lost_writes,
     "mysql-lost-update": _lost_update,
-    "nats-power-failure": _tells("unsynced writes .* lost in 1 crash", "was the leader at the end"),
-    "mongodb-rollback": _tells("took over from mongodb-"),
+    "nats-power-failure": _expect_phrases("unsynced writes .* lost in 1 crash", "was the leader at the end"),
+    "mongodb-rollback": _expect_phrases("took over from mongodb-"),
     "lock-partition": _minority_waits,
     "partition-during-a-move": _shard_by_shard,
 }
-"""What more than a Pass is to be seen."""
+"""Further assertions on the verdicts of some scenarios, beyond the Pass."""
 
 
 def _marks(path: Path) -> list[pytest.MarkDecorator]:
@@ -201,6 +203,6 @@ def test_a_scenario_on_offer_ends_in_pass_with_proof(
 
 
 def _kind_of_failure(file: Path) -> str:
-    """For the soak's table."""
+    """Returns how a run failed, for the soak's table."""
     verdict = json.loads(file.read_text())["verdict"] if file.exists() else "without a verdict"
     return "Pass without proof" if verdict == "Pass" else verdict

@@ -29,13 +29,13 @@ def listens(lab: Lab, namespace: str) -> bool:
     """The weak shop has no readiness probe, so its pod's status does not say."""
     pods = lab.objects("pods", namespace, "app=web")
     logs = (lab.faultlab("logs", pod["metadata"]["name"], "-n", namespace) for pod in pods)
-    return any("listening" in each.stdout for each in logs)
+    return any("listening" in log.stdout for log in logs)
 
 
 def proof(run: Path, check: str) -> str:
     """The evidence of a check that failed."""
     verdict: dict[str, Any] = json.loads((run / "verdict.json").read_text())
-    (failed,) = (each for each in verdict["checks"] if each["name"].startswith(check))
+    (failed,) = (record for record in verdict["checks"] if record["name"].startswith(check))
     assert failed["result"] == "fail", failed
     return json.dumps(failed["evidence"])
 
@@ -50,8 +50,8 @@ class Visitor:
     def apply(self, name: str) -> None:
         assert f"    faultlab apply -f examples/shop/{name}\n" in PAGE
         documents = list(yaml.safe_load_all((SHOP / name).read_text()))
-        for each in documents:
-            each["metadata"]["name" if each["kind"] == "Namespace" else "namespace"] = self._namespace
+        for document in documents:
+            document["metadata"]["name" if document["kind"] == "Namespace" else "namespace"] = self._namespace
         applied = self._lab.apply(self._folder, self._namespace, *documents)
         assert applied.returncode == 0, applied.stderr
 
@@ -81,8 +81,8 @@ def visitor(world_lab: Lab, tmp_path: Path, request: pytest.FixtureRequest) -> I
 @pytest.mark.extended
 def test_a_silent_cache_makes_requests_hang(visitor: Visitor, tmp_path: Path) -> None:
     visitor.begin()
-    code, said = visitor.run("--only", "cut-cache")
-    assert code == 1, said
+    code, printed = visitor.run("--only", "cut-cache")
+    assert code == 1, printed
     assert "GET /products" in proof(tmp_path / "results", "errorRate")
     assert "timeout" in proof(tmp_path / "results", "errorRate")
 
@@ -107,10 +107,10 @@ def test_four_weaknesses_are_found_and_mended(world_lab: Lab, tmp_path: Path) ->
         reader.type("faultlab try shop")
         reader.type("faultlab apply -f examples/shop/allow-faults.yaml")
         wait_until(lambda: listens(world_lab, "shop"), "the web server listens", 120)
-        said = reader.type(run, exits=1)
-        verdicts = said.partition("All scenarios:\n")[2].splitlines()[:7]
-        assert len(verdicts) == 7, said
-        assert "".join(f"  {line}\n" for line in verdicts) in PAGE, said
+        printed = reader.type(run, exits=1)
+        verdicts = printed.partition("All scenarios:\n")[2].splitlines()[:7]
+        assert len(verdicts) == 7, printed
+        assert "".join(f"  {line}\n" for line in verdicts) in PAGE, printed
         for scenario, check, shown in WEAKNESSES:
             (folder,) = (tmp_path / "results").glob(f"{scenario}-*")
             assert shown in proof(folder, check)

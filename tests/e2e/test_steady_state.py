@@ -13,11 +13,11 @@ SCENARIO = Path(__file__).parent / "scenarios" / "frozen-service.yaml"
 
 def test_users_who_hang_are_a_fail_with_proof(world_lab: Lab, namespace: str, tmp_path: Path) -> None:
     code, verdict = world_lab.run(SCENARIO, tmp_path / "out", "-n", namespace)
-    said = (tmp_path / "out.log").read_text()
-    assert code == 1, said
-    assert [check["result"] for check in verdict["checks"]] == ["pass", "fail", "fail", *["pass"] * 3], said
+    output = (tmp_path / "out.log").read_text()
+    assert code == 1, output
+    assert [check["result"] for check in verdict["checks"]] == ["pass", "fail", "fail", *["pass"] * 3], output
     hung = verdict["checks"][1]["evidence"]["requests"]
-    assert [each["faults"] for each in hung] == [["frozen-service-fault-1"]] * 5
+    assert [request["faults"] for request in hung] == [["frozen-service-fault-1"]] * 5
     assert_story_is_true(tmp_path / "out", verdict)
 
 

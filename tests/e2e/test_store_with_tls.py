@@ -20,7 +20,7 @@ exec valkey-server --dir /data --appendonly yes --protected-mode no --repl-diskl
 
 
 def test_a_valkey_with_tls_and_a_log_survives_a_kill(world_lab: Lab, namespace: str, tmp_path: Path) -> None:
-    """Also the counterpart of the library's scenario, which loses everything without the log."""
+    """This is also the counterpart of the library's scenario, which loses everything without the log."""
     scenario = yaml.safe_load((ROOT / "chaos/scenarios/valkey-restarts-empty.yaml").read_text())
     service, servers, system = scenario["spec"].pop("systems")
     made = make_certificates([], ["valkey.test"])

@@ -13,9 +13,9 @@ from tests.e2e.weaknesses.table import FEW_ERRORS
 pytestmark = [pytest.mark.e2e, pytest.mark.soak, pytest.mark.timeout(300), NEEDS_A_CORE]
 
 WITH_WORK = ("rare", "statsd", "worker")
-WITH_CHATTER = ("pinged", "killed", "scraped", "watched", "poller")
+WITH_BACKGROUND_TRAFFIC = ("pinged", "killed", "scraped", "watched", "poller")
 WITH_PROBES = ("probed",)
-TARGETS = (*WITH_WORK, *WITH_CHATTER, *WITH_PROBES)
+TARGETS = (*WITH_WORK, *WITH_BACKGROUND_TRAFFIC, *WITH_PROBES)
 
 
 def neighbour(role: str) -> list[Document]:
@@ -31,12 +31,14 @@ def neighbour(role: str) -> list[Document]:
     return [pods, service]
 
 
-def test_work_is_told_from_chatter(world_lab: Lab, namespace: str, tmp_path: Path) -> None:
-    systems = [each for role in ("web", "broker", "monitor", *TARGETS) for each in neighbour(role)]
-    timeline = [
-        fault("ProcessFault", duration="3s", target={"labels": {"app": role}}, action=action)
-        for role, action in ((role, "kill" if role == "killed" else "pause") for role in TARGETS)
-    ]
+def test_work_is_distinguished_from_background_traffic(
+    world_lab: Lab, namespace: str, tmp_path: Path
+) -> None:
+    systems = [document for role in ("web", "broker", "monitor", *TARGETS) for document in neighbour(role)]
+    timeline: list[Document] = []
+    for role in TARGETS:
+        action = "kill" if role == "killed" else "pause"
+        timeline.append(fault("ProcessFault", duration="3s", target={"labels": {"app": role}}, action=action))
     spec = {**of_service([], "plain", "/items", timeline[0], FEW_ERRORS), "timeline": timeline}
     scenario = {"apiVersion": "faultlab.dev/v1alpha1", "kind": "Scenario", "metadata": {"name": "traffic"}}
     app, file = tmp_path / "app.yaml", tmp_path / "scenario.yaml"
@@ -48,11 +50,11 @@ def test_work_is_told_from_chatter(world_lab: Lab, namespace: str, tmp_path: Pat
     _, verdict = world_lab.run(file, tmp_path / "out", "-n", namespace, timeout_s=240)
 
     shown = json.dumps(verdict.get("traffic") or verdict, indent=1)
-    met = {TARGETS[each["entry"]]: each["met"] for each in verdict["traffic"]}
+    met = {TARGETS[traffic["entry"]]: traffic["met"] for traffic in verdict["traffic"]}
     assert {met[role] for role in WITH_WORK} <= {"work", "unclear"}, shown
-    assert {met[role] for role in (*WITH_CHATTER, *WITH_PROBES)} == {"nothing"}, shown
+    assert {met[role] for role in (*WITH_BACKGROUND_TRAFFIC, *WITH_PROBES)} == {"nothing"}, shown
     assert "idleTarget" in verdict["doubts"]
     pods = {pod["group"]: pod for pod in verdict["traffic"][0]["pods"]}
-    assert all(pods[role]["chatter"] for role in WITH_CHATTER), shown
+    assert all(pods[role]["chatter"] for role in WITH_BACKGROUND_TRAFFIC), shown
     assert not pods["probed"]["chatter"], "the kubelet's probes were counted"
     assert pods["web"]["share"] == 1

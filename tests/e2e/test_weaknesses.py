@@ -28,7 +28,7 @@ WEAK_ONE_IN_CI = {
     "charged-twice": [pytest.mark.extended],
     "readiness-needs-a-backend": [pytest.mark.kind],
 }
-"""Their twins are much like those above."""
+"""Further weak subjects, whose twins are much like those of the rows above."""
 BOTH = {"weak": True, "twin": False}
 NEIGHBOUR = """
 import random, sys, time

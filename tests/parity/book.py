@@ -20,7 +20,9 @@ _MODULES = [
 ]
 
 CONVERSATIONS: list[Conversation] = [talk for module in _MODULES for talk in module.CONVERSATIONS]
-ALL_DECLARED: list[Declared] = [item for module in _MODULES for item in getattr(module, "DECLARED", ())]
+ALL_DECLARED: list[Declared] = [
+    declared for module in _MODULES for declared in getattr(module, "DECLARED", ())
+]
 ALL_CRDS: list[dict[str, Any]] = [crd for module in _MODULES for crd in getattr(module, "CRDS", ())]
 HOMES_OF_ALL = HOMES | {
     crd["spec"]["names"]["plural"]: f"/apis/{crd['spec']['group']}/{crd['spec']['versions'][0]['name']}"
@@ -31,8 +33,9 @@ HOMES_OF_ALL = HOMES | {
 def undeclared(differences: list[Found]) -> str:
     """Lists the differences that no declaration covers; empty if there are none."""
     matches = [match for declared in ALL_DECLARED for match in declared.matches]
-    return "\n".join(
-        f"--- {found.step}\n    {found.difference}"
-        for found in differences
-        if not any(match.covers(found.step, found.difference) for match in matches)
-    )
+    lines: list[str] = []
+    for found in differences:
+        is_declared = any(match.covers(found.step, found.difference) for match in matches)
+        if not is_declared:
+            lines.append(f"--- {found.step}\n    {found.difference}")
+    return "\n".join(lines)

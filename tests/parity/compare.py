@@ -1,4 +1,4 @@
-"""Answers without what may differ between two servers, and what then still differs."""
+"""Removes from responses what may differ between two servers, and finds what still differs."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from typing import Any
 
 MISSING = "<missing>"
 PER_SERVER = {"uid", "resourceVersion", "continue"}
-"""Fields that each server fills in its own way; that they are filled is compared."""
+"""Fields that each server fills in its own way. Only their presence is compared."""
 HASHES = {
     "controller-revision-hash",
     "controller.kubernetes.io/hash",
@@ -21,7 +21,7 @@ HASHES = {
 }
 """Names that a controller derives from a template by an algorithm that is its own."""
 LIST_KEYS = ("name", "type", "groupVersion", "version", "resource", "subresource", "metadata.name")
-"""By which items of two lists are paired, where every item has one of its own."""
+"""The keys by which the elements of two lists are paired, if every element has a distinct value."""
 
 _UID = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}")
 _TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z")
@@ -34,7 +34,7 @@ _PEM = re.compile(r"-----BEGIN CERTIFICATE-----[^:]*-----END CERTIFICATE-----\n?
 _AGE = re.compile(r"(\d+[smhdy]){1,2}")
 _VOLUME = re.compile(r"kube-api-access-\w{5}")
 _PATCHED = re.compile(r'((?:is invalid: patch: |^)Invalid value: ")\{.*\}(": )', re.DOTALL)
-"""In an error about a patch: the whole object that it makes, with versions and times."""
+"""Matches the patched object, with its versions and times, in an error about a patch."""
 _SCHEME = re.compile(r'(?<=in scheme )"[^"]*\.go:\d+"')
 """A source path of the API server, which depends on how it was built."""
 _SUFFIX = re.compile(r"-[bcdfghjklmnpqrstvwxz2456789]{5}$")
@@ -42,30 +42,33 @@ _SUFFIX = re.compile(r"-[bcdfghjklmnpqrstvwxz2456789]{5}$")
 
 @dataclass(frozen=True)
 class Difference:
-    """One place of an answer where two servers differ: `code`, `warnings`, `type` or `body...`."""
+    """One location in a response where two servers differ: `code`, `warnings`, `type` or `body...`."""
 
     path: str
     embedded: Any
     real: Any
 
     def __str__(self) -> str:
-        return f"{self.path}\n      embedded {shown(self.embedded)}\n      real     {shown(self.real)}"
+        embedded, real = format_value(self.embedded), format_value(self.real)
+        return f"{self.path}\n      embedded {embedded}\n      real     {real}"
 
 
-def shown(value: Any) -> str:
-    """A value as JSON on one line; the text `<missing>` where there is none."""
+def format_value(value: Any) -> str:
+    """Formats a value as JSON on one line, or as `<missing>` if there is none."""
     return MISSING if value is MISSING else json.dumps(value, ensure_ascii=False)
 
 
 def normalised(value: Any, names: Mapping[str, str], key: str = "") -> Any:
-    """A value without uids, times, versions and hashes; `names` maps texts of this run (its namespace,
-    generated names) to what stands for them."""
+    """Returns a value without uids, times, versions and hashes.
+
+    `names` maps texts of this run (its namespace, generated names) to their placeholders.
+    """
     if isinstance(value, dict):
         if "generateName" in value and isinstance(value.get("name"), str):
             value = {**value, "name": _SUFFIX.sub("-<generated>", value["name"])}
         return {filled_key(k, names): normalised(v, names, k) for k, v in value.items()}
     if isinstance(value, list):
-        items = [normalised(item, names, key) for item in value if not _is_of_the_lab(item)]
+        items = [normalised(element, names, key) for element in value if not _is_of_the_lab(element)]
         return sorted(_of_appliers(items), key=_owner) if key == "managedFields" else items
     if not isinstance(value, str):
         return value
@@ -79,28 +82,30 @@ def normalised(value: Any, names: Mapping[str, str], key: str = "") -> Any:
 
 
 def _is_of_the_lab(item: Any) -> bool:
-    """The group of the lab's own CRDs, which a cluster with the lab has."""
+    """Returns whether this is the API group of the lab's own CRDs, which only a cluster with the lab has."""
     return isinstance(item, dict) and "faultlab.dev" in (item.get("name"), _key_of(item, "metadata.name"))
 
 
 def _of_appliers(entries: list[Any]) -> list[Any]:
-    """managedFields without those of Kubernetes' controllers, which write when they come to it."""
+    """Returns managedFields without the entries of Kubernetes' controllers, whose timing varies."""
     return [entry for entry in entries if entry.get("manager") != "kube-controller-manager"]
 
 
 def _owner(entry: Any) -> tuple[str, ...]:
-    """Entries are ordered by their times, to the second; here by who they are."""
+    """Returns a sort key for a managedFields entry by its owner. Servers sort by time, to the second."""
     return tuple(str(entry.get(part, "")) for part in ("operation", "manager", "subresource", "apiVersion"))
 
 
 def filled_key(key: str, names: Mapping[str, str]) -> str:
-    """A field's name without what is of this run: managedFields have uids and names in theirs."""
+    """Returns a field's name without this run's uids and names, which occur in the keys of managedFields."""
     return text(key, names)
 
 
 def is_a_name(value: Any) -> bool:
-    """Whether a saved value is something that texts may mention: no number, time or uid, of which two may be
-    equal by chance or are overlooked anyway."""
+    """Returns whether a saved value is a name that texts may mention.
+
+    Numbers, times and uids are not: two of them may be equal by chance, or they are ignored anyway.
+    """
     return isinstance(value, str) and not (value.isdigit() or _TIME.fullmatch(value) or _UID.fullmatch(value))
 
 
@@ -117,7 +122,7 @@ def text(value: str, names: Mapping[str, str]) -> str:
 
 
 def _recent(found: re.Match[str]) -> str:
-    """Times of today are the servers' own; others were sent and have to come back."""
+    """Masks a time of today, which the server set. Other times were sent, and have to come back unchanged."""
     written = datetime.fromisoformat(found.group().replace("Z", "+00:00"))
     if abs((datetime.now(UTC) - written).total_seconds()) > 86_400:
         return found.group()
@@ -125,7 +130,7 @@ def _recent(found: re.Match[str]) -> str:
 
 
 def differences(embedded: Any, real: Any, path: str = "body") -> list[Difference]:
-    """Every place where two normalised values differ."""
+    """Returns every location where two normalised values differ."""
     if isinstance(embedded, dict) and isinstance(real, dict):
         found = []
         for key in sorted(embedded.keys() | real.keys()):
@@ -144,22 +149,30 @@ def _of_lists(embedded: list[Any], real: list[Any], path: str) -> list[Differenc
         if len(embedded) != len(real):
             return [Difference(path, embedded, real)]
         pairs = enumerate(zip(embedded, real, strict=True))
-        return [item for i, (mine, its) in pairs for item in differences(mine, its, f"{path}[{i}]")]
-    mine = {_key_of(item, key): item for item in embedded}
-    its = {_key_of(item, key): item for item in real}
+        by_position: list[Difference] = []
+        for index, (ours, theirs) in pairs:
+            by_position += differences(ours, theirs, f"{path}[{index}]")
+        return by_position
+    embedded_by_key = {_key_of(element, key): element for element in embedded}
+    real_by_key = {_key_of(element, key): element for element in real}
     found = []
-    for name in dict.fromkeys([*mine, *its]):
-        found += differences(mine.get(name, MISSING), its.get(name, MISSING), f"{path}[{name}]")
-    order, other = [name for name in mine if name in its], [name for name in its if name in mine]
+    for name in dict.fromkeys([*embedded_by_key, *real_by_key]):
+        found += differences(
+            embedded_by_key.get(name, MISSING), real_by_key.get(name, MISSING), f"{path}[{name}]"
+        )
+    order, other = (
+        [name for name in embedded_by_key if name in real_by_key],
+        [name for name in real_by_key if name in embedded_by_key],
+    )
     if order != other:
         found.append(Difference(f"{path}.(order)", order, other))
     return found
 
 
 def _identified(items: list[Any], key: str) -> bool:
-    if any(isinstance(item, dict) and "object" in item for item in items):
+    if any(isinstance(element, dict) and "object" in element for element in items):
         return False  # a watch's events and a table's rows come one after the other
-    values = [_key_of(item, key) for item in items]
+    values = [_key_of(element, key) for element in items]
     return all(isinstance(value, str) for value in values) and len(set(values)) == len(values)
 
 

@@ -1,4 +1,4 @@
-"""Both servers, once for a session, and everything that the talks found so far."""
+"""Both servers, started once for a session, and the differences that the conversations have found so far."""
 
 from __future__ import annotations
 

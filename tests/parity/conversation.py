@@ -1,4 +1,4 @@
-"""What is said to both API servers: conversations, which are ordered steps under a category.
+"""The requests to both API servers: conversations, which are ordered steps under a category.
 
 Paths that begin with a resource (`configmaps/a`, `things?limit=1`) are in the conversation's own namespace;
 others begin with a slash and are taken as they are. In paths and bodies `${ns}` is the namespace, `${name}`
@@ -84,7 +84,7 @@ class Step:
     during: tuple[Step, ...] = ()
 
     def count(self) -> int:
-        """Compared requests."""
+        """Returns the number of compared requests."""
         return 1 + sum(step.count() for step in self.during)
 
     def __str__(self) -> str:
@@ -124,7 +124,6 @@ def talk(
     cleanup: tuple[str, ...] = (),
     without: tuple[str, ...] = (),
 ) -> Conversation:
-    """A conversation."""
     return Conversation(category, name, steps, cleanup, without)
 
 
@@ -169,7 +168,7 @@ def apply(path: str, body: Any, manager: str = "first", *, force: bool = False, 
 
 
 def watch(path: str, events: int, *during: Step, **more: Any) -> Step:
-    """A watch of so many events; what `during` does happens while it is open."""
+    """Returns a watch that collects `events` events. The steps `during` are sent while it is open."""
     path += ("&" if "?" in path else "?") + "watch=true"
     return Step("GET", path, events=events, during=during, **more)
 
@@ -188,7 +187,7 @@ def at_path(value: Any, path: str) -> Any:
 
 
 def holds(until: Until, code: int, body: Any) -> bool:
-    """Whether an answer is the one that a step waits for."""
+    """Returns whether a response is the one that a step waits for."""
     if callable(until):
         return bool(until(code, body))
     return all((code if path == "code" else at_path(body, path)) == value for path, value in until.items())

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-from tests.parity.compare import Difference, shown
+from tests.parity.compare import Difference, format_value
 
 
 @dataclass(frozen=True)
@@ -26,8 +26,8 @@ class Match:
     def covers(self, step: str, found: Difference) -> bool:
         pairs = (
             (self.path, found.path),
-            (self.embedded, shown(found.embedded)),
-            (self.real, shown(found.real)),
+            (self.embedded, format_value(found.embedded)),
+            (self.real, format_value(found.real)),
             (self.steps, step),
         )
         return all(re.fullmatch(pattern, value, re.DOTALL) for pattern, value in pairs)

@@ -17,7 +17,7 @@ from tests.parity.compare import text
 
 ENDS_WITHIN_S = 60.0
 _LINES = re.compile(r"^(diff|---|\+\+\+) .*\n", re.MULTILINE)
-"""Of `kubectl diff`: the names of its files, with times."""
+"""Matches the header lines of `kubectl diff`, which have file names and times."""
 _VERSION = re.compile(r'(resourceVersion: |Resource Version: +)"?\d+"?')
 _AGES = re.compile(r"\b(\d+[smh]){1,2}\b(?= ago|\s*$|\s{2})", re.MULTILINE)
 _HASHED = re.compile(r"(?<=-)[bcdfghjklmnpqrstvwxz2-9]{8,10}\b")
@@ -25,7 +25,7 @@ _HASHED = re.compile(r"(?<=-)[bcdfghjklmnpqrstvwxz2-9]{8,10}\b")
 _FILE = re.compile(r"/\S*kubectl-edit-\S+")
 
 _OWNER = re.compile(r'(?<=with )"(before-first-apply|kubectl-client-side-apply)"')
-"""Whose a field was before the first apply: the declared difference `before-first-apply`."""
+"""Matches a field's owner before the first apply: the declared difference `before-first-apply`."""
 
 
 @dataclass(frozen=True)
@@ -57,20 +57,20 @@ class Output:
     errors: str
 
     def lines(self) -> list[str]:
-        """To be read line by line."""
+        """Returns the exit code and the output as lines."""
         return [f"exit code {self.code}", *self.output.splitlines(), "errors:", *self.errors.splitlines()]
 
 
 def program() -> str | None:
-    """kubectl of this machine."""
+    """Returns the path of this machine's kubectl, or None."""
     return shutil.which("kubectl")
 
 
 def run(options: tuple[str, ...], folder: Path, command: Typed, namespace: str) -> Output:
     """Types a command; `options` say to which server, `folder` is where its discovery is cached."""
-    words = shlex.split(command.line.replace("$ns", namespace))
+    arguments = shlex.split(command.line.replace("$ns", namespace))
     ended = subprocess.run(
-        [str(program()), *options, "--namespace", namespace, "--cache-dir", str(folder), *words],
+        [str(program()), *options, "--namespace", namespace, "--cache-dir", str(folder), *arguments],
         input="\n---\n".join(json.dumps(obj) for obj in command.stdin),
         env={**os.environ, "KUBE_EDITOR": f"sed -i -e '{command.editor}'", "HOME": str(folder)},
         capture_output=True,
@@ -82,7 +82,9 @@ def run(options: tuple[str, ...], folder: Path, command: Typed, namespace: str) 
 
 
 def plain(output: Output, names: Mapping[str, str]) -> Output:
-    """Without what may differ: times, versions, hashes, and how wide a column is because of them."""
+    """Returns the output without what may differ: times, versions, hashes, and the column widths that they
+    cause.
+    """
     return Output(output.code, _plain(output.output, names), _plain(output.errors, names))
 
 

@@ -140,12 +140,12 @@ def _comparable(value: Any, key: str = "") -> Any:
     Whether a container has a `user` depends on the runtime: containerd reports it from version 2 on.
     """
     if isinstance(value, dict):
-        value = {name: each for name, each in value.items() if name != "user"}
+        value = {name: field for name, field in value.items() if name != "user"}
         zero = [("lastProbeTime", None), ("lastState", {})]
-        return {name: _comparable(each, name) for name, each in value.items() if (name, each) not in zero}
+        return {name: _comparable(field, name) for name, field in value.items() if (name, field) not in zero}
     if isinstance(value, list):
         # A cluster may have two address families.
-        return [_comparable(each) for each in (value[:1] if key in ("hostIPs", "podIPs") else value)]
+        return [_comparable(element) for element in (value[:1] if key in ("hostIPs", "podIPs") else value)]
     return "..." if key in _VARYING and value else value
 
 
@@ -208,7 +208,7 @@ def assert_as_recorded(http: httpx.Client) -> None:
 
 
 def _difference(expected: Object, report: Object) -> str:
-    texts = [json.dumps(each, indent=1, sort_keys=True).splitlines() for each in (expected, report)]
+    texts = [json.dumps(status, indent=1, sort_keys=True).splitlines() for status in (expected, report)]
     return "\n".join(difflib.unified_diff(*texts, "recorded", "reported", lineterm="", n=8))
 
 
@@ -229,7 +229,7 @@ def _at_rest(stage: Stage) -> Callable[[Object], bool]:
 def record(context: str) -> None:
     with create_http_client(KubeconfigFiles().select_context(context)) as http, started(http) as pods:
         reports = {stage.name: pods.reach(stage, _at_rest(stage)) for stage in STAGES}
-    lines = [f"{json.dumps(name)}: {json.dumps(each, sort_keys=True)}" for name, each in reports.items()]
+    lines = [f"{json.dumps(name)}: {json.dumps(report, sort_keys=True)}" for name, report in reports.items()]
     FILE.write_text("{\n" + ",\n".join(lines) + "\n}\n")
 
 

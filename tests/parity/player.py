@@ -1,4 +1,4 @@
-"""Says a conversation to both servers and compares what they answer."""
+"""Sends a conversation to both servers and compares their responses."""
 
 from __future__ import annotations
 
@@ -112,7 +112,7 @@ class Side:
         return Answer(response.status_code, media, response.headers.get_list("Warning"), body)
 
     def plain(self, answer: Answer) -> Answer:
-        """Without what may differ."""
+        """Returns the response without what may differ between servers."""
         warnings = [normalised(warning, self.stands_for) for warning in answer.warnings]
         return Answer(answer.code, answer.type, warnings, normalised(answer.body, self.stands_for))
 
@@ -153,7 +153,7 @@ class Player:
                         side.http.delete(filled(path, side.names))
 
     def type(self, name: str, commands: Sequence[Typed]) -> list[str]:
-        """Types the same on both sides, and tells what differs."""
+        """Runs the same kubectl commands on both sides, and returns what differs."""
         found = []
         with self._in_namespaces(name) as namespace, ThreadPoolExecutor(len(self._sides)) as hands:
             folders = [Path(mkdtemp(prefix="kubectl-", dir=self._folder)) for _ in self._sides]
@@ -203,11 +203,10 @@ class Player:
 
 
 def compare_transcripts(embedded: Transcript, real: Transcript) -> list[Found]:
-    return [
-        Found(step, difference)
-        for (step, ours), (_, theirs) in zip(embedded, real, strict=True)
-        for difference in compare(ours, theirs)
-    ]
+    found: list[Found] = []
+    for (step, ours), (_, theirs) in zip(embedded, real, strict=True):
+        found += [Found(step, difference) for difference in compare(ours, theirs)]
+    return found
 
 
 def remove(body: Any, path: str) -> None:

@@ -86,5 +86,5 @@ def custom(kind: str, name: str, spec: Any = None, **more: Any) -> Object:
 
 
 def going(_code: int, body: Any) -> bool:
-    """That the deletion of an object has begun, for `until`."""
+    """Returns whether the object's deletion has begun. Use it as a step's `until`."""
     return "deletionTimestamp" in body.get("metadata", {})

@@ -61,7 +61,7 @@ def test_two_times_of_one_second_are_not_taken_for_a_name() -> None:
     assert not any(map(is_a_name, [NOW, "42", 42, "11111111-2222-3333-4444-555555555555"]))
 
 
-def test_a_declaration_covers_its_place_its_values_and_its_steps_and_nothing_else() -> None:
+def test_a_declaration_covers_its_path_its_values_and_its_steps_and_nothing_else() -> None:
     match = Match(r"body\.a", "1", "2", r"list/.*")
     assert match.covers("list/x: GET y", Difference("body.a", 1, 2))
     assert not match.covers("list/x: GET y", Difference("body.a.b", 1, 2))

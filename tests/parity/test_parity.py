@@ -18,8 +18,8 @@ from tests.support import ROOT
 # The session's servers start in the first test and go in the last, which waits for namespaces on a cluster.
 pytestmark = [pytest.mark.parity, pytest.mark.timeout(600)]
 DOCS = ROOT / "docs" / "embedded.md"
-AT_LEAST_IN_ALL = 150
-AT_LEAST_IN_EACH = 10
+MIN_REQUESTS = 150
+MIN_REQUESTS_PER_CATEGORY = 10
 
 
 @pytest.mark.parametrize("talk", CONVERSATIONS, ids=lambda talk: talk.id)
@@ -30,12 +30,12 @@ def test_both_servers_answer_alike(record: Any, talk: Conversation) -> None:
 
 def test_every_declared_difference_is_seen(record: Any) -> None:
     every = [found for talk in CONVERSATIONS for found in record.of(talk)]
-    unused = [
-        f"{declared.id}: {match}"
-        for declared in ALL_DECLARED
-        for match in declared.matches
-        if match.always and not any(match.covers(found.step, found.difference) for found in every)
-    ]
+    unused: list[str] = []
+    for declared in ALL_DECLARED:
+        for match in declared.matches:
+            is_seen = any(match.covers(found.step, found.difference) for found in every)
+            if match.always and not is_seen:
+                unused.append(f"{declared.id}: {match}")
     assert not unused, "these differ no more: remove them here and from docs/embedded.md"
 
 
@@ -55,9 +55,11 @@ def test_every_category_is_compared_often_enough() -> None:
     counts: Counter[str] = Counter()
     for talk in CONVERSATIONS:
         counts[talk.category] += talk.count()
-    few = {category: counts[category] for category in CATEGORIES if counts[category] < AT_LEAST_IN_EACH}
-    assert not few, f"fewer than {AT_LEAST_IN_EACH} compared requests"
-    assert counts.total() >= AT_LEAST_IN_ALL
+    few = {
+        category: counts[category] for category in CATEGORIES if counts[category] < MIN_REQUESTS_PER_CATEGORY
+    }
+    assert not few, f"fewer than {MIN_REQUESTS_PER_CATEGORY} compared requests"
+    assert counts.total() >= MIN_REQUESTS
 
 
 def test_no_two_conversations_share_a_name() -> None:

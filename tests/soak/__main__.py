@@ -58,7 +58,7 @@ def shard_argument(text: str) -> tuple[int, int]:
     return int(found[1]), int(found[2])
 
 
-def parse(words: list[str]) -> argparse.Namespace:
+def parse(argv: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m tests.soak", description=__doc__)
     parser.add_argument(
         "parts", nargs="*", metavar="PART", help=f"of {', '.join(PARTS)}; default: all but kind"
@@ -68,7 +68,7 @@ def parse(words: list[str]) -> argparse.Namespace:
     parser.add_argument("--runs", type=int, help="of each test, in place of the part's own number")
     parser.add_argument("--kube-context", default="kind-faultlab", help="for the part kind")
     parser.add_argument("--table", action="store_true", help="run nothing")
-    arguments = parser.parse_args(words)
+    arguments = parser.parse_args(argv)
     if unknown := [name for name in arguments.parts if name not in PARTS]:
         parser.error(f"there is no part {unknown[0]!r}: choose from {', '.join(PARTS)}")
     if arguments.runs is not None and not 1 <= arguments.runs <= 1000:
@@ -91,8 +91,8 @@ def report(ledger: Ledger, chosen: list[str]) -> bool:
     return not failed
 
 
-def main(words: list[str]) -> int:
-    arguments = parse(words)
+def main(argv: list[str]) -> int:
+    arguments = parse(argv)
     ledger = Ledger(arguments.ledger.resolve())
     if arguments.table:
         if not any(ledger.plan(name) or ledger.entries(name) for name in PARTS):
@@ -104,7 +104,7 @@ def main(words: list[str]) -> int:
         for name in chosen:
             part = PARTS[name]
             runs = arguments.runs or part.runs
-            first = Round(str(ledger.folder), name, 1, runs, commit, *arguments.shard, fewest_runs=part.runs)
+            first = Round(str(ledger.folder), name, 1, runs, commit, *arguments.shard, min_runs=part.runs)
             run_part(part, first, [f"--kube-context={arguments.kube_context}"] if part.needs_cluster else [])
     finally:
         passed = report(ledger, chosen)

@@ -17,9 +17,9 @@ def is_older(commit: str, than: str) -> bool:
     return commit != newer and _git("merge-base", "--is-ancestor", "--", commit, newer) is not None
 
 
-def _git(*words: str) -> str | None:
+def _git(*arguments: str) -> str | None:
     """The output, or None if the command fails."""
-    command = ["git", *words]
+    command = ["git", *arguments]
     try:
         return subprocess.check_output(command, cwd=ROOT, text=True, stderr=subprocess.DEVNULL).strip()
     except (OSError, subprocess.CalledProcessError):

@@ -64,7 +64,7 @@ class Ledger:
         for file in sorted(self.folder.rglob("*.ndjson")):  # Whoever merges ledgers may rename the files.
             entries += [entry for entry in _entries_in(file) if entry.part == part]
         by_test = defaultdict(list)
-        for entry in sorted(dict.fromkeys(entries), key=lambda each: each.ended_at):
+        for entry in sorted(dict.fromkeys(entries), key=lambda run: run.ended_at):
             by_test[entry.test].append(entry)
         return dict(by_test)
 

@@ -17,7 +17,7 @@ from tests.soak.ledger import FAILED, PASSED, SKIPPED, Entry, Ledger, Plan, runs
 
 
 class Round(msgspec.Struct, frozen=True):
-    """In round N, the tests run that have fewer than N runs."""
+    """One round of a part. Round N runs the tests that have fewer than N runs."""
 
     ledger: str
     part: str
@@ -26,11 +26,11 @@ class Round(msgspec.Struct, frozen=True):
     commit: str
     shard: int = 1
     shards: int = 1
-    fewest_runs: int = 1
-    """The part is complete only with so many, even if the user asks for fewer now."""
+    min_runs: int = 1
+    """The part is complete only after this many runs, even if the user asks for fewer now."""
 
     def is_mine(self, test: str) -> bool:
-        """By the name alone, so that a test stays in its shard when others are added."""
+        """Returns whether the test is in this shard. Only its name decides, so new tests do not move it."""
         return zlib.crc32(test.encode()) % self.shards == self.shard - 1
 
     def is_due(self, test: str, entries: dict[str, list[Entry]]) -> bool:
@@ -65,15 +65,15 @@ class Selector:
     @pytest.hookimpl(trylast=True)
     def pytest_collection_modifyitems(self, config: pytest.Config, items: list[pytest.Item]) -> None:
         this = self._round
-        plan = Plan(this.part, max(this.runs, this.fewest_runs), [item.nodeid for item in items])
+        plan = Plan(this.part, max(this.runs, this.min_runs), [test.nodeid for test in items])
         Ledger(Path(this.ledger)).write_plan(plan)
         due: list[pytest.Item] = []
         others: list[pytest.Item] = []
-        for item in items:
-            if this.is_mine(item.nodeid) and item.nodeid not in self._done:
-                due.append(item)
+        for test in items:
+            if this.is_mine(test.nodeid) and test.nodeid not in self._done:
+                due.append(test)
             else:
-                others.append(item)
+                others.append(test)
         config.hook.pytest_deselected(items=others)
         items[:] = due
 
@@ -94,20 +94,22 @@ class Recorder:
             part=self._round.part,
             test=report.nodeid,
             outcome=_outcome(reports),
-            seconds=round(sum(each.duration for each in reports), 1),
+            seconds=round(sum(phase.duration for phase in reports), 1),
             commit=self._round.commit,
             ended_at=datetime.now(UTC).isoformat(timespec="milliseconds"),
         )
         self._ledger.add(entry)
         if entry.failed:
-            self._keep_output(entry, [each for each in reports if each.failed])
+            self._keep_output(entry, [phase for phase in reports if phase.failed])
 
     def _keep_output(self, entry: Entry, failures: list[pytest.TestReport]) -> None:
-        """At once: pytest prints failures only at the end, which may be hours away."""
+        """Writes a failure's output at once. pytest prints it only at the end, which may be hours away."""
         name = re.sub(r"[^\w.-]+", "-", entry.test.rpartition("::")[2])[-120:]
         file = self._ledger.folder / "failures" / f"{entry.ended_at.replace(':', '')}-{name}.txt"
         file.parent.mkdir(exist_ok=True)
-        texts = [text for each in failures for text in (each.longreprtext, each.capstdout, each.capstderr)]
+        texts: list[str] = []
+        for failure in failures:
+            texts += [failure.longreprtext, failure.capstdout, failure.capstderr]
         file.write_text("\n".join([entry.test, *texts]), errors="replace")
 
 

@@ -13,7 +13,7 @@ Usage = dict[str, float]
 MEMORY_ALLOWANCE = 0.02
 """Python's allocator returns memory in blocks, so a process that leaks nothing still drifts a little."""
 COUNT_ALLOWANCE = 2
-"""A connection or a thread of a pool may be there at one look, and gone at the next."""
+"""A connection or a thread of a pool may be there in one sample, and gone in the next."""
 
 
 def usage_of(lab: EmbeddedLab) -> Usage:

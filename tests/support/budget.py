@@ -1,7 +1,7 @@
-"""How long random tests look: `make unit` at a few examples, always the same; `make soak` at many new ones.
+"""How long random tests search: `make unit` tries a few fixed examples, and `make soak` many new ones.
 
-`FAULTLAB_FUZZ=50 pytest -m "hypothesis or seeds" tests/unit` looks fifty times as long. A failure prints the
-example; hypothesis tries it again first at the next run.
+`FAULTLAB_FUZZ=50 pytest -m "hypothesis or seeds" tests/unit` searches fifty times as long. A failure prints
+the example; hypothesis tries it again first at the next run.
 """
 
 import os
@@ -12,7 +12,7 @@ _FACTOR = float(os.environ.get("FAULTLAB_FUZZ", "1"))
 
 
 def budget(examples: int) -> settings:
-    """For a test of hypothesis that tries so many examples in `make unit`, the same ones every time."""
+    """Returns Hypothesis settings that try `examples` examples in `make unit`, the same ones every time."""
     return settings(
         max_examples=max(1, int(examples * _FACTOR)),
         derandomize=_FACTOR == 1,
@@ -27,5 +27,5 @@ def budget(examples: int) -> settings:
 
 
 def seeds(count: int) -> range:
-    """For a test marked `seeds`, which tries so many in `make unit`."""
+    """Returns the seeds for a test marked `seeds`. `make unit` tries `count` of them."""
     return range(max(1, int(count * _FACTOR)))

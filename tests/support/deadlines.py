@@ -1,4 +1,4 @@
-"""For the few tests that must beat a real timer, such as a lease that etcd or the kernel counts.
+"""Retries for the few tests that must beat a real timer, such as a lease that etcd or the kernel counts.
 
     def attempt(scale: int) -> None:
         hold = lock.acquire("x", 2.0 * scale, None)

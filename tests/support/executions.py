@@ -14,7 +14,7 @@ class Execution(NamedTuple):
     stamps: list[Stamp]
     """The events in the order of real time, at least a millisecond apart."""
     pasts: list[frozenset[int]]
-    """For each, the indexes of those that happened before it."""
+    """The indexes of the events that happened before each event."""
 
 
 def execute(seed: int, ahead_ms: int = 0, steps: int = 150) -> Execution:

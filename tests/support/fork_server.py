@@ -87,7 +87,7 @@ class ForkServer:
 
         require_linux()  # macOS has no SOCK_SEQPACKET, and the programs are those of pods.
         request = {
-            "arguments": [str(each) for each in arguments],
+            "arguments": [str(argument) for argument in arguments],
             "cwd": str(cwd or Path.cwd()),
             "env": dict(os.environ if env is None else env),
         }

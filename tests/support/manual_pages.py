@@ -33,7 +33,7 @@ def pages() -> list[Path]:
 
 
 def commands(page: Path) -> list[str]:
-    """Those that stand in a block of their own, without their comments."""
+    """Returns the page's commands that are in a block of their own, without their comments."""
     return [re.sub(r"\s+# .*", "", line) for line in COMMAND.findall(page.read_text())]
 
 

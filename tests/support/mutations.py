@@ -1,4 +1,4 @@
-"""Bytes that were right once, and bytes that come in any pieces."""
+"""Hypothesis strategies that corrupt valid bytes, split them into chunks, or reorder items."""
 
 from collections.abc import Sequence
 from typing import TypeVar
@@ -37,8 +37,8 @@ def cut(draw: st.DrawFn, data: bytes) -> list[bytes]:
         return [data]
     if len(data) <= 200 and draw(st.integers(0, 4)) == 0:
         return [data[i : i + 1] for i in range(len(data))]
-    places = sorted(draw(st.sets(st.integers(1, len(data) - 1), max_size=6)))
-    return [data[a:b] for a, b in zip([0, *places], [*places, len(data)], strict=True)]
+    positions = sorted(draw(st.sets(st.integers(1, len(data) - 1), max_size=6)))
+    return [data[a:b] for a, b in zip([0, *positions], [*positions, len(data)], strict=True)]
 
 
 @st.composite

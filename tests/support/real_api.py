@@ -107,7 +107,10 @@ class RealApi:
         )
 
     def kubeconfig(self, token: str = TOKEN) -> str:
-        """For clients that want one; YAML. With another token than the tests' own it is for its account."""
+        """Returns a kubeconfig as YAML.
+
+        With a token other than the tests' own, it acts as that token's account.
+        """
         cluster = {"server": self.url, "insecure-skip-tls-verify": True}
         document = {
             "apiVersion": "v1",
@@ -161,9 +164,13 @@ class RealApi:
 
     def _established(self, path: str) -> bool:
         conditions = self.request("GET", path)[1].get("status", {}).get("conditions") or []
-        broken = [item["message"] for item in conditions if item["type"] == "NonStructuralSchema"]
+        broken = [
+            condition["message"] for condition in conditions if condition["type"] == "NonStructuralSchema"
+        ]
         assert not broken, broken
-        return any(item["type"] == "Established" and item["status"] == "True" for item in conditions)
+        return any(
+            condition["type"] == "Established" and condition["status"] == "True" for condition in conditions
+        )
 
     def until(self, done: Callable[[], object]) -> None:
         """Waits for a condition. Fails at once if one of the servers ends."""

@@ -23,16 +23,18 @@ class Value(NamedTuple):
 
 def values() -> list[Value]:
     source = (CHART / "values.yaml").read_text(encoding="utf-8")
-    return list(_below((), yaml.compose(source), yaml.safe_load(source), source.splitlines()))
+    return list(_iter_values_below((), yaml.compose(source), yaml.safe_load(source), source.splitlines()))
 
 
-def _below(path: tuple[str, ...], node: Any, defaults: dict[str, Any], lines: list[str]) -> Iterator[Value]:
+def _iter_values_below(
+    path: tuple[str, ...], node: Any, defaults: dict[str, Any], lines: list[str]
+) -> Iterator[Value]:
     for key, inner in node.value:
         default, description = defaults[key.value], _comment(lines[: key.start_mark.line])
         if description or not default or not isinstance(default, dict):
             yield Value((*path, key.value), default, description)
         else:
-            yield from _below((*path, key.value), inner, default, lines)
+            yield from _iter_values_below((*path, key.value), inner, default, lines)
 
 
 def _comment(above: list[str]) -> str:
@@ -60,7 +62,7 @@ def _row(value: Value, schema: dict[str, Any]) -> tuple[str, str, str]:
         schema = schema.get("properties", {}).get(name, {})
     about = text(value.description)
     if "enum" in schema:
-        about += f"<br>One of {', '.join(code(to_flow_yaml(each)) for each in schema['enum'])}."
+        about += f"<br>One of {', '.join(code(to_flow_yaml(choice)) for choice in schema['enum'])}."
     # A value at the top has its heading's anchor.
     mark = anchor(*value.path) if len(value.path) > 1 else ""
     return mark + code(".".join(value.path)), code(to_flow_yaml(value.default)), about

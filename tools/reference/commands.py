@@ -26,7 +26,8 @@ def page() -> str:
             link = f"[{code(name)}](#{slug('faultlab', name)})"
             overview.append((link, text(_paragraphs(top[name])[0])))
         sections.append(f"## {heading}")
-        sections += [_section(*each) for name in names for each in walk(f"faultlab {name}", top[name])]
+        for name in names:
+            sections += [_section(path, command) for path, command in walk(f"faultlab {name}", top[name])]
     return blocks(prose("commands"), table(("command", "what it does"), overview), *sections)
 
 
@@ -40,11 +41,11 @@ def walk(name: str, command: Command) -> Iterator[tuple[str, Command]]:
 
 
 def parameters(command: Command) -> list[Parameter]:
-    return [each for each in command.params if not each.hidden]
+    return [parameter for parameter in command.params if not parameter.hidden]
 
 
 def help_of(command: Command, parameter: Parameter) -> str:
-    """From the declaration: beside a new click, an old typer loses the help of arguments."""
+    """Returns the help from the declaration, since an old typer with a new click loses that of arguments."""
     declared = get_params_from_function(inspect.unwrap(command.callback))
     return getattr(declared[parameter.name].default, "help", None) or ""
 
@@ -61,10 +62,13 @@ def _section(name: str, command: Command) -> str:
     """The heading's own anchor is the command's."""
     shown = parameters(command)
     usage = [name, "[OPTIONS]"] if any(map(_is_option, shown)) else [name]
-    usage += [_argument(each) for each in shown if not _is_option(each)]
+    usage += [_argument(parameter) for parameter in shown if not _is_option(parameter)]
     if hasattr(command, "commands"):
         usage.append("[COMMAND]" if command.invoke_without_command else "COMMAND")
-    rows = [(_spelling(name, each), _default(each), _about(command, each)) for each in shown]
+    rows = [
+        (_format_names(name, parameter), _default(parameter), _describe_parameter(command, parameter))
+        for parameter in shown
+    ]
     return blocks(
         f"### {name}",
         f"```text\n{' '.join(usage)}\n```",
@@ -101,7 +105,7 @@ def _argument(parameter: Parameter) -> str:
     return word if parameter.required else f"[{word}]"
 
 
-def _spelling(command: str, parameter: Parameter) -> str:
+def _format_names(command: str, parameter: Parameter) -> str:
     if not _is_option(parameter):
         return code(_argument(parameter))
     names = sorted(parameter.opts, key=len, reverse=True)
@@ -131,12 +135,12 @@ def _default(parameter: Parameter) -> str:
     return code(f"{value:g}" if isinstance(value, float) else str(value))
 
 
-def _about(command: Command, parameter: Parameter) -> str:
+def _describe_parameter(command: Command, parameter: Parameter) -> str:
     lines = [text(help_of(command, parameter))]
     if choices := getattr(parameter.type, "choices", None):
-        lines.append(f"One of {', '.join(code(getattr(each, 'value', each)) for each in choices)}.")
-    limits = {words: getattr(parameter.type, bound, None) for words, bound in _BOUNDS}
-    if stated := [f"{words} {limit:,.15g}" for words, limit in limits.items() if limit is not None]:
+        lines.append(f"One of {', '.join(code(getattr(choice, 'value', choice)) for choice in choices)}.")
+    limits = {label: getattr(parameter.type, bound, None) for label, bound in _BOUNDS}
+    if stated := [f"{label} {limit:,.15g}" for label, limit in limits.items() if limit is not None]:
         lines.append(f"*Limits:* {', '.join(stated)}.")
     if parameter.multiple and "repeat" not in lines[0].lower():
         lines.append("Can be repeated.")

@@ -29,7 +29,10 @@ def anchor(*words: str) -> str:
 
 
 def code(value: str) -> str:
-    """In a table, GitHub needs a bar escaped even inside backticks, where others show the backslash."""
+    """Formats inline code.
+
+    A value with a bar becomes HTML, as only GitHub accepts an escaped bar in backticks.
+    """
     if "|" in value:
         return "<code>" + html.escape(value, quote=False).replace("|", "&#124;") + "</code>"
     return f"`{value}`"
@@ -38,10 +41,10 @@ def code(value: str) -> str:
 def text(plain: str) -> str:
     """Puts a description on one line. Backticks mark code in it, and nothing else is markup."""
     parts = " ".join(plain.split()).split("`")
-    return "".join(code(part) if index % 2 else _escaped(part) for index, part in enumerate(parts))
+    return "".join(code(part) if index % 2 else _escape(part) for index, part in enumerate(parts))
 
 
-def _escaped(plain: str) -> str:
+def _escape(plain: str) -> str:
     escaped = re.sub(r"[\\*\[\]]|(?<!\w)_", r"\\\g<0>", html.escape(plain, quote=False))
     # Sites turn `--` into a dash, and GitHub takes `$` for a formula.
     options = re.sub(r"(?<![\w-])--[a-z][-a-z]*|\$[A-Z_]+", r"`\g<0>`", escaped)
@@ -68,6 +71,6 @@ def _yaml_lines(mapping: dict[str, Any]) -> Iterable[str]:
             yield from (f"  {line}" for line in _yaml_lines(value))
         elif isinstance(value, list) and value and not is_short:
             yield f"{key}:"
-            yield from (f"  - {to_flow_yaml(item)}" for item in value)
+            yield from (f"  - {to_flow_yaml(element)}" for element in value)
         else:
             yield f"{key}: {to_flow_yaml(value)}"

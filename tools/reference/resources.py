@@ -41,9 +41,10 @@ def _link(kind: Kind, fragment: str = "") -> str:
 def _index() -> str:
     sections = []
     for heading, names in {"Runs": (SCENARIO, _LOAD), "Faults": FAULTS, "Systems": SYSTEMS}.items():
+        kinds = [load_kinds()[name] for name in names]
         rows = [
             (_link(kind), ", ".join(map(code, kind.short_names)), text(kind.root.description))
-            for kind in (load_kinds()[name] for name in names)
+            for kind in kinds
         ]
         sections += [f"## {heading}", table(("kind", "short name", "description"), rows)]
     return blocks("# Resources", *sections, prose("resources"))
@@ -67,7 +68,7 @@ def _page(kind: Kind) -> str:
 
 
 def _own_checks(kind: Kind) -> str:
-    own = [name for name, each in explain_checks().items() if kind.name in each.systems]
+    own = [name for name, reference in explain_checks().items() if kind.name in reference.systems]
     links = ", ".join(f"[{code(name)}](../checks.md#{slug(name)})" for name in own)
     return f"## Checks\n\nBesides the [general checks](../checks.md), it has {links}." if own else ""
 
@@ -84,7 +85,7 @@ def _sections(field: Field) -> Iterator[str]:
         yield "Each entry" + (f": {text(own)}" if own and own != field.description else " has these fields:")
     if field.layers[-1].get(PRESERVE_UNKNOWN_FIELDS):
         yield (
-            f"**The fields depend on the kind:** {_kinds_around(field)}. The table has only those that the "
+            f"**The fields depend on the kind:** {_link_kinds(field)}. The table has only those that the "
             "scenario itself reads."
         )
     yield _fields(field)
@@ -93,20 +94,26 @@ def _sections(field: Field) -> Iterator[str]:
         yield from _sections(child)
 
 
-def _kinds_around(field: Field) -> str:
+def _link_kinds(field: Field) -> str:
     """Links to the kinds of the nested manifest in which the field lies."""
     manifest, below = field.kind.root, list(field.path)
     while not manifest.nested_kinds:
         manifest = manifest.children[below.pop(0)]
-    having = [kind for kind in manifest.nested_kinds if tuple(below) in {f.path for f in kind.root.walk()}]
+    having = []
+    for kind in manifest.nested_kinds:
+        paths = {nested.path for nested in kind.root.walk()}
+        if tuple(below) in paths:
+            having.append(kind)
     return ", ".join(_link(kind, f"#{slug(*below)}") for kind in having)
 
 
 def _fields(parent: Field) -> str:
     children = parent.children.values()
     if parent.path[:1] == ("status",):
-        return table(("field", "type", "description"), [(_name(f), f.type, _about(f)) for f in children])
-    rows = [(_name(each), each.type, _default(each), _about(each)) for each in children]
+        return table(
+            ("field", "type", "description"), [(_name(f), f.type, _describe_field(f)) for f in children]
+        )
+    rows = [(_name(field), field.type, _default(field), _describe_field(field)) for field in children]
     return table(("field", "type", "default", "description"), rows)
 
 
@@ -122,7 +129,7 @@ def _default(field: Field) -> str:
     return code(field.default) if field.default else ""
 
 
-def _about(field: Field) -> str:
+def _describe_field(field: Field) -> str:
     lines = [text(field.description)]
     if field.values and {*field.values} <= {*_check_names()}:
         lines.append("The names are in [Checks and anomalies](../checks.md).")
@@ -141,9 +148,10 @@ def _about(field: Field) -> str:
 
 @cache
 def _check_names() -> list[str]:
-    return [
-        name for each in explain_checks().values() for name in (each.check.name, each.check.anomaly) if name
-    ]
+    names: list[str] = []
+    for reference in explain_checks().values():
+        names += [name for name in (reference.check.name, reference.check.anomaly) if name]
+    return names
 
 
 def _rules(field: Field) -> str:
@@ -154,23 +162,25 @@ def _rules(field: Field) -> str:
 def _example(kind: Kind) -> str:
     if kind.name in FAULTS:
         return _fault_example(kind)
-    found = [(name, manifest) for name, manifest in _in_scenarios() if manifest["kind"] == kind.name]
+    found = [
+        (name, manifest) for name, manifest in _iter_library_manifests() if manifest["kind"] == kind.name
+    ]
     # Of middling length: the shortest shows nothing, and the longest is a special case.
-    name, manifest = sorted(found, key=lambda each: len(to_flow_yaml(each[1].get("spec", {}))))[
+    name, manifest = sorted(found, key=lambda example: len(to_flow_yaml(example[1].get("spec", {}))))[
         len(found) // 2
     ]
     whole = {"apiVersion": kind.api_version, "kind": kind.name, "metadata": manifest["metadata"]}
-    place = "`spec` is its [`load`](scenario.md#spec-load)"
+    location = "`spec` is its [`load`](scenario.md#spec-load)"
     if kind.name != _LOAD:
-        place = "it is one of its [`systems`](scenario.md#spec-systems)"
+        location = "it is one of its [`systems`](scenario.md#spec-systems)"
     return blocks(
         "## Example",
         yaml_block({**whole, "spec": manifest.get("spec", {})}),
-        f"From the scenario [`{name}`](../scenarios.md#{slug(name)}), where {place}.",
+        f"From the scenario [`{name}`](../scenarios.md#{slug(name)}), where {location}.",
     )
 
 
-def _in_scenarios() -> Iterator[tuple[str, Document]]:
+def _iter_library_manifests() -> Iterator[tuple[str, Document]]:
     """The library's systems, and its loads on the first kind of them, each with its scenario's name."""
     for name, scenarios in read_library().items():
         for spec in (scenario["spec"] for scenario in scenarios):

@@ -28,7 +28,7 @@ def _section(name: str) -> str:
         faults.append("[random ones](resources/scenario.md#spec-nemesis)")
     expect = [entry for spec in specs for entry in spec.get("expect", ())]
     facts = {
-        "Runs": [code(each["metadata"]["name"]) for each in scenarios] if len(scenarios) > 1 else [],
+        "Runs": [code(scenario["metadata"]["name"]) for scenario in scenarios] if len(scenarios) > 1 else [],
         "Systems": _kinds(system for spec in specs for system in spec.get("systems", ())),
         "Faults": faults,
         "Must hold": _checks(expect, "check"),
@@ -37,7 +37,8 @@ def _section(name: str) -> str:
     lines = [f"- **{label}:** {', '.join(items)}" for label, items in facts.items() if items]
     summary = SCENARIOS.read_summary(name)
     summary = summary.removesuffix(":") + "." if summary.endswith(":") else summary
-    lines += [_alternative(each) for spec in specs for each in spec.get("alternatives", ())]
+    for spec in specs:
+        lines += map(_alternative, spec.get("alternatives", ()))
     descriptions = [text(spec.get("description", "")) for spec in specs]
     return blocks(f"### {name}", text(summary), *descriptions, "\n".join(lines))
 
@@ -46,7 +47,7 @@ def _alternative(alternative: dict[str, Any]) -> str:
     if other := alternative.get("scenario"):
         how = f"[{code(other)}](#{other})"
     else:
-        how = code(shlex.join(word for each in alternative["set"] for word in ("--set", each)))
+        how = code(shlex.join(word for setting in alternative["set"] for word in ("--set", setting)))
     return f"- **Alternative:** {text(alternative['title'])}: {how}"
 
 

@@ -23,9 +23,10 @@ def page() -> str:
             _requests([*workload.setup_rpcs, *workload.rpcs]),
             _checks(workload.checks),
         ]
-    codes = [(str(number), each.name, "yes" if each.definite else "no") for number, each in CODES.items()]
+    codes = [(str(number), error.name, "yes" if error.definite else "no") for number, error in CODES.items()]
     challenges = [
-        (name, each.title, "; then ".join(map(_options, each.runs))) for name, each in CHALLENGES.items()
+        (name, challenge.title, "; then ".join(map(_options, challenge.runs)))
+        for name, challenge in CHALLENGES.items()
     ]
     return blocks(
         prose("workloads"),

@@ -26,7 +26,7 @@ FETCHED = {
     "iframe-worker/shim/index.js": "assets/iframe-worker.js",
     "iframe-worker/LICENSE": "assets/iframe-worker.LICENSE.txt",
 }
-"""Files of the packages in package.json, and their places in the site."""
+"""Files of the packages in package.json, and their paths in the site."""
 LOADED_FROM_ELSEWHERE = re.compile(r'<(?:script|link|img|iframe)\b[^>]*\b(?:src|href)="((?:https?:)?//[^"]*)')
 
 
@@ -38,8 +38,8 @@ def build() -> list[str]:
     if staging.problems:
         return staging.problems
     shutil.copytree(HERE / "assets", staging.out / "assets")
-    for source, place in FETCHED.items():
-        shutil.copyfile(HERE / "node_modules" / source, staging.out / place)
+    for source, destination in FETCHED.items():
+        shutil.copyfile(HERE / "node_modules" / source, staging.out / destination)
     navigation.insert(1, {"Learn": str(PLAYER)})
     settings = yaml.safe_load((HERE / "zensical.yaml").read_text(encoding="utf-8")) | {"nav": navigation}
     (WORK / "mkdocs.yml").write_text(yaml.safe_dump(settings, sort_keys=False), encoding="utf-8")
@@ -49,11 +49,10 @@ def build() -> list[str]:
     built = WORK / "site"
     lessons.write(built / PLAYER.parent)
     write_redirects(built)
-    problems = [
-        f"{page.relative_to(built)} loads {address} from another host"
-        for page in sorted(built.rglob("*.html"))
-        for address in LOADED_FROM_ELSEWHERE.findall(page.read_text(encoding="utf-8"))
-    ]
+    problems: list[str] = []
+    for page in sorted(built.rglob("*.html")):
+        addresses = LOADED_FROM_ELSEWHERE.findall(page.read_text(encoding="utf-8"))
+        problems += [f"{page.relative_to(built)} loads {address} from another host" for address in addresses]
     if not problems:
         shutil.rmtree(SITE, ignore_errors=True)
         shutil.move(built, SITE)

@@ -34,17 +34,19 @@ def write(out: Path) -> None:
     (out / "sandbox.json").write_bytes(msgspec.json.encode(sandbox.contents()))
     (out / "lessons").mkdir()
     for name in catalogue.list_lesson_names():
-        (out / "lessons" / f"{name}.json").write_bytes(msgspec.json.encode(variants(catalogue.load(name))))
+        (out / "lessons" / f"{name}.json").write_bytes(
+            msgspec.json.encode(build_variants(catalogue.load(name)))
+        )
     for name in PYODIDE:
         shutil.copyfile(HERE / "node_modules" / "pyodide" / name, out / "python" / name)
     (wheel,) = WHEELS.glob("msgspec-*.whl")
     shutil.copyfile(wheel, out / "python" / "msgspec.zip")
     with zipfile.ZipFile(out / "python" / "lab.zip", "w", zipfile.ZIP_DEFLATED) as archive:
-        for name, path in sorted(packed()):
+        for name, path in sorted(iter_packed_files()):
             archive.write(path, name)
 
 
-def variants(lesson: Lesson) -> list[dict[str, Any]]:
+def build_variants(lesson: Lesson) -> list[dict[str, Any]]:
     """The lesson with each choice of its settings. One on real servers is complete, so it needs no Python."""
     names = [setting.name for setting in lesson.settings]
     offered = [[choice.value for choice in setting.values] for setting in lesson.settings]
@@ -64,7 +66,7 @@ def variants(lesson: Lesson) -> list[dict[str, Any]]:
     return found
 
 
-def packed() -> Iterator[tuple[str, Path]]:
+def iter_packed_files() -> Iterator[tuple[str, Path]]:
     """The files of the worker's Python, each with its name there."""
     for path in (HERE / "browser").glob("*.py"):
         yield path.name, path

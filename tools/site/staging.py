@@ -34,11 +34,11 @@ LEAD_TO_PLAYER = {
     "docs/course.md": (LESSONS_BUTTON, SANDBOX_BUTTON),
     "docs/sandbox.md": (SANDBOX_BUTTON,),
 }
-"""These get buttons, since the player exists only on the site and their Markdown cannot link to it."""
+"""Pages that get buttons, since the player exists only on the site and their Markdown cannot link to it."""
 PICTURES = {".png", ".gif", ".svg", ".jpg", ".webp"}
 NOT_SOURCE = {"__pycache__", "node_modules"}
 MAX_FILES = 1000
-"""In the site. A link to a folder brings all of its files."""
+"""The most files that the site may have. A link to a folder brings all of its files."""
 MAX_SHOWN_BYTES = 200_000
 """A larger file in a folder is listed without a link."""
 LANGUAGES = {".py": "python", ".yaml": "yaml", ".ts": "typescript", ".json": "json", ".sh": "bash"}
@@ -67,16 +67,18 @@ class Staging:
         """Returns the navigation as the generator takes it. The result is usable only without `problems`."""
         navigation = self._entries(yaml.safe_load((self.docs / NAVIGATION).read_text(encoding="utf-8")))
         for page in sorted(set(self.docs.rglob("*.md")) - self._navigated):
-            self._complain(page, f"is not in docs/{NAVIGATION}")
-            self._want(page)
+            self._report_problem(page, f"is not in docs/{NAVIGATION}")
+            self._enqueue(page)
         for count, source in enumerate(self._wanted):  # grows as links are followed
             if count == MAX_FILES:
-                self._complain(source, f"is beyond the site's {MAX_FILES} files: link to smaller folders")
+                self._report_problem(
+                    source, f"is beyond the site's {MAX_FILES} files: link to smaller folders"
+                )
                 break
             self._write(source)
         for page, target, anchor in self._anchor_links:
             if anchor not in self._anchors.get(target, ()):
-                self._complain(page, f"links to #{anchor}, which {self._name(target)} does not have")
+                self._report_problem(page, f"links to #{anchor}, which {self._name(target)} does not have")
         return navigation
 
     def _entries(self, entries: list[Any]) -> list[Any]:
@@ -96,33 +98,33 @@ class Staging:
         """Returns the pages that match and are not listed yet, a folder's index first."""
         matches = [Path(os.path.normpath(match)) for match in self.docs.glob(pattern)]
         if not matches:
-            self._complain(self.docs / NAVIGATION, f"names {pattern}, which does not exist")
+            self._report_problem(self.docs / NAVIGATION, f"names {pattern}, which does not exist")
         matches.sort(key=lambda match: (match.name != INDEX, match))
         new = [match for match in matches if match not in self._navigated]
         self._navigated.update(new)
-        return [str(self._want(page)) for page in new]
+        return [str(self._enqueue(page)) for page in new]
 
-    def _want(self, source: Path) -> PurePosixPath:
+    def _enqueue(self, source: Path) -> PurePosixPath:
         if source not in self._wanted:
             self._wanted.append(source)
-        return self._place(source)
+        return self._locate(source)
 
-    def _place(self, source: Path) -> PurePosixPath:
+    def _locate(self, source: Path) -> PurePosixPath:
         """Returns where a file or folder of the repository goes in the generator's input."""
         in_docs = source.is_relative_to(self.docs)
         if in_docs:
-            place = PurePosixPath(source.relative_to(self.docs))
+            staged_path = PurePosixPath(source.relative_to(self.docs))
         else:  # The generator leaves out hidden files.
             parts = [re.sub(r"^\.", "dot-", part) for part in source.relative_to(self.root).parts]
-            place = PurePosixPath("repository", *parts)
+            staged_path = PurePosixPath("repository", *parts)
         if source.is_dir():
-            return place / INDEX
+            return staged_path / INDEX
         if source.suffix in PICTURES or (in_docs and source.suffix == ".md"):
-            return place
-        return place.with_name(f"{place.name}.md")
+            return staged_path
+        return staged_path.with_name(f"{staged_path.name}.md")
 
     def _write(self, source: Path) -> None:
-        target = self.out / self._place(source)
+        target = self.out / self._locate(source)
         target.parent.mkdir(parents=True, exist_ok=True)
         if source.is_dir():
             text = self._listing(source)
@@ -133,7 +135,7 @@ class Staging:
             text = self._page(source, source.read_text(encoding="utf-8"))
         else:
             code = source.read_text(encoding="utf-8", errors="replace")
-            text = f"# `{self._name(source)}`\n\n{_fenced(code, LANGUAGES.get(source.suffix, 'text'))}"
+            text = f"# `{self._name(source)}`\n\n{_fence(code, LANGUAGES.get(source.suffix, 'text'))}"
         searched = source in self._navigated
         target.write_text(text if searched else NOT_SEARCHED + text, encoding="utf-8")
 
@@ -160,7 +162,7 @@ class Staging:
             if token.type in ("inline", "html_block"):
                 ids.update(EXPLICIT_ANCHOR.findall(token.content))
             if before and before.type == "heading_open":
-                before.attrs["id"] = anchor = anchors.next_anchor(_plain(token))
+                before.attrs["id"] = anchor = anchors.next_anchor(_plain_text(token))
                 ids.add(anchor)
             for child in token.children or ():
                 for attribute in {"href", "src"} & child.attrs.keys():
@@ -184,27 +186,27 @@ class Staging:
         parts = urlsplit(link)
         if parts.scheme or parts.netloc:
             if token.type == "image":
-                self._complain(page, f"loads {link} from another host")
+                self._report_problem(page, f"loads {link} from another host")
             return link
         target = Path(os.path.normpath(base / unquote(parts.path))) if parts.path else page
         if not target.is_relative_to(self.root) or not target.exists():
-            self._complain(page, f"links to {link}, which does not exist")
+            self._report_problem(page, f"links to {link}, which does not exist")
             return link
         if target.is_relative_to(self.docs) and (target / INDEX).is_file():
             target /= INDEX
         if parts.fragment:
             self._anchor_links.append((page, target, unquote(parts.fragment)))
-        place = self._want(target)
-        path = self._relative(page, html_path(place) if place.suffix == ".md" else place)
+        staged_path = self._enqueue(target)
+        path = self._relative(page, html_path(staged_path) if staged_path.suffix == ".md" else staged_path)
         return f"{path}#{parts.fragment}" if parts.fragment else path
 
-    def _relative(self, page: Path, place: PurePosixPath) -> str:
-        return quote(posixpath.relpath(place, self._place(page).parent))
+    def _relative(self, page: Path, staged_path: PurePosixPath) -> str:
+        return quote(posixpath.relpath(staged_path, self._locate(page).parent))
 
     def _name(self, source: Path) -> str:
         return source.relative_to(self.root).as_posix()
 
-    def _complain(self, source: Path, problem: str) -> None:
+    def _report_problem(self, source: Path, problem: str) -> None:
         self.problems.append(f"{self._name(source)} {problem}")
 
 
@@ -220,19 +222,19 @@ def _top_level(tokens: list[Token]) -> list[list[Token]]:
 def _block(tokens: list[Token]) -> str:
     first = tokens[0]
     if first.type in ("fence", "code_block"):
-        return _fenced(first.content, first.info or "text")
+        return _fence(first.content, first.info or "text")
     if first.type == "heading_open":
         explicit = "".join(f'<a id="{anchor}"></a>' for anchor in EXPLICIT_ANCHOR.findall(tokens[1].content))
-        title = re.sub(r"[\\`*_\[\]{}#]", r"\\\g<0>", html.escape(_plain(tokens[1]), quote=False))
+        title = re.sub(r"[\\`*_\[\]{}#]", r"\\\g<0>", html.escape(_plain_text(tokens[1]), quote=False))
         return f"{'#' * int(first.tag[1])} {explicit}{title} {{#{first.attrs['id']}}}\n"
     return _PARSER.renderer.render(tokens, _PARSER.options, {})
 
 
-def _plain(inline: Token) -> str:
+def _plain_text(inline: Token) -> str:
     words = [child.content for child in inline.children or () if child.type in ("text", "code_inline")]
     return "".join(words).strip()
 
 
-def _fenced(code: str, language: str) -> str:
+def _fence(code: str, language: str) -> str:
     fence = "`" * (1 + max(map(len, ["``", *re.findall("`+", code)])))
     return f"{fence}{language}\n{code.rstrip()}\n{fence}\n"

@@ -20,20 +20,24 @@ for _module in pkgutil.iter_modules(__path__):
 
 
 def discrepancies(directory: Path, verdict: Json) -> list[str]:
-    """What is wrong or not recounted in lesson, blame, damage, figures, story and parts."""
+    """Returns what is wrong or not recounted in the verdict's summary, blame, damage, figures, story and
+    parts.
+    """
     parts = [f"{part['name']}: {part['happened']}" for part in verdict["parts"]]
-    lesson = verdict.get("lesson") or {}
-    run = Run(directory, lesson.get("blamed", ()))
-    cause = re.split(r"(?<=\.) (?=[A-Z])", lesson.get("cause", ""))
-    top = [lesson.get("happened", ""), *cause, *lesson.get("remarks", ())]
-    headline = [sentence for sentence in verdict["headline"] if sentence != lesson.get("cause")]
+    verdict_summary = verdict.get("lesson") or {}
+    run = Run(directory, verdict_summary.get("blamed", ()))
+    cause = re.split(r"(?<=\.) (?=[A-Z])", verdict_summary.get("cause", ""))
+    top = [verdict_summary.get("happened", ""), *cause, *verdict_summary.get("remarks", ())]
+    headline = [sentence for sentence in verdict["headline"] if sentence != verdict_summary.get("cause")]
     damage = [check["damage"]["clause"] for check in verdict["checks"] if check.get("damage")]
     damage += [check.get("held", "") for check in verdict["checks"]]
-    sentences = dict.fromkeys([*top, *damage, *headline, *verdict["story"], *parts])
-    wrong = [
-        problem for sentence in sentences for problem in problems(run, without_quotations(run, sentence))
-    ]
-    figures = {each["name"]: each for check in verdict["checks"] for each in check.get("figures", ())}
-    figures |= {each["name"]: each for each in lesson.get("figures", ())}
-    wrong += [problem for each in figures.values() for problem in figure_problems(run, each)]
+    wrong: list[str] = []
+    for sentence in dict.fromkeys([*top, *damage, *headline, *verdict["story"], *parts]):
+        wrong += problems(run, without_quotations(run, sentence))
+
+    stated_figures: dict[str, Json] = {}
+    for section in (*verdict["checks"], verdict_summary):
+        stated_figures |= {figure["name"]: figure for figure in section.get("figures", ())}
+    for figure in stated_figures.values():
+        wrong += figure_problems(run, figure)
     return [*wrong, *blame_problems(run, verdict), *table_problems(run, verdict)]

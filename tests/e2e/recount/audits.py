@@ -1,4 +1,4 @@
-"""An audit's message and place are the user's own, so they are quoted from the history and not recounted."""
+"""An audit's message and location are the user's own, so they are quoted from the history, not recounted."""
 
 import re
 

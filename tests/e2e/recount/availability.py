@@ -8,7 +8,7 @@ from .data import without_lost
 from .faults import periods
 from .files import Call, Run
 from .records import on_history_clock
-from .rules import Values, length, listed, moment, rule
+from .rules import Values, format_duration, format_time, rule, split_names
 
 SECOND = 10**9
 UNITS = {"ms": 10**6, "s": SECOND, "m": 60 * SECOND, "h": 3600 * SECOND}
@@ -16,7 +16,7 @@ DURATION_PART = r"([\d.]+)(ms|s|m|h)"
 
 
 def longest_gap(calls: list[Call], start: int, end: int) -> tuple[int, int]:
-    """The longest time between successful writes that overlaps this one."""
+    """Returns the longest gap between successful writes that overlaps the period from `start` to `end`."""
     writes = [call for call in calls if call.is_write]
     if any("NOTYET" in (write.completion or {}).get("error", "") for write in writes[:100]):
         # The system refused writes on purpose until the fault.
@@ -36,19 +36,19 @@ def outage(run: Run, match: re.Match[str]) -> Values:
     for period, until in zip(periods(run), following, strict=True):
         for start, end in ((period.start, period.end), (period.end, until)):
             first, last = longest_gap(calls, start, end)
-            yield match[1], length(last - first), moment(last)
+            yield match[1], format_duration(last - first), format_time(last)
 
 
 @rule(r"kept succeeding: the longest gap between two( that were not lost)? was <time>")
 def no_outage(run: Run, match: re.Match[str]) -> Values:
     for period in periods(run):
         first, last = longest_gap(without_lost(run) if match[1] else run.calls, period.start, period.end)
-        yield match[1], length(last - first)
+        yield match[1], format_duration(last - first)
 
 
 @rule(r"<n> of <n> (?:operations? )?sent to <names>")
 def side(run: Run, match: re.Match[str]) -> Values:
-    members = listed(match[3])
+    members = split_names(match[3])
     for period in periods(run):
         sent = [
             call for call in run.calls if period.start <= call.start < period.end and call.member in members
@@ -81,7 +81,7 @@ def baseline(run: Run) -> tuple[int, int]:
     end = min([end, *_changes_due(run)])
     changes = [line["value"] for line in run.history if (line["process"], line["f"]) == ("nemesis", "load")]
     settled = [change["timeNs"] + SECOND for change in changes if change.get("by") == "lab"]
-    start = max(run.calls[0].start, end - 5 * SECOND, *(each for each in settled if each + SECOND <= end))
+    start = max(run.calls[0].start, end - 5 * SECOND, *(time for time in settled if time + SECOND <= end))
     return start, end
 
 
@@ -110,5 +110,8 @@ def managed(run: Run, match: re.Match[str]) -> Values:
 
 @rule(r"^Half of the answers took longer than <n> ms")
 def slow(run: Run, _: re.Match[str]) -> Values:
-    calm = [call for call in run.calls if not any(f.start <= _due(call) < f.end for f in run.faults)]
+    def is_during_a_fault(call: Call) -> bool:
+        return any(fault.start <= _due(call) < fault.end for fault in run.faults)
+
+    calm = [call for call in run.calls if not is_during_a_fault(call)]
     yield (f"{median(call.end - _due(call) for call in calm if call.outcome == 'ok') / 10**6:,.0f}",)

@@ -1,7 +1,7 @@
-"""Which faults a lesson blames, by the table in docs/decisions/0039-a-fault-is-blamed-by-time.md.
+"""Which faults a summary blames, by the table in docs/decisions/0039-a-fault-is-blamed-by-time.md.
 
-Lost writes, stale reads and broken orders are dated here, each with every moment at which it may have begun.
-A lesson is objected to only if no choice among those moments, and no dating of other damage, would give it.
+Lost writes, stale reads and broken orders are dated here, each with every time at which it may have begun. A
+summary is rejected only if no choice among those times, and no dating of other damage, would give it.
 """
 
 import re
@@ -13,25 +13,25 @@ from . import shop
 from .data import stale_by
 from .durability import losses
 from .files import Fault, Json, Run
-from .rules import Values, moment, rule
+from .rules import Values, format_time, rule
 from .shop_seen import epoch_ns
 
 SECOND = 10**9
 IN_FLIGHT, AFTERMATH = SECOND // 2, 2 * SECOND
 BETWEEN_STEPS = 2 * SECOND
-"""For this long after its last trace, an order can be waiting for its next step."""
-CLOCKS = SECOND // 50
-"""Each moment is also tried this much earlier and later."""
-SAMPLING = 0.01
+"""How long after its last trace an order can still be waiting for its next step."""
+CLOCK_TOLERANCE = SECOND // 50
+"""Each time is also tried this much earlier and later."""
+SAMPLING_TOLERANCE = 0.01
 """The lab dates only a sample of very many instances, so its shares may be off by this much."""
-MOST_DESCRIBED = 3
+MAX_DESCRIBED_FAULTS = 3
 FIRST_PROOFS = {"linearizable", "sequential", "causal", "monotonicWrites", "writesFollowReads"}
 FIRST_PROOFS |= {"snapshotIsolation", "serializable", "strictSerializable"}
 """Checks that stop at their first proof, and so weigh nothing beside damage that is dated here."""
 
 Names = frozenset[str]
 Instances = list[list[int]]
-"""For each instance of a damage, the moments at which it may have begun. Empty if it cannot be dated here."""
+"""The times at which each instance of a damage may have begun. Empty if it cannot be dated here."""
 
 
 @rule(r"^It cannot be told which of <n> faults")
@@ -41,7 +41,7 @@ def how_many_suspects(run: Run, _: re.Match[str]) -> Values:
 
 
 def blame_problems(run: Run, verdict: Json) -> list[str]:
-    """What is wrong with `lesson.blamed`, and with the faults that `lesson.cause` describes."""
+    """Returns what is wrong with the summary's `blamed`, and with the faults that its `cause` describes."""
     cause = (verdict.get("lesson") or {}).get("cause")
     if not cause or not run.faults:
         return []
@@ -68,32 +68,35 @@ def _name(fault: Fault) -> str:
 
 
 def _undescribed(run: Run, cause: str) -> Iterator[str]:
-    """The sentences have no names of faults, so they are recognized by their moments."""
-    for fault in run.faults if len(run.blamed) <= MOST_DESCRIBED else ():
-        hits = [each["timeNs"] for each in run.of_type("MemberHit") if each["subject"] == _name(fault)]
-        is_described = any(f"At {moment(time)} " in cause for time in (fault.start, *hits))
+    """Yields a problem for each blamed fault that `cause` omits.
+
+    Sentences identify faults by time, not by name.
+    """
+    for fault in run.faults if len(run.blamed) <= MAX_DESCRIBED_FAULTS else ():
+        hits = [event["timeNs"] for event in run.of_type("MemberHit") if event["subject"] == _name(fault)]
+        is_described = any(f"At {format_time(time)} " in cause for time in (fault.start, *hits))
         if _name(fault) in run.blamed and not is_described:
             yield f"{_name(fault)} is blamed, but {cause!r} does not describe it"
 
 
 def _likeliest(run: Run, damaged: Sequence[str]) -> list[Names] | None:
-    """The sets of suspects that can have the largest part of the damage; None if any set can."""
+    """Returns the sets of suspects that can have the largest share of the damage, or None if any set can."""
     at_least, at_most = defaultdict[Names, float](float), defaultdict[Names, float](float)
     undated = 0
     for check in damaged:
         instances = _DATED[check](run) if check in _DATED else []
         undated += not instances and check not in FIRST_PROOFS
-        for moments in instances:
+        for times in instances:
             possible = {
                 suspects(run.faults, time + shift, is_lost_write=check == "acknowledgedWritesKept")
-                for time in moments
-                for shift in (-CLOCKS, 0, CLOCKS)
+                for time in times
+                for shift in (-CLOCK_TOLERANCE, 0, CLOCK_TOLERANCE)
             }
             for names in possible:
                 at_most[names] += 1 / len(instances)
                 at_least[names] += (len(possible) == 1) / len(instances)
     # Each check weighs one, and a check that is not dated here may give all its weight to anybody.
-    needed = max(at_least.values(), default=0) - undated - SAMPLING
+    needed = max(at_least.values(), default=0) - undated - SAMPLING_TOLERANCE
     if not at_most or (undated and needed <= 0):
         return None
     return [names for names, share in at_most.items() if share >= needed]
@@ -136,13 +139,16 @@ def _broken_orders(find: Callable[[Run], Iterable[str]], run: Run) -> Instances:
     on_broker = [fault.start for fault in run.faults if _hits_broker(run, fault)]
     instances = []
     for order in find(run):
-        moments = [start for start in on_broker if start >= requests[order][0]]
+        onsets = [start for start in on_broker if start >= requests[order][0]]
         for trace in (*requests[order], *traces[order]):
             asked = max((start for start in requests[order] if start <= trace), default=requests[order][0])
-            moments.append(trace)
-            if not any(fault.start + CLOCKS <= trace and asked + CLOCKS <= fault.end for fault in run.faults):
-                moments += [fault.start for fault in run.faults if 0 < fault.start - trace <= BETWEEN_STEPS]
-        instances.append(moments)
+            onsets.append(trace)
+            if not any(
+                fault.start + CLOCK_TOLERANCE <= trace and asked + CLOCK_TOLERANCE <= fault.end
+                for fault in run.faults
+            ):
+                onsets += [fault.start for fault in run.faults if 0 < fault.start - trace <= BETWEEN_STEPS]
+        instances.append(onsets)
     return instances
 
 

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from . import service
 from .files import Call, Json, Run
-from .rules import Values, figure, length, rule
+from .rules import Values, figure, format_duration, rule
 
 SECOND, TENTH, MS = 10**9, 10**8, 10**6
 OF_STEADY_STATE = ("before", "fault", "after")
@@ -35,13 +35,13 @@ def _check(entry: Json) -> str:
 
 def _phase(run: Run, name: str) -> Window:
     changes = run.of_type("PhaseChanged")
-    at = next(place for place, event in enumerate(changes) if event["subject"] == name)
+    at = next(position for position, event in enumerate(changes) if event["subject"] == name)
     return changes[at]["timeNs"], changes[at + 1]["timeNs"]
 
 
 def _of_timeline(run: Run, type_: str, period: str) -> int:
     suffix = f"-fault-{int(period.removeprefix('timeline.')) + 1}"
-    return int(next(each["timeNs"] for each in run.of_type(type_) if each["subject"].endswith(suffix)))
+    return int(next(event["timeNs"] for event in run.of_type(type_) if event["subject"].endswith(suffix)))
 
 
 def _load_changes(run: Run) -> list[Json]:
@@ -55,8 +55,8 @@ def _of_store(run: Run, check: str, period: str) -> float:
     else:
         start, end = _of_timeline(run, "EffectObserved", period), _of_timeline(run, "Healed", period)
     start = max(start, run.calls[0].start)
-    stops = (each["timeNs"] for each in _load_changes(run) if each["what"] == "ended")
-    end = min([end, *stops, *(each.start for each in run.faults if each.start > start + SECOND // 2)])
+    stops = (change["timeNs"] for change in _load_changes(run) if change["what"] == "ended")
+    end = min([end, *stops, *(fault.start for fault in run.faults if fault.start > start + SECOND // 2)])
     within = range(round(start + SECOND // 2, -8), round(end - SECOND // 2, -8))
     calls = [call for call in run.calls if call.start in within]
     served = [call for call in calls if _is_served(call)]
@@ -75,11 +75,12 @@ def _is_served(call: Call) -> bool:
 
 def _of_samples(run: Run, check: str, within: range) -> float:
     field = {"followerLag": "lag", "bytesPerWrite": "peerBytes", "cpuMsPerWrite": "cpuMs"}.get(check, check)
-    events = (each | json.loads(each["detail"]) for each in run.of_type("StatusSampled"))
-    samples = [each for each in events if each["timeNs"] in within and field in each]
+    events = (event | json.loads(event["detail"]) for event in run.of_type("StatusSampled"))
+    samples = [event for event in events if event["timeNs"] in within and field in event]
     if not check.endswith("PerWrite"):
-        return float(max(reversed(samples), key=lambda each: each["term"])[field])
-    first, last = ({each["subject"]: each for each in order} for order in (samples[::-1], samples))
+        return float(max(reversed(samples), key=lambda sample: sample["term"])[field])
+    first = {sample["subject"]: sample for sample in reversed(samples)}
+    last = {sample["subject"]: sample for sample in samples}
     return float(
         sum(
             (last[at][field] - first[at][field]) / (last[at]["applied"] - first[at]["applied"]) for at in last
@@ -107,7 +108,9 @@ def _period(run: Run, name: str) -> Period:
     if name in ("after", "settle"):
         healed = max(fault.end for fault in run.faults) if run.faults else _phase(run, "Settle")[0]
         bounds = [
-            each["atMost"] for each in _spec(run)["expect"] if _check(each) in ("recovered", "notRecovered")
+            expectation["atMost"]
+            for expectation in _spec(run)["expect"]
+            if _check(expectation) in ("recovered", "notRecovered")
         ]
         allowed = max(map(service.nanoseconds, bounds), default=0) if name == "after" else 0
         return Period([(_next_tenth(healed + allowed), end)], end)
@@ -116,14 +119,16 @@ def _period(run: Run, name: str) -> Period:
         later = (fault.start for fault in run.faults if fault.start > start + SECOND // 2)
         return Period([(start, min([end, _of_timeline(run, "Healed", name), *later]))], end, is_fault=True)
     windows: list[Window] = []
-    for fault in (each for each in run.faults if each.start < end):
+    for fault in (fault for fault in run.faults if fault.start < end):
         start, until = windows.pop() if windows and fault.start <= windows[-1][1] else (fault.start, 0)
         windows.append((start, max(until, min(fault.end, end))))
     return Period(windows, end, is_fault=True)
 
 
 def _as_requests(run: Run) -> Run:
-    """A store's operations with the answers that a service would have given."""
+    """Returns the run with a store's operations as requests, with the responses that a service would have
+    given.
+    """
     translated = copy(run)
     translated.calls = [copy(call) for call in run.calls]
     for call in translated.calls:
@@ -137,43 +142,50 @@ def _as_requests(run: Run) -> Run:
 def _of_requests(run: Run, check: str, period: Period, endpoint: str = "") -> float | None:
     is_service = run.calls[0].invoke["f"] == "request"
     source = run if is_service else _as_requests(run)
-    seen = {
-        each.call: each
-        for window in period.windows
-        for each in service.requests_in(source, *window, period.cutoff, is_fault=period.is_fault)
-        if not endpoint or endpoint in (key := each.call.invoke["key"], key.partition(" ")[2])
-    }.values()
-    counted = [each for each in seen if each.served or each.failure]
+    by_call: dict[Call, service.ObservedRequest] = {}
+    for window in period.windows:
+        for request in service.requests_in(source, *window, period.cutoff, is_fault=period.is_fault):
+            if not endpoint or endpoint in (key := request.call.invoke["key"], key.partition(" ")[2]):
+                by_call[request.call] = request
+    requests = by_call.values()
+    counted = [request for request in requests if request.served or request.failure]
     if check == "throughput":
-        served = sum(each.served and any(a <= each.end < b for a, b in period.windows) for each in counted)
+        served = 0
+        for request in counted:
+            if request.served and any(start <= request.end < end for start, end in period.windows):
+                served += 1
         return served * SECOND / sum(end - start for start, end in period.windows)
     if not counted:
         return None
     if check == "errorRate":
-        return sum(bool(each.failure) for each in counted) / len(counted)
+        return sum(bool(request.failure) for request in counted) / len(counted)
     if check == "availability":
         return _availability(run, counted, period.windows)
-    timed = (each for each in seen if each.timed and (is_service or each.served or _hung(run, each)))
-    times = sorted(each.end - service.due(each.call) for each in timed)
+    timed = (
+        request
+        for request in requests
+        if request.timed and (is_service or request.served or _hung(run, request))
+    )
+    times = sorted(request.end - service.due(request.call) for request in timed)
     return times[math.ceil(len(times) * (99 if check == "p99" else 50) / 100) - 1] / MS if times else None
 
 
-def _hung(run: Run, seen: service.Seen) -> bool:
-    answer = seen.call.completion
-    if answer is None or answer["time"] > seen.end or answer.get("error", "").startswith("timeout"):
+def _hung(run: Run, request: service.ObservedRequest) -> bool:
+    answer = request.call.completion
+    if answer is None or answer["time"] > request.end or answer.get("error", "").startswith("timeout"):
         return True
-    return seen.end - service.due(seen.call) > service.timeout_of(run, seen.call)
+    return request.end - service.due(request.call) > service.timeout_of(run, request.call)
 
 
-def _availability(run: Run, requests: list[service.Seen], windows: list[Window]) -> float:
+def _availability(run: Run, requests: list[service.ObservedRequest], windows: list[Window]) -> float:
     """The mean over the seconds. A request that hangs fails in every second that it lasts."""
     seconds = [(at, min(at + SECOND, end)) for start, end in windows for at in range(start, end, SECOND)]
     outcomes: dict[Window, list[bool]] = defaultdict(list)
-    for each in requests:
-        first, *later = (second for second in seconds if second[1] > each.call.start)
-        hung = bool(each.failure) and _hung(run, each)
-        for second in (first, *(other for other in later if hung and other[0] < each.end)):
-            outcomes[second].append(each.served)
+    for request in requests:
+        first, *later = (second for second in seconds if second[1] > request.call.start)
+        hung = bool(request.failure) and _hung(run, request)
+        for second in (first, *(other for other in later if hung and other[0] < request.end)):
+            outcomes[second].append(request.served)
     weighted = sum((end - start) * sum(own) / len(own) for (start, end), own in outcomes.items())
     return weighted / sum(end - start for start, end in outcomes)
 
@@ -185,23 +197,33 @@ def _is_of_store(run: Run, entry: Json) -> bool:
 
 
 def _value(check: str, period: str, run: Run) -> float | None:
-    entries = (each for each in _spec(run)["expect"] if _check(each) == check)
-    entry = next((each for each in entries if period in (each["during"], each.get("relativeTo"))), None)
+    entries = (expectation for expectation in _spec(run)["expect"] if _check(expectation) == check)
+    entry = next(
+        (
+            expectation
+            for expectation in entries
+            if period in (expectation["during"], expectation.get("relativeTo"))
+        ),
+        None,
+    )
     if entry is not None and _is_of_store(run, entry):
         return _of_store(run, check, period)
     return _of_requests(run, check, _period(run, period))
 
 
-def _values(run: Run, check: str, said: str) -> Iterator[tuple[float | None, str | None]]:
-    """The value of each expectation on this figure whose period fits the words, with its endpoint."""
-    for entry in (each for each in _spec(run)["expect"] if _check(each) == check):
-        endpoint, during = entry.get("endpoint"), "before" if " before the fault" in said else entry["during"]
+def _values(run: Run, check: str, clause: str) -> Iterator[tuple[float | None, str | None]]:
+    """Yields the value and the endpoint of each expectation on this figure whose period fits the clause."""
+    for entry in (entry for entry in _spec(run)["expect"] if _check(entry) == check):
+        endpoint, during = (
+            entry.get("endpoint"),
+            "before" if " before the fault" in clause else entry["during"],
+        )
         if _is_of_store(run, entry):
             yield _of_store(run, check, entry["during"]), None
             continue
         period = _period(run, during)
-        is_part = "one of the faults" in said
-        for windows in ([each] for each in period.windows) if is_part else [period.windows]:
+        is_part = "one of the faults" in clause
+        for windows in ([window] for window in period.windows) if is_part else [period.windows]:
             yield _of_requests(run, check, period._replace(windows=windows), endpoint or ""), endpoint
 
 
@@ -257,5 +279,5 @@ def recovery(run: Run, match: re.Match[str]) -> Values:
     """The clause does not name the symptom, so low throughput counts too: it ends with a whole second."""
     yield from service.recovery(run if run.calls[0].invoke["f"] == "request" else _as_requests(run), match)
     for fault in run.faults:
-        end = min([service.load_end(run), *(each.start for each in run.faults if each.start > fault.end)])
-        yield from ((length(ns),) for ns in (*range(0, end - fault.end, SECOND), end - fault.end))
+        end = min([service.load_end(run), *(other.start for other in run.faults if other.start > fault.end)])
+        yield from ((format_duration(ns),) for ns in (*range(0, end - fault.end, SECOND), end - fault.end))

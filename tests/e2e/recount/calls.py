@@ -13,19 +13,21 @@ def _ratio(run: Run, calls: Json, windows: list[bounds.Window]) -> float:
     readings = [(_on_the_clock(run, time), count) for time, count, *_ in calls["readings"]]
     called = requested = 0
     for start, end in windows:
-        first, *_, last = [each for each in readings if start <= each[0] < end]
+        first, *_, last = [reading for reading in readings if start <= reading[0] < end]
         called += last[1] - first[1]
         requested += sum(first[0] <= call.start < last[0] for call in run.calls)
     return called / requested
 
 
 def _factors(run: Run) -> Iterator[float]:
-    """The greatest for each expectation."""
+    """Yields the greatest amplification factor for each expectation."""
     for entry in run.record["spec"]["expect"]:
         if (entry.get("check") or entry["anomaly"]).startswith("amplification"):
             windows = bounds._period(run, entry.get("during", "fault")).windows
             usual = bounds._period(run, entry.get("relativeTo", "before")).windows
-            yield max(_ratio(run, each, windows) / _ratio(run, each, usual) for each in run.record["calls"])
+            yield max(
+                _ratio(run, calls, windows) / _ratio(run, calls, usual) for calls in run.record["calls"]
+            )
 
 
 @rule(r"each request caused <n> times as many calls")

@@ -5,7 +5,7 @@ from datetime import datetime, timedelta
 from itertools import permutations
 
 from .files import Json, Run
-from .rules import Values, length, rule
+from .rules import Values, format_duration, rule
 
 
 def _events(run: Run) -> list[Json]:
@@ -13,15 +13,13 @@ def _events(run: Run) -> list[Json]:
 
 
 def _ordered(run: Run) -> list[tuple[Json, Json]]:
-    """Each cause with each of its effects."""
-    return [
-        (cause, effect)
-        for cause, effect in permutations(_events(run), 2)
-        if all(
-            count <= effect["clocks"]["vector"].get(host, 0)
-            for host, count in cause["clocks"]["vector"].items()
-        )
-    ]
+    """Returns every pair of a cause and one of its effects."""
+    pairs: list[tuple[Json, Json]] = []
+    for cause, effect in permutations(_events(run), 2):
+        cause_vector = cause["clocks"]["vector"]
+        if all(count <= effect["clocks"]["vector"].get(host, 0) for host, count in cause_vector.items()):
+            pairs.append((cause, effect))
+    return pairs
 
 
 def _gap_ns(cause: Json, effect: Json) -> int:
@@ -44,7 +42,7 @@ def by_wall_clock(run: Run, _: re.Match[str]) -> Values:
 def inversion(run: Run, _: re.Match[str]) -> Values:
     for cause, effect in _ordered(run):
         if _gap_ns(cause, effect) > 0:
-            yield effect["message"], length(_gap_ns(cause, effect)), cause["message"]
+            yield effect["message"], format_duration(_gap_ns(cause, effect)), cause["message"]
 
 
 @rule(r"^Sorted by Lamport time, (none|\d+) of them")

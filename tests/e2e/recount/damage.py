@@ -5,12 +5,12 @@ import re
 from collections import defaultdict
 from itertools import pairwise
 
-from . import clocks, lesson, shards
+from . import clocks, shards, summary
 from .availability import baseline, longest_gap
 from .bounds import percent
 from .data import without_lost
 from .files import Call, Json, Run
-from .rules import Values, figure, length, rule
+from .rules import Values, figure, format_duration, rule
 
 SECOND = 10**9
 FIRST_PROOFS = (
@@ -21,13 +21,14 @@ FIRST_PROOFS = (
 
 @rule(rf"at least <n> (?:{FIRST_PROOFS})")
 def first_proof(_run: Run, _: re.Match[str]) -> Values:
-    """These checks stop at their first proof, which the verdict's evidence holds."""
+    """Yields a count of one: the check stops at its first proof, which is in the verdict's evidence."""
     yield (1,)
 
 
 @rule(r"at least <n> answer fits no order of the operations(?: on key ([^\s,;]+?)(?=[,;.]?(?: |$)))?")
 def without_order(run: Run, _: re.Match[str]) -> Values:
-    return [(1, key) for key in {None, *(call.invoke.get("key") for call in run.calls)}]
+    keys = {None, *(call.invoke.get("key") for call in run.calls)}
+    return [(1, key) for key in keys]
 
 
 def _answer(call: Call) -> Json:
@@ -46,15 +47,18 @@ def _reads_behind(run: Run, *, own_writes: bool) -> int:
     lists = {call.invoke.get("key") for call in run.calls if call.invoke["f"] == "append"}
     earlier: dict[object, list[Call]] = defaultdict(list)
     count = 0
-    for call in (each for each in run.calls if each.outcome == "ok"):
+    for call in (call for call in run.calls if call.outcome == "ok"):
         key, answer = call.invoke.get("key"), _answer(call)
         own = earlier[call.invoke.get("session", call.invoke["process"]), key]
         if not call.is_write and key in lists:
-            due = (_items(each.invoke["value"] if own_writes else _answer(each)["value"]) for each in own)
+            due = (
+                _items(own_call.invoke["value"] if own_writes else _answer(own_call)["value"])
+                for own_call in own
+            )
             shown = _items(answer["value"])
             count += any(not items <= shown for items in due)
         elif not call.is_write and "version" in answer:
-            count += any(_answer(each).get("version", 0) > answer["version"] for each in own)
+            count += any(_answer(own_call).get("version", 0) > answer["version"] for own_call in own)
         if call.is_write == own_writes:
             own.append(call)
     return count
@@ -83,7 +87,7 @@ def went_back(run: Run, _: re.Match[str]) -> Values:
 @figure("keysDiverged")
 def keys_diverged(run: Run) -> int:
     writes = [call for call in run.calls if call.is_write and call.outcome != "fail"]
-    quiet = max([*(call.end for call in writes), *(each["timeNs"] for each in run.of_type("HealVerified"))])
+    quiet = max([*(call.end for call in writes), *(event["timeNs"] for event in run.of_type("HealVerified"))])
     unordered = {call.invoke["key"] for call in writes if call.invoke["f"] == "update"}
     last: dict[str, dict[str | None, str]] = {call.invoke["key"]: {} for call in writes}
     for call in run.calls:
@@ -106,19 +110,22 @@ def events_misordered(run: Run) -> int:
 @rule(r"<n> events? (?:was|were) stamped (?:up to )?<time> earlier than (?:its cause|their causes)")
 def misordered(run: Run, _: re.Match[str]) -> Values:
     found = clocks.stamped_too_early(run)
-    yield len({effect["id"] for effect, _ in found}), length(max(gap for _, gap in found))
+    yield len({effect["id"] for effect, _ in found}), format_duration(max(gap for _, gap in found))
 
 
 @figure("elections")
 def elections(run: Run) -> int:
-    """Those of the system under load; where each shard has a leader, a scenario does not count them."""
+    """Counts the elections of the system under load.
+
+    Where each shard has a leader, a scenario does not count them.
+    """
     record = json.loads((run.directory / "run.json").read_text())
     members = record["members"].get(record["spec"]["load"]["system"]["name"], ())
     return sum(
-        each["timeNs"] >= run.faults[0].start
-        and each.get("weight") != "detail"
-        and each["subject"] in members
-        for each in run.of_type("LeaderElected")
+        event["timeNs"] >= run.faults[0].start
+        and event.get("weight") != "detail"
+        and event["subject"] in members
+        for event in run.of_type("LeaderElected")
     )
 
 
@@ -131,12 +138,12 @@ def new_elections(run: Run, _: re.Match[str]) -> Values:
 def longest_outage(run: Run, _: re.Match[str]) -> Values:
     calls = without_lost(run)
     gaps = (longest_gap(calls, fault.start, fault.end) for fault in run.faults)
-    yield (length(max(end - start for start, end in gaps)),)
+    yield (format_duration(max(end - start for start, end in gaps)),)
 
 
 @rule(r"the failover stopped writes for longer than <time>")
 def no_takeover(run: Run, _: re.Match[str]) -> Values:
-    return [(length(fault.end - fault.start),) for fault in run.faults]
+    return [(format_duration(fault.end - fault.start),) for fault in run.faults]
 
 
 @rule(r"the (failover stopped writes for|longest outage lasted) at least <time>")
@@ -148,27 +155,31 @@ def sparse_outage(run: Run, match: re.Match[str]) -> Values:
     )
     resolution = 4 * max(later - earlier for earlier, later in pairwise(times))
     if match[1] == "failover stopped writes for":
-        measured = round(lesson.failover(run) * 10**6)
+        measured = round(summary.failover(run) * 10**6)
     else:
         gaps = (longest_gap(calls, fault.start, fault.end) for fault in run.faults)
         measured = max(until - since for since, until in gaps)
-    yield match[1], length(measured - resolution)
+    yield match[1], format_duration(measured - resolution)
 
 
 @rule(r"the failover stopped writes for <time>")
 def takeover(run: Run, _: re.Match[str]) -> Values:
-    """Where each shard has a leader, it is measured for the shard, in one of two ways."""
+    """Returns the possible takeover times.
+
+    Where each shard has a leader, they are per shard, measured in one of two ways.
+    """
     if run.of_type("ShardLed"):
-        return [(length(each.gap[1] - each.gap[0]),) for each in shards.affected(run)]
-    if not any("shard" in each.get("facts", {}) for each in run.of_type("LeaderElected")):
-        return [(length(round(lesson.failover(run) * 10**6)),)]
+        return [(format_duration(shard.gap[1] - shard.gap[0]),) for shard in shards.affected(run)]
+    if not any("shard" in event.get("facts", {}) for event in run.of_type("LeaderElected")):
+        return [(format_duration(round(summary.failover(run) * 10**6)),)]
     writes = [call for call in run.calls if call.is_write and call.outcome == "ok"]
-    return [
-        (length(min(ends) - fault.start),)
-        for fault in run.faults
-        for member in {write.member for write in writes}
-        if (ends := [write.end for write in writes if write.member == member and write.end > fault.start])
-    ]
+    takeovers: list[tuple[str]] = []
+    for fault in run.faults:
+        for member in {write.member for write in writes}:
+            ends = [write.end for write in writes if write.member == member and write.end > fault.start]
+            if ends:
+                takeovers.append((format_duration(min(ends) - fault.start),))
+    return takeovers
 
 
 @rule(r"in the end the busiest node still carried <n> times the mean load")
@@ -198,11 +209,13 @@ def _by_system(run: Run, type_: str, field: str) -> list[list[Json]]:
 
 @figure("termsWithTwoLeaders")
 def terms_with_two_leaders(run: Run) -> int:
-    return sum(
-        len({each["subject"] for each in term}) > 1
-        or len({each.get("incarnation", "") for each in term} - {""}) > 1
-        for term in _by_system(run, "LeaderElected", "term")
-    )
+    count = 0
+    for elections_in_term in _by_system(run, "LeaderElected", "term"):
+        leaders = {event["subject"] for event in elections_in_term}
+        incarnations = {event.get("incarnation", "") for event in elections_in_term} - {""}
+        if len(leaders) > 1 or len(incarnations) > 1:
+            count += 1
+    return count
 
 
 @rule(r"<n> terms? had two leaders")
@@ -213,7 +226,7 @@ def two_leaders(run: Run, _: re.Match[str]) -> Values:
 @figure("differentLogs")
 def different_logs(run: Run) -> int:
     at_index = _by_system(run, "Applied", "index")
-    return max(len({(each.get("digest"), each.get("term")) for each in events}) for events in at_index)
+    return max(len({(event.get("digest"), event.get("term")) for event in events}) for events in at_index)
 
 
 @rule(r"members applied <n> different logs")

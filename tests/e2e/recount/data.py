@@ -10,7 +10,7 @@ from itertools import accumulate
 
 from .files import Call, Run
 from .leaderless import overruled
-from .rules import Values, length, listed, moment, rule
+from .rules import Values, format_duration, format_time, rule, split_names
 
 GAPS_FOLLOWED = 16
 OF_MESSAGES = ("send", "poll", "enqueue", "dequeue")
@@ -34,13 +34,12 @@ def _missed(read: Call, writes: list[Call]) -> list[Call]:
     before = [write for write in writes if write.outcome == "ok" and write.latest_end < read.start]
     if read.invoke.get("model") == "list-append":
         entries = [entry for step in shown for entry in step[2]]
-        return [
-            write
-            for write in before
-            if any(
-                f == "append" and entry not in entries for f, _, entry in (write.completion or {})["value"]
-            )
-        ]
+        missing: list[Call] = []
+        for write in before:
+            steps = (write.completion or {})["value"]
+            if any(f == "append" and entry not in entries for f, _, entry in steps):
+                missing.append(write)
+        return missing
     if kind == "add":
         members = values_in(shown["ranges"])
         return [write for write in before if write.invoke["value"] not in members]
@@ -48,16 +47,15 @@ def _missed(read: Call, writes: list[Call]) -> list[Call]:
         return sorted(before, key=lambda write: write.latest_end)[int(shown or 0) :]
     if kind == "append":
         items = {
-            str(item).rstrip(",") for item in (shown if isinstance(shown, list) else (shown or "").split(","))
+            str(element).rstrip(",")
+            for element in (shown if isinstance(shown, list) else (shown or "").split(","))
         }
         return [write for write in before if write.invoke["value"].rstrip(",") not in items]
     if kind == "update":
-        replaced = {
-            value
-            for write in writes
-            if write.start <= read.latest_end
-            for value in write.invoke["value"]["replaces"]
-        }
+        replaced: set[object] = set()
+        for write in writes:
+            if write.start <= read.latest_end:
+                replaced.update(write.invoke["value"]["replaces"])
         return [write for write in before if write.invoke["value"]["value"] not in {*shown, *replaced}]
     sources = [
         write.latest_end if write.outcome == "ok" else math.inf
@@ -69,7 +67,7 @@ def _missed(read: Call, writes: list[Call]) -> list[Call]:
 
 
 def values_in(ranges: list[list[int]]) -> set[int]:
-    """A set's read has the first and the last of each run of consecutive values."""
+    """Expands a set's read, which lists the first and the last of each run of consecutive values."""
     return {value for first, last in ranges for value in range(first, last + 1)}
 
 
@@ -138,20 +136,17 @@ def without_lost(run: Run) -> list[Call]:
 
 @rule(r"^<n> reads? from <names> returned a value that was out of date by up to <time>")
 def stale_reads(run: Run, match: re.Match[str]) -> Values:
-    ages = {
-        read: _age(read, missed)
-        for writes, reads in _by_key(run.calls)
-        for read in reads
-        if (missed := _missed(read, writes))
-    }
-    if {read.member for read in ages} == set(listed(match[2])):
-        yield len(ages), match[2], length(max(ages.values()))
+    ages: dict[Call, int] = {}
+    for writes, reads in _by_key(run.calls):
+        ages |= _ages_of_stale_reads(writes, reads)
+    if {read.member for read in ages} == set(split_names(match[2])):
+        yield len(ages), match[2], format_duration(max(ages.values()))
 
 
 @rule(r"^<n> acknowledged (?:write|delete)s? (?:is|are) gone: (?:from <time> to|the one at) <time>")
 def lost_writes(run: Run, _: re.Match[str]) -> Values:
     if gone := lost(run):
-        yield len(gone), moment(gone[0].end) if len(gone) > 1 else None, moment(gone[-1].end)
+        yield len(gone), format_time(gone[0].end) if len(gone) > 1 else None, format_time(gone[-1].end)
 
 
 @rule(r"<n> (?:other )?acknowledged writes? (?:was|were) gone when clients read")
@@ -198,14 +193,16 @@ def _any_stale(writes: list[Call], reads: list[Call]) -> bool:
 
 @lru_cache(maxsize=1)
 def stale_by(run: Run) -> dict[Call, int]:
-    """For each stale read, the time since the first write that it misses was acknowledged."""
-    return {
-        read: _age(read, missed)
-        for writes, reads in _by_key(run.calls)
-        if _any_stale(writes, reads)
-        for read in reads
-        if (missed := _missed(read, writes))
-    }
+    """Returns, for each stale read, the time since the first write that it misses was acknowledged."""
+    ages: dict[Call, int] = {}
+    for writes, reads in _by_key(run.calls):
+        if _any_stale(writes, reads):
+            ages |= _ages_of_stale_reads(writes, reads)
+    return ages
+
+
+def _ages_of_stale_reads(writes: list[Call], reads: list[Call]) -> dict[Call, int]:
+    return {read: _age(read, missed) for read in reads if (missed := _missed(read, writes))}
 
 
 def _covered_increment(writes: list[Call], reads: list[Call], answered: list[Call]) -> list[Call]:
@@ -233,10 +230,11 @@ def lost_increments(run: Run, _: re.Match[str]) -> Values:
 
 @rule(r", (all|[\d,]+) of them after the (?:network was healed|fault was over)")
 def lost_after_the_fault(run: Run, _: re.Match[str]) -> Values:
-    count = sum(
-        write.end >= run.faults[0].start and not any(f.start <= write.end < f.end for f in run.faults)
-        for write in lost(run)
-    )
+    count = 0
+    for write in lost(run):
+        is_during_a_fault = any(fault.start <= write.end < fault.end for fault in run.faults)
+        if write.end >= run.faults[0].start and not is_during_a_fault:
+            count += 1
     yield ("all" if count == len(lost(run)) else count,)
 
 
@@ -252,4 +250,4 @@ def lost_ending(run: Run, _: re.Match[str]) -> Values:
         max(call.end for call in calls if call.is_write and call.outcome == "ok")
         for calls in (run.calls, without_lost(run))
     )
-    yield length(last - last_kept), moment(last_kept)
+    yield format_duration(last - last_kept), format_time(last_kept)

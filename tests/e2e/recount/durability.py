@@ -8,7 +8,7 @@ from itertools import permutations
 
 from .data import also_dropped, covered_writes, lost, pairs_of, stale_by, succeeded, values_in
 from .files import Call, Json, Run
-from .rules import Values, figure, length, rule
+from .rules import Values, figure, format_duration, rule
 
 NOUNS = {"delete": "delete", "incr": "increment"}
 LAG = 2 * 10**9
@@ -19,7 +19,7 @@ def _settings(run: Run) -> tuple[Json, str, Json, int]:
     record = json.loads((run.directory / "run.json").read_text())
     load = record["spec"].get("load") or {}
     name, kind = (load.get("system", {}).get(field, "") for field in ("name", "kind"))
-    systems = [each for each in record["spec"].get("systems", ()) if each["metadata"]["name"] == name]
+    systems = [system for system in record["spec"].get("systems", ()) if system["metadata"]["name"] == name]
     return load, kind, systems[0].get("spec", {}) if systems else {}, len(record["members"].get(name, ()))
 
 
@@ -60,8 +60,10 @@ _KIND = "(write|delete|increment)s?"
 @rule(rf"<n> acknowledged {_KIND}(?:(?:,| and) <n> {_KIND})?(?: and <n> {_KIND})? (?:was|were) lost")
 def all_losses(run: Run, _: re.Match[str]) -> Values:
     for order in permutations(_losses(run).items()):
-        said = [each for noun, count in order for each in (count, noun)]
-        yield *said, *[None] * (6 - len(said))
+        groups: list[object] = []
+        for noun, count in order:
+            groups += [count, noun]
+        yield *groups, *[None] * (6 - len(groups))
 
 
 @rule(r"; <n> of these (?:is a delete|are deletes)")
@@ -94,8 +96,8 @@ def duplicates(run: Run) -> float:
     reads = (call.completion for call in succeeded(run, "read"))
     in_sets = {value for read in reads if read for value in values_in(read["value"]["repeated"])}
     of_logs = (*succeeded(run, "send"), *succeeded(run, "poll"))
-    places = {(call.invoke["key"], offset, value) for call in of_logs for offset, value in pairs_of(call)}
-    in_logs = len(places) - len({(key, value) for key, _, value in places})
+    records = {(call.invoke["key"], offset, value) for call in of_logs for offset, value in pairs_of(call)}
+    in_logs = len(records) - len({(key, value) for key, _, value in records})
     taken = Counter(call.completion["value"] for call in succeeded(run, "dequeue") if call.completion)
     in_queues = sum(count > 1 for value, count in taken.items() if value is not None)
     return len(in_sets) + in_logs + in_queues
@@ -109,7 +111,7 @@ def duplicated_values(run: Run, _: re.Match[str]) -> Values:
 @rule(r"<n> reads? (?:was|were) out of date by (?:up to )?<time>")
 def stale(run: Run, _: re.Match[str]) -> Values:
     if ages := stale_by(run):
-        yield len(ages), length(max(ages.values()))
+        yield len(ages), format_duration(max(ages.values()))
 
 
 @figure("staleReads")

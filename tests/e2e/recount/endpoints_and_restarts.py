@@ -7,7 +7,7 @@ from itertools import pairwise
 
 from . import bounds, service
 from .files import Json, Run
-from .rules import Values, length, rule
+from .rules import Values, format_duration, rule
 
 
 def _on_the_clock(run: Run, wall_ns: int) -> int:
@@ -25,11 +25,11 @@ def _periods(run: Run, check: str) -> Iterator[list[bounds.Window]]:
 
 
 def _fewest(run: Run) -> Iterator[tuple[int, int]]:
-    """For each expectation: the fewest ready endpoints, and for how long there were so few."""
+    """Yields, for each expectation, the fewest ready endpoints and for how long there were so few."""
     for windows in _periods(run, "readyEndpoints"):
         spent: dict[int, int] = {}
         for change, following in pairwise(run.record["endpoints"]["changes"]):
-            since, until = (_on_the_clock(run, each["timeNs"]) for each in (change, following))
+            since, until = (_on_the_clock(run, boundary["timeNs"]) for boundary in (change, following))
             shared = sum(max(0, min(until, end) - max(since, start)) for start, end in windows)
             if shared and change["ready"] is not None:
                 spent[change["ready"]] = spent.get(change["ready"], 0) + shared
@@ -43,7 +43,7 @@ def enough_endpoints(run: Run, _: re.Match[str]) -> Values:
 
 @rule(r"had (?:only <n>|no) ready endpoints? for <time>")
 def too_few_endpoints(run: Run, _: re.Match[str]) -> Values:
-    return [(fewest or None, length(lasted)) for fewest, lasted in _fewest(run)]
+    return [(fewest or None, format_duration(lasted)) for fewest, lasted in _fewest(run)]
 
 
 def _is_held_by_a_kill(run: Run, restart: Json) -> bool:
@@ -61,8 +61,10 @@ def _is_held_by_a_kill(run: Run, restart: Json) -> bool:
 
 @rule(r"containers restarted (once|[\d,]+ times)")
 def restarts(run: Run, _: re.Match[str]) -> Values:
-    counted = [each for each in run.record["restarts"]["restarts"] if not _is_held_by_a_kill(run, each)]
-    times = [_on_the_clock(run, each["timeNs"]) for each in counted]
+    counted = [
+        restart for restart in run.record["restarts"]["restarts"] if not _is_held_by_a_kill(run, restart)
+    ]
+    times = [_on_the_clock(run, restart["timeNs"]) for restart in counted]
     for windows in _periods(run, "restarts"):
         count = sum(start <= time < end for time in times for start, end in windows)
         yield ("once" if count == 1 else f"{count:,} times",)

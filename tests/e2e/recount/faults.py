@@ -3,15 +3,16 @@
 import re
 
 from .files import Fault, Run
-from .rules import Values, length, listed, moment, rule
+from .rules import Values, format_duration, format_time, rule, split_names
 
 
 def periods(run: Run) -> list[Fault]:
-    """Each fault until it ends or the next one begins."""
-    return [
-        Fault(fault.start, min([fault.end, *(later.start for later in run.faults[index + 1 :])]), fault.event)
-        for index, fault in enumerate(run.faults)
-    ]
+    """Returns the faults, each cut short where the next fault begins."""
+    shortened: list[Fault] = []
+    for index, fault in enumerate(run.faults):
+        later_starts = [later.start for later in run.faults[index + 1 :]]
+        shortened.append(Fault(fault.start, min([fault.end, *later_starts]), fault.event))
+    return shortened
 
 
 def cut(fault: Fault) -> set[tuple[str, str]]:
@@ -20,40 +21,59 @@ def cut(fault: Fault) -> set[tuple[str, str]]:
 
 def members(run: Run) -> set[str]:
     """Whoever reported an event, and the numbered pods at the ends of cut links."""
-    ends = {end for fault in run.faults for edge in cut(fault) for end in edge if re.search(r"-\d+$", end)}
+    ends: set[str] = set()
+    for fault in run.faults:
+        for edge in cut(fault):
+            ends.update(end for end in edge if re.search(r"-\d+$", end))
     return ends | {event["subject"] for event in run.events if event["source"] == "member"}
 
 
 def reachable(run: Run, member: str, time_ns: int) -> set[str]:
-    edges = {edge for fault in run.faults if fault.start <= time_ns < fault.end for edge in cut(fault)}
+    edges: set[tuple[str, str]] = set()
+    for fault in run.faults:
+        if fault.start <= time_ns < fault.end:
+            edges |= cut(fault)
     return {other for other in members(run) if not {(member, other), (other, member)} & edges}
 
 
 @rule(r"^At <time> <names> (?:was cut off from|were cut off from|could not talk to) <names> for <time>")
 def partition(run: Run, match: re.Match[str]) -> Values:
-    links = {edge for a in listed(match[2]) for b in listed(match[3]) for edge in ((a, b), (b, a))}
+    links: set[tuple[str, str]] = set()
+    for left in split_names(match[2]):
+        for right in split_names(match[3]):
+            links |= {(left, right), (right, left)}
     for fault in run.faults:
         if links <= cut(fault):
-            yield moment(fault.start), match[2], match[3], length(fault.end - fault.start)
+            yield format_time(fault.start), match[2], match[3], format_duration(fault.end - fault.start)
 
 
 @rule(r"^At <time> the network was split into <n> groups for <time>")
 def groups(run: Run, _: re.Match[str]) -> Values:
     for fault in run.faults:
         edges = cut(fault)
-        sides = {frozenset(b for a, b in edges if a == member) for member, _other in edges}
-        yield moment(fault.start), len(sides), length(fault.end - fault.start)
+        sides: set[frozenset[str]] = set()
+        for member, _other in edges:
+            sides.add(frozenset(target for source, target in edges if source == member))
+        yield format_time(fault.start), len(sides), format_duration(fault.end - fault.start)
 
 
 @rule(r"^At <time> the network dropped .* for <time>")
 def links(run: Run, _: re.Match[str]) -> Values:
-    return [(moment(fault.start), length(fault.end - fault.start)) for fault in run.faults if cut(fault)]
+    return [
+        (format_time(fault.start), format_duration(fault.end - fault.start))
+        for fault in run.faults
+        if cut(fault)
+    ]
 
 
 @rule(r"^At <time> a fault began that (.*); it lasted for <time>")
 def other_fault(run: Run, _: re.Match[str]) -> Values:
     for fault in run.faults:
-        yield moment(fault.start), fault.event["message"].partition(" ")[2], length(fault.end - fault.start)
+        yield (
+            format_time(fault.start),
+            fault.event["message"].partition(" ")[2],
+            format_duration(fault.end - fault.start),
+        )
 
 
 _HIT = r"\w+-[\w-]+(?: \(container [\w-]+\))?"
@@ -68,12 +88,12 @@ def process_fault(run: Run, match: re.Match[str]) -> Values:
             for e in run.of_type("MemberHit")
             if e["subject"] == fault.event["subject"]
         }
-        pods = [each.partition(" ")[0] for each in listed(match[2])]
-        as_chosen = all(each in fault.event["message"] for each in listed(match[2]) if " " in each)
-        if as_chosen and all(pod in hits and moment(hits[pod]) == match[1] for pod in pods):
+        pods = [victim.partition(" ")[0] for victim in split_names(match[2])]
+        as_chosen = all(victim in fault.event["message"] for victim in split_names(match[2]) if " " in victim)
+        if as_chosen and all(pod in hits and format_time(hits[pod]) == match[1] for pod in pods):
             start = min(hits[pod] for pod in pods)
             verb = "killed" if " kills " in fault.event["message"] else "paused"
-            yield moment(start), match[2], verb, length(fault.end - start)
+            yield format_time(start), match[2], verb, format_duration(fault.end - start)
 
 
 @rule(r'at the (\d+)\w\w "(\w+)" step')
@@ -102,4 +122,4 @@ def restarts(run: Run, match: re.Match[str]) -> Values:
 def flaps(run: Run, _: re.Match[str]) -> Values:
     for fault in run.faults:
         count = sum(event["subject"] == fault.event["subject"] for event in run.of_type("Lifted"))
-        yield moment(fault.start), "once" if count == 1 else f"{count} times"
+        yield format_time(fault.start), "once" if count == 1 else f"{count} times"

@@ -21,12 +21,13 @@ def _calls(run: Run, match: re.Match[str]) -> list[Call]:
 
 def _samples(run: Run, match: re.Match[str], field: str) -> list[Json]:
     events = [event for event in run.of_type("StatusSampled") if event["timeNs"] in _period(match)]
-    return [each for event in events if field in (each := event | json.loads(event["detail"]))]
+    return [sample for event in events if field in (sample := event | json.loads(event["detail"]))]
 
 
 def _of_last_leader(run: Run, match: re.Match[str], field: str) -> list[int]:
     samples = _samples(run, match, field)
-    return [each[field] for each in samples if each["term"] == max(other["term"] for other in samples)]
+    last_term = max((sample["term"] for sample in samples), default=None)
+    return [sample[field] for sample in samples if sample["term"] == last_term]
 
 
 @rule(PERIOD)
@@ -71,7 +72,8 @@ def unchanged(run: Run, match: re.Match[str]) -> Values:
 def cost(run: Run, match: re.Match[str]) -> Values:
     field, digits = ("cpuMs", 2) if "CPU" in match[0] else ("peerBytes", 0)
     samples = _samples(run, match, field)
-    first, last = ({each["subject"]: each for each in order} for order in (samples[::-1], samples))
+    first = {sample["subject"]: sample for sample in reversed(samples)}
+    last = {sample["subject"]: sample for sample in samples}
     total = sum(
         (last[name][field] - first[name][field]) / (last[name]["applied"] - first[name]["applied"])
         for name in last

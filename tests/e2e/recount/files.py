@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 Json = dict[str, Any]
-MOST_LISTED_LINKS = 512
+MAX_LISTED_LINKS = 512
 
 
 @dataclass(eq=False)
@@ -20,7 +20,7 @@ class Call:
 
     @property
     def start(self) -> int:
-        """The earliest moment at which it can have been invoked."""
+        """The earliest time at which the call can have been invoked."""
         return int(self.invoke["time"] - self.invoke.get("uncertaintyNs", 0))
 
     @property
@@ -43,7 +43,7 @@ class Call:
 
     @property
     def member(self) -> str | None:
-        """Who was asked last."""
+        """The member to which the call was last sent."""
         return (self.completion or {}).get("member") or self.invoke.get("member")
 
 
@@ -72,7 +72,7 @@ class Run:
 
     @cached_property
     def calls(self) -> list[Call]:
-        """In the order of their invocations."""
+        """The clients' calls, in the order of their invocations."""
         calls, waiting = [], {}
         for line in self.history:
             if line["process"] == "nemesis":
@@ -97,12 +97,14 @@ class Run:
         ]
 
     def _with_cut(self, injected: Json) -> Json:
-        """The events do not list the links of a large cut."""
+        """Returns the `Injected` event with the links of a large cut, which only `run.json` lists."""
         if "detail" in injected or not (self.directory / "run.json").exists():
             return injected
-        own = (each for each in self.record["faults"] if each["name"] == injected["subject"])
-        links = [f"{edge['source']}→{edge['target']}" for each in own for edge in each.get("cutEdges", ())]
-        return injected | {"detail": ", ".join(links)} if len(links) > MOST_LISTED_LINKS else injected
+        links: list[str] = []
+        for fault in self.record["faults"]:
+            if fault["name"] == injected["subject"]:
+                links += [f"{edge['source']}→{edge['target']}" for edge in fault.get("cutEdges", ())]
+        return injected | {"detail": ", ".join(links)} if len(links) > MAX_LISTED_LINKS else injected
 
 
 @dataclass
@@ -110,7 +112,7 @@ class Fault:
     start: int
     end: int
     event: Json
-    """Its `Injected` event."""
+    """The fault's `Injected` event."""
 
 
 def _lines(path: Path) -> list[Json]:

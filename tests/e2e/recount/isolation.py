@@ -11,14 +11,14 @@ from .rules import Values, figure, rule
 
 
 def _committed(run: Run, f: str) -> list[tuple[str, list[Any]]]:
-    """The group and the steps of each."""
+    """Returns the group and the steps of each committed transaction with the function `f`."""
     done = (call.completion for call in run.calls if call.outcome == "ok" and call.invoke["f"] == f)
-    return [(each["key"], each["value"]) for each in done if each]
+    return [(completion["key"], completion["value"]) for completion in done if completion]
 
 
 @figure("moneyVanished")
 def money_vanished(run: Run) -> int:
-    """By what the last read of each account shows."""
+    """Returns the sum of the deposits that the last read of their account does not show."""
     accounts = {group: steps[0][2] for group, steps in _committed(run, "read")}
     return 10 * sum(steps[1][2] not in accounts[group] for group, steps in _committed(run, "txn"))
 
@@ -40,7 +40,7 @@ def half_done(run: Run, _: re.Match[str]) -> Values:
 
 @figure("shiftsUncovered")
 def shifts_uncovered(run: Run) -> int:
-    """By what the last read of each shift shows."""
+    """Counts the shifts that nobody covers, according to the last read of each shift."""
     return sum(bool(alice[2] and bob[2]) for alice, bob in dict(_committed(run, "read")).values())
 
 
@@ -51,12 +51,12 @@ def uncovered(run: Run, _: re.Match[str]) -> Values:
 
 @figure("longForks")
 def long_forks(run: Run) -> int:
-    """By the lengths of the lists."""
+    """Counts the pairs of reads that contradict each other's order, judging by the lengths of their lists."""
     groups: dict[str, set[tuple[int, ...]]] = {}
     for group, steps in _committed(run, "read"):
         groups.setdefault(group, set()).add(tuple(len(step[2]) for step in steps))
     pairs = (pair for lengths in groups.values() for pair in combinations(lengths, 2))
-    return sum(any(map(lt, one, other)) and any(map(lt, other, one)) for one, other in pairs)
+    return sum(any(map(lt, first, second)) and any(map(lt, second, first)) for first, second in pairs)
 
 
 @rule(r"<n> pairs? of snapshots disagreed")
@@ -66,7 +66,7 @@ def forked(run: Run, _: re.Match[str]) -> Values:
 
 @rule(r"at least <n> case of ")
 def first_case(_run: Run, _: re.Match[str]) -> Values:
-    """The verdict's evidence holds it."""
+    """Accepts the first case, which is in the verdict's evidence."""
     yield (1,)
 
 

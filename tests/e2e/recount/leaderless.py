@@ -7,7 +7,7 @@ from functools import lru_cache
 
 from .files import Call, Json, Run
 from .records import system_spec
-from .rules import Values, figure, length, moment, rule
+from .rules import Values, figure, format_duration, format_time, rule
 
 
 def _reports(run: Run, name: str) -> list[tuple[int, int]]:
@@ -18,7 +18,7 @@ def _reports(run: Run, name: str) -> list[tuple[int, int]]:
 @rule(r"^Members delivered <n> hints? to the owners between <time> and <time>")
 def hints(run: Run, _: re.Match[str]) -> Values:
     times, counts = zip(*_reports(run, "hints"), strict=True)
-    yield sum(counts), moment(times[0]), moment(times[-1])
+    yield sum(counts), format_time(times[0]), format_time(times[-1])
 
 
 @rule(r"^Merkle trees found <n> outdated \w+ \(<n> bytes\), .* exchanged <n> bytes of records and <n> bytes")
@@ -42,7 +42,7 @@ def _reply(call: Call) -> Json:
 
 
 def _succeeded(run: Run, *functions: str) -> dict[str, list[Call]]:
-    """By key."""
+    """Returns the successful calls of these functions, by key."""
     found = defaultdict(list)
     for call in run.calls:
         if call.outcome == "ok" and call.invoke["f"] in functions:
@@ -54,8 +54,8 @@ def _overtaken(calls: list[Call]) -> dict[Call, Call]:
     """The calls with a lower version than one that had ended before, each with the highest of those."""
     found = {}
     for call in calls:
-        earlier = [each for each in calls if each.latest_end < call.start]
-        newest = max(earlier, key=lambda each: _reply(each).get("version", 0), default=call)
+        earlier = [other for other in calls if other.latest_end < call.start]
+        newest = max(earlier, key=lambda other: _reply(other).get("version", 0), default=call)
         if _reply(call).get("version", 0) < _reply(newest).get("version", 0):
             found[call] = newest
     return found
@@ -108,7 +108,7 @@ def came_back(run: Run, _: re.Match[str]) -> Values:
 def tombstones(run: Run, _: re.Match[str]) -> Values:
     units = {"ms": 10**6, "s": 10**9, "m": 60 * 10**9, "h": 3600 * 10**9}
     parts = re.findall(r"([\d.]+)(ms|s|m|h)", system_spec(run).get("tombstones", "60s"))
-    yield (length(round(sum(float(number) * units[unit] for number, unit in parts))),)
+    yield (format_duration(round(sum(float(number) * units[unit] for number, unit in parts))),)
 
 
 @rule(r"^A write waits for <n> of the <n> copies and a read for <n>")
@@ -129,11 +129,13 @@ def dropped_on_arrival(run: Run) -> int:
 
 @rule(r"^From <time> on, the store acknowledged <n> writes? that it dropped at once")
 def dropped(run: Run, _: re.Match[str]) -> Values:
-    yield moment(min(write.start for write in overruled(run))), dropped_on_arrival(run)
+    yield format_time(min(write.start for write in overruled(run))), dropped_on_arrival(run)
 
 
 @rule(r"^No write at all took effect in the last <time> of the load")
 def frozen(run: Run, _: re.Match[str]) -> Values:
     writes = [call for call in run.calls if call.is_write and call.outcome == "ok"]
     effective = max(write.start for write in writes if write not in overruled(run))
-    yield (length(writes[-1].start - min(write.start for write in writes if write.start > effective)),)
+    yield (
+        format_duration(writes[-1].start - min(write.start for write in writes if write.start > effective)),
+    )

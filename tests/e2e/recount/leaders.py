@@ -5,7 +5,7 @@ from collections.abc import Iterator
 
 from .faults import members, periods, reachable
 from .files import Json, Run
-from .rules import Values, length, listed, moment, rule
+from .rules import Values, format_duration, format_time, rule, split_names
 
 
 def elections(run: Run, after: int) -> list[Json]:
@@ -56,7 +56,7 @@ def elected(run: Run, match: re.Match[str]) -> Values:
     for fault in run.faults:
         since = fault.start if match[3] == "began" else fault.end
         for first in elections(run, since)[:1]:
-            yield first["subject"], length(first["timeNs"] - since), match[3]
+            yield first["subject"], format_duration(first["timeNs"] - since), match[3]
 
 
 @rule(r"^<name> took over from <name> as primary of <name> <time> after the fault began")
@@ -65,7 +65,7 @@ def elected_in_a_shard(run: Run, match: re.Match[str]) -> Values:
     for fault in run.faults:
         for old in [event["subject"] for event in own if event["timeNs"] < fault.start][-1:]:
             for new in [e for e in own if e["timeNs"] >= fault.start and e["subject"] != old][:1]:
-                yield new["subject"], old, match[3], length(new["timeNs"] - fault.start)
+                yield new["subject"], old, match[3], format_duration(new["timeNs"] - fault.start)
 
 
 @rule(r"^<n> more elections? followed")
@@ -78,12 +78,12 @@ def more_elections(run: Run, _: re.Match[str]) -> Values:
 def stepped_down(run: Run, match: re.Match[str]) -> Values:
     for fault in run.faults:
         for event in [e for e in step_downs(run, match[1]) if e["timeNs"] > fault.start][:1]:
-            yield match[1], length(event["timeNs"] - fault.start)
+            yield match[1], format_duration(event["timeNs"] - fault.start)
 
 
 @rule(r"<name> did not step down until <time>")
 def stepped_down_late(run: Run, match: re.Match[str]) -> Values:
-    return [(match[1], moment(event["timeNs"])) for event in step_downs(run, match[1])]
+    return [(match[1], format_time(event["timeNs"])) for event in step_downs(run, match[1])]
 
 
 @rule(r"^<name> still had a majority, .* higher term \((\d+)\)")
@@ -97,11 +97,14 @@ def learned(run: Run, match: re.Match[str]) -> Values:
         known = [
             e for e in run.of_type("LeaderKnown") if e.get("leader") == match[3] and e["timeNs"] >= fault.end
         ]
-        moments = [[e["timeNs"] for e in known if e["subject"] == member] for member in listed(match[2])]
-        if all(moments):
-            yield length(max(map(min, moments)) - fault.end), match[2], match[3]
+        times_by_member: list[list[int]] = []
+        for member in split_names(match[2]):
+            times = [event["timeNs"] for event in known if event["subject"] == member]
+            times_by_member.append(times)
+        if all(times_by_member):
+            yield format_duration(max(map(min, times_by_member)) - fault.end), match[2], match[3]
 
 
 @rule(r"the (?:others|other members) followed <name> from <time> on")
 def followed(run: Run, _: re.Match[str]) -> Values:
-    return [(event["subject"], moment(event["timeNs"])) for event in run.of_type("LeaderElected")]
+    return [(event["subject"], format_time(event["timeNs"])) for event in run.of_type("LeaderElected")]

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from .files import Call, Json, Run
-from .rules import moment, rule
+from .rules import format_time, rule
 
 SECOND = 10**9
 POD = r"([\w-]+)"
@@ -48,12 +48,15 @@ class Lock:
         return [(e, *e["detail"].split()[1:]) for e in events if e["detail"].split()[0] == self.name]
 
     def lease_end(self, event: Json) -> str:
-        evidence = (json.loads(each["detail"]) for each in self.run.of_type("Evidence"))
-        left_ms = next(each["leaseLeftMs"] for each in evidence if each["about"] == event["detail"])
-        return moment(event["timeNs"] + left_ms * 10**6)
+        evidence = (json.loads(report["detail"]) for report in self.run.of_type("Evidence"))
+        left_ms = next(proof["leaseLeftMs"] for proof in evidence if proof["about"] == event["detail"])
+        return format_time(event["timeNs"] + left_ms * 10**6)
 
     def value_before(self, writer: str) -> str:
-        """From the ledger that the clients read at the end, not from the guard's evidence."""
+        """Returns the value before this writer's, from the ledger that the clients read at the end.
+
+        The guard's evidence is deliberately not used.
+        """
         ledger = max((e["value"]["open"] for e in self.of("contents", "ok")), key=lambda e: e["writes"])[
             "ledger"
         ]
@@ -118,7 +121,7 @@ def _totals(run: Run, match: re.Match[str]) -> Rows:
     late = Counter(outcome for *_, outcome in lock.reported("StaleWrite"))
     counts = map(_unless_zero, (len(lock.reported("Overlap")), late["accepted"], late["refused"]))
     longest = max(wait.end - wait.start for wait in lock.waits())
-    yield len(lock.got), *counts, lock.percent_available(), moment(longest)
+    yield len(lock.got), *counts, lock.percent_available(), format_time(longest)
 
 
 @rule(
@@ -131,10 +134,10 @@ def _two_holders(run: Run, match: re.Match[str]) -> Rows:
     for event, entered, inside in overlaps:
         (since, first), (at, second) = sorted((lock.got[hold], hold) for hold in (inside, entered))
         more = sum(other == inside for *_, other in overlaps) - 1
-        expiry = moment(lock.left[first]) if first in lock.expired else None
+        expiry = format_time(lock.left[first]) if first in lock.expired else None
         until = lock.lease_end(event) if first == inside else expiry
         if at < lock.left.get(first, run.end):
-            yield moment(at), _pod(second), _pod(first), moment(since), until, _unless_zero(more)
+            yield format_time(at), _pod(second), _pod(first), format_time(since), until, _unless_zero(more)
 
 
 @rule(rf"at <time> a late write from {POD} was accepted and changed the value from {VALUE} to {VALUE}")
@@ -142,7 +145,7 @@ def _accepted(run: Run, match: re.Match[str]) -> Rows:
     lock = _lock_of(run, match)
     for event, writer, _, outcome in lock.reported("StaleWrite"):
         if outcome == "accepted":
-            yield moment(event["timeNs"]), _pod(writer), lock.value_before(writer), f'"{writer}"'
+            yield format_time(event["timeNs"]), _pod(writer), lock.value_before(writer), f'"{writer}"'
 
 
 @rule(rf"at <time> a late write from {POD} was refused \(token <n> is lower than <n>\), .* stayed {VALUE}")
@@ -151,7 +154,7 @@ def _refused(run: Run, match: re.Match[str]) -> Rows:
     for event, writer, latest, outcome in lock.reported("StaleWrite"):
         if outcome == "refused":
             tokens = str(lock.token[writer]), str(lock.token[latest])
-            yield moment(event["timeNs"]), _pod(writer), *tokens, lock.value_before(writer)
+            yield format_time(event["timeNs"]), _pod(writer), *tokens, lock.value_before(writer)
 
 
 @rule(
@@ -163,10 +166,16 @@ def _after_the_lease(run: Run, match: re.Match[str]) -> Rows:
     for event, writer, *_ in lock.reported("StaleWrite"):
         pod, at = lock.successor(writer)
         if writer not in lock.left:
-            yield moment(lock.got[writer]), "its lease ran out", lock.lease_end(event), pod, moment(at)
+            yield (
+                format_time(lock.got[writer]),
+                "its lease ran out",
+                lock.lease_end(event),
+                pod,
+                format_time(at),
+            )
         elif lock.left[writer] <= at:
             how = "its lease ran out" if writer in lock.expired else "it released it"
-            yield moment(lock.got[writer]), how, moment(lock.left[writer]), pod, moment(at)
+            yield format_time(lock.got[writer]), how, format_time(lock.left[writer]), pod, format_time(at)
 
 
 @rule(rf"writer got the lock at <time>; {POD} got it at <time>, while .* still valid \(until <time>\)")
@@ -175,7 +184,7 @@ def _under_a_valid_lease(run: Run, match: re.Match[str]) -> Rows:
     for event, writer, *_ in lock.reported("StaleWrite"):
         pod, at = lock.successor(writer)
         if at < lock.left.get(writer, run.end):
-            yield moment(lock.got[writer]), pod, moment(at), lock.lease_end(event)
+            yield format_time(lock.got[writer]), pod, format_time(at), lock.lease_end(event)
 
 
 @rule(
@@ -188,14 +197,20 @@ def _long_wait(run: Run, match: re.Match[str]) -> Rows:
         others = Counter(_pod(hold) for hold, time in lock.got.items() if wait.start < time < wait.end)
         grants = [word for pair in others.most_common() for word in pair]
         outcome = "got" if wait.granted else "was still without"
-        yield moment(wait.end), wait.pod, outcome, moment(wait.end - wait.start), *[*grants, *[None] * 4][:4]
+        yield (
+            format_time(wait.end),
+            wait.pod,
+            outcome,
+            format_time(wait.end - wait.start),
+            *[*grants, *[None] * 4][:4],
+        )
 
 
 @rule(rf"{POD} held it from <time> to <time>")
 def _long_hold(run: Run, match: re.Match[str]) -> Rows:
     lock = _lock_of(run, match)
     for hold, left in lock.left.items():
-        yield _pod(hold), moment(lock.got[hold]), moment(left)
+        yield _pod(hold), format_time(lock.got[hold]), format_time(left)
 
 
 def table_problems(run: Run, verdict: Json) -> list[str]:
@@ -266,6 +281,6 @@ def row_of(calls: list[Call], crowd: int, measured: range) -> list[str]:
     return [
         f"{rate:.0f}" if rate >= 10 else f"{rate:.1f}",
         *(f"{ms:,.0f} ms" if ms >= 9.95 else f"{ms:.1f} ms" for ms in percentiles),
-        f"{count**2 / (max(crowd, len(holds)) * sum(each**2 for each in holds.values())):.2f}",
+        f"{count**2 / (max(crowd, len(holds)) * sum(grants**2 for grants in holds.values())):.2f}",
         f"{woken / count:.1f}",
     ]

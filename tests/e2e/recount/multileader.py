@@ -18,7 +18,10 @@ def _values(run: Run) -> list[Json]:
 
 
 def _lost(run: Run) -> int:
-    """For counters this uses only what clients saw: the increments that the final reads lack."""
+    """Counts the lost writes.
+
+    For counters it uses only what clients saw: the increments that the final reads lack.
+    """
     increments = [call for call in run.calls if call.invoke["f"] == "incr"]
     if increments and all(call.outcome == "ok" for call in increments):
         last = {call.invoke["key"]: call.completion for call in run.calls if call.outcome == "ok"}
@@ -26,8 +29,8 @@ def _lost(run: Run) -> int:
         return len(increments) - sum(int((last[key] or {})["value"]) for key in keys)
     skipped: list[Json] = []
     for write in sorted(_values(run), key=lambda write: -write["timestamp"]):
-        later = [each for each in _values(run) if each["key"] == write["key"] and each not in skipped]
-        if any(each["base"] < write["timestamp"] < each["timestamp"] for each in later):
+        later = [other for other in _values(run) if other["key"] == write["key"] and other not in skipped]
+        if any(other["base"] < write["timestamp"] < other["timestamp"] for other in later):
             skipped.append(write)
     return len(skipped)
 

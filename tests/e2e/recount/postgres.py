@@ -5,7 +5,7 @@ from itertools import pairwise
 
 from .files import Call, Run
 from .records import fault_records, on_history_clock
-from .rules import Values, figure, length, moment, rule
+from .rules import Values, figure, format_duration, format_time, rule
 
 
 def _values(read: Call) -> set[tuple[str, str]]:
@@ -31,25 +31,26 @@ def _stall(run: Run) -> tuple[int, int]:
     """The write after whose start it took longest until any succeeded."""
     writes = [call for call in run.calls if call.is_write and call.outcome != "fail"]
     ends = [call.end for call in writes if call.outcome == "ok"]
-    spans = [
-        (call.start, min((end for end in ends if end >= call.start), default=call.end)) for call in writes
-    ]
+    spans: list[tuple[int, int]] = []
+    for call in writes:
+        next_success = min((end for end in ends if end >= call.start), default=call.end)
+        spans.append((call.start, next_success))
     return max(spans, key=lambda span: span[1] - span[0])
 
 
 @rule(r"^<name> won the election at <time>, and asked")
 def won(run: Run, _: re.Match[str]) -> Values:
-    return [(event["subject"], moment(event["timeNs"])) for event in run.of_type("FencingRequested")]
+    return [(event["subject"], format_time(event["timeNs"])) for event in run.of_type("FencingRequested")]
 
 
 @rule(r"^At <time> the pod of .* had been ended")
 def fenced(run: Run, _: re.Match[str]) -> Values:
-    return [(moment(event["timeNs"]),) for event in run.of_type("Fenced")]
+    return [(format_time(event["timeNs"]),) for event in run.of_type("Fenced")]
 
 
 @rule(r"^At <time> <name> began to replace its data")
 def replaced(run: Run, _: re.Match[str]) -> Values:
-    return [(moment(event["timeNs"]), event["subject"]) for event in run.of_type("DataReplaced")]
+    return [(format_time(event["timeNs"]), event["subject"]) for event in run.of_type("DataReplaced")]
 
 
 @rule(r"<name> lacks <n> acknowledged write")
@@ -62,9 +63,9 @@ def _acknowledged(run: Run) -> list[Call]:
 
 
 def _deposed(run: Run) -> dict[tuple[str, str], list[Call]]:
-    """By leader and successor: the writes that one acknowledged while the other had been promoted last.
+    """Returns the writes that a replaced leader acknowledged, by that leader and its successor.
 
-    A keeper reports its promotion up to 3 s after its server has begun to take writes.
+    A failover agent reports its promotion up to 3 s after its server has begun to take writes.
     """
     promotions = [(event["timeNs"], event["subject"]) for event in run.of_type("LeaderElected")]
     found: dict[tuple[str, str], list[Call]] = {}
@@ -86,9 +87,18 @@ def _lacking(run: Run) -> dict[str, set[tuple[str, str]]]:
 
 
 def _split_ns(run: Run) -> int:
-    spans = [(writes[0].start, max(write.end for write in writes)) for writes in _deposed(run).values()]
-    moments = sorted(time for span in spans for time in span)
-    return sum(b - a for a, b in pairwise(moments) if any(start <= a and b <= end for start, end in spans))
+    spans: list[tuple[int, int]] = []
+    boundaries: list[int] = []
+    for writes in _deposed(run).values():
+        span = writes[0].start, max(write.end for write in writes)
+        spans.append(span)
+        boundaries += span
+    # Spans may overlap, so add up the pieces between their boundaries.
+    total = 0
+    for earlier, later in pairwise(sorted(boundaries)):
+        if any(start <= earlier and later <= end for start, end in spans):
+            total += later - earlier
+    return total
 
 
 @figure("splitBrain")
@@ -108,7 +118,7 @@ def writes_diverged(run: Run) -> int:
 
 @rule(r"(?:leaders took writes at once|had been replaced took writes) for <time>")
 def two_leaders(run: Run, _: re.Match[str]) -> Values:
-    yield (length(_split_ns(run)),)
+    yield (format_duration(_split_ns(run)),)
 
 
 @rule(r", and lack ([\d, ]+ and [\d,]+) acknowledged writes")
@@ -147,13 +157,13 @@ def longest_write_wait(run: Run) -> float:
 @rule(r"[Ww]rites stalled for <time>")
 def stalled(run: Run, _: re.Match[str]) -> Values:
     start, end = _stall(run)
-    yield (length(end - start),)
+    yield (format_duration(end - start),)
 
 
 @rule(r"^Writes waited for <time>, from <time> on")
 def waited(run: Run, _: re.Match[str]) -> Values:
     start, end = _stall(run)
-    yield length(end - start), moment(start)
+    yield format_duration(end - start), format_time(start)
 
 
 @rule(r"^Clients gave up on <n> writes?, (all|[\d,]+) of which took effect")
@@ -178,12 +188,9 @@ def missed_own(run: Run, _: re.Match[str]) -> Values:
         return call.invoke.get("session", call.invoke["process"]), call.invoke["key"]
 
     writes = [call for call in run.calls if call.is_write and call.outcome == "ok"]
-    missed = {
-        read
-        for read in _reads(run)
-        for write in writes
-        if client(write) == client(read)
-        and write.start < read.start
-        and _appended(write) not in _values(read)
-    }
+    missed: set[Call] = set()
+    for read in _reads(run):
+        earlier = (write for write in writes if client(write) == client(read) and write.start < read.start)
+        if any(_appended(write) not in _values(read) for write in earlier):
+            missed.add(read)
     yield (len(missed),)

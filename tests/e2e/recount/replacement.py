@@ -3,8 +3,8 @@
 import re
 
 from .files import Fault, Json, Run
-from .many_pods import in_words, joined
-from .rules import Values, length, moment, rule
+from .many_pods import describe_pods, join_names
+from .rules import Values, format_duration, format_time, rule
 
 LASTED = r"; the fault lasted for <time>\.$"
 
@@ -15,7 +15,9 @@ def _last(run: Run, fault: Fault, type_: str) -> dict[str, int]:
 
 
 def _record(run: Run, fault: Fault) -> Json:
-    record: Json = next(each for each in run.record["faults"] if each["name"] == fault.event["subject"])
+    record: Json = next(
+        candidate for candidate in run.record["faults"] if candidate["name"] == fault.event["subject"]
+    )
     return record
 
 
@@ -25,19 +27,23 @@ def _replacing(run: Run, action: str = "") -> list[Fault]:
 
 
 def _pods(run: Run, fault: Fault, *kinds: str) -> list[Json]:
-    return [each for kind in kinds for each in _record(run, fault)["replacement"][kind]]
+    return [pod for kind in kinds for pod in _record(run, fault)["replacement"][kind]]
 
 
 def _named(run: Run, fault: Fault, pods: set[str]) -> str:
     own = {pod["name"]: pod["workload"] for pod in _pods(run, fault, "removed", "successors")}
-    return in_words(pods, run.record["workloads"] | own) if pods else ""
+    return describe_pods(pods, run.record["workloads"] | own) if pods else ""
 
 
 @rule(r"^At <time> a rollout of (.+) began" + LASTED)
 def rollout(run: Run, _: re.Match[str]) -> Values:
     for fault in _replacing(run, "restart"):
-        workloads = {each["workload"] for each in _pods(run, fault, "removed", "successors", "unready")}
-        yield moment(fault.start), joined(sorted(workloads)), length(fault.end - fault.start)
+        workloads = {pod["workload"] for pod in _pods(run, fault, "removed", "successors", "unready")}
+        yield (
+            format_time(fault.start),
+            join_names(sorted(workloads)),
+            format_duration(fault.end - fault.start),
+        )
 
 
 @rule(r"^At <time> (.+) (?:was|were) deleted(?: with a grace period of (\S+))?" + LASTED)
@@ -45,7 +51,7 @@ def deletion(run: Run, _: re.Match[str]) -> Values:
     for fault in _replacing(run, "delete"):
         pods = _named(run, fault, set(_last(run, fault, "PodTerminating")))
         grace = _record(run, fault)["spec"].get("gracePeriod")
-        yield moment(fault.start), pods, grace, length(fault.end - fault.start)
+        yield format_time(fault.start), pods, grace, format_duration(fault.end - fault.start)
 
 
 @rule(
@@ -54,15 +60,15 @@ def deletion(run: Run, _: re.Match[str]) -> Values:
 )
 def eviction(run: Run, _: re.Match[str]) -> Values:
     for fault in _replacing(run, "evict"):
-        removed, refused = (set(_last(run, fault, each)) for each in ("PodTerminating", "EvictionRefused"))
+        removed, refused = (set(_last(run, fault, type_)) for type_ in ("PodTerminating", "EvictionRefused"))
         budgets = (
-            None if removed else joined(sorted({each["budget"] for each in _pods(run, fault, "refused")}))
+            None if removed else join_names(sorted({pod["budget"] for pod in _pods(run, fault, "refused")}))
         )
         yield (
-            moment(fault.start),
+            format_time(fault.start),
             _named(run, fault, removed | refused),
             budgets,
-            length(fault.end - fault.start),
+            format_duration(fault.end - fault.start),
         )
 
 
@@ -70,7 +76,7 @@ def eviction(run: Run, _: re.Match[str]) -> Values:
 def gone(run: Run, _: re.Match[str]) -> Values:
     for fault in _replacing(run):
         if times := _last(run, fault, "PodGone"):
-            yield moment(max(times.values())), _named(run, fault, set(times))
+            yield format_time(max(times.values())), _named(run, fault, set(times))
 
 
 @rule(r"^By <time>, (.+) (?:was|were) Ready as ")
@@ -79,11 +85,11 @@ def ready(run: Run, _: re.Match[str]) -> Values:
     for fault in _replacing(run):
         stayed = {pod["name"] for pod in _pods(run, fault, "successors") if pod["readyAt"]}
         if times := [time for pod, time in _last(run, fault, "SuccessorReady").items() if pod in stayed]:
-            yield moment(max(times)), _named(run, fault, stayed)
+            yield format_time(max(times)), _named(run, fault, stayed)
 
 
 @rule(r"[Tt]he successor (\S+) did not become Ready(?: \((.+?)\))?")
 def unready(run: Run, _: re.Match[str]) -> Values:
     for fault in _replacing(run):
         if not any(e["subject"] == fault.event["subject"] for e in run.of_type("HealVerified")):
-            yield from ((each["pod"], each["reason"] or None) for each in _pods(run, fault, "unready"))
+            yield from ((pod["pod"], pod["reason"] or None) for pod in _pods(run, fault, "unready"))

@@ -9,7 +9,9 @@ from .rules import Values, figure, rule
 
 
 def _partitions(run: Run) -> list[tuple[list[Call], list[int]]]:
-    """For each way to divide the members into two sides without a link: the calls, and each side's writes."""
+    """Returns the calls and each side's writes, for each way to divide the members into two sides without a
+    link.
+    """
     found = []
     for fault in fault_records(run):
         start = on_history_clock(run, fault.get("beganAt") or fault["injectedAt"])

@@ -25,7 +25,7 @@ def _counted(run: Run) -> Counted:
     nodes = {event["facts"]["group"]: event["subject"] for event in run.of_type("ShardLed")}
     before: dict[int, str] = {}
     after: dict[int, str] = {}
-    for took in sorted((event["facts"] for event in run.of_type("Took")), key=lambda each: each["move"]):
+    for took in sorted((event["facts"] for event in run.of_type("Took")), key=lambda facts: facts["move"]):
         for first, last in took["places"]:
             slots = dict.fromkeys(range(int(first or "0", 16), int(last or "4000", 16)), nodes[took["group"]])
             after |= slots
@@ -34,8 +34,8 @@ def _counted(run: Run) -> Counted:
     keys = {call.invoke["key"] for call in run.calls if call.is_write and call.outcome == "ok"}
     hashes = [crc_hqx(key.encode(), 0) % 16384 for key in keys]
     old, new = len(set(before.values())), len(set(after.values()))
-    moved = sum(before[each] != after[each] for each in hashes)
-    modulo = sum(each % old != each % new for each in hashes)
+    moved = sum(before[key_hash] != after[key_hash] for key_hash in hashes)
+    modulo = sum(key_hash % old != key_hash % new for key_hash in hashes)
     return Counted(old, new, len(keys), moved / len(keys), modulo / len(keys))
 
 

@@ -38,7 +38,7 @@ def rule(pattern: str) -> Callable[[Recount], Recount]:
 
 
 def figure(name: str) -> Callable[[Callable[[Run], float | None]], Callable[[Run], float | None]]:
-    """Registers the function that computes the lesson's figure of this name, in the figure's unit."""
+    """Registers the function that computes the summary's figure of this name, in the figure's unit."""
 
     def register(recount: Callable[[Run], float | None]) -> Callable[[Run], float | None]:
         assert name not in _FIGURES, f"{name} is recounted twice"
@@ -49,7 +49,7 @@ def figure(name: str) -> Callable[[Callable[[Run], float | None]], Callable[[Run
 
 
 def figure_problems(run: Run, stated: Json) -> list[str]:
-    """What is wrong with a figure of a lesson. Only the rounding of floats is tolerated."""
+    """Returns what is wrong with a figure of a summary. Only the rounding of floats is tolerated."""
     if stated["name"] not in _FIGURES:
         return [f"no rule recounts the figure {stated['name']}"]
     true = _FIGURES[stated["name"]](run)
@@ -68,7 +68,9 @@ def problems(run: Run, sentence: str) -> list[str]:
                 found.append(f"{sentence!r} says {match.groups()}, but the files give {true[:10]}")
             for group in range(1, pattern.groups + 1):
                 covered.update(range(*match.span(group)))
-    left = [each[1] for each in NAME_OR_NUMBER.finditer(sentence) if each[1] and each.start() not in covered]
+    left = [
+        token[1] for token in NAME_OR_NUMBER.finditer(sentence) if token[1] and token.start() not in covered
+    ]
     if left:
         found.append(f"{sentence!r}: no rule recounts {left}")
     return found
@@ -80,16 +82,16 @@ def _text(value: object) -> str | None:
     return f"{value:,}" if isinstance(value, int) else str(value)
 
 
-def moment(time_ns: int) -> str:
-    """`10.4 s`."""
+def format_time(time_ns: int) -> str:
+    """Formats a time of the run, such as `10.4 s`."""
     return f"{time_ns / 10**9:.1f} s"
 
 
-def length(length_ns: int) -> str:
-    """`640 ms`, `1.3 s`."""
-    return moment(length_ns) if length_ns >= 10**9 else f"{length_ns / 10**6:.0f} ms"
+def format_duration(length_ns: int) -> str:
+    """Formats a duration, such as `640 ms` or `1.3 s`."""
+    return format_time(length_ns) if length_ns >= 10**9 else f"{length_ns / 10**6:.0f} ms"
 
 
-def listed(names: str) -> list[str]:
-    """The names in `a, b and c`."""
+def split_names(names: str) -> list[str]:
+    """Returns the names in a list such as `a, b and c`."""
     return re.split(", | and ", names)

@@ -9,7 +9,7 @@ from itertools import pairwise
 from typing import Any, NamedTuple
 
 from .files import Call, Fault, Run
-from .rules import Values, length, moment, rule
+from .rules import Values, format_duration, format_time, rule
 
 PERIOD = r"^(From [\d.]+ s until the first fault|From [\d.]+ s on|During the fault|During \S+), "
 UNITS = {"ms": 10**6, "s": 10**9, "m": 60 * 10**9}
@@ -17,11 +17,11 @@ USER_STOPPED = "timeout: no answer when its user was stopped"
 WORDS = {"timeout": "no answer", "connection": "connection error", "rejected": "rejected"}
 
 
-class Seen(NamedTuple):
+class ObservedRequest(NamedTuple):
     call: Call
     end: int
     failure: str
-    """Empty unless it counts as failed."""
+    """Why the request counts as failed, or empty if it does not."""
     served: bool
     timed: bool
 
@@ -33,7 +33,10 @@ def _spec(run: Run) -> dict[str, Any]:
 
 
 def timeout_of(run: Run, call: Call) -> int:
-    """Knows the endpoints that are named by their path, with or without the method."""
+    """Returns the call's timeout.
+
+    Handles endpoints that are named by their path, with or without the method.
+    """
     path = str(call.invoke.get("key")).split("?")[0]
     for entry in _spec(run)["endpointTimeouts"]:
         if entry["endpoint"] in (path, path.split(" ")[-1]):
@@ -43,7 +46,7 @@ def timeout_of(run: Run, call: Call) -> int:
 
 @lru_cache  # It is asked for the timeout of every request.
 def nanoseconds(text: str) -> int:
-    """Of a duration in a scenario."""
+    """Converts a scenario's duration, such as `1m30s`, to nanoseconds."""
     return round(sum(float(number) * UNITS[unit] for number, unit in re.findall(r"([\d.]+)(ms|s|m)", text)))
 
 
@@ -52,13 +55,13 @@ def due(call: Call) -> int:
 
 
 def load_end(run: Run) -> int:
-    ends = [each["timeNs"] for each in run.of_type("PhaseChanged") if each["subject"] == "FinalRead"]
+    ends = [event["timeNs"] for event in run.of_type("PhaseChanged") if event["subject"] == "FinalRead"]
     stops = (line for line in run.history if line["f"] == "load" and line["value"]["what"] == "ended")
     return int(min([*ends, *(line["value"]["timeNs"] for line in stops)]))
 
 
 @lru_cache(maxsize=8)  # Most sentences of a run are about the same few periods.
-def requests_in(run: Run, start: int, end: int, cutoff: int, *, is_fault: bool) -> list[Seen]:
+def requests_in(run: Run, start: int, end: int, cutoff: int, *, is_fault: bool) -> list[ObservedRequest]:
     failures, usual = _spec(run)["failures"], nanoseconds(_spec(run)["requestTimeout"])
     found = []
     for call in run.calls:
@@ -74,7 +77,7 @@ def requests_in(run: Run, start: int, end: int, cutoff: int, *, is_fault: bool) 
         last = call.completion if answered and call.completion else {"type": "info", "error": "timeout"}
         kind, status = "" if last["type"] == "ok" else last["error"].split(":")[0], last.get("value")
         kind = "rejected" if kind == "unclassified" else kind
-        codes = [each.replace("x", ".") for each in failures]
+        codes = [pattern.replace("x", ".") for pattern in failures]
         hung, failure = late or kind == "timeout", ""
         if kind == "rejected" and kind not in failures and (status or 0) >= 400:
             kind = "status"
@@ -83,34 +86,41 @@ def requests_in(run: Run, start: int, end: int, cutoff: int, *, is_fault: bool) 
         elif kind in ("connection", "rejected") and kind in failures:
             failure = WORDS[kind]
         elif hung and "timeout" in failures:
-            failure = f"no answer within {length(timeout)}" if late else WORDS["timeout"]
+            failure = f"no answer within {format_duration(timeout)}" if late else WORDS["timeout"]
         served = not failure and bool(status or not kind)
         waited = bool(status) or until - call.start >= 10**8
-        found.append(Seen(call, until, failure, served, served or hung or bool(failure and waited)))
+        found.append(
+            ObservedRequest(call, until, failure, served, served or hung or bool(failure and waited))
+        )
     return found
 
 
-def _under(run: Run, fault: Fault) -> list[Seen]:
+def _under(run: Run, fault: Fault) -> list[ObservedRequest]:
     return requests_in(run, fault.start, min(fault.end, load_end(run)), load_end(run), is_fault=True)
 
 
-def _period(run: Run, words: str) -> list[Seen]:
-    if words.startswith("During"):
-        (fault,) = (each for each in run.faults if words.split()[1] in ("the", each.event["subject"]))
+def _period(run: Run, phrase: str) -> list[ObservedRequest]:
+    if phrase.startswith("During"):
+        (fault,) = (
+            candidate for candidate in run.faults if phrase.split()[1] in ("the", candidate.event["subject"])
+        )
         return _under(run, fault)
-    end = run.faults[0].start if words.endswith("fault") else load_end(run)
-    return requests_in(run, round(float(words.split()[1]) * 10) * 10**8, end, end, is_fault=False)
+    end = run.faults[0].start if phrase.endswith("fault") else load_end(run)
+    return requests_in(run, round(float(phrase.split()[1]) * 10) * 10**8, end, end, is_fault=False)
 
 
-def main_period(run: Run) -> list[Seen]:
+def main_period(run: Run) -> list[ObservedRequest]:
     """The requests during any fault, each once; without faults, those after the load's first second."""
     if not run.faults:
         return _period(run, f"From {math.ceil((run.calls[0].start + 10**9) / 10**8) / 10} s on")
-    return list({each.call: each for fault in run.faults for each in _under(run, fault)}.values())
+    by_call: dict[Call, ObservedRequest] = {}
+    for fault in run.faults:
+        by_call |= {request.call: request for request in _under(run, fault)}
+    return list(by_call.values())
 
 
-def p99_ns(requests: list[Seen]) -> int:
-    times = sorted(each.end - due(each.call) for each in requests if each.timed)
+def p99_ns(requests: list[ObservedRequest]) -> int:
+    times = sorted(request.end - due(request.call) for request in requests if request.timed)
     return times[math.ceil(len(times) * 99 / 100) - 1]
 
 
@@ -121,33 +131,37 @@ def _of_service(run: Run) -> bool:
 @rule(PERIOD + r"(none|[\d,]+) of <n> requests? failed(?:: ([^;]+?))?(?:;|\.$)")
 def outcomes(run: Run, match: re.Match[str]) -> Values:
     requests = _period(run, match[1])
-    problems = Counter(each.failure for each in requests if each.failure)
-    ranked = sorted(problems.items(), key=lambda item: (-item[1], item[0]))
-    how = ", ".join(problem if len(ranked) == 1 else f"{problem} ({count:,})" for problem, count in ranked)
-    total = sum(each.served or bool(each.failure) for each in requests)
-    yield match[1], problems.total() or "none", total, how or None
+    problems = Counter(request.failure for request in requests if request.failure)
+    ranked = sorted(problems.items(), key=lambda pair: (-pair[1], pair[0]))
+    breakdown = ", ".join(
+        problem if len(ranked) == 1 else f"{problem} ({count:,})" for problem, count in ranked
+    )
+    total = sum(request.served or bool(request.failure) for request in requests)
+    yield match[1], problems.total() or "none", total, breakdown or None
 
 
 @rule(PERIOD + "no request was counted")
 def nothing(run: Run, match: re.Match[str]) -> Values:
-    if not any(each.served or each.failure for each in _period(run, match[1])):
+    if not any(request.served or request.failure for request in _period(run, match[1])):
         yield (match[1],)
 
 
 @rule(PERIOD + ".*; <n> more were not served")
 def unlisted(run: Run, match: re.Match[str]) -> Values:
-    yield match[1], sum(not (each.served or each.failure) for each in _period(run, match[1]))
+    yield match[1], sum(not (request.served or request.failure) for request in _period(run, match[1]))
 
 
 @rule(PERIOD + ".*; p99 was <time>")
 def p99(run: Run, match: re.Match[str]) -> Values:
-    yield match[1], length(p99_ns(_period(run, match[1])))
+    yield match[1], format_duration(p99_ns(_period(run, match[1])))
 
 
 @rule(r"^Only (.+) failed\.$")
 def endpoints(run: Run, _: re.Match[str]) -> Values:
     for fault in run.faults if _of_service(run) else ():
-        if failed := sorted({each.call.invoke["key"] for each in _under(run, fault) if each.failure}):
+        if failed := sorted(
+            {request.call.invoke["key"] for request in _under(run, fault) if request.failure}
+        ):
             yield (" and ".join(filter(None, (", ".join(failed[:-1]), failed[-1]))),)
 
 
@@ -155,9 +169,9 @@ def endpoints(run: Run, _: re.Match[str]) -> Values:
 def outage(run: Run, _: re.Match[str]) -> Values:
     for fault in run.faults:
         end = min(fault.end, load_end(run))
-        served = sorted(each.end for each in _under(run, fault) if each.served and each.end < end)
+        served = sorted(request.end for request in _under(run, fault) if request.served and request.end < end)
         pairs = zip([fault.start, *served], [*served, end], strict=True)
-        yield tuple(map(moment, max(pairs, key=lambda pair: pair[1] - pair[0])))
+        yield tuple(map(format_time, max(pairs, key=lambda pair: pair[1] - pair[0])))
 
 
 @rule(r'The first error was "(.*?)…?"\.$')
@@ -171,8 +185,8 @@ def _slow(run: Run) -> int:
     start = math.ceil((run.calls[0].start + 10**9) / 10**8) / 10
     before = _period(run, f"From {start} s until the first fault")
     longest = nanoseconds(_spec(run)["requestTimeout"])
-    prompt = (each for each in before if timeout_of(run, each.call) <= longest)
-    times = sorted(each.end - due(each.call) for each in prompt if each.timed)
+    prompt = (request for request in before if timeout_of(run, request.call) <= longest)
+    times = sorted(request.end - due(request.call) for request in prompt if request.timed)
     if not times:
         return 10**8
     usual = times[math.ceil(len(times) * 95 / 100) - 1]
@@ -181,40 +195,44 @@ def _slow(run: Run) -> int:
 
 def _ends_of_silences(run: Run, fault: Fault, end: int) -> list[int]:
     """When an endpoint was used again after 3 s or more; `end` if one of its users never did."""
-    moments: dict[tuple[str | None, int | None], list[int]] = {}
+    starts_by_subject: dict[tuple[str | None, int | None], list[int]] = {}
     for call in run.calls:
         endpoint, user = call.invoke.get("key"), call.invoke.get("session", call.invoke["process"])
         for subject in ((endpoint, None), (endpoint, user)):
             if call.start < fault.start:
-                moments.setdefault(subject, [fault.end])
+                starts_by_subject.setdefault(subject, [fault.end])
             elif fault.end < call.start < end:
-                moments.get(subject, []).append(call.start)
-    pairs = (pair for starts in moments.values() for pair in pairwise([*starts, end]))
+                starts_by_subject.get(subject, []).append(call.start)
+    pairs = (pair for starts in starts_by_subject.values() for pair in pairwise([*starts, end]))
     return [later for earlier, later in pairs if later - earlier >= 3 * 10**9]
 
 
 @rule(r"^The service .* <time> after the fault ended")
 def recovery(run: Run, match: re.Match[str]) -> Values:
-    """Trouble ends with a request that failed or was slow; low throughput with a second, or with the load."""
+    """Yields the times at which the symptoms may have ended.
+
+    Errors and slowness end with a request that failed or was slow. Low throughput ends with a whole second,
+    or with the load.
+    """
     for fault in run.faults:
-        end = min([load_end(run), *(each.start for each in run.faults if each.start > fault.end)])
+        end = min([load_end(run), *(other.start for other in run.faults if other.start > fault.end)])
         if match.string.endswith("than before."):
-            yield from ((length(ns),) for ns in (*range(0, end - fault.end, 10**9), end - fault.end))
-        yield from ((length(ns - fault.end),) for ns in _ends_of_silences(run, fault, end))
+            yield from ((format_duration(ns),) for ns in (*range(0, end - fault.end, 10**9), end - fault.end))
+        yield from ((format_duration(ns - fault.end),) for ns in _ends_of_silences(run, fault, end))
         slow = _slow(run)
-        for each in requests_in(run, fault.end, end, end, is_fault=True):
-            if each.failure or each.end - due(each.call) > slow:
-                yield (length(each.end - fault.end),)
+        for request in requests_in(run, fault.end, end, end, is_fault=True):
+            if request.failure or request.end - due(request.call) > slow:
+                yield (format_duration(request.end - fault.end),)
 
 
 @rule(r"^The service .* requests took longer than <time>")
 def slow(run: Run, _: re.Match[str]) -> Values:
-    yield (length(_slow(run)),)
+    yield (format_duration(_slow(run)),)
 
 
 def _users(run: Run, field: str) -> int:
     (report,) = (line["value"] for line in run.history if line["f"] == "users")
-    return sum(each[field] for each in report["classes"])
+    return sum(user_class[field] for user_class in report["classes"])
 
 
 @rule(r"^<n> users? ran, and none ended early")
@@ -238,7 +256,7 @@ def ended_users(run: Run, match: re.Match[str]) -> Values:
 def exceptions(run: Run, _: re.Match[str]) -> Values:
     counts: Counter[tuple[str, str, int | None]] = Counter()
     for report in (line["value"] for line in run.history if line["f"] == "users"):
-        for each in report["exceptions"]:
-            counts[each["type"], each["file"], each["line"]] += each["count"]
+        for exception in report["exceptions"]:
+            counts[exception["type"], exception["file"], exception["line"]] += exception["count"]
     for (kind, file, line), count in counts.items():
         yield kind, "once" if count == 1 else f"{count:,} times", file, line and str(line)

@@ -14,7 +14,7 @@ from typing import NamedTuple
 from .availability import longest_gap
 from .faults import members, reachable
 from .files import Fault, Json, Run
-from .rules import Values, figure, length, listed, moment, rule
+from .rules import Values, figure, format_duration, format_time, rule, split_names
 
 
 class Affected(NamedTuple):
@@ -36,7 +36,9 @@ def _handovers(run: Run) -> list[Json]:
 
 def _leaders(run: Run, time_ns: int) -> dict[int, tuple[str, int]]:
     """The leader and the group of each shard."""
-    groups = {each["shard"]: each["group"] for each in _handovers(run) if each["timeNs"] <= time_ns}
+    groups = {
+        handover["shard"]: handover["group"] for handover in _handovers(run) if handover["timeNs"] <= time_ns
+    }
     elections = sorted(run.of_type("ShardLed"), key=lambda event: event["term"])
     nodes = {int(e["detail"].split()[1]): e["subject"] for e in elections if e["timeNs"] <= time_ns}
     return {shard: (nodes[group], group) for shard, group in groups.items() if shard and group in nodes}
@@ -44,9 +46,9 @@ def _leaders(run: Run, time_ns: int) -> dict[int, tuple[str, int]]:
 
 def _gap(run: Run, shard: int, fault: Fault, until: int) -> tuple[int, int]:
     slots: dict[int, int] = {}
-    for each in _handovers(run):
-        for first, last in each["places"] if each["timeNs"] <= fault.start else ():
-            slots |= dict.fromkeys(range(int(first or "0", 16), int(last or "4000", 16)), each["shard"])
+    for handover in _handovers(run):
+        for first, last in handover["places"] if handover["timeNs"] <= fault.start else ():
+            slots |= dict.fromkeys(range(int(first or "0", 16), int(last or "4000", 16)), handover["shard"])
     writes = [
         c
         for c in run.calls
@@ -74,40 +76,42 @@ def _affected_by(run: Run, fault: Fault) -> Iterator[Affected]:
 
 @lru_cache(maxsize=1)
 def affected(run: Run) -> list[Affected]:
-    return [each for fault in run.faults for each in _affected_by(run, fault)]
+    return [shard for fault in run.faults for shard in _affected_by(run, fault)]
 
 
 @rule(r"^<name> led shards? (.*) when the fault began")
 def led(run: Run, match: re.Match[str]) -> Values:
     for fault in run.faults:
-        shards = [str(each.shard) for each in affected(run) if each.fault is fault and each.old == match[1]]
-        if listed(match[2]) == shards:
+        shards = [
+            str(outage.shard) for outage in affected(run) if outage.fault is fault and outage.old == match[1]
+        ]
+        if split_names(match[2]) == shards:
             yield match.groups()
 
 
 @rule(r"^Shard <n>: (\S+) took over from <name>(?: at <time>)?")
 def taken_over(run: Run, _: re.Match[str]) -> Values:
-    for each in affected(run):
-        yield each.shard, each.new or "nobody", each.old, each.new and moment(each.taken_at)
+    for outage in affected(run):
+        yield outage.shard, outage.new or "nobody", outage.old, outage.new and format_time(outage.taken_at)
 
 
 @rule(r"^Shard <n>: .* no write to it succeeded for <time>, until <time>")
 def unwritable(run: Run, _: re.Match[str]) -> Values:
-    for each in affected(run):
-        yield each.shard, length(each.gap[1] - each.gap[0]), moment(each.gap[1])
+    for outage in affected(run):
+        yield outage.shard, format_duration(outage.gap[1] - outage.gap[0]), format_time(outage.gap[1])
 
 
 @rule(r"(Other nodes|[Nn]obody) took over <n> shards? from <names>")
 def total(run: Run, match: re.Match[str]) -> Values:
-    own = [each for each in affected(run) if bool(each.new) == (match[1] == "Other nodes")]
-    if {each.old for each in own} == set(listed(match[3])):
-        yield match[1], len({each.shard for each in own}), match[3]
+    own = [outage for outage in affected(run) if bool(outage.new) == (match[1] == "Other nodes")]
+    if {outage.old for outage in own} == set(split_names(match[3])):
+        yield match[1], len({outage.shard for outage in own}), match[3]
 
 
 @rule(r"shard <n> went longest without a successful write, <time>")
 def worst(run: Run, _: re.Match[str]) -> Values:
-    each = max(affected(run), key=lambda each: each.gap[1] - each.gap[0])
-    yield each.shard, length(each.gap[1] - each.gap[0])
+    longest = max(affected(run), key=lambda outage: outage.gap[1] - outage.gap[0])
+    yield longest.shard, format_duration(longest.gap[1] - longest.gap[0])
 
 
 @rule(r"^Keys moved from one group of nodes to another (once|\d+ times)")
@@ -117,14 +121,14 @@ def moves(run: Run, _: re.Match[str]) -> Values:
 
 
 def _decisions(run: Run) -> list[Json]:
-    """Up to 100 ms after the last write: the final reads are not load."""
+    """Returns the decisions up to 100 ms after the last write, since the final reads are not load."""
     until = max((call.start + 10**8 for call in run.calls if call.is_write), default=float("inf"))
-    cures = [
+    mitigations = [
         e
         for e in run.of_type("CureApplied", "CureRefused", "CureEnded", "MoveCancelled")
         if e["timeNs"] <= until
     ]
-    return cures or [event for event in run.of_type("HotSpotFound") if event["timeNs"] <= until]
+    return mitigations or [event for event in run.of_type("HotSpotFound") if event["timeNs"] <= until]
 
 
 @rule(r"^At <time>: (.*)\.$")
@@ -132,7 +136,7 @@ def decision(run: Run, match: re.Match[str]) -> Values:
     """The figures in a decision are the mitigator's own estimates, and must be quoted unchanged."""
     for event in _decisions(run):
         if event["message"].lower().rstrip(".").endswith(match[2].lower()):
-            yield moment(event["timeNs"]), match[2]
+            yield format_time(event["timeNs"]), match[2]
 
 
 @rule(r"^The run's events list <n> more decision")
@@ -147,11 +151,11 @@ def shard_moves(run: Run) -> float:
 
 @figure("shardsTakenOver")
 def shards_taken_over(run: Run) -> float:
-    return len({each.shard for each in affected(run) if each.new})
+    return len({outage.shard for outage in affected(run) if outage.new})
 
 
 def _under_load(run: Run) -> range:
-    """From a second after the first write until 100 ms after the last."""
+    """Returns the period from a second after the first write until 100 ms after the last."""
     calls = [call for call in run.calls if call.is_write] or run.calls
     return range(calls[0].start + 10**9, calls[-1].start + 10**8 + 1)
 
@@ -169,10 +173,10 @@ def _imbalance(samples: list[Json]) -> float:
 
 @figure("imbalanceBefore")
 def imbalance_before(run: Run) -> float:
-    """In the last second before anything was done about it, or else in the first five."""
+    """Returns the imbalance in the last second before any mitigation, or else in the first five seconds."""
     samples, end = _samples(run), _under_load(run).stop
-    cures = [e["timeNs"] for e in run.of_type("CureApplied", "MoveBegun") if e["timeNs"] < end]
-    earlier = [event for event in samples if cures and event["timeNs"] <= cures[0]]
+    mitigations = [e["timeNs"] for e in run.of_type("CureApplied", "MoveBegun") if e["timeNs"] < end]
+    earlier = [event for event in samples if mitigations and event["timeNs"] <= mitigations[0]]
     return _imbalance(earlier[-1:] or samples[:5])
 
 

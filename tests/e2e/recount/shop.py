@@ -51,7 +51,10 @@ def effects_of(run: Run) -> dict[str, Counter[str]]:
 
 
 def wrong_orders(run: Run) -> list[str]:
-    """Lists what each final state allows, where the lab applies one rule after another."""
+    """Returns the orders that went wrong.
+
+    It lists what each final state allows, whereas the lab applies rules in turn.
+    """
     allowed = {
         "confirmed": [set(DONE)],
         "cancelled": [{*DONE, *UNDONE}],
@@ -85,7 +88,7 @@ def unbalanced(run: Run, _: re.Match[str]) -> Values:
     yield gone_wrong(run), len(placed_of(run))
 
 
-class _Left(NamedTuple):
+class _Balance(NamedTuple):
     """What is left of an order after all compensations."""
 
     call: Call
@@ -102,34 +105,34 @@ class _Left(NamedTuple):
         return _price(self.call) if self.parcels > 0 else 0
 
 
-def _left(run: Run) -> list[_Left]:
+def _balances(run: Run) -> list[_Balance]:
     placed, left = placed_of(run), []
     for order, effects in effects_of(run).items():
         call = placed[order]
         taken, charged, parcels = (effects[do] - effects[undo] for do, undo in zip(DONE, UNDONE, strict=True))
-        left.append(_Left(call, taken * call.invoke["value"]["units"], charged * _price(call), parcels))
+        left.append(_Balance(call, taken * call.invoke["value"]["units"], charged * _price(call), parcels))
     return left
 
 
 def mispaid_orders(run: Run) -> list[str]:
-    return [each.order for each in _left(run) if each.paid != each.owed]
+    return [balance.order for balance in _balances(run) if balance.paid != balance.owed]
 
 
 @figure("dollarsWronglyCharged")
 def wrongly_charged(run: Run) -> int:
-    return sum(each.paid - each.owed for each in _left(run) if each.paid > each.owed)
+    return sum(balance.paid - balance.owed for balance in _balances(run) if balance.paid > balance.owed)
 
 
 @rule(r"<n> customers? w(?:as|ere) wrongly charged \$<n>")
 def overcharged(run: Run, _: re.Match[str]) -> Values:
-    victims = {each.call.invoke["key"] for each in _left(run) if each.paid > each.owed}
+    victims = {balance.call.invoke["key"] for balance in _balances(run) if balance.paid > balance.owed}
     yield len(victims), wrongly_charged(run)
 
 
 @figure("dollarsGivenAway")
 def given_away(run: Run) -> int:
-    sent = ((max(each.parcels, 0) * _price(each.call), each) for each in _left(run))
-    return sum(worth - min(each.paid, each.owed) for worth, each in sent)
+    sent = ((max(balance.parcels, 0) * _price(balance.call), balance) for balance in _balances(run))
+    return sum(worth - min(balance.paid, balance.owed) for worth, balance in sent)
 
 
 @rule(r"the shop gave away \$<n> in goods")
@@ -140,8 +143,8 @@ def gave_away(run: Run, _: re.Match[str]) -> Values:
 @rule(r"the customers' accounts are off by \$<n>")
 def accounts_off(run: Run, _: re.Match[str]) -> Values:
     owed = Counter[str]()
-    for each in _left(run):
-        owed[each.call.invoke["key"]] += each.owed
+    for balance in _balances(run):
+        owed[balance.call.invoke["key"]] += balance.owed
     audits = reads_of(run, audits=True)
     yield (sum(abs(books["spent"] - owed[call.invoke["key"]]) for call, books in audits),)
 
@@ -149,7 +152,8 @@ def accounts_off(run: Run, _: re.Match[str]) -> Values:
 @figure("unitsMiscounted")
 def miscounted(run: Run) -> int:
     return sum(
-        abs(each.units_taken - each.parcels * each.call.invoke["value"]["units"]) for each in _left(run)
+        abs(balance.units_taken - balance.parcels * balance.call.invoke["value"]["units"])
+        for balance in _balances(run)
     )
 
 
@@ -159,8 +163,8 @@ def wrong_stock(run: Run, _: re.Match[str]) -> Values:
 
 
 def one_sided_orders(run: Run) -> list[str]:
-    """Paid and not shipped, or the reverse."""
-    return [each.order for each in _left(run) if (each.paid > 0) != (each.parcels > 0)]
+    """Returns the orders that were paid and not shipped, or the reverse."""
+    return [balance.order for balance in _balances(run) if (balance.paid > 0) != (balance.parcels > 0)]
 
 
 @figure("ordersOnlyPaidOrShipped")
@@ -170,24 +174,26 @@ def paid_or_shipped(run: Run) -> int:
 
 @rule(r"<n> orders? w(?:as|ere) paid \(\$<n>\) and not shipped")
 def only_paid(run: Run, _: re.Match[str]) -> Values:
-    amounts = [each.paid for each in _left(run) if each.paid > 0 and not each.owed]
+    amounts = [balance.paid for balance in _balances(run) if balance.paid > 0 and not balance.owed]
     yield len(amounts), sum(amounts)
 
 
 @rule(r"<n> orders? w(?:as|ere) shipped and not paid \(\$<n>\)")
 def only_shipped(run: Run, _: re.Match[str]) -> Values:
-    amounts = [each.owed - each.paid for each in _left(run) if each.owed and each.paid <= 0]
+    amounts = [
+        balance.owed - balance.paid for balance in _balances(run) if balance.owed and balance.paid <= 0
+    ]
     yield len(amounts), sum(amounts)
 
 
 def unfinished_orders(run: Run) -> list[str]:
     must_remain = {"confirmed": [True] * 3, "rejected": [False] * 3, "cancelled": [False] * 3}
     states, found = states_of(run), []
-    for each in _left(run):
-        state = states.get(each.order)
-        remains = [each.units_taken > 0, each.paid > 0, each.parcels > 0]
+    for balance in _balances(run):
+        state = states.get(balance.order)
+        remains = [balance.units_taken > 0, balance.paid > 0, balance.parcels > 0]
         if state is not None and remains != must_remain.get(state):
-            found.append(each.order)
+            found.append(balance.order)
     return found
 
 
@@ -245,14 +251,14 @@ _CAN_BECOME = {
 
 @figure("answersBroken")
 def untrue_answers(run: Run) -> int:
-    told = [pair for _, states in reads_of(run, audits=False) for pair in states.items()]
+    responses = [pair for _, states in reads_of(run, audits=False) for pair in states.items()]
     for call in run.calls:
         if call.is_write and call.outcome == "ok" and call.completion["value"] != "declined":
-            told.append((call.invoke["value"]["order"], call.completion["value"]))
+            responses.append((call.invoke["value"]["order"], call.completion["value"]))
         elif call.invoke["f"] == "order" and call.outcome == "fail":
-            told.append((call.invoke["value"]["order"], "refused"))
+            responses.append((call.invoke["value"]["order"], "refused"))
     states = states_of(run)
-    return len({order for order, state in told if states.get(order) not in _CAN_BECOME[state]})
+    return len({order for order, state in responses if states.get(order) not in _CAN_BECOME[state]})
 
 
 @rule(r"customers were told something untrue about <n> order")

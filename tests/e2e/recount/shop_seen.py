@@ -6,14 +6,14 @@ from datetime import datetime
 from statistics import median
 
 from .files import Call, Json, Run
-from .rules import Values, figure, length, moment, rule
+from .rules import Values, figure, format_duration, format_time, rule
 from .shop import DONE, books_of, placed_of, reads_of, states_of
 
 S = 10**9
 
 
 def _facts(run: Run, event_type: str) -> list[Json]:
-    """The first release with a shop has them in `detail`."""
+    """Returns the facts of the events of this type. The first release with a shop has them in `detail`."""
     return [event | (event.get("facts") or json.loads(event["detail"])) for event in run.of_type(event_type)]
 
 
@@ -36,7 +36,7 @@ def _blocked(run: Run) -> list[Call]:
 def waited(run: Run, _: re.Match[str]) -> Values:
     calls = _blocked(run)
     longest = max(call.end - call.start for call in calls)
-    yield moment(calls[0].start), moment(calls[-1].start), len(calls), length(longest)
+    yield format_time(calls[0].start), format_time(calls[-1].start), len(calls), format_duration(longest)
 
 
 @figure("requestsBlocked")
@@ -67,18 +67,19 @@ def other_failures(run: Run, _: re.Match[str]) -> Values:
 
 @rule(r"voted yes on (?:the cancellation of )?<name> and .* The decision took more than <time>")
 def in_doubt(run: Run, match: re.Match[str]) -> Values:
-    began, ended = (
-        [each["timeNs"] for each in _facts(run, kind) if each["order"].partition("-")[2] == match[1]]
-        for kind in ("InDoubt", "DoubtResolved")
-    )
-    yield match[1], length(max(ended) - min(began))
+    def times_of(event_type: str) -> list[int]:
+        facts = _facts(run, event_type)
+        return [fact["timeNs"] for fact in facts if fact["order"].partition("-")[2] == match[1]]
+
+    began, ended = times_of("InDoubt"), times_of("DoubtResolved")
+    yield match[1], format_duration(max(ended) - min(began))
 
 
 @rule(r"^At <time> (?:the cancellation of )?<name> was (committed|aborted): its coordinator")
 def resolved(run: Run, _: re.Match[str]) -> Values:
-    for each in _facts(run, "DoubtResolved"):
-        order = each["order"].partition("-")[2]
-        yield moment(each["timeNs"]), order, "committed" if each["committed"] else "aborted"
+    for fact in _facts(run, "DoubtResolved"):
+        order = fact["order"].partition("-")[2]
+        yield format_time(fact["timeNs"]), order, "committed" if fact["committed"] else "aborted"
 
 
 def _own_order_delays(run: Run) -> list[int]:
@@ -96,7 +97,7 @@ def forgetful(run: Run) -> int:
 
 @rule(r"<n> reads? lacked the customer's own order, up to <time> after")
 def own_orders(run: Run, _: re.Match[str]) -> Values:
-    yield forgetful(run), length(max(_own_order_delays(run)))
+    yield forgetful(run), format_duration(max(_own_order_delays(run)))
 
 
 def _pending_for(run: Run) -> dict[str, int]:
@@ -116,11 +117,14 @@ def hidden(run: Run) -> int:
 
 @rule(r"<n> orders? still showed as pending up to <time> after")
 def uninformed(run: Run, _: re.Match[str]) -> Values:
-    yield hidden(run), length(max(_pending_for(run).values()))
+    yield hidden(run), format_duration(max(_pending_for(run).values()))
 
 
 def _half_done(run: Run) -> set[str]:
-    return {o for _, states in reads_of(run, audits=False) for o, state in states.items() if state in DONE}
+    orders: set[str] = set()
+    for _, states in reads_of(run, audits=False):
+        orders.update(order for order, state in states.items() if state in DONE)
+    return orders
 
 
 @figure("ordersSeenHalfDone")
@@ -141,8 +145,11 @@ def failed_later(run: Run, _: re.Match[str]) -> Values:
 
 @figure("ordersMisread")
 def misread(run: Run) -> int:
-    models = ((books, model) for books in books_of(run) for model in books["readModels"].values())
-    return len({row[0] for books, model in models for row in books["orders"] if model.get(row[0]) != row[3]})
+    orders: set[str] = set()
+    for books in books_of(run):
+        for model in books["readModels"].values():
+            orders.update(row[0] for row in books["orders"] if model.get(row[0]) != row[3])
+    return len(orders)
 
 
 @rule(r"read model stayed wrong about <n> of <n> order")
@@ -157,10 +164,10 @@ def right_model(run: Run, _: re.Match[str]) -> Values:
 
 
 def _replays(run: Run) -> list[bool]:
-    """For each repeated checkpoint, whether it equals the first."""
+    """Returns, for each repeated checkpoint, whether it equals the first."""
     digests: dict[tuple[object, ...], list[int]] = {}
-    for each in _facts(run, "ModelAt"):
-        digests.setdefault((each["subject"], each["position"], each["projection"]), []).append(each["digest"])
+    for fact in _facts(run, "ModelAt"):
+        digests.setdefault((fact["subject"], fact["position"], fact["projection"]), []).append(fact["digest"])
     return [digest == first for first, *later in digests.values() for digest in later]
 
 
@@ -188,9 +195,9 @@ def replay_agreed(run: Run, _: re.Match[str]) -> Values:
 @rule(r"^<name> had applied at least <n> events? with the projection (\w+)")
 def replaced(run: Run, match: re.Match[str]) -> Values:
     lives: dict[str, int] = {}
-    for each in _facts(run, "ModelAt"):
-        if (each["subject"], each["projection"]) == (match[1], match[3]):
-            lives[each["incarnation"]] = each["position"]
+    for fact in _facts(run, "ModelAt"):
+        if (fact["subject"], fact["projection"]) == (match[1], match[3]):
+            lives[fact["incarnation"]] = fact["position"]
     return ((match[1], position, match[3]) for position in lives.values())
 
 
@@ -211,7 +218,7 @@ def timed_out(run: Run, _: re.Match[str]) -> Values:
 
 @rule(r"^The orchestrator found <n> unfinished order")
 def resumed(run: Run, _: re.Match[str]) -> Values:
-    yield (len({order for each in _facts(run, "SagasResumed") for order in each["commands"]}),)
+    yield (len({order for fact in _facts(run, "SagasResumed") for order in fact["commands"]}),)
 
 
 @rule(r"^Inboxes recognized <n> repeated message")
@@ -221,21 +228,23 @@ def duplicates(run: Run, _: re.Match[str]) -> Values:
 
 @rule(r"^Outbox row <n> \(.*\) was still unsent after row <n>")
 def committed_late(run: Run, _: re.Match[str]) -> Values:
-    return ((each["number"], each["after"]) for each in _facts(run, "CommittedLate"))
+    return ((fact["number"], fact["after"]) for fact in _facts(run, "CommittedLate"))
 
 
 @rule(r"^<name> asked its log for offset <n> and got <n>")
 def missed(run: Run, _: re.Match[str]) -> Values:
-    return ((each["subject"], each["wanted"], each["got"]) for each in _facts(run, "MessagesMissed"))
+    return ((fact["subject"], fact["wanted"], fact["got"]) for fact in _facts(run, "MessagesMissed"))
 
 
 @rule(r"^<name> had read its log up to offset <n>, and found a new message at <n>")
 def truncated(run: Run, _: re.Match[str]) -> Values:
-    return ((each["subject"], each["wanted"], each["got"]) for each in _facts(run, "LogTruncated"))
+    return ((fact["subject"], fact["wanted"], fact["got"]) for fact in _facts(run, "LogTruncated"))
 
 
 def _period(run: Run) -> tuple[int, int]:
-    """From the first fault to the last heal; without faults, all but the load's first second."""
+    """Returns the period from the first fault to the last heal, or without faults all but the load's first
+    second.
+    """
     if run.faults:
         return min(fault.start for fault in run.faults), max(fault.end for fault in run.faults)
     calls = list(placed_of(run).values())
@@ -298,9 +307,9 @@ def confirm_ms(run: Run) -> float:
 
 @rule(r"a customer had her answer after <time>, and the saga confirmed her order after <time>")
 def saga_latencies(run: Run, _: re.Match[str]) -> Values:
-    yield length(_answer_ns(run)), length(_confirm_ns(run))
+    yield format_duration(_answer_ns(run)), format_duration(_confirm_ns(run))
 
 
 @rule(r"a customer waited <time> \(the median\)")
 def latency(run: Run, _: re.Match[str]) -> Values:
-    yield (length(_answer_ns(run)),)
+    yield (format_duration(_answer_ns(run)),)

@@ -1,4 +1,4 @@
-"""Fields that nobody knows: dropped, told of, refused or kept, in custom resources and in built-in kinds."""
+"""Unknown fields: dropped, warned of, refused or kept, in custom resources and in built-in kinds."""
 
 from __future__ import annotations
 

@@ -229,7 +229,7 @@ ON_DELETE = talk(
     _shows(updatedReplicas=1, replicas=2, readyReplicas=1),
     get("pods/web-1"),
 )
-AGAIN = talk(
+RECREATED_POD = talk(
     CATEGORY,
     "a deleted pod comes again",
     _set(replicas=2, podManagementPolicy="Parallel", volumeClaimTemplates=[claim_template()]),
@@ -365,7 +365,7 @@ CONVERSATIONS = [
     ROLLING,
     PARTITION,
     ON_DELETE,
-    AGAIN,
+    RECREATED_POD,
     ADOPTION,
     REFUSED,
     SCALE,

@@ -42,7 +42,7 @@ CONVERSATIONS = [
         post("deployments", workload("Deployment", "d")),
         post("replicasets", workload("ReplicaSet", "r")),
         table("statefulsets"),
-        # Its revision is the controller's to write.
+        # Wait for the controller to write the Deployment's revision.
         table("deployments", until=lambda _, body: "annotations" in body["rows"][0]["object"]["metadata"]),
         table("replicasets/r"),
         table("daemonsets"),

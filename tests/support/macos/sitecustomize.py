@@ -17,7 +17,7 @@ import sysconfig
 
 NOT_INSTALLED = {"gevent", "geventhttpclient", "locust", "pyroute2", "rattler", "uvloop"}
 PORTABLE = {"psutil", "urllib", "multiprocessing", "ctypes", "uuid", "asyncio", "shutil", "subprocess"}
-"""These packages work on macOS through code that cannot run here, so they are imported as on Linux."""
+"""Packages that work on macOS through code that cannot run here, and so are imported as on Linux."""
 MISSING_NAMES = {
     os: """O_DIRECT O_PATH copy_file_range eventfd eventfd_read eventfd_write fdatasync getxattr
         memfd_create pidfd_open pipe2 posix_fadvise posix_fallocate sched_getaffinity sched_setaffinity

@@ -188,4 +188,4 @@ def test_a_python_that_will_not_do_says_what_to_do(
     monkeypatch.setattr(
         install.importlib.util, "find_spec", lambda name: None if name == missing else find(name)
     )
-    assert reported in install.complaint()
+    assert reported in install.explain_unfit_python()

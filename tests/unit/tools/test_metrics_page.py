@@ -22,11 +22,11 @@ def tool() -> Any:
 
 
 def test_the_page_is_up_to_date(tool: Any) -> None:
-    assert tool.PAGE.read_text() == tool.page(tool.described()), "run `make generate`"
+    assert tool.PAGE.read_text() == tool.page(tool.describe_metrics()), "run `make generate`"
 
 
 def test_every_metric_says_what_it_means(tool: Any) -> None:
-    for table in tool.described().values():
+    for table in tool.describe_metrics().values():
         assert table
         for name, (_, _, meaning) in table.items():
             assert name.startswith("faultlab_")

@@ -4,7 +4,7 @@ from functools import lru_cache
 
 _POLYNOMIAL = 0x82F63B78
 _ALL_BITS = 0xFFFFFFFF
-_MOST_REMEMBERED_BYTES = 1024
+_MAX_CACHED_BYTES = 1024
 
 
 def _remainder(byte: int) -> int:
@@ -24,11 +24,11 @@ def _extend(crc: int, data: bytes) -> int:
 
 
 # A Raft member that restarts checks every group of its log again, and a click in the sandbox waits for that.
-_remembered = lru_cache(maxsize=8192)(_extend)
+_extend_cached = lru_cache(maxsize=8192)(_extend)
 
 
 def extend(crc: int, data: bytes) -> int:
-    return _remembered(crc, bytes(data)) if len(data) <= _MOST_REMEMBERED_BYTES else _extend(crc, data)
+    return _extend_cached(crc, bytes(data)) if len(data) <= _MAX_CACHED_BYTES else _extend(crc, data)
 
 
 def value(data: bytes) -> int:

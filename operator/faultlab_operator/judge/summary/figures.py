@@ -1,6 +1,6 @@
 """Chooses and orders a summary's figures, and measures those that every run has. Pure.
 
-`tests/e2e/recount/lesson.py` computes each of these a second time.
+`tests/e2e/recount/summary.py` computes each of these a second time.
 """
 
 from array import array

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from .files import Run
 from .locks import SECOND, Lock, clients_calls, granted_in, row_of, step_windows
-from .rules import Values, figure, length, listed, rule
+from .rules import Values, figure, format_duration, rule, split_names
 
 LOCKS = ("redis", "redlock", "etcd", "raft", "redis-py", "etcd3")
 LOCK = r"([a-z][\w-]*)"
@@ -24,7 +24,7 @@ def _overlaps_ns(lock: Lock) -> list[int]:
 
 
 def _late_writes(outcome: str, lock: Lock) -> int:
-    return sum(each == outcome for *_, each in lock.reported("StaleWrite"))
+    return sum(reported_outcome == outcome for *_, reported_outcome in lock.reported("StaleWrite"))
 
 
 @rule(rf"{LOCK} had two holders at once(?: <n> times)?(?:,? for (?:up to )?<time>)?")
@@ -35,7 +35,7 @@ def two_holders(run: Run, match: re.Match[str]) -> Values:
     lock = Lock(run, match[1])
     count, lengths = len(lock.reported("Overlap")), _overlaps_ns(lock)
     if count:
-        yield match[1], count if count > 1 else None, length(max(lengths)) if lengths else None
+        yield match[1], count if count > 1 else None, format_duration(max(lengths)) if lengths else None
 
 
 @rule(rf"{LOCK} accepted <n> writes? from a holder that had lost the lock")
@@ -45,9 +45,11 @@ def accepted(run: Run, match: re.Match[str]) -> Values:
 
 def _noticed_late(lock: Lock) -> int:
     lost = [line for line in lock.of("lost", "invoke") if line["value"] in lock.got]
-    return sum(
-        any(lock.got[line["value"]] < got < _earliest(line) for got in lock.got.values()) for line in lost
-    )
+    count = 0
+    for line in lost:
+        if any(lock.got[line["value"]] < got < _earliest(line) for got in lock.got.values()):
+            count += 1
+    return count
 
 
 def _earliest(line: dict[str, int]) -> int:
@@ -57,7 +59,7 @@ def _earliest(line: dict[str, int]) -> int:
 @rule(r"<n> clients? of ([\w, -]+?) noticed a lost lock only after")
 def noticed_late(run: Run, match: re.Match[str]) -> Values:
     late = {name for name in LOCKS if _noticed_late(Lock(run, name))}
-    yield losses_heard_late(run), match[2] if set(listed(match[2])) == late else late
+    yield losses_heard_late(run), match[2] if set(split_names(match[2])) == late else late
 
 
 @figure("lossesHeardLate")
@@ -82,7 +84,9 @@ def _step(run: Run, lock: str, crowd: int) -> Step | None:
     windows = list(step_windows(calls, crowd, every))
     if not windows:
         return None
-    start, measured = max(windows, key=lambda each: (min(each[1].stop - each[0], every * 81 // 100), each[0]))
+    start, measured = max(
+        windows, key=lambda window: (min(window[1].stop - window[0], every * 81 // 100), window[0])
+    )
     within = [call for call in calls if start <= call.start <= measured.stop]
     return Step(granted_in(within, measured) * SECOND / len(measured), row_of(within, crowd, measured)[3])
 

@@ -1,4 +1,4 @@
-"""The general figures of a lesson, and how many faults it counts."""
+"""The general figures of a summary, and how many faults it counts."""
 
 import json
 import re
@@ -9,7 +9,7 @@ from . import service
 from .availability import longest_gap, served
 from .data import without_lost
 from .files import Call, Run
-from .rules import Values, figure, listed, rule
+from .rules import Values, figure, rule, split_names
 
 MS = 10**6
 
@@ -21,17 +21,17 @@ def all_faults(run: Run, _: re.Match[str]) -> Values:
 
 @rule(r"^The nemesis drew <n> faults?: (.*)\.$")
 def nemesis(run: Run, match: re.Match[str]) -> Values:
-    """It draws once the timeline's faults are over."""
+    """Recounts the nemesis' faults, which it draws once the timeline's faults are over."""
     record = json.loads((run.directory / "run.json").read_text())
     scripted = (entry["fault"]["spec"].get("repeat") or {} for entry in record["spec"].get("timeline") or ())
     rounds = sum(repeat.get("times", 1) for repeat in scripted)
     drawn = [fault for fault in record["faults"] if int(fault["name"].rpartition("-")[2]) > rounds]
     kinds = Counter(fault.get("action") or fault["kind"].lower() for fault in drawn)
-    said = {}
-    for each in listed(match[2]):
-        count, *words = each.split()
-        said["".join(words).removesuffix("s")] = int(count)
-    yield len(drawn), match[2] if said == kinds else kinds
+    stated = {}
+    for phrase in split_names(match[2]):
+        count, *words = phrase.split()
+        stated["".join(words).removesuffix("s")] = int(count)
+    yield len(drawn), match[2] if stated == kinds else kinds
 
 
 SETTING = r"[\w.]+=(?:\[.*?\]|\{.*?\}|\S+?)"
@@ -78,12 +78,12 @@ def longest_outage(run: Run) -> float:
 
 @figure("requests")
 def requests(run: Run) -> float:
-    return sum(each.served or bool(each.failure) for each in service.main_period(run))
+    return sum(request.served or bool(request.failure) for request in service.main_period(run))
 
 
 @figure("requestsFailed")
 def requests_failed(run: Run) -> float:
-    return sum(bool(each.failure) for each in service.main_period(run))
+    return sum(bool(request.failure) for request in service.main_period(run))
 
 
 @figure("requestsP99")
@@ -97,7 +97,7 @@ def failover(run: Run) -> float:
     writes = sorted((c for c in run.calls if c.is_write and c.outcome == "ok"), key=lambda call: call.end)
     has_terms = any("term" in (write.completion or {}) for write in writes)
     lengths = [(_by_term if has_terms else _by_member)(writes, fault.start) for fault in run.faults]
-    return max(each for each in lengths if each is not None) / MS
+    return max(length_ns for length_ns in lengths if length_ns is not None) / MS
 
 
 def _by_term(writes: list[Call], start: int) -> int | None:
