@@ -1,4 +1,4 @@
-// The page stands under any path (relative addresses) and a policy without inline scripts and styles.
+// The page uses relative addresses, so it works under any path. Its security policy forbids inline scripts and styles.
 export default {
   base: "./",
   build: {

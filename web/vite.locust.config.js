@@ -8,7 +8,7 @@ export default {
     target: "es2022",
     rollupOptions: {
       input: { tab: "src/locust-tab.ts", faults: "src/locust.ts" },
-      // The tab names them.
+      // locust-tab.ts refers to these files by name.
       output: { entryFileNames: "[name].js", chunkFileNames: "[name].js", assetFileNames: "[name][extname]" },
     },
   },

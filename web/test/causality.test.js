@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { misleads, nearest, sides, vectorText } from "../node_modules/.tried/model/causality.js";
+import { contradictsWallClock, pickNearest, groupBySide, formatVector } from "../node_modules/.tried/model/causality.js";
 
 const mark = (message, host, lamport, vector, of = "s") => ({ message, of, atMs: lamport, clocks: { host, lamport, vector, wallTime: message } });
 const chosen = mark("5", "a@1", 5, { "a@1": 3, "b@1": 2 });
@@ -11,16 +11,16 @@ const marks = [
 ];
 
 test("the other events of the system fall on three sides", () => {
-  const found = sides(chosen, marks);
-  assert.deepEqual(Object.values(found).map((side) => side.map((one) => one.message)), [["9", "1"], ["2"], ["7"]]);
-  assert.deepEqual(nearest(chosen, "before", found.before, 1), [marks[1]]);
+  const found = groupBySide(chosen, marks);
+  assert.deepEqual(Object.values(found).map((side) => side.map((event) => event.message)), [["9", "1"], ["2"], ["7"]]);
+  assert.deepEqual(pickNearest(chosen, "before", found.before, 1), [marks[1]]);
 });
 
 test("a wall clock misleads only against a causal order", () => {
-  const told = Object.entries(sides(chosen, marks)).flatMap(([side, all]) => all.filter((one) => misleads(chosen.clocks, side, one.clocks)));
-  assert.deepEqual(told, [marks[0]]);
+  const contradicting = Object.entries(groupBySide(chosen, marks)).flatMap(([side, events]) => events.filter((event) => contradictsWallClock(chosen.clocks, side, event.clocks)));
+  assert.deepEqual(contradicting, [marks[0]]);
 });
 
 test("a vector names members, not hosts", () => {
-  assert.equal(vectorText({ vector: { "m-10@1": 1, "m-2@2": 3, "m-2@1": 2 } }), "m-2: 2, m-2 (restarted): 3, m-10: 1");
+  assert.equal(formatVector({ vector: { "m-10@1": 1, "m-2@2": 3, "m-2@1": 2 } }), "m-2: 2, m-2 (restarted): 3, m-10: 1");
 });

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Layout } from "../node_modules/.tried/diagram/layout.js";
-import { nearest, orderAround } from "../node_modules/.tried/diagram/order.js";
-import { messageAt, stepAt } from "../node_modules/.tried/diagram/pointer.js";
-import { describe, read } from "../node_modules/.tried/diagram/run.js";
+import { pickNearest, computeOrder } from "../node_modules/.tried/diagram/order.js";
+import { findMessageAt, findStepAt } from "../node_modules/.tried/diagram/pointer.js";
+import { describeMessage, decodeRun } from "../node_modules/.tried/diagram/run.js";
 
 const MS = 1e6;
-const run = read({
+const run = decodeRun({
   lanes: ["a", "b"], end: 100 * MS, faults: [], operations: [],
   messages: [[0, 1, 20 * MS, 40 * MS, "vote", 0, 0], [1, 0, 70 * MS, 80 * MS, "heartbeat", 1, 1]],
   steps: [
@@ -28,7 +28,7 @@ function wholeRun() {
 }
 
 test("an event is concurrent until a message links it, even if it came later", () => {
-  const { sides, cone } = orderAround(run, run.steps[1]);
+  const { sides, cone } = computeOrder(run, run.steps[1]);
   assert.deepEqual(texts(sides.before), ["cause"]);
   assert.deepEqual(texts(sides.concurrent), ["elsewhere"]);
   assert.deepEqual(texts(sides.after), ["b receives from a: vote", "b sends to a: heartbeat"]);
@@ -36,23 +36,23 @@ test("an event is concurrent until a message links it, even if it came later", (
 });
 
 test("the nearest events keep their order", () => {
-  assert.deepEqual(nearest(run.steps[3], run.steps.slice(0, 3), 2), run.steps.slice(1, 3));
+  assert.deepEqual(pickNearest(run.steps[3], run.steps.slice(0, 3), 2), run.steps.slice(1, 3));
 });
 
 test("a click on an arrow chooses its nearer end", () => {
   const layout = wholeRun();
-  const [x0, y0, x1, y1] = layout.arrow(run.messages[0]);
-  const along = (share) => stepAt(run, layout, ordinary, x0 + (x1 - x0) * share, y0 + (y1 - y0) * share);
+  const [x0, y0, x1, y1] = layout.getArrow(run.messages[0]);
+  const along = (share) => findStepAt(run, layout, ordinary, x0 + (x1 - x0) * share, y0 + (y1 - y0) * share);
   assert.deepEqual([along(0.4), along(0.6)], [run.steps[1], run.steps[3]]);
 });
 
 test("a hidden message is not under the pointer", () => {
   const layout = wholeRun();
-  const [x, y] = layout.arrow(run.messages[1]);
-  assert.equal(messageAt(run, layout, ordinary, x, y), undefined);
-  assert.equal(messageAt(run, layout, { routine: true, lost: false }, x, y), undefined);
-  const message = messageAt(run, layout, { routine: true, lost: true }, x, y);
-  assert.equal(describe(run, message), "b to a: heartbeat\nsent at 70.00 ms, dropped 10.00 ms later");
+  const [x, y] = layout.getArrow(run.messages[1]);
+  assert.equal(findMessageAt(run, layout, ordinary, x, y), undefined);
+  assert.equal(findMessageAt(run, layout, { routine: true, lost: false }, x, y), undefined);
+  const message = findMessageAt(run, layout, { routine: true, lost: true }, x, y);
+  assert.equal(describeMessage(run, message), "b to a: heartbeat\nsent at 70.00 ms, dropped 10.00 ms later");
 });
 
 test("zooming keeps the moment under the pointer where it is", () => {

@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { strikes, describeFault, describeHeal } from "../node_modules/.tried/model/faults.js";
+import { affectsMember, describeFault, describeHeal } from "../node_modules/.tried/model/faults.js";
 
 const edges = (...pairs) => pairs.map(([source, target]) => ({ source, target }));
 const system = { members: ["a", "b", "c"].map((name) => ({ name })) };
 
-test("a fault is told in words for everybody", () => {
+test("a fault is described in plain English", () => {
   assert.equal(describeFault({ makes: "paused", members: ["a"], does: "stops a" }), "a is paused");
   assert.equal(describeFault({ makes: "clock shifted", members: ["a"], does: "shifts the clocks of a" }), "shifts the clocks of a");
   assert.equal(describeFault({ members: ["a", "b"], edges: edges(["a", "c"], ["c", "a"], ["b", "c"], ["c", "b"]), does: "cuts a,b | c" }, system), "a and b are cut off");
 });
 
-test("who is still heard in one direction, or by somebody, is not cut off", () => {
+test("a member that is still reachable in one direction, or by another member, is not cut off", () => {
   assert.equal(describeFault({ members: ["a"], edges: edges(["a", "b"]), does: "cuts a → b" }), "cuts a → b");
   assert.equal(describeFault({ members: ["a"], edges: edges(["a", "b"], ["b", "a"], ["c", "b"], ["b", "c"]), does: "cuts some" }), "cuts some");
   assert.equal(describeFault({ kind: "NetworkPartition" }), "network partition");
@@ -31,7 +31,7 @@ test("a bridge is named", () => {
 
 test("a pause before a write strikes each member from its own onset, and a kill is not a pause", () => {
   const fault = { makes: "paused", timing: "just before a write", members: ["a", "b"], onsets: [{ member: "a", beganMs: 5 }] };
-  assert.deepEqual([strikes(fault, "a", 4), strikes(fault, "a", 5), strikes(fault, "b", 9)], [false, true, false]);
+  assert.deepEqual([affectsMember(fault, "a", 4), affectsMember(fault, "a", 5), affectsMember(fault, "b", 9)], [false, true, false]);
   assert.equal(describeFault(fault), "a and b are paused just before a write");
   assert.equal(describeFault({ makes: "killed", members: ["a"], does: "stops a" }), "a is killed");
 });
@@ -47,5 +47,5 @@ test("the end of a fault never repeats the words of its beginning", () => {
     [{ members: ["a"], makes: "disk full", kind: "DiskFault", does: "fills the disk of a" }, "Healed: the disk fault on a has ended"],
     [{ kind: "DnsFault" }, "Healed: the dns fault has ended"],
   ];
-  for (const [fault, words] of ends) assert.equal(describeHeal(fault, system), words);
+  for (const [fault, description] of ends) assert.equal(describeHeal(fault, system), description);
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { compare, emptyPlacement, notePlacement } from "../node_modules/.tried/systems/hash-ring.js";
+import { compareWithModulo, createPlacement, recordPlacement } from "../node_modules/.tried/systems/hash-ring.js";
 
 const led = (member, group) => ({ event: "ShardLed", member, facts: { group } });
 const took = (move, group, start, end) => ({ event: "Took", facts: { move, group, places: [[start, end]] } });
@@ -8,9 +8,9 @@ const THREE = [led("a", 1), led("b", 2), led("c", 3), took(0, 1, "", "2000"), to
 const JOIN = [{ event: "Started", member: "d" }, led("d", 4), took(1, 4, "1000", "2000")];
 
 function shares(marks) {
-  const placement = emptyPlacement();
-  for (const mark of marks) notePlacement(placement, mark);
-  const found = compare(placement);
+  const placement = createPlacement();
+  for (const mark of marks) recordPlacement(placement, mark);
+  const found = compareWithModulo(placement);
   return found && [found.moved, Number(found.moduloWouldMove.toFixed(2))];
 }
 

@@ -2,69 +2,69 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { History, laneKey } from "../node_modules/.tried/model/history.js";
-import { apply, clashes, EMPTY, standing } from "../node_modules/.tried/model/state.js";
+import { History, makeLaneKey } from "../node_modules/.tried/model/history.js";
+import { applyChange, findRecentOverlaps, EMPTY, findActiveFaults } from "../node_modules/.tried/model/state.js";
 
 const file = new URL("../../tests/unit/operator/http/web-ui-example.json", import.meta.url);
 const { changes } = JSON.parse(readFileSync(file, "utf8"));
-const SYSTEM = changes.find((one) => one.type === "system").id;
-const LOAD = changes.find((one) => one.type === "load").id;
-const fault = changes.findLast((one) => one.type === "fault");
+const SYSTEM = changes.find((change) => change.type === "system").id;
+const LOAD = changes.find((change) => change.type === "load").id;
+const fault = changes.findLast((change) => change.type === "fault");
 
-function told(documents = changes) {
+function makeHistory(documents = changes) {
   const history = new History();
-  for (const change of documents) history.take(change);
+  for (const change of documents) history.record(change);
   return history;
 }
 
-test("any moment is what its changes make of the lab", () => {
-  const history = told();
+test("the state at any time is the result of the changes up to then", () => {
+  const history = makeHistory();
   for (let index = 0; index < changes.length; index += 37) {
     const at = changes[index].atMs;
-    const expected = changes.filter((one) => one.atMs <= at).reduce(apply, EMPTY);
-    assert.deepEqual(history.stateAt(at), expected);
+    const expected = changes.filter((change) => change.atMs <= at).reduce(applyChange, EMPTY);
+    assert.deepEqual(history.getStateAt(at), expected);
   }
 });
 
-test("the leader changes while the cut stands", () => {
-  const history = told();
-  const before = history.stateAt(fault.beganMs - 1).systems.get(SYSTEM).leader;
-  const during = history.stateAt(fault.endedMs - 1);
+test("the leader changes during the cut", () => {
+  const history = makeHistory();
+  const before = history.getStateAt(fault.beganMs - 1).systems.get(SYSTEM).leader;
+  const during = history.getStateAt(fault.endedMs - 1);
   assert.notEqual(during.systems.get(SYSTEM).leader, before);
-  assert.equal(standing(during, SYSTEM).length, 1);
-  const lane = history.lanes.get(laneKey(SYSTEM, before));
+  assert.equal(findActiveFaults(during, SYSTEM).length, 1);
+  const lane = history.lanes.get(makeLaneKey(SYSTEM, before));
   assert.ok(lane.some((span) => span.leads && span.toMs > fault.beganMs && span.toMs < fault.endedMs));
 });
 
 test("a lane has neither gaps nor overlaps", () => {
-  for (const spans of told().lanes.values()) {
+  for (const spans of makeHistory().lanes.values()) {
     spans.slice(1).forEach((span, index) => assert.equal(span.fromMs, spans[index].toMs));
   }
 });
 
 test("rates keep every operation, however wide their points are", () => {
-  const history = told();
-  const done = changes.reduce((sum, one) => sum + (one.loads?.[LOAD]?.ok ?? 0), 0);
+  const history = makeHistory();
+  const done = changes.reduce((sum, change) => sum + (change.loads?.[LOAD]?.ok ?? 0), 0);
   assert.ok(done > 1000);
   for (const step of [250, 1000, 5000]) {
-    const rates = history.rates(history.firstMs, history.lastMs, step, [LOAD]);
-    const sum = rates.ok.reduce((total, one) => total + (one * step) / 1000, 0);
+    const rates = history.computeRates(history.firstMs, history.lastMs, step, [LOAD]);
+    const sum = rates.ok.reduce((total, rate) => total + (rate * step) / 1000, 0);
     assert.ok(Math.abs(sum - done) < 1, `${sum} of ${done} in steps of ${step} ms`);
   }
 });
 
-test("a stream that begins again earlier takes the place of what was", () => {
-  const history = told([...changes, ...changes]);
-  assert.equal(history.marks.length, told().marks.length);
+test("a stream that restarts from an earlier time replaces the history", () => {
+  const history = makeHistory([...changes, ...changes]);
+  assert.equal(history.marks.length, makeHistory().marks.length);
   assert.equal(history.firstMs, changes[0].atMs);
 });
 
 test("an hour is kept", () => {
   const history = new History();
-  history.take({ type: "lab", atMs: 1000 });
+  history.record({ type: "lab", atMs: 1000 });
   for (let second = 1; second < 3 * 3600; second++) {
-    history.take({ type: "tick", atMs: 1000 + second * 1000, loads: { load: { ok: 1 } } });
-    history.take({ type: "mark", atMs: 1000 + second * 1000, event: "Started", message: "" });
+    history.record({ type: "tick", atMs: 1000 + second * 1000, loads: { load: { ok: 1 } } });
+    history.record({ type: "mark", atMs: 1000 + second * 1000, event: "Started", message: "" });
   }
   const kept = (history.lastMs - history.firstMs) / 1000;
   assert.ok(kept >= 3600 && kept < 3800, `${kept} s`);
@@ -74,32 +74,32 @@ test("an hour is kept", () => {
 test("the holders of a lock are named in its lane", () => {
   const id = "LockComparison/lab/locks";
   const hold = (member, client) => ({ lock: "redis", member: `locks-redis-${member}`, client });
-  const history = told([
+  const history = makeHistory([
     { type: "lab", atMs: 1 },
     { type: "holds", atMs: 2, id, holds: [hold("holder", 1)] },
     { type: "holds", atMs: 3, id, holds: [hold("holder", 1), hold("clients", 2)] },
     { type: "holds", atMs: 4, id },
   ]);
-  const spans = history.lanes.get(laneKey(id, "lock redis"));
+  const spans = history.lanes.get(makeLaneKey(id, "lock redis"));
   assert.deepEqual(spans.map((span) => [span.fromMs, span.toMs, span.holders.join()]), [
     [2, 3, "holder/1"], [3, 4, "clients/2,holder/1"],
   ]);
 });
 
-test("time begins with the first thing that there is", () => {
+test("the history of an empty lab begins with its first change", () => {
   const [lab, ...rest] = changes;
   const empty = { type: "lab", atMs: lab.atMs - 900_000 };
-  assert.equal(told([empty, ...rest]).firstMs, rest[0].atMs);
-  assert.equal(told([{ ...empty, systems: [changes.find((one) => one.type === "system")] }, ...rest]).firstMs, empty.atMs);
+  assert.equal(makeHistory([empty, ...rest]).firstMs, rest[0].atMs);
+  assert.equal(makeHistory([{ ...empty, systems: [changes.find((change) => change.type === "system")] }, ...rest]).firstMs, empty.atMs);
 });
 
 test("what is gone stays on the time axis", () => {
-  const history = told();
-  history.take({ type: "gone", id: SYSTEM, atMs: history.lastMs + 1 });
-  history.take({ type: "gone", id: LOAD, atMs: history.lastMs + 1 });
+  const history = makeHistory();
+  history.record({ type: "gone", id: SYSTEM, atMs: history.lastMs + 1 });
+  history.record({ type: "gone", id: LOAD, atMs: history.lastMs + 1 });
   assert.ok(!history.latest.systems.has(SYSTEM) && history.systems.has(SYSTEM) && history.loads.has(LOAD));
   for (let hour = 1; hour < 3; hour++) {
-    for (let number = 0; number < 300; number++) history.take({ type: "tick", atMs: history.lastMs + 6000 * hour });
+    for (let number = 0; number < 300; number++) history.record({ type: "tick", atMs: history.lastMs + 6000 * hour });
   }
   assert.deepEqual([...history.systems.keys(), ...history.loads.keys()], []);
 });
@@ -108,27 +108,27 @@ const hold = (member) => ({ lock: "l", member, client: 0 });
 const guard = (atMs, event) => ({ type: "mark", of: "s", member: "guard", atMs, event, clash: { id: "l b a", lock: "l", holders: [hold("a"), hold("b")] } });
 
 test("samples never make a clash", () => {
-  const history = told([1000, 5000].map((atMs) => ({ type: "holds", id: "s", atMs, holds: [hold("a"), hold("b")] })));
-  assert.deepEqual([clashes(history.latest, "s", 9000), history.overlaps], [[], []]);
+  const history = makeHistory([1000, 5000].map((atMs) => ({ type: "holds", id: "s", atMs, holds: [hold("a"), hold("b")] })));
+  assert.deepEqual([findRecentOverlaps(history.latest, "s", 9000), history.overlaps], [[], []]);
 });
 
 test("a clash lasts as long as the guard says, however short, and has both holders", () => {
-  const history = told([{ type: "tick", atMs: 1 }, guard(1000, "Overlap"), guard(1020, "OverlapEnded"), { type: "tick", atMs: 9000 }]);
-  assert.deepEqual(history.overlaps.map((one) => [one.fromMs, one.toMs]), [[1000, 1020]]);
-  const holders = (ms, system = "s") => clashes(history.stateAt(ms), system, ms).flatMap((one) => one.holders.map((each) => each.member));
+  const history = makeHistory([{ type: "tick", atMs: 1 }, guard(1000, "Overlap"), guard(1020, "OverlapEnded"), { type: "tick", atMs: 9000 }]);
+  assert.deepEqual(history.overlaps.map((overlap) => [overlap.fromMs, overlap.toMs]), [[1000, 1020]]);
+  const holders = (ms, system = "s") => findRecentOverlaps(history.getStateAt(ms), system, ms).flatMap((overlap) => overlap.holders.map((holder) => holder.member));
   assert.deepEqual([holders(999), holders(1010), holders(1010, "other"), holders(2000)], [[], ["a", "b"], [], []]);
 });
 
 test("a clash does not outlive its guard", () => {
   for (const end of [{ ...guard(2000, "Started"), clash: undefined }, { type: "gone", id: "s", atMs: 2000 }]) {
-    assert.equal(told([guard(1000, "Overlap"), end]).overlaps[0].toMs, 2000);
+    assert.equal(makeHistory([guard(1000, "Overlap"), end]).overlaps[0].toMs, 2000);
   }
 });
 
-test("a lab that is told anew keeps what was, and ends what is not there any more", () => {
-  const history = told();
+test("a new snapshot of the lab keeps the history, and ends the lanes of missing systems", () => {
+  const history = makeHistory();
   const { firstMs, lastMs } = history;
-  history.take({ type: "lab", atMs: lastMs + 5000 });
+  history.record({ type: "lab", atMs: lastMs + 5000 });
   assert.equal(history.firstMs, firstMs);
   assert.equal(history.latest.systems.size, 0);
   assert.ok([...history.lanes.values()].every((spans) => spans.at(-1).toMs <= lastMs + 5000));

@@ -1,25 +1,25 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { arrange, overlap, Router } from "../node_modules/.tried/learn/layout.js";
-import { lessonLink, parse, resolve, spell } from "../node_modules/.tried/learn/link.js";
+import { arrange, getOverlapArea, Router } from "../node_modules/.tried/learn/layout.js";
+import { makeLessonLink, parseRoute, resolveSettings, toLinkSettings } from "../node_modules/.tried/learn/link.js";
 import { Python } from "../node_modules/.tried/learn/python.js";
 
 const option = (value) => ({ value, spelled: String(value), label: "" });
 const controls = [{ name: "sync", options: [true, false].map(option) }, { name: "mode", options: ["a&b", 2].map(option) }];
 
 test("a link carries the lesson, its settings and the seed", () => {
-  const place = parse(lessonLink("cap", spell(controls, { sync: false, mode: "a&b" }), 0));
-  assert.deepEqual([place.name, resolve(controls, place.settings), place.seed], ["cap", { sync: false, mode: "a&b" }, 0]);
-  assert.deepEqual(resolve(controls, { mode: "2" }), { sync: true, mode: 2 });
-  assert.deepEqual(parse(""), { kind: "list" });
+  const route = parseRoute(makeLessonLink("cap", toLinkSettings(controls, { sync: false, mode: "a&b" }), 0));
+  assert.deepEqual([route.name, resolveSettings(controls, route.settings), route.seed], ["cap", { sync: false, mode: "a&b" }, 0]);
+  assert.deepEqual(resolveSettings(controls, { mode: "2" }), { sync: true, mode: 2 });
+  assert.deepEqual(parseRoute(""), { kind: "list" });
 });
 
 test("a bad link is refused with what would be right", () => {
-  for (const seed of ["", "-1", "1.5", "1e3", "1000000000"]) assert.throws(() => parse(`#lesson=cap&seed=${seed}`), /whole number from 0/);
-  assert.throws(() => parse("#cap"), /neither a lesson nor an exercise/);
-  assert.throws(() => parse(`#lesson=${"x".repeat(1000)}`), /longer than/);
-  assert.throws(() => resolve(controls, { sync: "maybe" }), /It can be: true, false/);
-  assert.throws(() => resolve(controls, { colour: "red" }), /It has: sync, mode/);
+  for (const seed of ["", "-1", "1.5", "1e3", "1000000000"]) assert.throws(() => parseRoute(`#lesson=cap&seed=${seed}`), /whole number from 0/);
+  assert.throws(() => parseRoute("#cap"), /neither a lesson nor an exercise/);
+  assert.throws(() => parseRoute(`#lesson=${"x".repeat(1000)}`), /longer than/);
+  assert.throws(() => resolveSettings(controls, { sync: "maybe" }), /It can be: true, false/);
+  assert.throws(() => resolveSettings(controls, { colour: "red" }), /It has: sync, mode/);
 });
 
 const names = (prefix, count) => Array.from({ length: count }, (_, index) => prefix + index);
@@ -31,8 +31,8 @@ test("nobody covers another or leaves the picture, from a phone to a wide screen
     const frame = { x: width / 2, y: height / 2, width, height };
     assert.equal(all.length, clients + members);
     for (const box of all) {
-      assert.equal(overlap(box, frame), box.width * box.height, `${clients} and ${members} at ${width}`);
-      assert.equal(all.filter((other) => overlap(box, other) > 0).length, 1, `${clients} and ${members} at ${width}`);
+      assert.equal(getOverlapArea(box, frame), box.width * box.height, `${clients} and ${members} at ${width}`);
+      assert.equal(all.filter((other) => getOverlapArea(box, other) > 0).length, 1, `${clients} and ${members} at ${width}`);
     }
   }
 });
@@ -40,34 +40,34 @@ test("nobody covers another or leaves the picture, from a phone to a wide screen
 test("an arrow goes around a member, and beside its answer", () => {
   const [top, middle, bottom] = [40, 160, 280].map((y) => ({ x: 200, y, width: 100, height: 50 }));
   const router = new Router([top, middle, bottom], 400, 320);
-  assert.ok(router.line(top, bottom).every((point) => !overlap({ ...point, width: 1, height: 1 }, middle)));
-  const labels = [router.line(top, middle), router.line(middle, top)].map((line) => router.label(line, 60, 19));
-  assert.equal(overlap(...labels), 0);
+  assert.ok(router.routeLine(top, bottom).every((point) => !getOverlapArea({ ...point, width: 1, height: 1 }, middle)));
+  const labels = [router.routeLine(top, middle), router.routeLine(middle, top)].map((line) => router.placeLabel(line, 60, 19));
+  assert.equal(getOverlapArea(...labels), 0);
 });
 
 /** Workers that load or fail as listed, echo their calls, and never return from `loop`. */
-function workers(...loads) {
-  const made = [];
+function fakeWorkers(...loads) {
+  const spawned = [];
   const python = new Python(() => {
-    const answer = (data) => queueMicrotask(() => worker.onmessage({ data }));
-    const worker = { ended: false, terminate: () => (worker.ended = true), postMessage: ({ target, values }) => target !== "loop" && answer({ result: values }) };
-    answer(loads[made.length] ?? { result: "" });
-    made.push(worker);
+    const respond = (data) => queueMicrotask(() => worker.onmessage({ data }));
+    const worker = { ended: false, terminate: () => (worker.ended = true), postMessage: ({ target, values }) => target !== "loop" && respond({ result: values }) };
+    respond(loads[spawned.length] ?? { result: "" });
+    spawned.push(worker);
     return worker;
   });
-  return { python, made };
+  return { python, made: spawned };
 }
 
 test("a call that does not return ends with its worker, and the next call gets a new one", async () => {
-  const { python, made } = workers();
+  const { python, made } = fakeWorkers();
   const [stuck, next] = [python.call("loop", {}, 1), python.call("echo", { x: 1 })];
   await assert.rejects(stuck, { kind: "stuck" });
   assert.deepEqual(await next, { x: 1 });
   assert.deepEqual(made.map(({ ended }) => ended), [true, false]);
 });
 
-test("a failure to load is said, and the next call tries again", async () => {
-  const { python } = workers({ error: "no WebAssembly." });
+test("a failure to load is reported, and the next call tries again", async () => {
+  const { python } = fakeWorkers({ error: "no WebAssembly." });
   await assert.rejects(python.call("echo", {}), { kind: "unavailable", message: /did not load.*no WebAssembly/ });
   assert.deepEqual(await python.call("echo", { x: 2 }), { x: 2 });
   assert.equal(python.state, "ready");

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { findParents } from "../node_modules/.tried/model/nesting.js";
-import { apply, EMPTY } from "../node_modules/.tried/model/state.js";
-import { lockRows, tallyMark } from "../node_modules/.tried/systems/locks/model.js";
+import { applyChange, EMPTY } from "../node_modules/.tried/model/state.js";
+import { buildLockRows, tallyMark } from "../node_modules/.tried/systems/locks/model.js";
 
 const ID = "LockComparison/lab/locks";
 const pods = (part) => [["0", "server"], ["clients", "clients"], ["holder", "holder"]].map(([name, place]) => ({ name: `locks-${part}-${name}`, place, part }));
@@ -20,8 +20,8 @@ function rowsAt(atMs, changes, { settings = SETTINGS, faults = [] } = {}) {
   const system = { type: "system", id: ID, name: "locks", atMs: 0, members, drawing: { settings } };
   const memory = new Map();
   for (const change of changes) if (change.type === "mark") tallyMark(memory, change);
-  const state = [system, ...changes].reduce(apply, EMPTY);
-  return Object.fromEntries(lockRows({ state, system, members, memory, atMs, faults }).map((row) => [row.lock, row]));
+  const state = [system, ...changes].reduce(applyChange, EMPTY);
+  return Object.fromEntries(buildLockRows({ state, system, members, memory, atMs, faults }).map((row) => [row.lock, row]));
 }
 
 test("each backend has a row, and only the lab's own etcd client has tokens", () => {

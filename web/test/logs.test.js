@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { logsOf } from "../node_modules/.tried/topology/logs.js";
+import { buildLogsPanel } from "../node_modules/.tried/topology/logs.js";
 
 /** Each member is `[term, committed, last]`. A dashed stretch is in brackets. */
 function drawn(leader, all, behind = []) {
   const members = Object.entries(all).map(([name, [term]]) => ({ name, term, reachable: true }));
   const reported = Object.fromEntries(Object.entries(all).map(([name, [, committed, last]]) => [name, { committed, last }]));
-  const panel = logsOf({ system: { leader }, members, reported }, new Map(behind.map((name) => [name, 1])));
+  const panel = buildLogsPanel({ system: { leader }, members, reported }, new Map(behind.map((name) => [name, 1])));
   return panel?.logs.map(({ name, entries }) =>
     `${name}: ${entries.map(({ first, last, settled }) => (settled ? `${first}-${last}` : `(${first}-${last})`)).join(" ")}`);
 }

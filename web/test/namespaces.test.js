@@ -10,7 +10,7 @@ test("one namespace is shown alone, and the others are still offered", () => {
   assert.equal(scope.filter({ type: "mark", of: systems[1].id }), undefined);
   assert.equal(scope.filter({ type: "run", id: "uid", namespace: "b" }), undefined);
   assert.deepEqual(scope.filter({ type: "tick", loads: { "LoadTest/a/x": 1, "LoadTest/b/x": 2 } }).loads, { "LoadTest/a/x": 1 });
-  assert.deepEqual([...scope.seen], ["a", "b"]);
+  assert.deepEqual([...scope.knownNamespaces], ["a", "b"]);
   assert.deepEqual(new Scope().filter({ type: "lab", systems }).systems, systems);
 });
 

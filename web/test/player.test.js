@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Player } from "../node_modules/.tried/model/player.js";
 
-test("live it stays at the newest moment, until somebody looks back", () => {
+test("a live player stays at the newest time until the user seeks", () => {
   const player = new Player(true);
   player.advance(50, 0, 100_000);
   assert.equal(player.atMs, 100_000);
@@ -37,13 +37,13 @@ test("a replay stops at its end and begins again from there", () => {
 test("zooming keeps the moment under the pointer where it is", () => {
   const player = new Player(false);
   player.fit(0, 92_000);
-  const part = () => (30_000 - player.fromMs) / player.widthMs;
-  const before = part();
+  const fraction = () => (30_000 - player.fromMs) / player.widthMs;
+  const before = fraction();
   player.zoom(0.3, 30_000, 200_000);
-  assert.ok(Math.abs(part() - before) < 1e-9);
+  assert.ok(Math.abs(fraction() - before) < 1e-9);
 });
 
-test("whoever pans sees time stand still while the moment goes on", () => {
+test("after panning, the visible range stays while the position advances", () => {
   const player = new Player(true);
   player.advance(50, 0, 100_000);
   player.pan(-20_000);

@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { drift, postgres } from "../node_modules/.tried/systems/postgres.js";
+import { computeDrift, postgres } from "../node_modules/.tried/systems/postgres.js";
 
 const first = { writes: 700, epoch: "1/a", writesAtPromotion: 0 };
 const second = { writes: 650, epoch: "2/b", parent: "1/a", writesAtPromotion: 200 };
-const shared = (leaders) => drift(new Map(Object.entries(leaders))).shared;
+const shared = (leaders) => computeDrift(new Map(Object.entries(leaders))).shared;
 
 function scene(roles, reported = { a: { picture: first }, b: { picture: second } }) {
   return { system: { leader: "b" }, members: Object.entries(roles).map(([name, role]) => ({ name, role, reachable: true })), reported };
 }
 
-test("the logs part where the successor was promoted", () => {
+test("the logs diverge where the successor was promoted", () => {
   assert.equal(shared({ a: first, b: second }), 200);
 });
 
@@ -24,20 +24,20 @@ test("nothing is claimed where a leader in between is gone", () => {
 
 test("both leaders wear a crown, also in a run without counts", () => {
   for (const reported of [undefined, {}]) {
-    const shown = scene({ a: "leader", b: "leader", c: "replica" }, reported);
-    assert.deepEqual(shown.members.map((one) => postgres.look(shown, one, { details: [] }).crown), [true, true, undefined]);
-    assert.deepEqual(postgres.alarms(shown), ["Split brain: a and b both lead"]);
-    assert.equal(!!postgres.panel(shown), !reported);
+    const current = scene({ a: "leader", b: "leader", c: "replica" }, reported);
+    assert.deepEqual(current.members.map((member) => postgres.getAppearance(current, member, { details: [] }).crown), [true, true, undefined]);
+    assert.deepEqual(postgres.getAlarms(current), ["Split brain: a and b both lead"]);
+    assert.equal(!!postgres.getPanel(current), !reported);
   }
 });
 
 test("one leader is no alarm, and each server shows its count", () => {
-  const shown = scene({ a: "replica", b: "leader" });
-  assert.deepEqual([postgres.alarms(shown), postgres.panel(shown)], [[], undefined]);
-  assert.equal(postgres.look(shown, shown.members[0], { details: [] }).caption, "replica · 700 writes");
+  const current = scene({ a: "replica", b: "leader" });
+  assert.deepEqual([postgres.getAlarms(current), postgres.getPanel(current)], [[], undefined]);
+  assert.equal(postgres.getAppearance(current, current.members[0], { details: [] }).caption, "replica · 700 writes");
 });
 
 test("a server that does not answer has no count", () => {
-  const usual = { caption: "no answer · 71,840 behind", details: ["no answer"] };
-  assert.equal(postgres.look(scene({ a: "leader" }), { name: "b", reachable: false }, usual).caption, "no answer");
+  const defaults = { caption: "no answer · 71,840 behind", details: ["no answer"] };
+  assert.equal(postgres.getAppearance(scene({ a: "leader" }), { name: "b", reachable: false }, defaults).caption, "no answer");
 });

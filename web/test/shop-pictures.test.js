@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { shop } from "../node_modules/.tried/systems/shop.js";
-import { readers } from "../node_modules/.tried/systems/shop/messages.js";
-import { travelled } from "../node_modules/.tried/systems/shop/saga.js";
-import { round } from "../node_modules/.tried/systems/shop/two-phase-commit.js";
+import { listReaders } from "../node_modules/.tried/systems/shop/messages.js";
+import { listReachedStops } from "../node_modules/.tried/systems/shop/saga.js";
+import { getRound } from "../node_modules/.tried/systems/shop/two-phase-commit.js";
 
 const NAMES = ["orders-0", "inventory-0", "inventory-1", "payments-0", "shipping-0", "coordinator-0", "projector-0", "projector-1", "inventory-db-0"];
 const MEMBERS = NAMES.map((name) => ({ name: `shop-${name}`, place: name.slice(0, -2), reachable: true }));
@@ -12,68 +12,68 @@ const worked = (atMs, member, facts) => mark(atMs, member, "Worked", facts);
 const steps = (atMs, order, results, member = "orders-0") => worked(atMs, member, { steps: results.split(" ").map((result) => [`p-${order}`, "lamp", result]) });
 
 function scene(marks, atMs, settings = {}, pictures = {}) {
-  const memory = shop.memory.start();
-  for (const one of marks) shop.memory.note(memory, one);
+  const memory = shop.memory.create();
+  for (const event of marks) shop.memory.record(memory, event);
   const reported = Object.fromEntries(Object.entries(pictures).map(([name, picture]) => [`shop-${name}`, { picture }]));
   return { system: { name: "shop", drawing: { settings } }, members: MEMBERS, atMs, memory, reported, faults: [] };
 }
 
-const look = (shown, name) => shop.look(shown, MEMBERS.find((one) => one.name === `shop-${name}`), { details: [] });
-const way = (marks, atMs = 1e6) => travelled(scene(marks, atMs).memory.sagas, atMs).map((stop) => `${stop.back ? "<" : ">"}${stop.column} ${stop.text}`);
+const getAppearance = (current, name) => shop.getAppearance(current, MEMBERS.find((member) => member.name === `shop-${name}`), { details: [] });
+const listStops = (marks, atMs = 1e6) => listReachedStops(scene(marks, atMs).memory.sagas, atMs).map((stop) => `${stop.addBackward ? "<" : ">"}${stop.column} ${stop.text}`);
 const TWO_PHASE = { transactions: "twoPhaseCommit" };
 
-test("a doubt shows the votes, the locked row and who waits for it", () => {
+test("a transaction in doubt shows the votes, the locked row and who waits for it", () => {
   const prepared = { order: "p-o1", coordinator: "shop-coordinator-0", seconds: 4, row: "" };
-  const shown = scene([], 0, TWO_PHASE, {
+  const current = scene([], 0, TWO_PHASE, {
     "orders-0": { inDoubt: [prepared] },
     "payments-0": { inDoubt: [{ ...prepared, order: "p-o7", seconds: 0 }] },
     "inventory-0": { inDoubt: [{ ...prepared, row: "stock: lamp" }], waiting: [{ order: "p-o7", row: "stock: lamp" }], gaveUp: 3 },
   });
-  const { title, ballots } = round(shown);
+  const { title, ballots } = getRound(current);
   assert.equal(title, "o1: in doubt for 4 s");
-  assert.deepEqual(ballots.map((one) => one.inDoubt), [true, true, false, false]);
+  assert.deepEqual(ballots.map((ballot) => ballot.inDoubt), [true, true, false, false]);
   assert.deepEqual([ballots[1].locked, ballots[1].waiting, ballots[1].gaveUp], [["stock: lamp"], ["o7"], 3]);
-  assert.deepEqual([look(shown, "orders-0").caption, look(shown, "shipping-0").caption], ["in doubt", ""]);
-  assert.deepEqual([look(shown, "inventory-db-0").caption, look(shown, "inventory-db-0").badge.text], ["1 row locked", "+1"]);
-  assert.ok(shop.arrows(shown).some((one) => one.source === "shop-orders-0" && one.target === "shop-coordinator-0"));
-  assert.deepEqual(shop.alarms(shown, []), ["Blocked: no decision on o1"]);
+  assert.deepEqual([getAppearance(current, "orders-0").caption, getAppearance(current, "shipping-0").caption], ["in doubt", ""]);
+  assert.deepEqual([getAppearance(current, "inventory-db-0").caption, getAppearance(current, "inventory-db-0").badge.text], ["1 row locked", "+1"]);
+  assert.ok(shop.getArrows(current).some((arrow) => arrow.source === "shop-orders-0" && arrow.target === "shop-coordinator-0"));
+  assert.deepEqual(shop.getAlarms(current, []), ["Blocked: no decision on o1"]);
 });
 
-test("without a doubt the latest decision is shown with its votes", () => {
+test("with nothing in doubt, the latest decision is shown with its votes", () => {
   const votes = { orders: "yes", inventory: "yes", payments: "declined" };
-  const shown = scene([], 0, TWO_PHASE, { "coordinator-0": { order: "p-o2", votes, committed: false } });
-  assert.equal(round(shown).title, "o2: aborted");
-  assert.deepEqual(round(shown).ballots.map((one) => one.vote), ["voted yes", "voted yes", "voted no: declined", "no vote in time"]);
-  assert.deepEqual(shop.alarms(shown, []), []);
+  const current = scene([], 0, TWO_PHASE, { "coordinator-0": { order: "p-o2", votes, committed: false } });
+  assert.equal(getRound(current).title, "o2: aborted");
+  assert.deepEqual(getRound(current).ballots.map((ballot) => ballot.vote), ["voted yes", "voted yes", "voted no: declined", "no vote in time"]);
+  assert.deepEqual(shop.getAlarms(current, []), []);
 });
 
-test("a run of an earlier release shows its doubts from events, until they are resolved", () => {
+test("a run of an earlier release shows its transactions in doubt from events, until they are resolved", () => {
   const marks = [mark(1000, "inventory-0", "InDoubt", { order: "p-o1", tables: ["stock"] }), mark(9000, "inventory-0", "DoubtResolved", { order: "p-o1" })];
-  assert.deepEqual(round(scene(marks.slice(0, 1), 5000, TWO_PHASE)).ballots[1].locked, ["stock"]);
-  assert.equal(round(scene(marks, 9500, TWO_PHASE)), undefined);
+  assert.deepEqual(getRound(scene(marks.slice(0, 1), 5000, TWO_PHASE)).ballots[1].locked, ["stock"]);
+  assert.equal(getRound(scene(marks, 9500, TWO_PHASE)), undefined);
 });
 
 test("a refused order goes forth and back, one stop after another, in whatever order its steps were reported", () => {
   const marks = [steps(0, "o1", "released reserved", "inventory-0"), steps(100, "o1", "declined", "payments-0"), steps(200, "o1", "pending rejected")];
-  assert.deepEqual(way(marks), [">0 placed", ">1 reserved", ">2 declined", "<1 released", "<0 rejected"]);
-  assert.deepEqual(way(marks, 700), [">0 placed", ">1 reserved"]);
-  assert.equal(look(scene(marks, 1600), "inventory-0").inside, "←");
+  assert.deepEqual(listStops(marks), [">0 placed", ">1 reserved", ">2 declined", "<1 released", "<0 rejected"]);
+  assert.deepEqual(listStops(marks, 700), [">0 placed", ">1 reserved"]);
+  assert.equal(getAppearance(scene(marks, 1600), "inventory-0").inside, "←");
 });
 
 test("a cancellation goes back through every step, and a repeated step is counted", () => {
-  assert.deepEqual(way([steps(0, "o1", "pending shipped shipped confirmed cancelling recalled")]),
+  assert.deepEqual(listStops([steps(0, "o1", "pending shipped shipped confirmed cancelling recalled")]),
     [">0 placed", ">1 reserved", ">2 charged", ">3 shipped ×2", ">4 confirmed", "<4 cancel", "<3 recalled", "<2 waits"]);
 });
 
-test("an order that stands still is preferred to those that get through, and shows what it waits for", () => {
+test("an order that is stuck is preferred to those that get through, and shows what it waits for", () => {
   const marks = [steps(0, "o1", "pending reserved"), ...[1000, 3000, 5000, 7000, 30_000].map((atMs) => steps(atMs, `at${atMs}`, "pending confirmed"))];
-  assert.deepEqual(way(marks), [">0 placed", ">1 reserved", ">2 waits"]);
-  assert.equal(scene(marks.slice(0, 3), 3000).memory.sagas.followed.trail.order, "p-o1", "without waiting for the other's end");
+  assert.deepEqual(listStops(marks), [">0 placed", ">1 reserved", ">2 waits"]);
+  assert.equal(scene(marks.slice(0, 3), 3000).memory.sagas.followed.trace.order, "p-o1", "without waiting for the other's end");
 });
 
 test("an order does not seem stuck because the report of its end was lost", () => {
   for (const loss of [mark(500, "orders-0", "Started"), worked(500, "orders-0", { skipped: 1 })]) {
-    assert.deepEqual(way([steps(0, "o1", "pending"), loss, worked(9000, "payments-0", {})]), []);
+    assert.deepEqual(listStops([steps(0, "o1", "pending"), loss, worked(9000, "payments-0", {})]), []);
   }
 });
 
@@ -83,16 +83,16 @@ test("a step that its compensation overtook comes last", () => {
     steps(0, "o1", "pending"), mark(2000, "coordinator-0", "StepTimedOut", about("reserve")), mark(2010, "inventory-1", "CompensatedEarly", about("release")),
     steps(2100, "o1", "released rejected"), steps(9000, "o2", "pending confirmed"), mark(9100, "inventory-0", "LateStepIgnored", about("reserve")),
   ];
-  assert.deepEqual(way(marks), [">0 placed", ">1 timed out", "<1 left a note", "<0 rejected", ">1 late, ignored"]);
+  assert.deepEqual(listStops(marks), [">0 placed", ">1 timed out", "<1 left a note", "<0 rejected", ">1 late, ignored"]);
 });
 
 test("only the latest orders are remembered", () => {
   const marks = Array.from({ length: 1000 }, (_, index) => steps(index, `o${index}`, "pending confirmed"));
-  assert.equal(scene(marks, 0).memory.sagas.trails.size, 300);
+  assert.equal(scene(marks, 0).memory.sagas.traces.size, 300);
 });
 
 test("each reader of a log has its own offset, and a new projector begins at the start", () => {
-  const at = (marks, atMs) => readers(scene(marks, atMs), "projector").map((one) => [one.position, one.unread]);
+  const at = (marks, atMs) => listReaders(scene(marks, atMs), "projector").map((reader) => [reader.position, reader.unread]);
   const marks = [worked(0, "projector-0", { taken: 9, offset: 50, keepsUp: true }), worked(0, "projector-1", { taken: 9, offset: 50, keepsUp: true }),
     worked(1000, "orders-0", { published: { projector: 20 } })];
   assert.deepEqual(at(marks, 1000), [[50, 0], [50, 0]], "their own summaries are not due yet");
@@ -104,7 +104,7 @@ test("each reader of a log has its own offset, and a new projector begins at the
 test("the consumers of a queue share its messages, and a new one cannot read them again", () => {
   const marks = [worked(0, "orders-0", { published: { projector: 30 } }), worked(100, "projector-0", { taken: 12 }), worked(200, "projector-1", { taken: 8 }),
     mark(300, "projector-0", "Started")];
-  const shown = scene(marks, 300, { messages: "queue" });
-  assert.deepEqual(readers(shown, "projector").map((one) => [one.position, one.unread]), [[12, 10], [8, 10]]);
-  assert.equal(look(shown, "projector-1").badge.text, "10");
+  const current = scene(marks, 300, { messages: "queue" });
+  assert.deepEqual(listReaders(current, "projector").map((reader) => [reader.position, reader.unread]), [[12, 10], [8, 10]]);
+  assert.equal(getAppearance(current, "projector-1").badge.text, "10");
 });

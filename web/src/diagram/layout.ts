@@ -3,13 +3,13 @@
 import type { Message, Run } from "./run.ts";
 
 /** The heights of the axis, a row of faults, a lane, a lane's bar and a client's row. */
-export const AXIS = 22;
-export const FAULT = 15;
-export const LANE = 64;
-export const BAR = 9;
-export const OPERATION = 9;
+export const AXIS_HEIGHT = 22;
+export const FAULT_HEIGHT = 15;
+export const LANE_HEIGHT = 64;
+export const BAR_HEIGHT = 9;
+export const OPERATION_HEIGHT = 9;
 const RIGHT_MARGIN = 10;
-const SHORTEST_NS = 1e5;
+const MIN_SPAN_NS = 1e5;
 
 export type Line = [x0: number, y0: number, x1: number, y1: number];
 
@@ -20,7 +20,7 @@ export class Layout {
   readonly top: number;
   readonly bottom: number;
   readonly height: number;
-  /** One for each row below the lanes. */
+  /** The clients' numbers, one for each row below the lanes. */
   readonly clients: number[];
   private readonly end: number;
   width = 0;
@@ -32,9 +32,9 @@ export class Layout {
     this.end = run.end;
     this.clients = [...new Set(run.operations.map(([client]) => client))].sort((a, b) => a - b);
     this.left = Math.max(64, ...run.lanes.map((name) => 20 + 8 * name.length));
-    this.top = AXIS + faultRows * FAULT + 14;
-    this.bottom = this.top + run.lanes.length * LANE;
-    this.height = this.bottom + this.clients.length * OPERATION + 18;
+    this.top = AXIS_HEIGHT + faultRows * FAULT_HEIGHT + 14;
+    this.bottom = this.top + run.lanes.length * LANE_HEIGHT;
+    this.height = this.bottom + this.clients.length * OPERATION_HEIGHT + 18;
   }
 
   /** The width that the time in view is spread over. */
@@ -46,18 +46,18 @@ export class Layout {
     return this.left + ((at - this.from) / (this.to - this.from)) * this.room;
   }
 
-  /** The middle of a lane. */
+  /** Returns the y of the middle of a lane. */
   y(lane: number): number {
-    return this.top + lane * LANE + LANE / 2;
+    return this.top + lane * LANE_HEIGHT + LANE_HEIGHT / 2;
   }
 
-  inView(from: number, to = from): boolean {
+  isInView(from: number, to = from): boolean {
     return from <= this.to && to >= this.from;
   }
 
-  /** A message that did not arrive stops short of its receiver's lane. */
-  arrow({ sender, receiver, sent, arrived, fate }: Message): Line {
-    const edge = receiver > sender ? BAR / 2 : -BAR / 2;
+  /** Returns a message's line. A message that did not arrive stops short of its receiver's lane. */
+  getArrow({ sender, receiver, sent, arrived, fate }: Message): Line {
+    const edge = receiver > sender ? BAR_HEIGHT / 2 : -BAR_HEIGHT / 2;
     const share = { arrived: 1, dropped: 0.82, underWay: 0.5 }[fate];
     const [x0, y0] = [this.x(sent), this.y(sender) + edge];
     const [x1, y1] = [this.x(arrived), this.y(receiver) - edge];
@@ -66,7 +66,7 @@ export class Layout {
 
   /** Brings this time into view, but does not move far beyond either end of the run. */
   show(from: number, to: number): void {
-    const span = Math.max(to - from, SHORTEST_NS);
+    const span = Math.max(to - from, MIN_SPAN_NS);
     this.from = Math.max(-span * 0.05, Math.min(from, this.end * 1.02 - span));
     this.to = this.from + span;
   }
@@ -75,7 +75,7 @@ export class Layout {
     this.show(-this.end * 0.01, this.end * 1.01);
   }
 
-  /** Shows the 300 ms that lead up to a moment. */
+  /** Shows the 300 ms that lead up to `at`. */
   showUpTo(at: number): void {
     const span = Math.min(this.end, 3e8);
     this.show(at - span * 0.93, at + span * 0.07);
@@ -83,11 +83,11 @@ export class Layout {
 
   /** Moves by a share of the time in view. */
   move(share: number): void {
-    const by = share * (this.to - this.from);
-    this.show(this.from + by, this.to + by);
+    const offset = share * (this.to - this.from);
+    this.show(this.from + offset, this.to + offset);
   }
 
-  /** Multiplies the time in view by `factor`. The moment at `x` stays where it is. */
+  /** Multiplies the time in view by `factor`. The time at `x` stays where it is. */
   zoom(factor: number, x = (this.left + this.width) / 2): void {
     const share = (x - this.left) / this.room;
     const fixed = this.from + share * (this.to - this.from);

@@ -4,10 +4,10 @@ import "./diagram.css";
 import type { Side } from "../model/causality.ts";
 import { el } from "../ui/dom.ts";
 import { Layout } from "./layout.ts";
-import { nearest, type Order, orderAround, surroundings } from "./order.ts";
+import { pickNearest, type Order, computeOrder, getSurroundingRange } from "./order.ts";
 import { Painter } from "./painter.ts";
-import { messageAt, stepAt } from "./pointer.ts";
-import { describe, type Filter, isShown, ms, read, type Step, type Written } from "./run.ts";
+import { findMessageAt, findStepAt } from "./pointer.ts";
+import { describeMessage, type Filter, isShown, formatMs, decodeRun, type Step, type EncodedRun } from "./run.ts";
 
 const HINT = "Drag to move, wheel or + and - to zoom, hover for words. " +
   "Click an event or a message to see what happened before it, after it and concurrently.";
@@ -16,13 +16,13 @@ const SIDES: [side: Side, title: string, meaning: string][] = [
   ["concurrent", "Concurrent with it", "Neither could know of the other, whichever came first."],
   ["after", "Happened after it", "Messages lead from it to these, so it may have caused them."],
 ];
-const MOST_LISTED = 8;
+const MAX_LISTED = 8;
 const ZOOM_IN = 0.6;
 const ZOOM_OUT = 1.6;
 /** A pointer that moves fewer pixels than this clicks rather than drags. */
 const CLICK_REACH = 4;
 
-const run = read(JSON.parse(document.getElementById("run")?.textContent ?? "") as Written);
+const run = decodeRun(JSON.parse(document.getElementById("run")?.textContent ?? "") as EncodedRun);
 const violation = run.marks.findLast(([, , kind]) => kind === "violation");
 const layout = new Layout(run);
 
@@ -34,7 +34,7 @@ const lostBox = el("input", { type: "checkbox", checked: true, change: () => cho
 const chosenText = el("h2", { "aria-live": "polite" });
 const clocks = el("p", { class: "soft" });
 const sides = el("div", { id: "sides" });
-const orderTools = el("div", { class: "tools" }, button("Zoom to it", zoomToChosen), button("Clear", () => choose(undefined)));
+const orderTools = el("div", { class: "tools" }, drawButton("Zoom to it", zoomToChosen), drawButton("Clear", () => choose(undefined)));
 const orderPanel = el("div", { id: "order", hidden: true }, chosenText, clocks, orderTools, sides);
 
 const painter = new Painter(canvas, run, layout);
@@ -42,17 +42,17 @@ let order: Order | undefined;
 /** Where a drag began, and what was in view then. */
 let drag: { x: number; from: number; to: number } | undefined;
 
-function filter(): Filter {
+function getFilter(): Filter {
   return { routine: routineBox.checked, lost: lostBox.checked };
 }
 
 function draw(): void {
   layout.width = frame.clientWidth;
-  painter.draw(filter(), order);
+  painter.draw(getFilter(), order);
 }
 
-/** A button that changes the view. */
-function button(label: string, change: () => void): HTMLButtonElement {
+/** Draws a button that changes the view. */
+function drawButton(label: string, change: () => void): HTMLButtonElement {
   const click = (): void => {
     change();
     draw();
@@ -65,11 +65,11 @@ function showTheEnd(): void {
 }
 
 function zoomToChosen(): void {
-  if (order) layout.show(...surroundings(order));
+  if (order) layout.show(...getSurroundingRange(order));
 }
 
 function choose(step: Step | undefined): void {
-  order = step && orderAround(run, step);
+  order = step && computeOrder(run, step);
   orderPanel.hidden = !order;
   if (order) explain(order);
   draw();
@@ -78,37 +78,37 @@ function choose(step: Step | undefined): void {
 function explain({ chosen, sides: steps }: Order): void {
   const vector = run.lanes.map((name, lane) => `${name} ${chosen.vector[lane]}`).join(", ");
   chosenText.textContent = chosen.text;
-  clocks.textContent = `At ${ms(chosen.at)} ms. Lamport time ${chosen.lamport}. Vector clock: ${vector}.`;
+  clocks.textContent = `At ${formatMs(chosen.at)} ms. Lamport time ${chosen.lamport}. Vector clock: ${vector}.`;
   sides.replaceChildren();
   for (const [side, title, meaning] of SIDES) {
-    const shown = steps[side].filter((step) => isShown(step.message, filter()));
+    const visible = steps[side].filter((step) => isShown(step.message, getFilter()));
     sides.append(el("section", { class: side, style: `--side: var(--${side})` },
-      el("h3", {}, `${title}: ${shown.length}`),
-      el("p", { class: "soft" }, meaning, shown.length > MOST_LISTED && ` The nearest ${MOST_LISTED}:`),
-      ...nearest(chosen, shown, MOST_LISTED).map(stepButton)));
+      el("h3", {}, `${title}: ${visible.length}`),
+      el("p", { class: "soft" }, meaning, visible.length > MAX_LISTED && ` The nearest ${MAX_LISTED}:`),
+      ...pickNearest(chosen, visible, MAX_LISTED).map(drawStepButton)));
   }
   if (sides.getBoundingClientRect().top > innerHeight - 80) frame.scrollIntoView({ behavior: "smooth" });
 }
 
-function stepButton(step: Step): HTMLButtonElement {
-  const made = button(step.text, () => {
+function drawStepButton(step: Step): HTMLButtonElement {
+  const button = drawButton(step.text, () => {
     choose(step);
-    if (!layout.inView(step.at)) zoomToChosen();
+    if (!layout.isInView(step.at)) zoomToChosen();
   });
-  made.prepend(el("span", { class: "soft" }, `${ms(step.at)} ms `));
-  return made;
+  button.prepend(el("span", { class: "soft" }, `${formatMs(step.at)} ms `));
+  return button;
 }
 
 function showTip(x: number, y: number): void {
-  const message = messageAt(run, layout, filter(), x, y);
-  const text = painter.textAt(x, y) ?? (message ? describe(run, message) : "");
+  const message = findMessageAt(run, layout, getFilter(), x, y);
+  const text = painter.findTooltip(x, y) ?? (message ? describeMessage(run, message) : "");
   tip.textContent = text;
   tip.style.display = text ? "block" : "none";
   tip.style.left = `${Math.min(x + 14, layout.width - 380)}px`;
   tip.style.top = `${y + 14}px`;
 }
 
-function legend(): HTMLElement {
+function drawLegend(): HTMLElement {
   const colours = { down: "down", paused: "paused", message: "message", "under way at the end": "way", lost: "lost", fault: "fault", operation: "read" };
   const items = [...Object.entries(run.states), ...Object.entries(colours)].map(([label, colour]) => {
     const sample = el("i", colour === "way" ? { class: "way" } : { style: `background: var(--${colour})` });
@@ -143,7 +143,7 @@ canvas.onpointermove = ({ offsetX, offsetY }) => {
   showTip(offsetX, offsetY);
 };
 canvas.onpointerup = ({ offsetX, offsetY }) => {
-  if (drag && Math.abs(drag.x - offsetX) < CLICK_REACH) choose(stepAt(run, layout, filter(), offsetX, offsetY));
+  if (drag && Math.abs(drag.x - offsetX) < CLICK_REACH) choose(findStepAt(run, layout, getFilter(), offsetX, offsetY));
   drag = undefined;
 };
 canvas.onpointerleave = () => {
@@ -159,13 +159,13 @@ document.body.append(el("main", {},
   el("p", { class: verdict === "ok" ? "verdict" : "verdict bad" }, verdict),
   el("dl", {}, ...Object.entries(facts).flatMap(([name, value]) => [el("dt", {}, name), el("dd", {}, value)])),
   el("div", { class: "tools" },
-    button("Whole run", () => layout.showAll()),
-    button("The end", showTheEnd),
-    button("Zoom in", () => layout.zoom(ZOOM_IN)),
-    button("Zoom out", () => layout.zoom(ZOOM_OUT)),
+    drawButton("Whole run", () => layout.showAll()),
+    drawButton("The end", showTheEnd),
+    drawButton("Zoom in", () => layout.zoom(ZOOM_IN)),
+    drawButton("Zoom out", () => layout.zoom(ZOOM_OUT)),
     el("label", {}, routineBox, " routine messages"),
     el("label", {}, lostBox, " lost messages"),
-    legend()),
+    drawLegend()),
   frame,
   el("p", { class: "soft" }, HINT, run.leftOut > 0 && ` The first ${run.leftOut} messages are left out.`),
   orderPanel));

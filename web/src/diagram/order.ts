@@ -13,7 +13,7 @@ export interface Order {
 /** `later` knows of `earlier` if it has counted at least as many steps of that member. */
 const precedes = (earlier: Step, later: Step): boolean => (earlier.vector[earlier.lane] ?? 0) <= (later.vector[earlier.lane] ?? 0);
 
-export function orderAround(run: Run, chosen: Step): Order {
+export function computeOrder(run: Run, chosen: Step): Order {
   const sides: Order["sides"] = { before: [], concurrent: [], after: [] };
   const cone = run.lanes.map((_, lane) => (lane === chosen.lane ? { past: chosen.at, future: chosen.at } : { past: 0, future: run.end }));
   for (const step of run.steps) {
@@ -32,16 +32,16 @@ export function orderAround(run: Run, chosen: Step): Order {
   return { chosen, sides, cone };
 }
 
-/** The `most` steps that are nearest to the chosen one, in their own order. Lamport time decides within one instant. */
-export function nearest(chosen: Step, steps: readonly Step[], most: number): Step[] {
-  const time = (step: Step): number => Math.abs(step.at - chosen.at);
-  const count = (step: Step): number => Math.abs(step.lamport - chosen.lamport);
-  const kept = new Set([...steps].sort((a, b) => time(a) - time(b) || count(a) - count(b)).slice(0, most));
+/** Returns the `limit` steps that are nearest to the chosen step, in their own order. Lamport time breaks ties within one instant. */
+export function pickNearest(chosen: Step, steps: readonly Step[], limit: number): Step[] {
+  const getTimeDistance = (step: Step): number => Math.abs(step.at - chosen.at);
+  const getLamportDistance = (step: Step): number => Math.abs(step.lamport - chosen.lamport);
+  const kept = new Set([...steps].sort((a, b) => getTimeDistance(a) - getTimeDistance(b) || getLamportDistance(a) - getLamportDistance(b)).slice(0, limit));
   return steps.filter((step) => kept.has(step));
 }
 
-/** The time to show around the chosen step. A lane that is cut off may be concurrent for seconds, so the nearest edges set the scale. */
-export function surroundings({ chosen, cone }: Order): [from: number, to: number] {
+/** Returns the time to show around the chosen step. A lane that is cut off may be concurrent for seconds, so near edges set the scale. */
+export function getSurroundingRange({ chosen, cone }: Order): [from: number, to: number] {
   const edges = cone.flatMap(({ past, future }) => [past, future]);
   const distances = edges.map((at) => Math.abs(at - chosen.at)).filter((distance) => distance > 0).sort((a, b) => a - b);
   const lowerQuartile = distances[Math.floor((distances.length - 1) / 4)] ?? 0;

@@ -1,7 +1,7 @@
 /** A simulated run, as the space-time diagram needs it. Times are nanoseconds, and members are lane numbers. */
 
 /** What `faultlab/sim/diagram.py` writes. Its rows are arrays, which keeps the file of a long run small. */
-export interface Written {
+export interface EncodedRun {
   headline: { title: string; verdict: string; facts: Record<string, string> };
   /** Set if the messages are a chosen few: the time to open on. Such messages are labelled. */
   focus?: [from: number, to: number];
@@ -50,7 +50,7 @@ export interface Step {
   message?: Message;
 }
 
-export type Run = Omit<Written, "messages" | "steps"> & { messages: Message[]; steps: Step[] };
+export type Run = Omit<EncodedRun, "messages" | "steps"> & { messages: Message[]; steps: Step[] };
 
 /** Which messages the reader wants to see besides the ordinary ones. */
 export interface Filter {
@@ -58,31 +58,31 @@ export interface Filter {
   lost: boolean;
 }
 
-export function read(written: Written): Run {
-  const messages = written.messages.map(([sender, receiver, sent, arrived, text, routine, fate]): Message => (
+export function decodeRun(encoded: EncodedRun): Run {
+  const messages = encoded.messages.map(([sender, receiver, sent, arrived, text, routine, fate]): Message => (
     { sender, receiver, sent, arrived, text, routine: routine === 1, fate: FATES[fate] }
   ));
-  const steps = written.steps.map(([lane, at, lamport, vector, kind, what]): Step => {
+  const steps = encoded.steps.map(([lane, at, lamport, vector, kind, what]): Step => {
     const message = typeof what === "number" ? messages[what] : undefined;
     if (!message) return { lane, at, lamport, vector, kind, text: String(what) };
-    const [sender, receiver] = [written.lanes[message.sender], written.lanes[message.receiver]];
-    const does = kind === "sent" ? `${sender} sends to ${receiver}` : `${receiver} receives from ${sender}`;
-    return { lane, at, lamport, vector, kind, text: `${does}: ${message.text}`, message };
+    const [sender, receiver] = [encoded.lanes[message.sender], encoded.lanes[message.receiver]];
+    const action = kind === "sent" ? `${sender} sends to ${receiver}` : `${receiver} receives from ${sender}`;
+    return { lane, at, lamport, vector, kind, text: `${action}: ${message.text}`, message };
   });
-  return { ...written, messages, steps };
+  return { ...encoded, messages, steps };
 }
 
-/** A step without a message is always shown. */
+/** Returns whether a message passes the filter. A step without a message always does. */
 export function isShown(message: Message | undefined, filter: Filter): boolean {
   if (message?.routine && !filter.routine) return false;
   return message?.fate !== "dropped" || filter.lost;
 }
 
-/** Milliseconds, without the unit. */
-export const ms = (ns: number, digits = 2): string => (ns / 1e6).toFixed(digits);
+/** Formats nanoseconds as milliseconds, without the unit. */
+export const formatMs = (ns: number, digits = 2): string => (ns / 1e6).toFixed(digits);
 
-export function describe(run: Run, message: Message): string {
+export function describeMessage(run: Run, message: Message): string {
   const { sender, receiver, sent, arrived, text, fate } = message;
-  const outcome = fate === "underWay" ? "still under way at the end" : `${fate} ${ms(arrived - sent)} ms later`;
-  return `${run.lanes[sender]} to ${run.lanes[receiver]}: ${text}\nsent at ${ms(sent)} ms, ${outcome}`;
+  const outcome = fate === "underWay" ? "still under way at the end" : `${fate} ${formatMs(arrived - sent)} ms later`;
+  return `${run.lanes[sender]} to ${run.lanes[receiver]}: ${text}\nsent at ${formatMs(sent)} ms, ${outcome}`;
 }

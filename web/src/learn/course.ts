@@ -3,69 +3,69 @@
 import "./learn.css";
 import { el } from "../ui/dom.ts";
 import { LessonView } from "./lesson.ts";
-import { exerciseLink, parse } from "./link.ts";
-import type { Place } from "./link.ts";
-import { drawList, lessonAfter, lessonsOf } from "./list.ts";
+import { makeExerciseLink, parseRoute } from "./link.ts";
+import type { Route } from "./link.ts";
+import { drawList, findNextLesson, listLessons } from "./list.ts";
 import type { Source } from "./source.ts";
 
 interface Page {
   title: string;
-  /** Above the title. */
+  /** The text above the title. */
   about?: string;
   body: HTMLElement[];
 }
 
 export class Course {
   readonly root = el("main", { class: "learn" });
-  #leaving = new AbortController();
+  #navigation = new AbortController();
 
   constructor(private readonly source: Source) {
     addEventListener("hashchange", () => void this.show());
   }
 
   async show(): Promise<void> {
-    this.#leaving.abort();
-    const { signal } = (this.#leaving = new AbortController());
+    this.#navigation.abort();
+    const { signal } = (this.#navigation = new AbortController());
     let page: Page;
     try {
-      page = await this.#page(parse(location.hash), signal);
+      page = await this.#loadPage(parseRoute(location.hash), signal);
     } catch (error) {
       page = { title: "This link cannot be opened", body: [el("p", { class: "problem", role: "alert" }, (error as Error).message)] };
     }
     if (signal.aborted) return;
-    const first = !this.root.childElementCount;
+    const isFirstPage = !this.root.childElementCount;
     const heading = el("h1", { tabindex: -1 }, page.title);
     const back = location.hash.length > 1 && el("p", { class: "crumbs" }, el("a", { href: "#" }, "← All lessons"), page.about && el("span", {}, page.about));
     this.root.replaceChildren(el("div", {}, back, heading), ...page.body);
     document.title = `${page.title} - Faultlab`;
     scrollTo({ top: 0, behavior: "instant" });
-    if (!first) heading.focus({ preventScroll: true });
+    if (!isFirstPage) heading.focus({ preventScroll: true });
   }
 
-  async #page(place: Place, signal: AbortSignal): Promise<Page> {
+  async #loadPage(route: Route, signal: AbortSignal): Promise<Page> {
     const { source } = this;
-    if (place.kind === "exercise") return this.#exercise(place.name);
-    if (place.kind === "sandbox") {
-      if (source.sandbox) return source.sandbox(place.system, place.challenge, signal);
+    if (route.kind === "exercise") return this.#loadExercise(route.name);
+    if (route.kind === "sandbox") {
+      if (source.openSandbox) return source.openSandbox(route.system, route.challenge, signal);
       return { title: "The sandbox", body: [el("p", {}, "It runs ", el("a", { href: `${source.manual}learn/index.html${location.hash}` }, "on the manual's site"), ".")] };
     }
-    const contents = await source.contents();
-    if (place.kind === "list") {
-      return { title: "Learn distributed systems by breaking them", body: drawList(source, contents, await source.exercises?.(), () => void this.show()) };
+    const contents = await source.loadContents();
+    if (route.kind === "list") {
+      return { title: "Learn distributed systems by breaking them", body: drawList(source, contents, await source.loadExercises?.(), () => void this.show()) };
     }
-    if (!lessonsOf(contents).some(({ name }) => name === place.name)) throw new Error(`There is no lesson “${place.name}”.`);
-    const opening = await source.opening(place.name, place.settings);
-    if (opening.source === "recorded" && place.seed !== undefined) throw new Error("This lesson runs real servers, so it takes no seed.");
+    if (!listLessons(contents).some(({ name }) => name === route.name)) throw new Error(`There is no lesson “${route.name}”.`);
+    const opening = await source.loadOpening(route.name, route.settings);
+    if (opening.source === "recorded" && route.seed !== undefined) throw new Error("This lesson runs real servers, so it takes no seed.");
     const onPath = contents.firstPath.indexOf(opening.name) + 1;
     return {
       title: opening.title,
       about: [onPath && `First path, ${onPath} of ${contents.firstPath.length}`, opening.chapter, `${opening.minutes} minutes`].filter(Boolean).join(" · "),
-      body: [new LessonView(source, opening, place.seed ?? opening.seed, lessonAfter(contents, opening.name), contents.firstPath, signal).root],
+      body: [new LessonView(source, opening, route.seed ?? opening.seed, findNextLesson(contents, opening.name), contents.firstPath, signal).root],
     };
   }
 
-  async #exercise(name: string): Promise<Page> {
-    const exercises = await this.source.exercises?.();
+  async #loadExercise(name: string): Promise<Page> {
+    const exercises = await this.source.loadExercises?.();
     if (!exercises) throw new Error("Exercises run on the manual's site, and with “faultlab exercise” once the command line is installed.");
     const index = exercises.list.findIndex((exercise) => exercise.name === name);
     const [exercise, next] = [exercises.list[index], exercises.list[index + 1]];
@@ -73,7 +73,7 @@ export class Course {
     return {
       title: exercise.title,
       about: `Exercise ${index + 1} of ${exercises.list.length}`,
-      body: [exercises.show(name), el("p", {}, next && el("a", { href: exerciseLink(next.name) }, `Next exercise: ${next.title}`))],
+      body: [exercises.show(name), el("p", {}, next && el("a", { href: makeExerciseLink(next.name) }, `Next exercise: ${next.title}`))],
     };
   }
 }

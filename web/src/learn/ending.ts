@@ -1,39 +1,41 @@
 /** The end of a lesson: its task, its exercise, its sandbox, its scenario and something to read. */
 
-import { labCommand } from "../ui/command.ts";
+import { drawLabCommand } from "../ui/command.ts";
 import { el } from "../ui/dom.ts";
-import { kubectlRun } from "../ui/world.ts";
+import { formatKubectlRun } from "../ui/world.ts";
 import type { Suggestion } from "./documents.ts";
-import { exerciseLink } from "./link.ts";
+import { makeExerciseLink } from "./link.ts";
 import type { Source } from "./source.ts";
 
-/** In a new tab, because going back would restart the lesson, and the student still needs its task. */
-const inNewTab = (href: string, text: string): HTMLElement => el("a", { href, target: "_blank", rel: "noopener noreferrer" }, text);
+/** Draws a link that opens a new tab, because going back would restart the lesson, and the student still needs its task. */
+const drawNewTabLink = (href: string, text: string): HTMLElement => el("a", { href, target: "_blank", rel: "noopener noreferrer" }, text);
 
-/** What the student can open: a link, or the answer to a task. */
-function opener({ kind, target, answer }: Suggestion, source: Source): HTMLElement | false {
+/** Draws what the student can open: a link, or the answer to a task. */
+function drawOpener({ kind, target, answer }: Suggestion, source: Source): HTMLElement | false {
   // Exercises and the sandbox run only on the site, so the lab's page links to that.
-  const site = source.exercises ? "" : `${source.manual}learn/index.html`;
+  const site = source.loadExercises ? "" : `${source.manual}learn/index.html`;
   switch (kind) {
     case "task":
       return el("details", {}, el("summary", {}, "Show the answer"), el("p", {}, answer));
     case "exercise":
-      return inNewTab(site + exerciseLink(target), "Open the exercise");
+      return drawNewTabLink(site + makeExerciseLink(target), "Open the exercise");
     case "sandbox":
-      return inNewTab(site + target, "Open the sandbox");
+      return drawNewTabLink(site + target, "Open the sandbox");
     case "scenario":
-      return inNewTab(`${source.manual}reference/scenarios.html#${target}`, "What this scenario does");
+      return drawNewTabLink(`${source.manual}reference/scenarios.html#${target}`, "What this scenario does");
     case "reading":
       // The address comes from a lesson's file. The link names its host, so the student sees where it leads.
-      return target.startsWith("https://") && inNewTab(target, `Open it at ${target.split(/[/?#]/)[2]}`);
+      return target.startsWith("https://") && drawNewTabLink(target, `Open it at ${target.split(/[/?#]/)[2]}`);
   }
 }
 
 export function drawEnding(suggestions: Suggestion[], source: Source): HTMLElement | false {
   const draw = (suggestion: Suggestion): HTMLElement => {
-    const needsCommand = suggestion.kind === "scenario" || (suggestion.kind === "exercise" && !source.exercises);
-    const withKubectl = suggestion.kind === "scenario" ? kubectlRun(suggestion.target) : undefined;
-    return el("li", suggestion.kind === "task" ? { class: "to-work-out" } : {}, el("h4", {}, suggestion.heading), el("p", {}, suggestion.text), needsCommand && labCommand(suggestion.command, withKubectl), opener(suggestion, source));
+    const needsCommand = suggestion.kind === "scenario" || (suggestion.kind === "exercise" && !source.loadExercises);
+    const withKubectl = suggestion.kind === "scenario" ? formatKubectlRun(suggestion.target) : undefined;
+    return el("li", suggestion.kind === "task" ? { class: "to-work-out" } : {},
+      el("h4", {}, suggestion.heading), el("p", {}, suggestion.text),
+      needsCommand && drawLabCommand(suggestion.command, withKubectl), drawOpener(suggestion, source));
   };
   return suggestions.length > 0 && el("div", { class: "ending" }, el("h3", {}, "Where to go from here"), el("ul", {}, ...suggestions.map(draw)));
 }

@@ -1,7 +1,7 @@
 /** A text area for a few lines of Python. Tab always moves on, so Enter and Backspace do the indenting. */
 
-import { el, say } from "../ui/dom.ts";
-import { indentAfter, lineRange, spacesToDelete } from "./exercise-text.ts";
+import { el, setText } from "../ui/dom.ts";
+import { getNextIndent, getLineRange, countSpacesToDelete } from "./exercise-text.ts";
 
 const INDENT = "    ";
 
@@ -10,62 +10,62 @@ export class Editor {
   readonly #area: HTMLTextAreaElement;
   readonly #numbers = el("pre", { class: "numbers", "aria-hidden": "true" });
 
-  constructor(code: string, private readonly on: { change: () => void; save: () => void }) {
+  constructor(code: string, private readonly handlers: { change: () => void; save: () => void }) {
     this.#area = el("textarea", {
       "aria-label": "Your code", "aria-describedby": "exercise-keys", wrap: "off", spellcheck: "false",
       autocapitalize: "off", autocomplete: "off", autocorrect: "off",
-      input: () => { this.#fit(); on.change(); },
-      keydown: (event: KeyboardEvent) => this.#key(event),
+      input: () => { this.#fitToLines(); handlers.change(); },
+      keydown: (event: KeyboardEvent) => this.#onKeyDown(event),
     });
     this.root = el("div", { class: "editor" }, this.#numbers, this.#area);
     this.#area.value = code;
-    this.#fit();
+    this.#fitToLines();
   }
 
   get code(): string {
     return this.#area.value;
   }
 
-  /** As an edit, which Ctrl+Z takes back. */
+  /** Replaces the code as one edit, which Ctrl+Z undoes. */
   replace(code: string): void {
     this.#area.focus();
     this.#area.select();
-    this.#type(code);
+    this.#insertText(code);
   }
 
   selectLine(line: number): void {
     this.#area.focus();
-    this.#area.setSelectionRange(...lineRange(this.code, line));
+    this.#area.setSelectionRange(...getLineRange(this.code, line));
   }
 
-  #key(event: KeyboardEvent): void {
+  #onKeyDown(event: KeyboardEvent): void {
     if (event.isComposing || event.altKey) return;
     const { selectionStart: start, selectionEnd: end } = this.#area;
     const before = this.code.slice(0, start).split("\n").at(-1) ?? "";
     if (event.ctrlKey || event.metaKey) {
       if (event.key !== "Enter" && event.key !== "s") return;
       event.preventDefault();
-      this.on.save();
+      this.handlers.save();
     } else if (event.key === "Enter") {
       event.preventDefault();
-      this.#type(`\n${indentAfter(before, INDENT)}`);
+      this.#insertText(`\n${getNextIndent(before, INDENT)}`);
     } else if (event.key === "Backspace" && start === end) {
       // The key itself then deletes what is selected.
-      const spaces = spacesToDelete(before, INDENT);
+      const spaces = countSpacesToDelete(before, INDENT);
       if (spaces > 1) this.#area.setSelectionRange(start - spaces, end);
     }
   }
 
-  #type(text: string): void {
+  #insertText(text: string): void {
     // Only execCommand keeps the browser's history of edits.
     if (document.execCommand("insertText", false, text)) return;
     this.#area.setRangeText(text, this.#area.selectionStart, this.#area.selectionEnd, "end");
     this.#area.dispatchEvent(new Event("input"));
   }
 
-  #fit(): void {
+  #fitToLines(): void {
     const lines = this.code.split("\n").length;
     this.#area.rows = lines + 1;
-    say(this.#numbers, Array.from({ length: lines }, (_, index) => index + 1).join("\n"));
+    setText(this.#numbers, Array.from({ length: lines }, (_, index) => index + 1).join("\n"));
   }
 }

@@ -1,17 +1,18 @@
-/** An exercise: the task, the student's code, and what the simulator makes of it. Python judges. */
+/** An exercise: the task, the student's code, and the result of running it in the simulator. Python judges the code. */
 
-import { el, say, set } from "../ui/dom.ts";
+import { drawCommand } from "../ui/command.ts";
+import { el, setText, setAttribute } from "../ui/dom.ts";
 import type { Run } from "./documents.ts";
 import { Editor } from "./exercise-editor.ts";
 import "./exercise.css";
 import type { ExerciseHost } from "./host.ts";
-import { command, inline, prose, pythonStatus } from "./parts.ts";
+import { drawInline, drawProse, drawPythonStatus } from "./widgets.ts";
 import { PythonError } from "./python.ts";
 import { RunView } from "./run-view.ts";
 
 const CHECK = "faultlab.course.exercises.checking:check";
-/** Python stops a loop by itself. This is for a single call that never returns. */
-const LIMIT_MS = 90_000;
+/** Python stops an endless loop by itself. This timeout is for a single call that never returns. */
+const CHECK_TIMEOUT_MS = 90_000;
 
 /** `Exercise` in faultlab/course/exercises/exercise.py. */
 export interface Exercise {
@@ -41,7 +42,7 @@ export function showExercise(exercise: Exercise, host: ExerciseHost): HTMLElemen
   return new ExerciseView(exercise, host).root;
 }
 
-function listing(name: string, text: string): HTMLElement {
+function drawListing(name: string, text: string): HTMLElement {
   // It can scroll sideways, so the keyboard must reach it.
   return el("pre", { class: "listing", tabindex: 0, role: "group", "aria-label": name }, text);
 }
@@ -57,50 +58,50 @@ class ExerciseView {
   readonly #hint = el("button", { type: "button", click: () => this.#showHint() }, "Show a hint");
   readonly #solution = el("details", { class: "solution" });
   #running = false;
-  #savedMeanwhile = false;
+  #savedWhileRunning = false;
 
   constructor(private readonly exercise: Exercise, private readonly host: ExerciseHost) {
     this.#editor = new Editor(host.draft ?? exercise.stub, {
-      change: () => host.keep(this.#editor.code),
+      change: () => host.saveDraft(this.#editor.code),
       save: () => void this.#check(),
     });
     const reset = el("button", { type: "button", click: () => this.#editor.replace(exercise.stub) }, "Start over");
     this.#offerSolution(host.solved);
     this.root = el("div", { class: "exercise" },
-      el("section", { class: "card" }, el("h2", {}, "The task"), ...prose(exercise.task)),
+      el("section", { class: "card" }, el("h2", {}, "The task"), ...drawProse(exercise.task)),
       el("section", { class: "card" },
         el("h2", {}, "Your code"),
         this.#editor.root,
         el("p", { class: "hint", id: "exercise-keys" }, "Ctrl+S or Ctrl+Enter runs it (⌘ on a Mac). Enter indents, and Tab leaves the editor. This browser keeps your code."),
         el("div", { class: "buttons" }, this.#run, this.#stop, this.#hint, reset),
-        pythonStatus(host.python),
+        drawPythonStatus(host.python),
         this.#hints, this.#verdict, this.#evidence),
       el("section", { class: "card" }, this.#solution,
         el("p", { class: "hint" }, "With the lab installed, you can use your own editor:"),
-        command(`faultlab exercise ${exercise.name}`)));
+        drawCommand(`faultlab exercise ${exercise.name}`)));
     host.python.start();
   }
 
   async #check(): Promise<void> {
-    this.#savedMeanwhile = this.#running;
+    this.#savedWhileRunning = this.#running;
     if (this.#running) return;
     this.#setRunning(true);
-    this.#say("", el("p", {}, "Looking for a disaster …"));
+    this.#showOutcome("", el("p", {}, "Looking for a disaster …"));
     this.#evidence.replaceChildren();
     try {
-      this.#show(await this.host.python.call<Result>(CHECK, { name: this.exercise.name, code: this.#editor.code }, LIMIT_MS));
+      this.#show(await this.host.python.call<Result>(CHECK, { name: this.exercise.name, code: this.#editor.code }, CHECK_TIMEOUT_MS));
     } catch (error) {
       if (!(error instanceof PythonError)) throw error;
       const advice = error.kind === "stuck" ? " Does your code sleep, or compute something huge?" : "";
-      this.#say("error", el("p", {}, error.message + advice));
+      this.#showOutcome("error", el("p", {}, error.message + advice));
     } finally {
       this.#setRunning(false);
     }
-    if (this.#savedMeanwhile) await this.#check();
+    if (this.#savedWhileRunning) await this.#check();
   }
 
   #abort(): void {
-    this.#savedMeanwhile = false;
+    this.#savedWhileRunning = false;
     this.host.python.restart();
   }
 
@@ -113,51 +114,51 @@ class ExerciseView {
   #show(result: Result): void {
     const { outcome, message, line, run, output } = result;
     if (outcome === "passed") {
-      this.#say(outcome, el("h3", {}, "Passed"), el("p", {}, `${message} Compare it with the lab's own code below.`));
-      this.host.done();
+      this.#showOutcome(outcome, el("h3", {}, "Passed"), el("p", {}, `${message} Compare it with the lab's own code below.`));
+      this.host.markSolved();
       this.#offerSolution(true);
       this.#solution.open = true;
     } else if (outcome === "disaster") {
-      this.#say(outcome, el("h3", {}, `Broken: ${result.invariant}`), el("p", {}, result.rule), el("p", {}, el("strong", {}, message)));
+      this.#showOutcome(outcome, el("h3", {}, `Broken: ${result.invariant}`), el("p", {}, result.rule), el("p", {}, el("strong", {}, message)));
     } else {
-      const place = line !== undefined && el("button", { type: "button", click: () => this.#editor.selectLine(line) }, `Go to line ${line}`);
-      this.#say("error", el("p", {}, line !== undefined && `Line ${line}: `, ...inline(message)), ...(place ? [place] : []));
+      const lineButton = line !== undefined && el("button", { type: "button", click: () => this.#editor.selectLine(line) }, `Go to line ${line}`);
+      this.#showOutcome("error", el("p", {}, line !== undefined && `Line ${line}: `, ...drawInline(message)), ...(lineButton ? [lineButton] : []));
     }
     if (run) {
       this.#evidence.append(
         el("h3", {}, "The smallest disaster that the simulator found"),
-        ...prose(this.exercise.legend),
+        ...drawProse(this.exercise.legend),
         new RunView(run, { name: "The smallest disaster", at: "end" }).root);
     }
-    if (output) this.#evidence.append(el("h3", {}, "The last lines that your code printed"), listing("Printed lines", output));
+    if (output) this.#evidence.append(el("h3", {}, "The last lines that your code printed"), drawListing("Printed lines", output));
     this.#verdict.scrollIntoView({ block: "nearest" });
   }
 
-  #say(outcome: string, ...children: HTMLElement[]): void {
-    set(this.#verdict, "class", `outcome ${outcome}`);
+  #showOutcome(outcome: string, ...children: HTMLElement[]): void {
+    setAttribute(this.#verdict, "class", `outcome ${outcome}`);
     this.#verdict.replaceChildren(...children);
   }
 
   #showHint(): void {
     const { hints } = this.exercise;
-    const shown = this.#hints.children.length;
-    const hint = hints[shown];
+    const shownCount = this.#hints.children.length;
+    const hint = hints[shownCount];
     if (hint === undefined) return;
-    this.#hints.append(el("li", {}, el("strong", {}, `Hint ${shown + 1} of ${hints.length}: `), ...inline(hint)));
-    const isLast = shown + 1 === hints.length;
-    say(this.#hint, isLast ? "No more hints" : "Another hint");
+    this.#hints.append(el("li", {}, el("strong", {}, `Hint ${shownCount + 1} of ${hints.length}: `), ...drawInline(hint)));
+    const isLast = shownCount + 1 === hints.length;
+    setText(this.#hint, isLast ? "No more hints" : "Another hint");
     // A disabled button would lose the keyboard's focus.
-    set(this.#hint, "aria-disabled", String(isLast));
+    setAttribute(this.#hint, "aria-disabled", String(isLast));
   }
 
-  /** Who has solved it also gets the hints, which explain the traps that they may have missed by luck. */
+  /** Draws the solution. A student who has solved it also gets the hints, which explain traps that they may have avoided by luck. */
   #offerSolution(solved: boolean): void {
     const { solution, source, afterword, hints } = this.exercise;
     this.#solution.replaceChildren(
       el("summary", {}, solved ? "The solution" : "Give up, and see the solution"),
       el("p", {}, "The lab's own code, from ", el("code", {}, source), ":"),
-      listing("The solution", solution),
-      ...prose(afterword),
-      ...(solved ? [el("h3", {}, "The hints"), el("ol", { class: "hints" }, ...hints.map((hint) => el("li", {}, ...inline(hint))))] : []));
+      drawListing("The solution", solution),
+      ...drawProse(afterword),
+      ...(solved ? [el("h3", {}, "The hints"), el("ol", { class: "hints" }, ...hints.map((hint) => el("li", {}, ...drawInline(hint))))] : []));
   }
 }

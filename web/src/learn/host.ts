@@ -5,8 +5,8 @@ export interface ExerciseHost {
   python: Python;
   solved: boolean;
   /** Marks the exercise as solved. */
-  done(): void;
-  /** The code that `keep` was last given, also on an earlier visit. */
+  markSolved(): void;
+  /** The code that was last passed to `saveDraft`, even on an earlier visit. */
   draft: string | undefined;
-  keep(code: string): void;
+  saveDraft(code: string): void;
 }

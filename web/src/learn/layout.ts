@@ -5,7 +5,7 @@ export interface Point {
   y: number;
 }
 
-/** Around its centre. */
+/** A box whose `x` and `y` are its centre. */
 export interface Box extends Point {
   width: number;
   height: number;
@@ -24,7 +24,7 @@ const MAX_SPAN = 620;
 const BENDS = [0, 24, -24, 48, -48, 80, -80, 120, -120, 170, -170];
 const SAMPLES = 48;
 
-/** Clients are in rows at the top. Members form a ring below them, so that few arrows have to pass one. */
+/** Puts the clients in rows at the top. The members form a ring below them, so that few arrows have to pass a member. */
 export function arrange(clients: string[], members: string[], width: number, size: { width: number; height: number }): Layout {
   const boxes = new Map<string, Box>();
   const reach = Math.max(0, Math.min(width - 2 * MARGIN, MAX_SPAN) - size.width) / 2;
@@ -34,8 +34,8 @@ export function arrange(clients: string[], members: string[], width: number, siz
   const rowHeight = size.height + ROW_GAP;
   let y = MARGIN + size.height / 2;
 
-  const fit = Math.max(1, Math.floor((2 * reach) / (size.width + GAP)) + 1);
-  const perRow = Math.ceil(clients.length / Math.ceil(clients.length / fit));
+  const maxPerRow = Math.max(1, Math.floor((2 * reach) / (size.width + GAP)) + 1);
+  const perRow = Math.ceil(clients.length / Math.ceil(clients.length / maxPerRow));
   for (let first = 0; first < clients.length; first += perRow) {
     const row = clients.slice(first, first + perRow);
     const pitch = Math.min(2.6 * size.width, (2 * reach) / Math.max(1, row.length - 1));
@@ -60,24 +60,24 @@ export function arrange(clients: string[], members: string[], width: number, siz
   return { boxes, height: Math.max(0, y - rowHeight + size.height / 2 + 3 * MARGIN) };
 }
 
-function inside(point: Point, box: Box, margin: number): boolean {
+function isInside(point: Point, box: Box, margin: number): boolean {
   return Math.abs(point.x - box.x) < box.width / 2 + margin && Math.abs(point.y - box.y) < box.height / 2 + margin;
 }
 
-export function overlap(one: Box, other: Box): number {
-  const across = (one.width + other.width) / 2 - Math.abs(one.x - other.x);
-  const down = (one.height + other.height) / 2 - Math.abs(one.y - other.y);
-  return Math.max(0, Math.min(across, one.width, other.width)) * Math.max(0, Math.min(down, one.height, other.height));
+export function getOverlapArea(first: Box, second: Box): number {
+  const overlapX = (first.width + second.width) / 2 - Math.abs(first.x - second.x);
+  const overlapY = (first.height + second.height) / 2 - Math.abs(first.y - second.y);
+  return Math.max(0, Math.min(overlapX, first.width, second.width)) * Math.max(0, Math.min(overlapY, first.height, second.height));
 }
 
-function cheapest<T>(candidates: T[], cost: (candidate: T, index: number) => number): T {
+function findCheapest<T>(candidates: T[], cost: (candidate: T, index: number) => number): T {
   const costs = candidates.map(cost);
   return candidates[costs.indexOf(Math.min(...costs))] as T;
 }
 
-export const along = (points: Point[], share: number): Point => points[Math.round(share * (points.length - 1))] as Point;
+export const getPointAlong = (points: Point[], share: number): Point => points[Math.round(share * (points.length - 1))] as Point;
 
-/** Places the lines and labels of one picture, each out of the way of the members and of those before it. */
+/** Positions the lines and labels of one picture, each clear of the members and of the earlier lines and labels. */
 export class Router {
   readonly #lines: Point[][] = [];
   readonly #taken: Box[];
@@ -86,52 +86,52 @@ export class Router {
     this.#taken = [...boxes];
   }
 
-  /** From the edge of one box to the edge of the other, as straight as possible. */
-  line(from: Box, to: Box): Point[] {
+  /** Returns a line from the edge of one box to the edge of the other, as straight as possible. */
+  routeLine(from: Box, to: Box): Point[] {
     const others = this.boxes.filter((box) => box !== from && box !== to);
     const frame = { x: this.width / 2, y: this.height / 2, width: this.width, height: this.height };
-    const line = cheapest(BENDS.map((bend) => curve(from, to, bend)), (points, index) => {
-      const hidden = points.filter((point) => !inside(point, frame, -2) || others.some((box) => inside(point, box, 5)));
-      const middle = along(points, 0.5);
-      const doubled = this.#lines.filter((other) => distance(along(other, 0.5), middle) < 11 && parallel(other, points));
+    const line = findCheapest(BENDS.map((bend) => makeCurve(from, to, bend)), (points, index) => {
+      const hidden = points.filter((point) => !isInside(point, frame, -2) || others.some((box) => isInside(point, box, 5)));
+      const middle = getPointAlong(points, 0.5);
+      const doubled = this.#lines.filter((other) => getDistance(getPointAlong(other, 0.5), middle) < 11 && areParallel(other, points));
       return 20 * hidden.length + 30 * doubled.length + index;
     });
     this.#lines.push(line);
     return line;
   }
 
-  /** The place of a label or a mark on the line. */
-  label(line: Point[], width: number, height: number): Box {
-    const places = [0, -1, 1].flatMap((shift) => [0.5, 0.38, 0.62, 0.26, 0.74, 0.16, 0.84].map((share) => {
-      const { x, y } = along(line, share);
-      const steep = Math.abs(along(line, 0).x - along(line, 1).x) < Math.abs(along(line, 0).y - along(line, 1).y);
-      const wanted = steep ? x + (shift * width) / 2 : x;
-      return { x: Math.max(width / 2, Math.min(this.width - width / 2, wanted)), y: steep ? y : y + shift * height * 0.6, width, height };
+  /** Returns the box for a label or a mark on the line, and reserves it. */
+  placeLabel(line: Point[], width: number, height: number): Box {
+    const candidates = [0, -1, 1].flatMap((shift) => [0.5, 0.38, 0.62, 0.26, 0.74, 0.16, 0.84].map((share) => {
+      const { x, y } = getPointAlong(line, share);
+      const isSteep = Math.abs(getPointAlong(line, 0).x - getPointAlong(line, 1).x) < Math.abs(getPointAlong(line, 0).y - getPointAlong(line, 1).y);
+      const preferredX = isSteep ? x + (shift * width) / 2 : x;
+      return { x: Math.max(width / 2, Math.min(this.width - width / 2, preferredX)), y: isSteep ? y : y + shift * height * 0.6, width, height };
     }));
-    const head = { ...along(line, 1), width: 16, height: 16 };
-    const place = cheapest(places, (box, index) => [head, ...this.#taken].reduce((sum, other) => sum + overlap(box, other), index));
-    this.#taken.push(place);
-    return place;
+    const head = { ...getPointAlong(line, 1), width: 16, height: 16 };
+    const best = findCheapest(candidates, (box, index) => [head, ...this.#taken].reduce((sum, other) => sum + getOverlapArea(box, other), index));
+    this.#taken.push(best);
+    return best;
   }
 }
 
-const distance = (one: Point, other: Point): number => Math.hypot(one.x - other.x, one.y - other.y);
+const getDistance = (first: Point, second: Point): number => Math.hypot(first.x - second.x, first.y - second.y);
 
-function parallel(one: Point[], other: Point[]): boolean {
-  const slope = (line: Point[]): number => Math.atan2(along(line, 1).y - along(line, 0).y, along(line, 1).x - along(line, 0).x);
-  return Math.abs(Math.sin(slope(one) - slope(other))) < 0.3;
+function areParallel(first: Point[], second: Point[]): boolean {
+  const getAngle = (line: Point[]): number => Math.atan2(getPointAlong(line, 1).y - getPointAlong(line, 0).y, getPointAlong(line, 1).x - getPointAlong(line, 0).x);
+  return Math.abs(Math.sin(getAngle(first) - getAngle(second))) < 0.3;
 }
 
-/** A parabola between the centres whose middle is `bend` off the straight line, without what the boxes cover. */
-function curve(from: Box, to: Box, bend: number): Point[] {
-  const length = distance(from, to) || 1;
+/** Returns a parabola between the centres whose middle is `bend` off the straight line, without what the boxes cover. */
+function makeCurve(from: Box, to: Box, bend: number): Point[] {
+  const length = getDistance(from, to) || 1;
   const normal = { x: (from.y - to.y) / length, y: (to.x - from.x) / length };
-  const at = (share: number): Point => {
-    const off = 4 * share * (1 - share) * bend;
-    return { x: from.x + (to.x - from.x) * share + normal.x * off, y: from.y + (to.y - from.y) * share + normal.y * off };
+  const getPoint = (share: number): Point => {
+    const offset = 4 * share * (1 - share) * bend;
+    return { x: from.x + (to.x - from.x) * share + normal.x * offset, y: from.y + (to.y - from.y) * share + normal.y * offset };
   };
-  let [first, last] = [0, 1];
-  while (first < 0.48 && inside(at(first), from, 3)) first += 0.005;
-  while (last > 0.52 && inside(at(last), to, 4)) last -= 0.005;
-  return Array.from({ length: SAMPLES + 1 }, (_, index) => at(first + ((last - first) * index) / SAMPLES));
+  let [start, end] = [0, 1];
+  while (start < 0.48 && isInside(getPoint(start), from, 3)) start += 0.005;
+  while (end > 0.52 && isInside(getPoint(end), to, 4)) end -= 0.005;
+  return Array.from({ length: SAMPLES + 1 }, (_, index) => getPoint(start + ((end - start) * index) / SAMPLES));
 }

@@ -5,19 +5,19 @@ import type { Control, Settings } from "./documents.ts";
 export const MAX_SEED = 999_999_999;
 const MAX_LENGTH = 1000;
 
-/** Settings as a link spells them. */
-export type Spelled = Record<string, string>;
+/** Settings as the strings that a link has for them. */
+export type LinkSettings = Record<string, string>;
 
-export type Place =
+export type Route =
   | { kind: "list" }
   | { kind: "exercise"; name: string }
   | { kind: "sandbox"; system: string; challenge: string | undefined }
-  | { kind: "lesson"; name: string; settings: Spelled; seed: number | undefined };
+  | { kind: "lesson"; name: string; settings: LinkSettings; seed: number | undefined };
 
-/** Throws an Error whose message is for the student. */
-export function parse(hash: string): Place {
+/** Parses the fragment of a link. Throws an Error whose message is for the student. */
+export function parseRoute(hash: string): Route {
   if (hash.startsWith("#sandbox=")) {
-    // Its engine checks the rest of the link, which may be much longer.
+    // The sandbox's engine checks the rest of the link, which may be much longer.
     const fields = new URLSearchParams(hash.slice(1, MAX_LENGTH));
     return { kind: "sandbox", system: fields.get("sandbox") ?? "", challenge: fields.get("challenge") || undefined };
   }
@@ -34,20 +34,20 @@ export function parse(hash: string): Place {
   return { kind: "lesson", name: lesson, settings, seed: seed === undefined ? undefined : Number(seed) };
 }
 
-export function lessonLink(name: string, settings: Spelled = {}, seed?: number): string {
+export function makeLessonLink(name: string, settings: LinkSettings = {}, seed?: number): string {
   return `#${new URLSearchParams({ lesson: name, ...settings, ...(seed !== undefined && { seed: String(seed) }) })}`;
 }
 
 export const SANDBOX_LINK = "#sandbox=raft";
 
-export const exerciseLink = (name: string): string => `#${new URLSearchParams({ exercise: name })}`;
+export const makeExerciseLink = (name: string): string => `#${new URLSearchParams({ exercise: name })}`;
 
-export function spell(controls: Control[], settings: Settings): Spelled {
+export function toLinkSettings(controls: Control[], settings: Settings): LinkSettings {
   return Object.fromEntries(controls.map(({ name, options }) => [name, options.find(({ value }) => value === settings[name])?.spelled ?? ""]));
 }
 
-/** A value for each control: the link's, or else the default. Throws where the lesson does not offer it. */
-export function resolve(controls: Control[], given: Spelled): Settings {
+/** Returns a value for each control: the link's, or else the default. Throws if the lesson does not offer a setting or a value. */
+export function resolveSettings(controls: Control[], given: LinkSettings): Settings {
   const names = controls.map(({ name }) => name);
   const unknown = Object.keys(given).find((name) => !names.includes(name));
   if (unknown !== undefined) throw new Error(`This lesson has no setting “${unknown}”. It has: ${names.join(", ")}.`);

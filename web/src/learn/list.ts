@@ -1,35 +1,35 @@
 /** The course's first page: the first path, the chapters and the exercises, with what is done. */
 
-import { labCommand } from "../ui/command.ts";
+import { drawLabCommand } from "../ui/command.ts";
 import { el } from "../ui/dom.ts";
-import { waysIn } from "../views/ways-in.ts";
+import { drawWaysIn } from "../views/ways-in.ts";
 import type { Contents, Entry } from "./documents.ts";
-import { exerciseLink, lessonLink, SANDBOX_LINK } from "./link.ts";
+import { makeExerciseLink, makeLessonLink, SANDBOX_LINK } from "./link.ts";
 import { progress } from "./progress.ts";
 import type { Exercises, Source } from "./source.ts";
 
-export const lessonsOf = ({ chapters }: Contents): Entry[] => chapters.flatMap(({ lessons }) => lessons);
+export const listLessons = ({ chapters }: Contents): Entry[] => chapters.flatMap(({ lessons }) => lessons);
 
-export const firstPath = (contents: Contents): Entry[] => contents.firstPath.flatMap((name) => lessonsOf(contents).filter((lesson) => lesson.name === name));
+export const listFirstPath = (contents: Contents): Entry[] => contents.firstPath.flatMap((name) => listLessons(contents).filter((lesson) => lesson.name === name));
 
-/** The next one of the first path; elsewhere the next of the guide, and after the last one the first that is not done. */
-export function lessonAfter(contents: Contents, name: string): Entry | undefined {
+/** Returns the next lesson of the first path or, outside it, of the guide. After the last lesson, returns the first unfinished one. */
+export function findNextLesson(contents: Contents, name: string): Entry | undefined {
   const onPath = contents.firstPath.includes(name);
-  const order = onPath ? firstPath(contents) : lessonsOf(contents);
+  const order = onPath ? listFirstPath(contents) : listLessons(contents);
   const next = order[order.findIndex((lesson) => lesson.name === name) + 1];
-  return next ?? lessonsOf(contents).find((lesson) => lesson.name !== name && !isDone(lesson));
+  return next ?? listLessons(contents).find((lesson) => lesson.name !== name && !isDone(lesson));
 }
 
 const isDone = ({ name }: Entry): boolean => progress.isDone("lesson", name);
 
-function item(href: string, title: string, done: boolean, note = ""): HTMLElement {
+function drawItem(href: string, title: string, done: boolean, note = ""): HTMLElement {
   return el("li", { class: done && "done" }, el("a", { href }, el("span", {}, title), el("small", {}, done ? "done" : note)));
 }
 
-const lessonItem = (lesson: Entry): HTMLElement =>
-  item(lessonLink(lesson.name), lesson.title, isDone(lesson), `${lesson.minutes} min`);
+const drawLessonItem = (lesson: Entry): HTMLElement =>
+  drawItem(makeLessonLink(lesson.name), lesson.title, isDone(lesson), `${lesson.minutes} min`);
 
-function reset(redraw: () => void): HTMLElement {
+function drawReset(redraw: () => void): HTMLElement {
   const click = (): void => {
     if (!confirm("Forget which lessons, exercises and challenges you have done, and the code that you wrote?")) return;
     progress.reset();
@@ -40,32 +40,33 @@ function reset(redraw: () => void): HTMLElement {
 }
 
 export function drawList(source: Source, contents: Contents, exercises: Exercises | undefined, redraw: () => void): HTMLElement[] {
-  const path = firstPath(contents);
+  const path = listFirstPath(contents);
   const next = path.find((lesson) => !isDone(lesson));
-  const count = (lessons: Entry[]): HTMLElement => el("small", {}, ` ${lessons.filter(isDone).length} of ${lessons.length} done`);
+  const drawDoneCount = (lessons: Entry[]): HTMLElement => el("small", {}, ` ${lessons.filter(isDone).length} of ${lessons.length} done`);
   return [
     el("p", { class: "lead" }, `Predict what a fault will do, watch it happen, and learn why. ${source.about}`),
     el("section", { class: "card path" },
-      el("header", {}, el("h2", {}, "The first path: about an hour", count(path)),
-        next && el("a", { class: "primary", href: lessonLink(next.name) }, `${path.some(isDone) ? "Continue" : "Start"}: ${next.title}`)),
-      el("ol", { class: "entries" }, ...path.map(lessonItem))),
+      el("header", {}, el("h2", {}, "The first path: about an hour", drawDoneCount(path)),
+        next && el("a", { class: "primary", href: makeLessonLink(next.name) }, `${path.some(isDone) ? "Continue" : "Start"}: ${next.title}`)),
+      el("ol", { class: "entries" }, ...path.map(drawLessonItem))),
     el("section", { class: "card to-sandbox" },
       el("header", {}, el("h2", {}, "The sandbox: cause the faults yourself"),
-        el("a", { class: "primary", href: (source.sandbox ? "" : `${source.manual}learn/index.html`) + SANDBOX_LINK }, "Open the sandbox")),
+        el("a", { class: "primary", href: (source.openSandbox ? "" : `${source.manual}learn/index.html`) + SANDBOX_LINK }, "Open the sandbox")),
       el("p", {}, "Crash members, cut links and drop messages in the lab's own Raft, quorum store and Paxos. Switch a rule off, and try to lose a write.")),
-    el("section", {}, el("h2", {}, "All lessons: start anywhere", count(lessonsOf(contents))),
+    el("section", {}, el("h2", {}, "All lessons: start anywhere", drawDoneCount(listLessons(contents))),
       el("div", { class: "chapters" }, ...contents.chapters.filter(({ lessons }) => lessons.length).map(({ title, lessons }) =>
-        el("div", { class: "card" }, el("h3", {}, title), el("ul", { class: "entries" }, ...lessons.map(lessonItem)))))),
+        el("div", { class: "card" }, el("h3", {}, title), el("ul", { class: "entries" }, ...lessons.map(drawLessonItem)))))),
     el("section", { class: "card exercises" }, el("h2", {}, "Exercises"),
       el("p", {}, "Write the few missing lines of a real protocol in Python. The simulator then looks for a disaster that breaks them."),
       ...exercises
-        ? [el("ul", { class: "entries" }, ...exercises.list.map(({ name, title }) => item(exerciseLink(name), title, progress.isDone("exercise", name))))]
-        : [el("p", {}, "They run ", el("a", { href: `${source.manual}learn/index.html` }, "on the manual's site"), ", and in a terminal:"), labCommand("faultlab exercise")]),
+        ? [el("ul", { class: "entries" }, ...exercises.list.map(({ name, title }) => drawItem(makeExerciseLink(name), title, progress.isDone("exercise", name))))]
+        : [el("p", {}, "They run ", el("a", { href: `${source.manual}learn/index.html` }, "on the manual's site"), ", and in a terminal:"),
+          drawLabCommand("faultlab exercise")]),
     el("section", { class: "card" }, el("h2", {}, "Build your own"),
       el("p", {}, "Write a node in any language, and take it ", el("a", { href: `${source.manual}build-your-own.html` }, "from echo to a replicated log"), "."),
-      labCommand("faultlab test --init python")),
+      drawLabCommand("faultlab test --init python")),
     el("section", {}, el("h2", {}, "Three ways into the lab"),
-      waysIn({ see: source.failover, learn: lessonLink((next ?? lessonsOf(contents)[0])?.name ?? ""), test: `${source.manual}your-own-service.html` })),
-    reset(redraw),
+      drawWaysIn({ see: source.failover, learn: makeLessonLink((next ?? listLessons(contents)[0])?.name ?? ""), test: `${source.manual}your-own-service.html` })),
+    drawReset(redraw),
   ];
 }

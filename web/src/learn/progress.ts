@@ -15,13 +15,13 @@ function attempt<T>(action: () => T): T | undefined {
 
 const read = (key: string): string | undefined => attempt(() => localStorage.getItem(PREFIX + key)) ?? undefined;
 const write = (key: string, value: string): void => attempt(() => localStorage.setItem(PREFIX + key, value));
-const keys = (): string[] => attempt(() => Object.keys(localStorage).filter((key) => key.startsWith(PREFIX))) ?? [];
+const listKeys = (): string[] => attempt(() => Object.keys(localStorage).filter((key) => key.startsWith(PREFIX))) ?? [];
 
 export const progress = {
   isDone: (kind: Kind, name: string): boolean => read(`${kind}:${name}`) !== undefined,
   markDone: (kind: Kind, name: string): void => write(`${kind}:${name}`, "done"),
-  draft: (name: string): string | undefined => read(`draft:${name}`),
-  keepDraft: (name: string, code: string): void => write(`draft:${name}`, code),
-  isEmpty: (): boolean => keys().length === 0,
-  reset: (): void => keys().forEach((key) => localStorage.removeItem(key)),
+  getDraft: (name: string): string | undefined => read(`draft:${name}`),
+  saveDraft: (name: string, code: string): void => write(`draft:${name}`, code),
+  isEmpty: (): boolean => listKeys().length === 0,
+  reset: (): void => listKeys().forEach((key) => localStorage.removeItem(key)),
 };

@@ -1,6 +1,6 @@
-/** The lab's Python in a worker (tools/site/python/worker.js). It runs one call at a time. */
+/** The lab's Python in a worker (tools/site/learn/python/worker.js). It runs one call at a time. */
 
-const CALL_LIMIT_MS = 120_000;
+const CALL_TIMEOUT_MS = 120_000;
 
 export class PythonError extends Error {
   constructor(readonly kind: "unavailable" | "stuck" | "stopped" | "failed", message: string) {
@@ -8,10 +8,10 @@ export class PythonError extends Error {
   }
 }
 
-/** The worker answers once when it has loaded, and once to each call. */
-type Answer = { result: string } | { error: string; fatal?: boolean };
+/** The worker responds once when it has loaded, and once to each call. */
+type WorkerResponse = { result: string } | { error: string; fatal?: boolean };
 
-function unavailable(reason: string): PythonError {
+function makeUnavailableError(reason: string): PythonError {
   return new PythonError("unavailable", `The simulator did not load in this browser: ${reason}`);
 }
 
@@ -21,7 +21,7 @@ export class Python extends EventTarget {
   #worker: Worker | undefined;
   #loaded: Promise<unknown> | undefined;
   #queue: Promise<unknown> = Promise.resolve();
-  #waiting: { resolve: (answer: Answer) => void; reject: (error: PythonError) => void } | undefined;
+  #waiting: { resolve: (response: WorkerResponse) => void; reject: (error: PythonError) => void } | undefined;
 
   constructor(private readonly spawn: () => Worker) {
     super();
@@ -30,66 +30,66 @@ export class Python extends EventTarget {
   /** Begins to load, unless it is loading or has loaded. */
   start(): void {
     if (this.#loaded) return;
-    this.#become("loading");
+    this.#setState("loading");
     this.#loaded = this.#load();
-    // Whoever calls next hears of the failure.
+    // The next call reports the failure.
     this.#loaded.catch(() => undefined);
   }
 
-  /** Calls `module:function` with keyword arguments. `limitMs` does not count the wait for the worker. */
-  call<T>(target: string, values: object, limitMs = CALL_LIMIT_MS): Promise<T> {
-    const result = this.#queue.then(() => this.#call<T>(target, values, limitMs));
+  /** Calls `module:function` with keyword arguments. `timeoutMs` does not count the wait for the worker. */
+  call<T>(target: string, values: object, timeoutMs = CALL_TIMEOUT_MS): Promise<T> {
+    const result = this.#queue.then(() => this.#call<T>(target, values, timeoutMs));
     this.#queue = result.catch(() => undefined);
     return result;
   }
 
   /** Ends the call that runs, and loads a new worker. Nothing else interrupts Python there. */
   restart(error = new PythonError("stopped", "The run was stopped.")): void {
-    this.#end();
+    this.#terminate();
     this.#waiting?.reject(error);
     this.start();
   }
 
   async #load(): Promise<void> {
-    let answer: Answer;
+    let response: WorkerResponse;
     try {
       const worker = (this.#worker = this.spawn());
-      worker.onmessage = (event: MessageEvent<Answer>) => this.#waiting?.resolve(event.data);
+      worker.onmessage = (event: MessageEvent<WorkerResponse>) => this.#waiting?.resolve(event.data);
       worker.onerror = (event) => this.#waiting?.resolve({ error: event.message || "its script could not be started.", fatal: true });
-      answer = await this.#answer();
+      response = await this.#nextResponse();
     } catch (error) {
       if (error instanceof PythonError) throw error;
-      answer = { error: (error as Error).message };
+      response = { error: (error as Error).message };
     }
-    if ("result" in answer) return this.#become("ready");
-    const error = unavailable(answer.error);
-    this.#end();
-    this.#become(error);
+    if ("result" in response) return this.#setState("ready");
+    const error = makeUnavailableError(response.error);
+    this.#terminate();
+    this.#setState(error);
     throw error;
   }
 
-  async #call<T>(target: string, values: object, limitMs: number): Promise<T> {
+  async #call<T>(target: string, values: object, timeoutMs: number): Promise<T> {
     this.start();
     await this.#loaded;
-    const stuck = new PythonError("stuck", `The run did not end within ${limitMs / 1000} s, so it was stopped.`);
-    const timer = setTimeout(() => this.restart(stuck), limitMs);
+    const stuck = new PythonError("stuck", `The run did not end within ${timeoutMs / 1000} s, so it was stopped.`);
+    const timer = setTimeout(() => this.restart(stuck), timeoutMs);
     this.#worker?.postMessage({ target, values: JSON.stringify(values) });
-    const answer = await this.#answer().finally(() => clearTimeout(timer));
-    if ("result" in answer) return JSON.parse(answer.result) as T;
-    if (answer.fatal) this.restart();
-    throw new PythonError("failed", answer.error);
+    const response = await this.#nextResponse().finally(() => clearTimeout(timer));
+    if ("result" in response) return JSON.parse(response.result) as T;
+    if (response.fatal) this.restart();
+    throw new PythonError("failed", response.error);
   }
 
-  #answer(): Promise<Answer> {
+  #nextResponse(): Promise<WorkerResponse> {
     return new Promise((resolve, reject) => (this.#waiting = { resolve, reject }));
   }
 
-  #end(): void {
+  #terminate(): void {
     this.#worker?.terminate();
     this.#worker = this.#loaded = undefined;
   }
 
-  #become(state: Python["state"]): void {
+  #setState(state: Python["state"]): void {
     this.state = state;
     this.dispatchEvent(new Event("change"));
   }

@@ -1,7 +1,7 @@
 /** A run at the student's own pace: play, pause, a step forward, a step back. */
 
-import { el, say, set } from "../ui/dom.ts";
-import { chart, seconds } from "./chart.ts";
+import { el, setText, setAttribute } from "../ui/dom.ts";
+import { drawChart, formatSeconds } from "./chart.ts";
 import type { Run } from "./documents.ts";
 import { drawState } from "./mechanism/state.ts";
 import { Picture } from "./picture.ts";
@@ -11,13 +11,13 @@ const STEP_MS = 1400;
 const LETTER_MS = 35;
 
 export interface RunOptions {
-  /** Tells it from another run on the page. */
+  /** Distinguishes the run from another on the page. */
   name: string;
   at?: "end";
   /** Called whenever the last step shows. */
-  ended?: () => void;
-  /** What the forward button does at the last step. */
-  onward?: () => void;
+  onLastStep?: () => void;
+  /** Called when the forward button is pressed at the last step. */
+  onContinue?: () => void;
   /** A run beside this one, whose charts get the same scale. */
   beside?: Run;
 }
@@ -27,7 +27,7 @@ export class RunView {
   readonly #picture: Picture;
   readonly #when = el("span", { class: "when" });
   readonly #text = el("span");
-  readonly #back = el("button", { type: "button", click: () => this.#step(this.#index - 1) }, "← Back");
+  readonly #back = el("button", { type: "button", click: () => this.#goToStep(this.#index - 1) }, "← Back");
   readonly #next = el("button", { type: "button", class: "primary forward", click: () => this.#forward() });
   readonly #play = el("button", { type: "button", class: "play", click: () => this.#toggle() }, "Play");
   readonly #slider: HTMLInputElement;
@@ -41,8 +41,8 @@ export class RunView {
   constructor(private readonly run: Run, private readonly options: RunOptions) {
     const last = run.steps.length - 1;
     this.#picture = new Picture(run.steps);
-    this.#slider = el("input", { type: "range", min: 0, max: last, "aria-label": `Step of: ${options.name}`, input: () => this.#step(this.#slider.valueAsNumber) });
-    this.root = el("div", { class: "run-view", role: "group", "aria-label": options.name, keydown: (event: KeyboardEvent) => this.#key(event) },
+    this.#slider = el("input", { type: "range", min: 0, max: last, "aria-label": `Step of: ${options.name}`, input: () => this.#goToStep(this.#slider.valueAsNumber) });
+    this.root = el("div", { class: "run-view", role: "group", "aria-label": options.name, keydown: (event: KeyboardEvent) => this.#onKeyDown(event) },
       el("div", { class: "narration" },
         el("div", { class: "controls" }, this.#back, this.#next, this.#play, this.#slider),
         el("p", { class: "caption", "aria-live": "polite", "aria-atomic": "true" }, this.#when, this.#text)),
@@ -62,27 +62,27 @@ export class RunView {
     this.#next.focus({ preventScroll: true });
   }
 
-  #key(event: KeyboardEvent): void {
-    const by = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
+  #onKeyDown(event: KeyboardEvent): void {
+    const direction = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
     // The slider and a table that scrolls have their own use for the arrow keys.
-    if (!by || event.target === this.#slider || this.#state.contains(event.target as Node) || event.altKey || event.metaKey) return;
+    if (!direction || event.target === this.#slider || this.#state.contains(event.target as Node) || event.altKey || event.metaKey) return;
     event.preventDefault();
-    this.#step(this.#index + by);
+    this.#goToStep(this.#index + direction);
   }
 
   #forward(): void {
-    if (this.#index === this.run.steps.length - 1) this.options.onward?.();
-    else this.#step(this.#index + 1);
+    if (this.#index === this.run.steps.length - 1) this.options.onContinue?.();
+    else this.#goToStep(this.#index + 1);
   }
 
-  #step(index: number): void {
+  #goToStep(index: number): void {
     this.#pause();
     if (index >= 0 && index < this.run.steps.length) this.#show(index);
   }
 
   #toggle(): void {
     if (this.#timer) return this.#pause();
-    say(this.#play, "Pause");
+    setText(this.#play, "Pause");
     this.#playFrom((this.#index + 1) % this.run.steps.length);
   }
 
@@ -95,7 +95,7 @@ export class RunView {
   #pause(): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
-    say(this.#play, "Play");
+    setText(this.#play, "Play");
   }
 
   #show(index: number): void {
@@ -107,27 +107,28 @@ export class RunView {
     this.#index = index;
     this.#furthest = Math.max(this.#furthest, index);
     this.#slider.valueAsNumber = index;
-    set(this.#slider, "aria-valuetext", `${index + 1} of ${steps.length}`);
+    setAttribute(this.#slider, "aria-valuetext", `${index + 1} of ${steps.length}`);
     // A disabled button would lose the keyboard's focus.
-    set(this.#back, "aria-disabled", String(index === 0));
+    setAttribute(this.#back, "aria-disabled", String(index === 0));
     const atEnd = index === steps.length - 1;
-    set(this.#next, "aria-disabled", String(atEnd && !this.options.onward));
-    say(this.#next, atEnd && this.options.onward ? "Continue ↓" : "Next step →");
-    say(this.#when, `Step ${index + 1} of ${steps.length}${spanMs ? `, at ${seconds(step.atMs, spanMs)}` : ""}`);
-    say(this.#text, step.text);
+    setAttribute(this.#next, "aria-disabled", String(atEnd && !this.options.onContinue));
+    setText(this.#next, atEnd && this.options.onContinue ? "Continue ↓" : "Next step →");
+    setText(this.#when, `Step ${index + 1} of ${steps.length}${spanMs ? `, at ${formatSeconds(step.atMs, spanMs)}` : ""}`);
+    setText(this.#text, step.text);
     this.#picture.show(index);
     this.#state.replaceChildren(drawState(step.state, steps[index - 1]?.state));
-    this.#charts.replaceChildren(...series.map((one) => {
-      const other = this.options.beside?.series?.find(({ title }) => title === one.title);
-      return chart(one, steps, index, !!other, Math.max(0, ...(other?.points ?? []).map(([, value]) => value)));
+    this.#charts.replaceChildren(...series.map((ownSeries) => {
+      const other = this.options.beside?.series?.find(({ title }) => title === ownSeries.title);
+      return drawChart(ownSeries, steps, index, !!other, Math.max(0, ...(other?.points ?? []).map(([, value]) => value)));
     }));
-    for (const [at, { atMs, text }] of steps.slice(0, this.#furthest + 1).entries()) {
-      const line = this.#log.children[at] ?? this.#log.appendChild(el("li", {},
-        el("button", { type: "button", click: () => this.#step(at) }, el("span", { class: "when" }, spanMs ? seconds(atMs, spanMs) : `Step ${at + 1}`), el("span", {}, text))));
-      set(line, "aria-current", at === index && "step");
+    for (const [position, { atMs, text }] of steps.slice(0, this.#furthest + 1).entries()) {
+      const line = this.#log.children[position] ?? this.#log.appendChild(el("li", {},
+        el("button", { type: "button", click: () => this.#goToStep(position) },
+          el("span", { class: "when" }, spanMs ? formatSeconds(atMs, spanMs) : `Step ${position + 1}`), el("span", {}, text))));
+      setAttribute(line, "aria-current", position === index && "step");
     }
     const current = this.#log.children[index] as HTMLElement;
     this.#log.scrollTop = current.offsetTop - this.#log.clientHeight / 2;
-    if (atEnd) this.options.ended?.();
+    if (atEnd) this.options.onLastStep?.();
   }
 }

@@ -1,23 +1,23 @@
 /** Where the player gets lessons and runs: from the site's files, or from a lab. */
 
 import type { Contents, Opening, Played, Run, Settings, SideBySide } from "./documents.ts";
-import type { Spelled } from "./link.ts";
+import type { LinkSettings } from "./link.ts";
 
-export interface Request {
+export interface RunRequest {
   opening: Opening;
   settings: Settings;
   seed: number;
-  /** For what there is to see until the run has ended. */
-  meanwhile: HTMLElement;
-  /** The student has left the lesson. */
+  /** Where the runner shows its progress until the run has ended. */
+  progressArea: HTMLElement;
+  /** Aborted when the student leaves the lesson. */
   signal: AbortSignal;
 }
 
 /** One way to get a lesson's run. */
 export interface Runner {
-  /** On its button. */
+  /** The text of the runner's button. */
   title: string;
-  run(request: Request): Promise<Played>;
+  run(request: RunRequest): Promise<Played>;
 }
 
 export interface Exercises {
@@ -27,30 +27,30 @@ export interface Exercises {
 
 /** Each promise rejects with an Error whose message is for the student. */
 export interface Source {
-  /** Says how lessons run here. */
+  /** A sentence that says how lessons run here. */
   about: string;
-  /** Leads to the manual's pages, with a slash at the end. */
+  /** The base address of the manual's pages, with a slash at the end. */
   manual: string;
-  /** Where a newcomer sees one failover. */
+  /** The address at which a newcomer sees one failover. */
   failover: string;
-  contents(): Promise<Contents>;
-  /** Absent where they cannot run. */
-  exercises?(): Promise<Exercises>;
-  /** Absent where it cannot run. It reads its state from the page's address. */
-  sandbox?(system: string, challenge: string | undefined, signal: AbortSignal): Promise<{ title: string; body: HTMLElement[] }>;
-  opening(name: string, settings: Spelled): Promise<Opening>;
-  /** The preferred one is first. If there is only one, it starts while the student reads. */
-  runners(opening: Opening): Runner[];
+  loadContents(): Promise<Contents>;
+  /** Absent if exercises cannot run here. */
+  loadExercises?(): Promise<Exercises>;
+  /** Absent if the sandbox cannot run here. The sandbox reads its state from the page's address. */
+  openSandbox?(system: string, challenge: string | undefined, signal: AbortSignal): Promise<{ title: string; body: HTMLElement[] }>;
+  loadOpening(name: string, settings: LinkSettings): Promise<Opening>;
+  /** Returns the runners, the preferred one first. If there is only one, it starts while the student reads. */
+  listRunners(opening: Opening): Runner[];
   compare(opening: Opening, run: Run, other: Run): Promise<SideBySide>;
 }
 
-export async function ask(address: string, options?: RequestInit): Promise<Response> {
-  const answer = await fetch(address, options).catch(() => {
+export async function fetchOrThrow(address: string, options?: RequestInit): Promise<Response> {
+  const response = await fetch(address, options).catch(() => {
     throw new Error("The server does not answer. Is it still running?");
   });
-  if (answer.ok) return answer;
-  const plain = answer.headers.get("Content-Type")?.startsWith("text/plain") && (await answer.text()).trim();
-  throw new Error(plain || `The server answered ${answer.status} for ${address}.`);
+  if (response.ok) return response;
+  const message = response.headers.get("Content-Type")?.startsWith("text/plain") && (await response.text()).trim();
+  throw new Error(message || `The server answered ${response.status} for ${address}.`);
 }
 
-export const json = async <T>(address: string, options?: RequestInit): Promise<T> => (await ask(address, options)).json() as Promise<T>;
+export const fetchJson = async <T>(address: string, options?: RequestInit): Promise<T> => (await fetchOrThrow(address, options)).json() as Promise<T>;

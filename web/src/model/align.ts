@@ -1,27 +1,28 @@
-/** Two runs on one axis: the later one is shifted as if its first fault had begun with the other's. Pure. */
+/** Aligns two runs on one time axis, by shifting one so that their first faults begin together. Pure. */
 
 import type { Change } from "./contract.ts";
 
-/** Shorter numbers under the names of moments are lengths of time. */
-const MOMENT = 1e12;
+/** A number in a field named `...Ms` is a timestamp if it is above this, and otherwise a duration. */
+const MIN_TIMESTAMP_MS = 1e12;
 
-/** When the first fault began, else when the load did, else the time of the first event. */
-export function anchors(runs: readonly (readonly Change[])[]): { zeros: number[]; since: string } {
-  const faults = runs.map((changes) => first(changes.flatMap((one) => (one.type === "fault" && one.beganMs ? [one.beganMs] : []))));
-  if (faults.every((ms) => ms !== undefined)) return { zeros: faults, since: "the first fault began" };
-  const loads = runs.map((changes) => changes.find((one) => one.type === "load")?.atMs);
-  if (loads.every((ms) => ms !== undefined)) return { zeros: loads, since: "the load began" };
+/** Returns each run's time origin: the start of its first fault, else of its load, else its first event. `since` names the choice. */
+export function findOrigins(runs: readonly (readonly Change[])[]): { zeros: number[]; since: string } {
+  const faultStarts = runs.map((changes) => findEarliest(changes.flatMap((change) => (change.type === "fault" && change.beganMs ? [change.beganMs] : []))));
+  if (faultStarts.every((ms) => ms !== undefined)) return { zeros: faultStarts, since: "the first fault began" };
+  const loadStarts = runs.map((changes) => changes.find((change) => change.type === "load")?.atMs);
+  if (loadStarts.every((ms) => ms !== undefined)) return { zeros: loadStarts, since: "the load began" };
   return { zeros: runs.map((changes) => changes[0]?.atMs ?? 0), since: "the run began" };
 }
 
-const first = (moments: number[]): number | undefined => (moments.length ? Math.min(...moments) : undefined);
+const findEarliest = (times: number[]): number | undefined => (times.length ? Math.min(...times) : undefined);
 
-/** The same with all its moments `byMs` later. */
-export function moved<T>(value: T, byMs: number): T {
-  if (Array.isArray(value)) return value.map((one) => moved(one as unknown, byMs)) as T;
+/** Returns a deep copy of `value` in which all timestamps are `byMs` later. */
+export function shiftTimes<T>(value: T, byMs: number): T {
+  if (Array.isArray(value)) return value.map((element) => shiftTimes(element as unknown, byMs)) as T;
   if (typeof value !== "object" || value === null) return value;
-  return Object.fromEntries(
-    Object.entries(value).map(([name, one]) =>
-      [name, typeof one === "number" && name.endsWith("Ms") && one > MOMENT ? one + byMs : moved(one as unknown, byMs)]),
-  ) as T;
+  const shifted = Object.entries(value).map(([name, field]: [string, unknown]) => {
+    const isTimestamp = typeof field === "number" && name.endsWith("Ms") && field > MIN_TIMESTAMP_MS;
+    return [name, isTimestamp ? field + byMs : shiftTimes(field, byMs)];
+  });
+  return Object.fromEntries(shifted) as T;
 }

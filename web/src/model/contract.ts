@@ -13,7 +13,7 @@ export interface Member {
   workload?: string;
 }
 
-interface Dated {
+interface Timestamped {
   atMs: number;
   id: string;
 }
@@ -44,7 +44,7 @@ export interface Drawing {
   settings?: Record<string, unknown>;
 }
 
-export interface System extends Dated {
+export interface System extends Timestamped {
   type: "system";
   kind: string;
   namespace: string;
@@ -58,7 +58,7 @@ export interface System extends Dated {
   drawing?: Drawing;
 }
 
-export interface Load extends Dated {
+export interface Load extends Timestamped {
   type: "load";
   system?: string;
   pods?: string[];
@@ -80,7 +80,7 @@ export interface Bundle {
   state?: "cut" | "slow";
 }
 
-export interface Fault extends Dated {
+export interface Fault extends Timestamped {
   type: "fault";
   kind: string;
   phase?: "waiting" | "standing" | "healing" | "over" | "refused";
@@ -114,8 +114,8 @@ export interface CheckResult {
   shown?: boolean;
 }
 
-/** `faultlab/contract/summary.py`. */
-export interface Lesson {
+/** The top of a verdict: `Summary` in `faultlab/contract/summary.py`. */
+export interface Summary {
   title: string;
   tone: "held" | "shown" | "prevented" | "broken" | "unproven";
   happened: string;
@@ -137,7 +137,7 @@ export interface Tile {
   harmed?: boolean;
 }
 
-export interface Run extends Dated {
+export interface Run extends Timestamped {
   type: "run";
   namespace: string;
   name: string;
@@ -154,7 +154,7 @@ export interface Run extends Dated {
   checks?: CheckResult[];
   story?: string[];
   intended?: Record<string, string>;
-  lesson?: Lesson;
+  lesson?: Summary;
   tiles?: Tile[];
   systems?: string[];
   files?: Record<string, number>;
@@ -188,7 +188,7 @@ export interface Move {
   reason?: string;
 }
 
-export interface Spread extends Dated {
+export interface Spread extends Timestamped {
   type: "spread";
   nodes?: NodeLoad[];
   shards?: ShardLoad[];
@@ -206,7 +206,7 @@ export interface Hold {
   acquiredMs?: number;
 }
 
-export interface Holds extends Dated {
+export interface Holds extends Timestamped {
   type: "holds";
   holds?: Hold[];
 }
@@ -263,11 +263,11 @@ export interface Mark {
   leader?: string;
   clash?: Clash;
   clocks?: Stamp;
-  /** What the event says, as data. Its shape depends on `event`; the page never takes `message` apart. */
+  /** The event's details as data. Their shape depends on `event`. The page never parses `message`. */
   facts?: Readonly<Record<string, unknown>>;
 }
 
-export interface Gone extends Dated {
+export interface Gone extends Timestamped {
   type: "gone";
 }
 

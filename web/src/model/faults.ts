@@ -1,84 +1,90 @@
-/** What a fault does, in words for everybody. Pure. */
+/** Describes faults in plain English. Pure. */
 
-import type { Fault, System } from "./contract.ts";
-import { edgesOf, way } from "./ring.ts";
-import { plain } from "./words.ts";
-import { countedByWorkload } from "./workloads.ts";
+import type { Edge, Fault, System } from "./contract.ts";
+import { getEdges, makeEdgeKey } from "./geometry.ts";
+import { humanize } from "./format.ts";
+import { describeByWorkload } from "./workloads.ts";
 
 /** `among`: the system as it was when the fault began, if its pods come and go. */
 export type PastFault = Fault & { among?: System };
 
-/** Letters; more is a list that nobody reads. */
-const LONGEST = 100;
-const MOST = 4;
-/** The values of `makes` that say all there is to say. */
-const STATES = new Set(["paused", "killed", "lying", "deleted", "evicted"]);
+/** A fault's own description is replaced by a shorter one if it has more characters than this. */
+const MAX_DESCRIPTION_LENGTH = 100;
+const MAX_NAMES = 4;
+/** The values of `Fault.makes` that describe a fault completely. */
+const SELF_EXPLANATORY_EFFECTS = new Set(["paused", "killed", "lying", "deleted", "evicted"]);
 
-function names(all: readonly string[], system?: System): string {
-  const counted = all.length > MOST && countedByWorkload(all, system?.members);
-  if (counted) return counted;
-  const shown = all.length > MOST ? [...all.slice(0, MOST - 1), `${all.length - MOST + 1} more`] : all;
-  return shown.length < 2 ? shown.join() : `${shown.slice(0, -1).join(", ")} and ${shown.at(-1)}`;
+/** Lists names in a sentence. Too many names are counted by workload, or else cut short. */
+function formatNames(names: readonly string[], system?: System): string {
+  const byWorkload = names.length > MAX_NAMES && describeByWorkload(names, system?.members);
+  if (byWorkload) return byWorkload;
+  const listed = names.length > MAX_NAMES ? [...names.slice(0, MAX_NAMES - 1), `${names.length - MAX_NAMES + 1} more`] : names;
+  return listed.length < 2 ? listed.join() : `${listed.slice(0, -1).join(", ")} and ${listed.at(-1)}`;
 }
 
-/** Those who hear nothing of its members and the other way round; nobody unless the cut has two such sides. */
-function otherSide(fault: Fault): string[] {
-  const found = otherSides.get(fault) ?? findOtherSide(fault);
-  otherSides.set(fault, found);
-  return found;
+const describeLinks = (edges: readonly Edge[]): string => (edges.every((edge) => edge.state === "slow") ? "degraded" : "cut");
+
+/** Returns the members that are cut off from the fault's members in both directions. Empty unless the cut has two such sides. */
+function getOtherSide(fault: Fault): string[] {
+  const side = otherSideCache.get(fault) ?? findOtherSide(fault);
+  otherSideCache.set(fault, side);
+  return side;
 }
 
-/** A fault may have tens of thousands of edges, and is described for every frame. */
-const otherSides = new WeakMap<Fault, string[]>();
+/** Cached, because a fault may have tens of thousands of edges and is described in every frame. */
+const otherSideCache = new WeakMap<Fault, string[]>();
 
 function findOtherSide(fault: Fault): string[] {
-  const [members, edges] = [fault.members ?? [], edgesOf(fault)];
-  const cut = new Set(edges.filter((edge) => edge.state !== "slow").map((edge) => way(edge.source, edge.target)));
+  const [members, edges] = [fault.members ?? [], getEdges(fault)];
+  const cut = new Set(edges.filter((edge) => edge.state !== "slow").map((edge) => makeEdgeKey(edge.source, edge.target)));
   const others = [...new Set(edges.flatMap((edge) => [edge.source, edge.target]))].filter((name) => !members.includes(name));
-  return members.every((one) => others.every((other) => cut.has(way(one, other)) && cut.has(way(other, one)))) ? others : [];
+  return members.every((member) => others.every((other) => cut.has(makeEdgeKey(member, other)) && cut.has(makeEdgeKey(other, member)))) ? others : [];
 }
 
-/** Whether it acts on the member at that moment: a fault with a trigger reaches each member at its own time. */
-export const strikes = ({ members, onsets }: Fault, member: string, atMs: number): boolean =>
-  onsets ? onsets.some((one) => one.member === member && one.beganMs <= atMs) : !!members?.includes(member);
+/** Returns whether the fault acts on the member at `atMs`. A fault with a trigger reaches each member at a different time. */
+export const affectsMember = ({ members, onsets }: Fault, member: string, atMs: number): boolean =>
+  onsets ? onsets.some((onset) => onset.member === member && onset.beganMs <= atMs) : !!members?.includes(member);
 
-/** `now`: the system that it is aimed at. A bridge appears in no cut edge, so only the system's members reveal it. */
-export function describeFault(fault: PastFault, now?: System): string {
-  const system = fault.among ?? now;
+/** Describes a fault in one phrase. A bridge appears in no cut edge, so only the members of `currentSystem` reveal it. */
+export function describeFault(fault: PastFault, currentSystem?: System): string {
+  const system = fault.among ?? currentSystem;
   const { members = [], makes } = fault;
-  const be = members.length > 1 ? "are" : "is";
-  if (members.length && STATES.has(makes ?? "")) return `${names(members, system)} ${be} ${makes}${fault.timing ? ` ${fault.timing}` : ""}`;
-  const others = members.length && !makes ? otherSide(fault) : [];
+  const verb = members.length > 1 ? "are" : "is";
+  if (members.length && SELF_EXPLANATORY_EFFECTS.has(makes ?? "")) return `${formatNames(members, system)} ${verb} ${makes}${fault.timing ? ` ${fault.timing}` : ""}`;
+  const others = members.length && !makes ? getOtherSide(fault) : [];
   if (others.length) {
-    const bridges = system?.members?.map((one) => one.name).filter((name) => !members.includes(name) && !others.includes(name));
-    if (bridges?.length === 0) return `${names(members, system)} ${be} cut off`;
-    const across = bridges ? `; ${names(bridges, system)} still ${bridges.length > 1 ? "reach" : "reaches"} both sides` : "";
-    return `${names(members, system)} ${be} cut off from ${names(others, system)}${across}`;
+    const bridges = system?.members?.map((member) => member.name).filter((name) => !members.includes(name) && !others.includes(name));
+    if (bridges?.length === 0) return `${formatNames(members, system)} ${verb} cut off`;
+    const bridgeNote = bridges ? `; ${formatNames(bridges, system)} still ${bridges.length > 1 ? "reach" : "reaches"} both sides` : "";
+    return `${formatNames(members, system)} ${verb} cut off from ${formatNames(others, system)}${bridgeNote}`;
   }
-  if ((fault.does ?? "").length > LONGEST && members.length && edgesOf(fault).length) return `Links of ${names(members, system)} are ${edgesOf(fault).every((edge) => edge.state === "slow") ? "degraded" : "cut"}`;
-  return fault.does || plain(fault.kind);
+  const edges = getEdges(fault);
+  if ((fault.does ?? "").length > MAX_DESCRIPTION_LENGTH && members.length && edges.length) {
+    return `Links of ${formatNames(members, system)} are ${describeLinks(edges)}`;
+  }
+  return fault.does || humanize(fault.kind);
 }
 
-/** The end of a fault, in words that cannot be taken for its beginning. `now`: as for `describeFault`. */
-export function describeHeal(fault: PastFault, now?: System): string {
+/** Describes the end of a fault, in words that cannot be mistaken for its beginning. */
+export function describeHeal(fault: PastFault, currentSystem?: System): string {
   const { members = [], makes = "", kind } = fault;
-  const who = names(members, fault.among ?? now);
-  const be = members.length > 1 ? "are" : "is";
-  const edges = edgesOf(fault);
+  const subject = formatNames(members, fault.among ?? currentSystem);
+  const verb = members.length > 1 ? "are" : "is";
+  const edges = getEdges(fault);
   if (!makes && edges.length) {
-    const links = who ? `the links of ${who}` : "the links";
+    const links = subject ? `the links of ${subject}` : "the links";
     if (edges.every((edge) => edge.state === "slow")) return `Healed: ${links} are no longer degraded`;
-    return who ? `Healed: ${who} ${be} connected again` : `Healed: ${links} work again`;
+    return subject ? `Healed: ${subject} ${verb} connected again` : `Healed: ${links} work again`;
   }
-  if (who && (makes === "paused" || makes === "lying")) return `Healed: ${who} ${be} no longer ${makes}`;
+  if (subject && (makes === "paused" || makes === "lying")) return `Healed: ${subject} ${verb} no longer ${makes}`;
   // The end of a kill or a deletion does not say that the member is back.
-  return `Healed: the ${plain(kind)}${who && ` on ${who}`} has ended`;
+  return `Healed: the ${humanize(kind)}${subject && ` on ${subject}`} has ended`;
 }
 
-/** For where `describeFault` does not fit: whom it hits and how, then only how. */
-export function shortLabels(fault: Fault): string[] {
-  const [{ members = [], makes, kind }, edges] = [fault, edgesOf(fault)];
-  const how = makes ?? (edges.length ? (edges.every((edge) => edge.state === "slow") ? "degraded" : "cut") : plain(kind));
-  if (members.length > MOST) return [`${names(members)}: ${how}`, `${members.length} pods: ${how}`, how];
-  return members.length ? [`${names(members)}: ${how}`, how] : [how];
+/** Returns ever shorter labels for where `describeFault` does not fit: the members and the effect, then only the effect. */
+export function getShortLabels(fault: Fault): string[] {
+  const [{ members = [], makes, kind }, edges] = [fault, getEdges(fault)];
+  const effect = makes ?? (edges.length ? describeLinks(edges) : humanize(kind));
+  if (members.length > MAX_NAMES) return [`${formatNames(members)}: ${effect}`, `${members.length} pods: ${effect}`, effect];
+  return members.length ? [`${formatNames(members)}: ${effect}`, effect] : [effect];
 }

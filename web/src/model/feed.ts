@@ -1,28 +1,28 @@
-/** Where changes come from: the live stream, or a past run as a whole. */
+/** Fetches changes from the lab: the live stream, or a whole past run. */
 
-import type { Change, Difference, Lesson, Proof } from "./contract.ts";
+import type { Change, Difference, Summary, Proof } from "./contract.ts";
 
 const RETRY_MS = 2000;
-/** So much of the past comes with the first load of the page; all that the lab keeps, once somebody asks for it. */
-export const BACK_S = 900;
-export const ALL_S = 3600;
+/** How much history the page loads at first, and how much when the user asks for all that the lab keeps. */
+export const INITIAL_HISTORY_S = 900;
+export const MAX_HISTORY_S = 3600;
 
-/** Follows the stream until the returned function is called. The browser takes up a broken stream by itself. */
-export function follow(take: (change: Change) => void, connected: (yes: boolean) => void, back = BACK_S): () => void {
+/** Follows the stream until the returned function is called. The browser reconnects a broken stream by itself. */
+export function followStream(onChange: (change: Change) => void, onConnection: (isConnected: boolean) => void, historyS = INITIAL_HISTORY_S): () => void {
   let source: EventSource;
   let retry: ReturnType<typeof setTimeout> | undefined;
-  let from = back;
+  let backS = historyS;
   const open = (): void => {
-    source = new EventSource(`v1/lab/stream?back=${from}`);
-    source.onopen = () => connected(true);
+    source = new EventSource(`v1/lab/stream?back=${backS}`);
+    source.onopen = () => onConnection(true);
     source.onmessage = (event: MessageEvent<string>) => {
       // Skip changes that were already received.
-      from = 0;
-      take(JSON.parse(event.data) as Change);
+      backS = 0;
+      onChange(JSON.parse(event.data) as Change);
     };
     source.onerror = () => {
-      connected(false);
-      // After an answer that is no stream (a proxy's 502) it would give up.
+      onConnection(false);
+      // The browser gives up after a response that is not a stream, such as a proxy's 502.
       if (source.readyState === EventSource.CLOSED) retry = setTimeout(open, RETRY_MS);
     };
   };
@@ -33,23 +33,23 @@ export function follow(take: (change: Change) => void, connected: (yes: boolean)
   };
 }
 
-/** How far this machine's clock is ahead of the lab's; what the header's whole seconds cannot tell counts as nothing. */
-export async function clockAheadMs(): Promise<number> {
-  const serverDate = await fetch("v1/lab", { method: "HEAD" }).then((answer) => answer.headers.get("Date"), () => null);
-  const ahead = serverDate ? Date.now() - Date.parse(serverDate) : 0;
-  return Math.abs(ahead) < 2500 ? 0 : ahead;
+/** Returns how far the browser's clock is ahead of the lab's. The Date header has whole seconds, so a small offset counts as 0. */
+export async function measureClockOffsetMs(): Promise<number> {
+  const serverDate = await fetch("v1/lab", { method: "HEAD" }).then((response) => response.headers.get("Date"), () => null);
+  const aheadMs = serverDate ? Date.now() - Date.parse(serverDate) : 0;
+  return Math.abs(aheadMs) < 2500 ? 0 : aheadMs;
 }
 
-export async function replay(run: string): Promise<Change[]> {
-  const answer = await fetch(`v1/runs/${encodeURIComponent(run)}/replay`);
-  if (!answer.ok) throw new Error((await answer.text()) || `the lab answered ${answer.status}`);
-  return ((await answer.json()) as { changes: Change[] }).changes;
+export async function fetchReplay(run: string): Promise<Change[]> {
+  const response = await fetch(`v1/runs/${encodeURIComponent(run)}/replay`);
+  if (!response.ok) throw new Error((await response.text()) || `the lab answered ${response.status}`);
+  return ((await response.json()) as { changes: Change[] }).changes;
 }
 
-/** Why checks of a past run failed; nothing where that cannot be had. */
-export async function proofs(run: string): Promise<Proof[]> {
-  const answer = await fetch(`v1/runs/${encodeURIComponent(run)}/proofs`).catch(() => undefined);
-  return answer?.ok ? (((await answer.json()) as { proofs?: Proof[] }).proofs ?? []) : [];
+/** Fetches the proofs of a past run's failed checks. Returns none if the request fails. */
+export async function fetchProofs(run: string): Promise<Proof[]> {
+  const response = await fetch(`v1/runs/${encodeURIComponent(run)}/proofs`).catch(() => undefined);
+  return response?.ok ? (((await response.json()) as { proofs?: Proof[] }).proofs ?? []) : [];
 }
 
 export interface PastRun {
@@ -60,7 +60,7 @@ export interface PastRun {
   startedAt?: string;
   phase?: string;
   verdict?: string;
-  lesson?: Lesson | null;
+  lesson?: Summary | null;
   headline?: {
     failoverMs?: number | null;
     unavailabilityMs?: number | null;
@@ -70,20 +70,20 @@ export interface PastRun {
   };
 }
 
-export async function summary(run: string): Promise<PastRun> {
-  const answer = await fetch(`v1/runs/${encodeURIComponent(run)}`);
-  if (!answer.ok) throw new Error((await answer.text()) || `the lab answered ${answer.status}`);
-  return (await answer.json()) as PastRun;
+export async function fetchRun(run: string): Promise<PastRun> {
+  const response = await fetch(`v1/runs/${encodeURIComponent(run)}`);
+  if (!response.ok) throw new Error((await response.text()) || `the lab answered ${response.status}`);
+  return (await response.json()) as PastRun;
 }
 
-/** In which settings a run differs from an earlier one. */
-export async function differences(before: string, after: string): Promise<Difference[]> {
-  const answer = await fetch(`v1/runs/${encodeURIComponent(after)}/differences?from=${encodeURIComponent(before)}`);
-  return answer.ok ? (((await answer.json()) as { settings?: Difference[] }).settings ?? []) : [];
+/** Fetches the settings in which a run differs from an earlier run. */
+export async function fetchDifferences(before: string, after: string): Promise<Difference[]> {
+  const response = await fetch(`v1/runs/${encodeURIComponent(after)}/differences?from=${encodeURIComponent(before)}`);
+  return response.ok ? (((await response.json()) as { settings?: Difference[] }).settings ?? []) : [];
 }
 
-export async function pastRuns(): Promise<PastRun[]> {
-  const answer = await fetch("v1/runs");
-  if (!answer.ok) throw new Error(`the lab answered ${answer.status}`);
-  return ((await answer.json()) as { runs?: PastRun[] }).runs ?? [];
+export async function fetchPastRuns(): Promise<PastRun[]> {
+  const response = await fetch("v1/runs");
+  if (!response.ok) throw new Error(`the lab answered ${response.status}`);
+  return ((await response.json()) as { runs?: PastRun[] }).runs ?? [];
 }

@@ -1,15 +1,15 @@
-/** What was, up to an hour of it: the lab at any moment, and lanes, bands, marks and rates for the time axis. */
+/** Up to an hour of the lab's history: its state at any time, and the lanes, bands, marks and rates of the timeline. */
 
-import { holderName, track } from "./clashes.ts";
+import { formatHolder, trackOverlaps } from "./clashes.ts";
 import type { Overlap } from "./clashes.ts";
 import { TICK_MS } from "./contract.ts";
 import type { Change, Fault, Holds, Load, Mark, Slice, System } from "./contract.ts";
 import type { PastFault } from "./faults.ts";
-import { apply, EMPTY } from "./state.ts";
+import { applyChange, EMPTY } from "./state.ts";
 import type { State } from "./state.ts";
-import { byWorkload, isUp } from "./workloads.ts";
+import { groupByWorkload, isUp } from "./workloads.ts";
 
-/** One member in one role and term. */
+/** A period in which a member kept one role and term. */
 export interface Span {
   fromMs: number;
   toMs?: number;
@@ -23,7 +23,7 @@ export interface Span {
   pods?: { up: number; all: number };
 }
 
-/** Operations a second and latencies, one column a point, as uPlot takes them. `at` is in milliseconds. */
+/** Operations per second and latencies, as the parallel arrays that uPlot takes. `at` is in milliseconds. */
 export interface Rates {
   at: number[];
   ok: number[];
@@ -33,11 +33,11 @@ export interface Rates {
   p99: (number | null)[];
 }
 
-const BLOCK = 256;
-const KEEP_MS = 3_600_000;
-const KEEP_MARKS = 20_000;
+const BLOCK_SIZE = 256;
+const RETENTION_MS = 3_600_000;
+const MAX_MARKS = 20_000;
 
-/** So many changes with the state before them: any moment is at most one block of work away. */
+/** A batch of changes with the state before them, so that the state at any time takes at most one block to compute. */
 interface Block {
   before: State;
   firstMs: number;
@@ -46,8 +46,8 @@ interface Block {
   times: number[];
 }
 
-/** The first index whose value is above `limit`, in a sorted list. */
-export function above(sorted: readonly number[], limit: number): number {
+/** Returns the first index of a sorted array whose value is above `limit`. */
+export function bisectRight(sorted: readonly number[], limit: number): number {
   let low = 0;
   let high = sorted.length;
   while (low < high) {
@@ -64,100 +64,101 @@ export class History {
   lastMs = 0;
   marks: Mark[] = [];
   overlaps: readonly Overlap[] = [];
-  /** By id and beginning: one that is applied again is another band. */
+  /** By id and start time, so that a fault that is applied again gets another band. */
   readonly faults = new Map<string, PastFault>();
-  /** By `laneKey`. */
+  /** By `makeLaneKey`. */
   readonly lanes = new Map<string, Span[]>();
-  /** As they were last, also those that are gone, for as long as there is anything to show of them. */
+  /** The last known state of each system. A deleted system stays for as long as it has lanes. */
   readonly systems = new Map<string, System>();
   readonly loads = new Map<string, Load>();
   /** By system: the workload of each pod that has a lane, also of those that were replaced. */
   readonly pods = new Map<string, Map<string, string>>();
-  /** Of each system that has any. */
+  /** By system: the names of its locks. */
   readonly locks = new Map<string, string[]>();
   readonly #slices = new Map<string, { at: number[]; slices: Slice[] }>();
   #blocks: Block[] = [];
-  #bare = false;
+  #isEmptyLab = false;
 
-  take(change: Change): void {
-    // After a break that was too long, everything is resent from an earlier moment.
+  record(change: Change): void {
+    // After a long disconnection, the lab resends everything from an earlier time.
     if (change.type === "lab" && change.atMs < this.lastMs) this.#clear();
     const before = this.latest;
     const atMs = Math.max(this.lastMs, change.atMs);
-    // A lab in which nothing was yet begins with the first thing that came.
-    if (this.#bare && this.#blocks[0]) this.#blocks[0].firstMs = atMs;
-    if (!this.firstMs || this.#bare) this.firstMs = atMs;
-    this.#bare = change.type === "lab" && !change.systems?.length && !change.runs?.length && !change.faults?.length;
+    // If the lab was empty, the history begins with the first change after that.
+    if (this.#isEmptyLab && this.#blocks[0]) this.#blocks[0].firstMs = atMs;
+    if (!this.firstMs || this.#isEmptyLab) this.firstMs = atMs;
+    this.#isEmptyLab = change.type === "lab" && !change.systems?.length && !change.runs?.length && !change.faults?.length;
     this.lastMs = atMs;
-    this.latest = apply(before, change);
+    this.latest = applyChange(before, change);
     let block = this.#blocks.at(-1);
-    if (!block || block.changes.length >= BLOCK) {
+    if (!block || block.changes.length >= BLOCK_SIZE) {
       block = { before, firstMs: atMs, changes: [], times: [] };
       this.#blocks.push(block);
-      this.#forget();
+      this.#prune();
     }
     block.changes.push(change);
     block.times.push(atMs);
-    this.#draw(change);
+    this.#index(change);
   }
 
-  stateAt(ms: number): State {
+  getStateAt(ms: number): State {
     if (ms >= this.lastMs) return this.latest;
-    const block = this.#blocks.findLast((each) => each.firstMs <= ms);
+    const block = this.#blocks.findLast((block) => block.firstMs <= ms);
     if (!block) return this.#blocks[0]?.before ?? EMPTY;
-    return block.changes.slice(0, above(block.times, ms)).reduce(apply, block.before);
+    return block.changes.slice(0, bisectRight(block.times, ms)).reduce(applyChange, block.before);
   }
 
-  /** What happened after `fromMs`, up to `toMs`. */
-  *between(fromMs: number, toMs: number): Generator<Change> {
+  /** Yields the changes after `fromMs`, up to and including `toMs`. */
+  *getChangesBetween(fromMs: number, toMs: number): Generator<Change> {
     for (const block of this.#blocks) {
       if ((block.times.at(-1) ?? 0) <= fromMs || block.firstMs > toMs) continue;
-      yield* block.changes.slice(above(block.times, fromMs), above(block.times, toMs));
+      yield* block.changes.slice(bisectRight(block.times, fromMs), bisectRight(block.times, toMs));
     }
   }
 
-  /** The loads' ticks in points of `stepMs`. A tick that was left out is one without operations. */
-  rates(fromMs: number, toMs: number, stepMs: number, loads: readonly string[]): Rates {
+  /** Sums the ticks of `loads` into points that are `stepMs` apart. A missing tick had no operations. */
+  computeRates(fromMs: number, toMs: number, stepMs: number, loads: readonly string[]): Rates {
     const first = Math.floor(fromMs / stepMs);
     const count = Math.max(0, Math.ceil(toMs / stepMs) - first + 1);
-    const zeros = (): number[] => new Array<number>(count).fill(0);
-    const gaps = (): (number | null)[] => new Array<number | null>(count).fill(null);
+    const makeZeros = (): number[] => new Array<number>(count).fill(0);
+    const makeGaps = (): (number | null)[] => new Array<number | null>(count).fill(null);
     const at = Array.from({ length: count }, (_, index) => (first + index) * stepMs);
-    const made: Rates = { at, ok: zeros(), fail: zeros(), info: zeros(), p50: gaps(), p99: gaps() };
+    const rates: Rates = { at, ok: makeZeros(), fail: makeZeros(), info: makeZeros(), p50: makeGaps(), p99: makeGaps() };
     for (const load of loads) {
       const stored = this.#slices.get(load);
       if (!stored) continue;
-      for (let i = above(stored.at, first * stepMs); i < stored.at.length; i++) {
-        // A tick stands for the time that ends with it.
+      for (let i = bisectRight(stored.at, first * stepMs); i < stored.at.length; i++) {
+        // A tick covers the interval that ends at its timestamp.
         const point = Math.floor(((stored.at[i] as number) - 1) / stepMs) - first;
         if (point >= count) break;
         const slice = stored.slices[i] as Slice;
         for (const name of ["ok", "fail", "info"] as const) {
-          (made[name][point] as number) += ((slice[name] ?? 0) * 1000) / stepMs;
+          (rates[name][point] as number) += ((slice[name] ?? 0) * 1000) / stepMs;
         }
-        if (slice.p50Ms !== undefined) made.p50[point] = Math.max(made.p50[point] ?? 0, slice.p50Ms);
-        if (slice.p99Ms !== undefined) made.p99[point] = Math.max(made.p99[point] ?? 0, slice.p99Ms);
+        if (slice.p50Ms !== undefined) rates.p50[point] = Math.max(rates.p50[point] ?? 0, slice.p50Ms);
+        if (slice.p99Ms !== undefined) rates.p99[point] = Math.max(rates.p99[point] ?? 0, slice.p99Ms);
       }
     }
-    return made;
+    return rates;
   }
 
-  #draw(change: Change): void {
-    this.overlaps = track(this.overlaps, change);
+  /** Updates the lanes, faults, marks and slices that the timeline draws. */
+  #index(change: Change): void {
+    this.overlaps = trackOverlaps(this.overlaps, change);
     if (change.type === "lab") {
-      const there = new Set(change.systems?.map((system) => system.id));
-      for (const [key, spans] of this.lanes) if (!there.has(key.slice(0, key.indexOf(" ")))) close(spans, change.atMs);
-      for (const system of change.systems ?? []) this.#drawSystem(system);
+      const present = new Set(change.systems?.map((system) => system.id));
+      for (const [key, spans] of this.lanes) if (!present.has(key.slice(0, key.indexOf(" ")))) closeLastSpan(spans, change.atMs);
+      for (const system of change.systems ?? []) this.#indexSystem(system);
       for (const load of change.loads ?? []) this.loads.set(load.id, load);
-      for (const fault of change.faults ?? []) this.#drawFault(fault);
-      for (const holds of change.holds ?? []) this.#drawHolds(holds);
-    } else if (change.type === "system") this.#drawSystem(change);
+      for (const fault of change.faults ?? []) this.#indexFault(fault);
+      for (const holds of change.holds ?? []) this.#indexHolds(holds);
+    } else if (change.type === "system") this.#indexSystem(change);
     else if (change.type === "load") this.loads.set(change.id, change);
-    else if (change.type === "fault") this.#drawFault(change);
-    else if (change.type === "holds") this.#drawHolds(change);
+    else if (change.type === "fault") this.#indexFault(change);
+    else if (change.type === "holds") this.#indexHolds(change);
     else if (change.type === "mark") this.marks.push(change);
     else if (change.type === "gone") {
-      for (const [key, spans] of this.lanes) if (key.startsWith(`${change.id} `)) close(spans, change.atMs);
+      for (const [key, spans] of this.lanes) if (key.startsWith(`${change.id} `)) closeLastSpan(spans, change.atMs);
     } else if (change.type === "tick") {
       for (const [load, slice] of Object.entries(change.loads ?? {})) {
         let stored = this.#slices.get(load);
@@ -168,26 +169,26 @@ export class History {
     }
   }
 
-  /** A lane for each lock: a stretch for as long as the samples show the same holders. */
-  #drawHolds({ id, atMs, holds = [] }: Holds): void {
-    const by = new Map<string, string[]>();
-    for (const hold of holds) by.set(hold.lock, [...(by.get(hold.lock) ?? []), holderName(id, hold)].sort());
-    const known = this.locks.get(id) ?? [];
-    const parts = this.systems.get(id)?.members?.flatMap((member) => member.part ?? []) ?? [];
-    this.locks.set(id, [...new Set([...parts, ...known, ...by.keys()])]);
+  /** Updates the lane of each lock. A span lasts for as long as the samples show the same holders. */
+  #indexHolds({ id, atMs, holds = [] }: Holds): void {
+    const holdersByLock = new Map<string, string[]>();
+    for (const hold of holds) holdersByLock.set(hold.lock, [...(holdersByLock.get(hold.lock) ?? []), formatHolder(id, hold)].sort());
+    const knownLocks = this.locks.get(id) ?? [];
+    const memberLocks = this.systems.get(id)?.members?.flatMap((member) => member.part ?? []) ?? [];
+    this.locks.set(id, [...new Set([...memberLocks, ...knownLocks, ...holdersByLock.keys()])]);
     for (const lock of this.locks.get(id) ?? []) {
-      const key = laneKey(id, `lock ${lock}`);
-      const holders = by.get(lock) ?? [];
+      const key = makeLaneKey(id, `lock ${lock}`);
+      const holders = holdersByLock.get(lock) ?? [];
       let spans = this.lanes.get(key);
       if (!spans) this.lanes.set(key, (spans = []));
       const last = spans.at(-1);
       if (last && last.toMs === undefined && String(last.holders) === String(holders)) continue;
-      close(spans, atMs);
+      closeLastSpan(spans, atMs);
       if (holders.length) spans.push({ fromMs: atMs, reachable: true, leads: false, holders });
     }
   }
 
-  #drawFault(fault: Fault): void {
+  #indexFault(fault: Fault): void {
     if (fault.beganMs === undefined) return;
     const key = `${fault.id} ${fault.beganMs}`;
     const system = this.systems.get(fault.system ?? "");
@@ -195,15 +196,15 @@ export class History {
     this.faults.set(key, among ? { ...fault, among } : fault);
   }
 
-  #drawSystem(system: System): void {
-    const there = new Set(system.members?.map((one) => one.name));
+  #indexSystem(system: System): void {
+    const present = new Set(system.members?.map((member) => member.name));
     for (const { name, workload } of this.systems.get(system.id)?.members ?? []) {
-      if (workload && !there.has(name)) close(this.lanes.get(laneKey(system.id, name)) ?? [], system.atMs);
+      if (workload && !present.has(name)) closeLastSpan(this.lanes.get(makeLaneKey(system.id, name)) ?? [], system.atMs);
     }
     this.systems.set(system.id, system);
-    this.#drawWorkloads(system);
+    this.#indexWorkloads(system);
     for (const member of system.members ?? []) {
-      const key = laneKey(system.id, member.name);
+      const key = makeLaneKey(system.id, member.name);
       let spans = this.lanes.get(key);
       if (!spans) this.lanes.set(key, (spans = []));
       const last = spans.at(-1);
@@ -212,48 +213,49 @@ export class History {
       if (last && last.toMs === undefined && last.role === role && last.term === term && last.reachable === reachable) {
         continue;
       }
-      close(spans, system.atMs);
+      closeLastSpan(spans, system.atMs);
       spans.push({ fromMs: system.atMs, role, term, reachable, leads });
     }
   }
 
-  #drawWorkloads({ id, atMs, members = [] }: System): void {
-    const theirs = members.filter((one) => one.workload);
-    const known = this.pods.get(id) ?? new Map<string, string>();
-    for (const { name, workload = "" } of theirs) known.set(name, workload);
-    if (!known.size) return;
-    this.pods.set(id, known);
-    const groups = byWorkload(theirs, Infinity);
-    for (const workload of new Set(known.values())) {
-      const some = groups.get(workload) ?? [];
-      const pods = { up: some.filter(isUp).length, all: some.length };
-      const key = laneKey(id, workloadLane(workload));
+  #indexWorkloads({ id, atMs, members = [] }: System): void {
+    const workloadPods = members.filter((member) => member.workload);
+    const workloadByPod = this.pods.get(id) ?? new Map<string, string>();
+    for (const { name, workload = "" } of workloadPods) workloadByPod.set(name, workload);
+    if (!workloadByPod.size) return;
+    this.pods.set(id, workloadByPod);
+    const groups = groupByWorkload(workloadPods, Infinity);
+    for (const workload of new Set(workloadByPod.values())) {
+      const group = groups.get(workload) ?? [];
+      const pods = { up: group.filter(isUp).length, all: group.length };
+      const key = makeLaneKey(id, getWorkloadLane(workload));
       let spans = this.lanes.get(key);
       if (!spans) this.lanes.set(key, (spans = []));
       const last = spans.at(-1);
       if (last && last.toMs === undefined && last.pods?.up === pods.up && last.pods.all === pods.all) continue;
-      close(spans, atMs);
+      closeLastSpan(spans, atMs);
       if (pods.all) spans.push({ fromMs: atMs, reachable: true, leads: false, pods });
     }
   }
 
-  #forget(): void {
-    const limit = this.lastMs - KEEP_MS;
+  /** Drops everything that is older than `RETENTION_MS`. */
+  #prune(): void {
+    const limit = this.lastMs - RETENTION_MS;
     while (this.#blocks.length > 1 && (this.#blocks[1] as Block).firstMs < limit) this.#blocks.shift();
-    const kept = this.#blocks[0] as Block;
-    if (kept.firstMs === this.firstMs) return;
-    this.firstMs = kept.firstMs;
-    this.marks = this.marks.filter((mark) => mark.atMs >= this.firstMs).slice(-KEEP_MARKS);
-    this.overlaps = this.overlaps.filter((one) => (one.toMs ?? Infinity) >= this.firstMs).slice(-KEEP_MARKS);
+    const oldest = this.#blocks[0] as Block;
+    if (oldest.firstMs === this.firstMs) return;
+    this.firstMs = oldest.firstMs;
+    this.marks = this.marks.filter((mark) => mark.atMs >= this.firstMs).slice(-MAX_MARKS);
+    this.overlaps = this.overlaps.filter((overlap) => (overlap.toMs ?? Infinity) >= this.firstMs).slice(-MAX_MARKS);
     for (const [key, fault] of this.faults) if ((fault.endedMs ?? Infinity) < this.firstMs) this.faults.delete(key);
     for (const [key, spans] of this.lanes) {
       const rest = spans.filter((span) => (span.toMs ?? Infinity) >= this.firstMs);
       if (rest.length) this.lanes.set(key, rest);
       else this.lanes.delete(key);
     }
-    for (const [id, known] of this.pods) {
-      for (const name of known.keys()) if (!this.lanes.has(laneKey(id, name))) known.delete(name);
-      if (!known.size) this.pods.delete(id);
+    for (const [id, workloadByPod] of this.pods) {
+      for (const name of workloadByPod.keys()) if (!this.lanes.has(makeLaneKey(id, name))) workloadByPod.delete(name);
+      if (!workloadByPod.size) this.pods.delete(id);
     }
     const lanes = [...this.lanes.keys()];
     for (const id of this.systems.keys()) {
@@ -263,9 +265,9 @@ export class History {
       if (!this.latest.loads.has(id) && (this.#slices.get(id)?.at.at(-1) ?? 0) < this.firstMs) this.loads.delete(id);
     }
     for (const stored of this.#slices.values()) {
-      const old = above(stored.at, this.firstMs - TICK_MS);
-      stored.at.splice(0, old);
-      stored.slices.splice(0, old);
+      const expired = bisectRight(stored.at, this.firstMs - TICK_MS);
+      stored.at.splice(0, expired);
+      stored.slices.splice(0, expired);
     }
   }
 
@@ -279,14 +281,14 @@ export class History {
   }
 }
 
-export const laneKey = (system: string, member: string): string => `${system} ${member}`;
-export const workloadLane = (workload: string): string => `workload ${workload}`;
+export const makeLaneKey = (system: string, member: string): string => `${system} ${member}`;
+export const getWorkloadLane = (workload: string): string => `workload ${workload}`;
 
-/** Systems have words of their own; these are the ones for who decides. */
+/** Returns whether the role is that of a leader, which systems name differently. */
 export const isLeader = (role?: string): boolean => role === "leader" || role === "master" || role === "primary";
 export const isCandidate = (role?: string): boolean => /candidate/i.test(role ?? "");
 
-function close(spans: Span[], atMs: number): void {
+function closeLastSpan(spans: Span[], atMs: number): void {
   const last = spans.at(-1);
   if (last && last.toMs === undefined) last.toMs = atMs;
 }

@@ -1,30 +1,30 @@
-/** Which moment is shown, and which stretch of time around it. Pure: the time comes from outside. */
+/** The playback position and the visible time range around it. Pure: the caller supplies the time. */
 
-export const SHORTEST_MS = 2000;
-/** Room to the right of the moment, as a part of the stretch. */
-const AHEAD = 0.04;
+export const MIN_WIDTH_MS = 2000;
+/** The space to the right of the position, as a fraction of the visible range. */
+const RIGHT_MARGIN = 0.04;
 
 export class Player {
-  /** Always at the newest moment. */
+  /** Whether the position stays at the newest time. */
   following: boolean;
   playing: boolean;
   speed = 1;
   atMs = 0;
   fromMs = 0;
   widthMs = 45_000;
-  /** The stretch moves with the moment, until somebody pans. */
-  bound = true;
+  /** Whether the visible range moves with the position. Panning turns this off. */
+  autoScroll = true;
 
   constructor(readonly live: boolean) {
     this.following = live;
     this.playing = true;
   }
 
-  /** `firstMs` and `endMs`: how far there is anything to show. */
-  advance(passedMs: number, firstMs: number, endMs: number): void {
+  /** Moves the position on by `elapsedMs` of real time. `firstMs` and `endMs` are the limits of the history. */
+  advance(elapsedMs: number, firstMs: number, endMs: number): void {
     if (this.following) this.atMs = endMs;
     else if (this.playing) {
-      this.atMs += passedMs * this.speed;
+      this.atMs += elapsedMs * this.speed;
       if (this.atMs >= endMs) {
         this.atMs = endMs;
         this.following = this.live;
@@ -32,47 +32,47 @@ export class Player {
       }
     }
     this.atMs = Math.max(firstMs, Math.min(endMs, this.atMs));
-    if (!this.bound) return;
-    const latest = this.atMs - this.widthMs * (1 - AHEAD);
-    if (this.following || this.fromMs < latest) this.fromMs = latest;
-    else if (this.fromMs > this.atMs) this.fromMs = this.atMs - this.widthMs * AHEAD;
+    if (!this.autoScroll) return;
+    const minFromMs = this.atMs - this.widthMs * (1 - RIGHT_MARGIN);
+    if (this.following || this.fromMs < minFromMs) this.fromMs = minFromMs;
+    else if (this.fromMs > this.atMs) this.fromMs = this.atMs - this.widthMs * RIGHT_MARGIN;
   }
 
   seek(ms: number): void {
     this.atMs = ms;
     this.following = false;
     if (this.live) this.playing = false;
-    this.bound = true;
+    this.autoScroll = true;
   }
 
   follow(): void {
-    this.following = this.playing = this.bound = true;
+    this.following = this.playing = this.autoScroll = true;
   }
 
-  /** A replay that has come to its end begins again. */
+  /** Plays or pauses. A replay that has reached its end starts again. */
   toggle(firstMs: number, endMs: number): void {
     this.playing = !this.playing;
     this.following = false;
-    this.bound = true;
+    this.autoScroll = true;
     if (this.playing && this.atMs >= endMs) this.atMs = firstMs;
   }
 
   pan(byMs: number): void {
     this.fromMs += byMs;
-    this.bound = false;
+    this.autoScroll = false;
   }
 
-  /** `aroundMs` stays where it is on the screen. */
-  zoom(factor: number, aroundMs: number, longestMs: number): void {
-    const width = Math.max(SHORTEST_MS, Math.min(longestMs, this.widthMs * factor));
+  /** Multiplies the visible range by `factor`. `aroundMs` stays where it is on the screen. */
+  zoom(factor: number, aroundMs: number, maxWidthMs: number): void {
+    const width = Math.max(MIN_WIDTH_MS, Math.min(maxWidthMs, this.widthMs * factor));
     this.fromMs = aroundMs - ((aroundMs - this.fromMs) * width) / this.widthMs;
     this.widthMs = width;
   }
 
-  /** All of it. */
+  /** Makes the whole history visible. */
   fit(firstMs: number, endMs: number): void {
-    this.widthMs = Math.max(SHORTEST_MS, (endMs - firstMs) / (1 - 2 * AHEAD));
-    this.fromMs = firstMs - this.widthMs * AHEAD;
-    this.bound = !this.live;
+    this.widthMs = Math.max(MIN_WIDTH_MS, (endMs - firstMs) / (1 - 2 * RIGHT_MARGIN));
+    this.fromMs = firstMs - this.widthMs * RIGHT_MARGIN;
+    this.autoScroll = !this.live;
   }
 }

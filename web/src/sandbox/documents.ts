@@ -99,7 +99,7 @@ export interface SystemEntry {
   challenges: { name: string; title: string; shortTitle: string; link: string }[];
 }
 
-/** One position of waiting. */
+/** The virtual time that passes in one position of waiting. */
 export const TICK_MS = 10;
 
-export const seconds = (ms: number): string => `${(ms / 1000).toFixed(2)}\u00a0s`;
+export const formatSeconds = (ms: number): string => `${(ms / 1000).toFixed(2)}\u00a0s`;

@@ -8,7 +8,7 @@ import type { Pace } from "./network.ts";
 const COMMANDS = "faultlab.course.sandbox.engine.commands";
 /** How long a recorded action stays on the screen, in ticks of the chosen speed. */
 const TICKS_TO_READ = 6;
-const LONGEST_READ_MS = 2500;
+const MAX_READ_MS = 2500;
 
 export const SPEEDS: (Pace & { title: string })[] = [
   { title: "Very slow", realMs: 800, virtualMs: TICK_MS },
@@ -22,8 +22,8 @@ export type Command = "show" | "act" | "step" | "back" | "play" | "go" | "forget
 export interface PlayerHost {
   show(view: View, command: Command): void;
   fail(message: string): void;
-  /** It has begun or stopped to play. */
-  paced(): void;
+  /** Called when playback starts or stops. */
+  onPlayingChange(): void;
 }
 
 export class Player {
@@ -39,12 +39,12 @@ export class Player {
     return this.#playing !== undefined;
   }
 
-  /** `values` is asked only when the command's turn has come. Resolves once its view is shown. */
-  send(command: Command, values: () => object = () => ({})): Promise<unknown> {
+  /** Queues a command. `getValues` is called only when the command is sent. Resolves once the resulting view is shown. */
+  send(command: Command, getValues: () => object = () => ({})): Promise<unknown> {
     return (this.#queue = this.#queue.then(async () => {
       if (this.signal.aborted) return;
       try {
-        const view = await this.python.call<View>(`${COMMANDS}:${command}`, { link: this.view?.link ?? this.link, ...values() });
+        const view = await this.python.call<View>(`${COMMANDS}:${command}`, { link: this.view?.link ?? this.link, ...getValues() });
         if (!this.signal.aborted) this.host.show((this.view = view), command);
       } catch (error) {
         this.pause();
@@ -53,7 +53,7 @@ export class Player {
     }));
   }
 
-  /** A slider asks for many positions, of which only the latest matters. */
+  /** Goes to a position. A slider requests many positions, of which only the latest is sent. */
   seek(position: number): void {
     const isQueued = this.#seeking !== undefined;
     this.#seeking = position;
@@ -73,20 +73,22 @@ export class Player {
   pause(): void {
     if (!this.playing) return;
     this.#playing = undefined;
-    this.host.paced();
+    this.host.onPlayingChange();
   }
 
   /** Plays until it is paused. A replay stops at the end of the recorded actions. */
   async play(): Promise<void> {
-    const mine = (this.#playing = {});
-    this.host.paced();
-    while (this.#playing === mine && !this.signal.aborted && this.view) {
-      const [began, { position, end, waitsNext }, { realMs, virtualMs }] = [performance.now(), this.view, this.speed];
+    const session = (this.#playing = {});
+    this.host.onPlayingChange();
+    while (this.#playing === session && !this.signal.aborted && this.view) {
+      const beganMs = performance.now();
+      const { position, end, waitsNext } = this.view;
+      const { realMs, virtualMs } = this.speed;
       // In a hidden tab nobody would see the time go.
       if (!document.hidden) await this.send("play", () => ({ ticks: virtualMs / TICK_MS }));
-      if (position < end && this.view.position === end && this.#playing === mine) return this.pause();
-      const stayMs = waitsNext ? realMs : Math.min(LONGEST_READ_MS, TICKS_TO_READ * realMs);
-      await new Promise((then) => setTimeout(then, stayMs - (performance.now() - began)));
+      if (position < end && this.view.position === end && this.#playing === session) return this.pause();
+      const stayMs = waitsNext ? realMs : Math.min(MAX_READ_MS, TICKS_TO_READ * realMs);
+      await new Promise((resolve) => setTimeout(resolve, stayMs - (performance.now() - beganMs)));
     }
   }
 }

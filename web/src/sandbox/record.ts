@@ -1,12 +1,12 @@
-/** What has happened, and what the checkers say of it. */
+/** Draws the journal of what has happened, and the checkers' verdict. */
 
 import { el } from "../ui/dom.ts";
-import { seconds } from "./documents.ts";
+import { formatSeconds } from "./documents.ts";
 import type { Note, View } from "./documents.ts";
 
 const RESULTS = { valid: "✓ Linearizable", invalid: "✗ Not linearizable", unknown: "? Undecided" };
 
-/** The verdict in a few words, for the bar that stays in view. */
+/** Draws the verdict in a few words, for the bar that stays in view. */
 export function drawBadges({ verdict: { result, checks }, task }: View): (HTMLElement | undefined)[] {
   const reached = task?.goals.filter((goal) => goal.reached).length;
   const broken = checks.filter((check) => check.broken).length;
@@ -19,7 +19,8 @@ export function drawBadges({ verdict: { result, checks }, task }: View): (HTMLEl
 
 export function drawVerdict({ verdict, requests }: View): HTMLElement[] {
   const rows = requests.map(({ text, answer, tone, startMs, endMs, blamed }) => el("li", { class: blamed && "blamed" },
-    el("span", {}, blamed && el("b", { role: "img", "aria-label": "marked" }, "✗ "), text, el("small", {}, ` ${seconds(startMs)}${endMs === undefined ? "" : ` to ${seconds(endMs)}`}`)),
+    el("span", {}, blamed && el("b", { role: "img", "aria-label": "marked" }, "✗ "), text,
+      el("small", {}, ` ${formatSeconds(startMs)}${endMs === undefined ? "" : ` to ${formatSeconds(endMs)}`}`)),
     el("b", { class: `is-${tone}` }, answer)));
   return [
     el("h3", {}, "What the clients saw"),
@@ -31,8 +32,8 @@ export function drawVerdict({ verdict, requests }: View): HTMLElement[] {
   ];
 }
 
-/** The notes of each position together, the latest position first. */
-export function moments(notes: Note[]): Note[][] {
+/** Groups the notes by position, the latest position first. */
+export function groupByPosition(notes: Note[]): Note[][] {
   const byPosition = new Map<number, Note[]>();
   for (const note of notes) byPosition.set(note.position, [...(byPosition.get(note.position) ?? []), note]);
   return [...byPosition.values()].reverse();
@@ -42,7 +43,8 @@ export function drawSentences(notes: Note[]): HTMLElement[] {
   return notes.map(({ text, tone = "plain", byStudent }) => el("span", { class: `is-${tone}${byStudent ? " yours" : ""}` }, `${text} `));
 }
 
-export function drawMoment(notes: Note[], go: (position: number) => void): HTMLElement {
+export function drawJournalEntry(notes: Note[], seek: (position: number) => void): HTMLElement {
   const { position, atMs } = notes[0] as Note;
-  return el("li", {}, el("button", { type: "button", click: () => go(position) }, el("span", { class: "when" }, seconds(atMs)), el("span", {}, ...drawSentences(notes))));
+  return el("li", {}, el("button", { type: "button", click: () => seek(position) },
+    el("span", { class: "when" }, formatSeconds(atMs)), el("span", {}, ...drawSentences(notes))));
 }

@@ -3,22 +3,22 @@
 import "./sandbox.css";
 import type { Panel } from "../learn/mechanism/panels.ts";
 import { drawState } from "../learn/mechanism/state.ts";
-import { pythonStatus } from "../learn/parts.ts";
+import { drawPythonStatus } from "../learn/widgets.ts";
 import { progress } from "../learn/progress.ts";
 import type { Python } from "../learn/python.ts";
-import { el, say, set, show } from "../ui/dom.ts";
-import { seconds } from "./documents.ts";
+import { el, setText, setAttribute, renderIfChanged } from "../ui/dom.ts";
+import { formatSeconds } from "./documents.ts";
 import type { SystemEntry, View } from "./documents.ts";
 import { Network } from "./network.ts";
 import type { Selection } from "./network.ts";
 import { Player, SPEEDS } from "./player.ts";
 import type { Command } from "./player.ts";
-import { drawBadges, drawMoment, drawSentences, drawVerdict, moments } from "./record.ts";
+import { drawBadges, drawJournalEntry, drawSentences, drawVerdict, groupByPosition } from "./record.ts";
 import { drawMenu, SettingsCard, TaskCard } from "./task.ts";
-import { toggling, Tools } from "./tools.ts";
+import { getToggleAction, Tools } from "./tools.ts";
 
 /** Safari refuses more than a hundred changes of the address in ten seconds. */
-const ADDRESS_MS = 300;
+const ADDRESS_INTERVAL_MS = 300;
 const KEYS = [
   ["→ ←", "step, back"], ["Space", "play or stop"], ["0 to 6", "select a member"], ["W R", "write, read"], ["T", "time out"],
   ["I M", "isolate or reconnect, mend all links"], ["C P", "crash or restart, pause or resume"], ["D L", "drop or delay the selected message"],
@@ -27,7 +27,7 @@ const KEYS = [
 export class Sandbox {
   readonly root = el("div", { class: "sandbox" });
   readonly #player: Player;
-  readonly #network = new Network({ select: (selection) => this.#select(selection), toggle: (wire) => this.#act(toggling(wire)) });
+  readonly #network = new Network({ select: (selection) => this.#select(selection), toggle: (wire) => this.#act(getToggleAction(wire)) });
   readonly #tools = new Tools((action) => this.#act(action));
   readonly #menu = el("nav", { class: "menu", "aria-label": "Systems and challenges" });
   readonly #problem = el("p", { class: "problem", role: "alert", hidden: true });
@@ -49,19 +49,23 @@ export class Sandbox {
   /** The member that is selected again when a selected message has gone. */
   #member = "";
   /** The state before the latest thing happened, against which changes are marked. */
-  #before: Panel[] = [];
-  #shown: View | undefined;
+  #previousState: Panel[] = [];
+  #view: View | undefined;
   #hasActed = false;
   #address = location.hash;
   #addressTimer: number | undefined;
 
-  constructor(python: Python, private readonly systems: SystemEntry[], private readonly system: SystemEntry, private readonly challenge: string | undefined, private readonly signal: AbortSignal) {
+  constructor(
+    python: Python, private readonly systems: SystemEntry[], private readonly system: SystemEntry,
+    private readonly challenge: string | undefined, private readonly signal: AbortSignal,
+  ) {
     this.#player = new Player(python, location.hash, signal, {
-      show: (view, command) => this.#show(view, command), fail: (message) => this.#fail(message), paced: () => this.#showPace(),
+      show: (view, command) => this.#show(view, command), fail: (message) => this.#fail(message), onPlayingChange: () => this.#showPace(),
     });
     this.#menu.append(...drawMenu(systems, system, challenge));
-    this.root.append(this.#menu, this.#problem, el("div", { class: "card loading" }, el("p", {}, system.about), el("p", { class: "busy" }, "Starting the members"), pythonStatus(python)));
-    document.addEventListener("keydown", (event) => this.#key(event), { signal });
+    this.root.append(this.#menu, this.#problem, el("div", { class: "card loading" },
+      el("p", {}, system.about), el("p", { class: "busy" }, "Starting the members"), drawPythonStatus(python)));
+    document.addEventListener("keydown", (event) => this.#onKeyDown(event), { signal });
     // A link that is followed leaves this run in the browser's history, so its address must be up to date.
     document.addEventListener("click", (event) => (event.target as Element).closest("a") && this.#showAddress(), { signal, capture: true });
     void this.#player.send("show");
@@ -73,7 +77,7 @@ export class Sandbox {
       ? new TaskCard(view.task, challenges[challenges.findIndex(({ name }) => name === this.challenge) + 1])
       : new SettingsCard(view.controls, this.system, (name, value) => this.#configure(name, value));
     const speed = el("select", { "aria-label": "Speed", change: () => (this.#player.speed = SPEEDS[speed.selectedIndex] ?? this.#player.speed) },
-      ...SPEEDS.map((each) => el("option", { selected: each === this.#player.speed }, each.title)));
+      ...SPEEDS.map((pace) => el("option", { selected: pace === this.#player.speed }, pace.title)));
     const keys = el("dl", { class: "keys" }, ...KEYS.flatMap(([key, meaning]) => [el("dt", {}, el("kbd", {}, key)), el("dd", {}, meaning)]));
     this.root.classList.toggle("has-task", !!view.task);
     this.root.querySelector(".loading")?.remove();
@@ -92,31 +96,31 @@ export class Sandbox {
   }
 
   #show(view: View, command: Command): void {
-    const previous = this.#shown;
-    this.#shown = view;
+    const previous = this.#view;
+    this.#view = view;
     if (!previous) this.#build(view);
     this.#problem.hidden = true;
     this.root.classList.remove("is-busy");
-    const goesOn = previous && ["act", "step", "play"].includes(command);
-    if (!goesOn) this.#before = [];
-    else if (view.notes.at(-1)?.position !== previous.notes.at(-1)?.position) this.#before = previous.state;
+    const isContinuation = previous && ["act", "step", "play"].includes(command);
+    if (!isContinuation) this.#previousState = [];
+    else if (view.notes.at(-1)?.position !== previous.notes.at(-1)?.position) this.#previousState = previous.state;
 
     this.#showSelection();
     this.#showTime(view);
     this.#showJournal(view);
-    show(this.#state, JSON.stringify([view.state, this.#before]), () => [drawState(view.state, this.#before)]);
-    show(this.#badges, JSON.stringify([view.verdict, view.task?.goals]), () => drawBadges(view));
-    show(this.#verdict, JSON.stringify([view.verdict, view.requests]), () => drawVerdict(view));
+    renderIfChanged(this.#state, JSON.stringify([view.state, this.#previousState]), () => [drawState(view.state, this.#previousState)]);
+    renderIfChanged(this.#badges, JSON.stringify([view.verdict, view.task?.goals]), () => drawBadges(view));
+    renderIfChanged(this.#verdict, JSON.stringify([view.verdict, view.requests]), () => drawVerdict(view));
     // A view that comes while it plays must not reset a list of settings that is open.
     if (view.task || command !== "play") this.#showCard(view);
-    set(this.#again, "href", view.startLink);
-    set(this.root, "data-position", view.position);
-    say(this.#copy, "Copy a link to this run");
-    this.#addressTimer ??= setTimeout(() => this.#showAddress(), ADDRESS_MS);
+    setAttribute(this.#again, "href", view.startLink);
+    setAttribute(this.root, "data-position", view.position);
+    setText(this.#copy, "Copy a link to this run");
+    this.#addressTimer ??= setTimeout(() => this.#showAddress(), ADDRESS_INTERVAL_MS);
   }
 
   #showSelection(): void {
-    const view = this.#shown as View;
+    const view = this.#view as View;
     if (!view.members.some(({ name }) => name === this.#member)) this.#member = view.members[0]?.name ?? "";
     if (!view.flights.some(({ number }) => number === this.#selected)) this.#selected = this.#member;
     this.#network.show(view, this.#selected, this.#player.playing && view.waitsNext ? this.#player.speed : undefined);
@@ -124,29 +128,30 @@ export class Sandbox {
   }
 
   #showTime({ position, end, nowMs, task }: View): void {
-    set(this.#slider, "max", end);
+    setAttribute(this.#slider, "max", end);
     if (!this.#player.isSeeking) this.#slider.valueAsNumber = position;
-    set(this.#slider, "aria-valuetext", seconds(nowMs));
-    set(this.#back, "aria-disabled", position === 0 && "true");
-    say(this.#time, seconds(nowMs));
-    const forget = (): HTMLElement => el("button", { type: "button", click: () => void this.#player.send("forget").then(() => this.#step.focus()) }, "Forget what follows");
-    show(this.#guide, JSON.stringify([task?.guide, position < end]), () => {
+    setAttribute(this.#slider, "aria-valuetext", formatSeconds(nowMs));
+    setAttribute(this.#back, "aria-disabled", position === 0 && "true");
+    setText(this.#time, formatSeconds(nowMs));
+    const drawForgetButton = (): HTMLElement =>
+      el("button", { type: "button", click: () => void this.#player.send("forget").then(() => this.#step.focus()) }, "Forget what follows");
+    renderIfChanged(this.#guide, JSON.stringify([task?.guide, position < end]), () => {
       if (task?.guide) return [el("p", { class: "told" }, el("b", {}, "Solution. "), task.guide, position < end && el("small", {}, " Press Step or Play to go on."))];
-      if (position < end) return [el("p", { class: "told" }, "You have gone back. Step and Play repeat what followed, and any action replaces it. ", forget())];
+      if (position < end) return [el("p", { class: "told" }, "You have gone back. Step and Play repeat what followed, and any action replaces it. ", drawForgetButton())];
       return [el("p", {}, "Select a member or a message, then a button below. Click a link to cut it. Time passes only with ", el("b", {}, "Step"), " or ", el("b", {}, "Play"), ".",
         this.system.name === "raft" && " A yellow bar is an election timer.")];
     });
   }
 
   #showJournal({ notes, task, verbs }: View): void {
-    const [latest, ...earlier] = moments(notes);
+    const [latest, ...earlier] = groupByPosition(notes);
     const tip = this.system.name === "raft" && verbs.includes("timeout") ? " To start an election, select a follower and press Time out." : "";
     const opening = task
       ? `Nothing yet. Your task says what to aim for.${tip}`
       : `${this.system.about} To see that, press ${this.system.name === "paxos" ? "Propose" : "Write"} and then Step a few times.`;
-    show(this.#latest, JSON.stringify(latest ?? null), () => (latest ? drawSentences(latest) : [opening]));
+    renderIfChanged(this.#latest, JSON.stringify(latest ?? null), () => (latest ? drawSentences(latest) : [opening]));
     const hadFocus = this.#earlier.contains(document.activeElement);
-    show(this.#earlier, JSON.stringify(earlier), () => earlier.map((moment) => drawMoment(moment, (position) => this.#player.seek(position))));
+    renderIfChanged(this.#earlier, JSON.stringify(earlier), () => earlier.map((group) => drawJournalEntry(group, (position) => this.#player.seek(position))));
     if (hadFocus && !this.#earlier.contains(document.activeElement)) this.#step.focus({ preventScroll: true });
   }
 
@@ -162,9 +167,9 @@ export class Sandbox {
   }
 
   #showPace(): void {
-    say(this.#play, this.#player.playing ? "Stop" : "Play");
+    setText(this.#play, this.#player.playing ? "Stop" : "Play");
     // A screen reader could not keep up with a run that plays.
-    set(this.#latest, "aria-live", this.#player.playing ? "off" : "polite");
+    setAttribute(this.#latest, "aria-live", this.#player.playing ? "off" : "polite");
     if (!this.#player.playing) this.#showSelection();
   }
 
@@ -172,8 +177,8 @@ export class Sandbox {
     clearTimeout(this.#addressTimer);
     this.#addressTimer = undefined;
     // Another address means that the student is leaving, even if the page has not heard of that yet.
-    if (!this.#shown || this.signal.aborted || location.hash !== this.#address) return;
-    history.replaceState(null, "", this.#shown.link);
+    if (!this.#view || this.signal.aborted || location.hash !== this.#address) return;
+    history.replaceState(null, "", this.#view.link);
     this.#address = location.hash;
   }
 
@@ -185,9 +190,9 @@ export class Sandbox {
   #fail(message: string): void {
     this.root.querySelector(".loading")?.remove();
     this.root.classList.remove("is-busy");
-    say(this.#problem, this.#shown ? message : `This link cannot be opened: ${message}`);
+    setText(this.#problem, this.#view ? message : `This link cannot be opened: ${message}`);
     this.#problem.hidden = false;
-    if (this.#shown) this.#showCard(this.#shown);
+    if (this.#view) this.#showCard(this.#view);
   }
 
   #select(selection: Selection): void {
@@ -224,17 +229,17 @@ export class Sandbox {
     this.#showAddress();
     try {
       await navigator.clipboard.writeText(location.href);
-      say(this.#copy, "Copied");
+      setText(this.#copy, "Copied");
     } catch {
-      say(this.#copy, "Copy it from the address bar");
+      setText(this.#copy, "Copy it from the address bar");
     }
   }
 
-  #key(event: KeyboardEvent): void {
+  #onKeyDown(event: KeyboardEvent): void {
     const target = event.target as Element;
-    if (!this.#shown || event.defaultPrevented || event.altKey || event.ctrlKey || event.metaKey || target.matches("select")) return;
-    const action = this.#tools.actionOf(event.key.toLowerCase());
-    const member = /^\d$/.test(event.key) && this.#shown.members[Number(event.key)];
+    if (!this.#view || event.defaultPrevented || event.altKey || event.ctrlKey || event.metaKey || target.matches("select")) return;
+    const action = this.#tools.findActionForKey(event.key.toLowerCase());
+    const member = /^\d$/.test(event.key) && this.#view.members[Number(event.key)];
     const move = !target.matches("input, .drawing") && ({ ArrowLeft: "back", ArrowRight: "step" } as const)[event.key];
     if (action) this.#act(action);
     else if (member) this.#select(member.name);

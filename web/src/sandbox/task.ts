@@ -1,8 +1,8 @@
 /** The card beside the picture: a challenge with its goals, or else the settings. */
 
-import { inline } from "../learn/parts.ts";
+import { drawInline } from "../learn/widgets.ts";
 import { progress } from "../learn/progress.ts";
-import { el, set, show } from "../ui/dom.ts";
+import { el, setAttribute, renderIfChanged } from "../ui/dom.ts";
 import type { Control, SystemEntry, Task } from "./documents.ts";
 
 export class TaskCard {
@@ -13,20 +13,20 @@ export class TaskCard {
 
   constructor(task: Task, private readonly next: SystemEntry["challenges"][number] | undefined) {
     const mode = task.safe && el("p", { class: "mode" }, `This run is ${task.safeTitle}, so the last goal should be out of reach.`);
-    this.root = el("section", { class: "card task" }, el("h2", {}, "Your task"), el("p", {}, ...inline(task.text)), mode, this.#goals, this.#result,
-      el("details", {}, el("summary", {}, "Show a hint"), el("p", {}, ...inline(task.hint))),
+    this.root = el("section", { class: "card task" }, el("h2", {}, "Your task"), el("p", {}, ...drawInline(task.text)), mode, this.#goals, this.#result,
+      el("details", {}, el("summary", {}, "Show a hint"), el("p", {}, ...drawInline(task.hint))),
       el("p", { class: "links" }, el("a", { class: "solution", href: task.solutionLink }, "Replay a solution"), this.#compare));
     this.#compare.append(task.safe ? "Back to the challenge" : `Run the same actions ${task.safeTitle}`);
   }
 
   show(task: Task, hasActions: boolean): void {
-    show(this.#goals, JSON.stringify(task.goals), () => task.goals.map(({ text, reached }) => el("li", { class: reached && "reached" },
+    renderIfChanged(this.#goals, JSON.stringify(task.goals), () => task.goals.map(({ text, reached }) => el("li", { class: reached && "reached" },
       el("span", { role: "img", "aria-label": reached ? "reached:" : "not yet:" }, reached ? "✓" : ""), text)));
-    show(this.#result, String(task.solved), () => [
-      task.solved && el("p", { class: "solved" }, el("strong", {}, "Solved. "), ...inline(task.lesson)),
+    renderIfChanged(this.#result, String(task.solved), () => [
+      task.solved && el("p", { class: "solved" }, el("strong", {}, "Solved. "), ...drawInline(task.lesson)),
       task.solved && this.next && el("a", { href: this.next.link }, `Next challenge: ${this.next.title}`),
     ]);
-    set(this.#compare, "href", task.comparedLink);
+    setAttribute(this.#compare, "href", task.comparedLink);
     this.#compare.hidden = !hasActions && !task.safe;
   }
 }
@@ -51,13 +51,13 @@ export class SettingsCard {
   }
 }
 
-/** The systems, and the challenges of one of them. */
+/** Draws the tabs of the systems, and those of the current system's challenges. */
 export function drawMenu(systems: SystemEntry[], system: SystemEntry, challenge: string | undefined): HTMLElement[] {
-  const tab = (href: string, current: boolean, ...title: (string | HTMLElement | false)[]): HTMLElement => el("a", { href, "aria-current": current && "page" }, ...title);
+  const drawTab = (href: string, current: boolean, ...title: (string | HTMLElement | false)[]): HTMLElement => el("a", { href, "aria-current": current && "page" }, ...title);
   return [
-    el("div", { class: "systems-tabs" }, ...systems.map((each) => tab(each.link, each === system, each.title))),
-    el("div", { class: "challenge-tabs" }, tab(system.link, !challenge, "Free play"), el("span", {}, "Challenges:"),
-      ...system.challenges.map(({ name, shortTitle, link }, index) => tab(link, name === challenge,
+    el("div", { class: "systems-tabs" }, ...systems.map((entry) => drawTab(entry.link, entry === system, entry.title))),
+    el("div", { class: "challenge-tabs" }, drawTab(system.link, !challenge, "Free play"), el("span", {}, "Challenges:"),
+      ...system.challenges.map(({ name, shortTitle, link }, index) => drawTab(link, name === challenge,
         el("b", {}, progress.isDone("challenge", name) ? "✓" : String(index + 1)), shortTitle))),
   ];
 }

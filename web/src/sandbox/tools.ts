@@ -1,11 +1,11 @@
 /** The buttons for the selected member or message. Each keeps its element, and so the keyboard's focus. */
 
-import { el, say, set } from "../ui/dom.ts";
+import { el, setText, setAttribute } from "../ui/dom.ts";
 import type { Flight, View, Wire } from "./documents.ts";
 import type { Selection } from "./network.ts";
 
 interface Tool {
-  /** Tells it from the others, from view to view. */
+  /** Identifies the tool from one view to the next. */
   id: string;
   title: string;
   action: string;
@@ -14,9 +14,9 @@ interface Tool {
   pressed?: boolean;
 }
 
-const CLOCK_MS = 500;
-/** The verbs of one button, of which it shows the first that applies. */
-const ON_MEMBERS: { key: string; titles: Record<string, string> }[] = [
+const CLOCK_SHIFT_MS = 500;
+/** The buttons for a member. Each shows the first of its verbs that applies. */
+const MEMBER_BUTTONS: { key: string; titles: Record<string, string> }[] = [
   { key: "w", titles: { write: "Write" } },
   { key: "r", titles: { read: "Read" } },
   { key: "t", titles: { timeout: "Time out" } },
@@ -26,40 +26,40 @@ const ON_MEMBERS: { key: string; titles: Record<string, string> }[] = [
   { key: "", titles: { remove: "Remove" } },
 ];
 
-export const toggling = ({ one, other, cut }: Wire): string => `${cut ? "mend" : "cut"} ${one} ${other}`;
+export const getToggleAction = ({ one, other, cut }: Wire): string => `${cut ? "mend" : "cut"} ${one} ${other}`;
 
-function onMember({ offers, verbs, system }: View, name: string): Tool[] {
+function listMemberTools({ offers, verbs, system }: View, name: string): Tool[] {
   const offered = offers[name] ?? [];
   const tools: Tool[] = [];
-  for (const { key, titles } of ON_MEMBERS) {
+  for (const { key, titles } of MEMBER_BUTTONS) {
     const [first = ""] = Object.keys(titles);
     if (!verbs.includes(first)) continue;
-    const verb = Object.keys(titles).find((one) => offered.includes(one)) ?? first;
+    const verb = Object.keys(titles).find((candidate) => offered.includes(candidate)) ?? first;
     const title = verb === "write" && system === "paxos" ? "Propose" : (titles[verb] as string);
     tools.push({ id: first, title, action: `${verb} ${name}`, enabled: offered.includes(verb), key });
   }
   if (verbs.includes("clock")) {
-    tools.push({ id: "back", title: "Clock −0.5 s", action: `clock ${name} ${-CLOCK_MS}`, enabled: true });
-    tools.push({ id: "ahead", title: "Clock +0.5 s", action: `clock ${name} ${CLOCK_MS}`, enabled: true });
+    tools.push({ id: "back", title: "Clock −0.5 s", action: `clock ${name} ${-CLOCK_SHIFT_MS}`, enabled: true });
+    tools.push({ id: "ahead", title: "Clock +0.5 s", action: `clock ${name} ${CLOCK_SHIFT_MS}`, enabled: true });
   }
   return tools;
 }
 
-function onLinks({ wires }: View, name: string): Tool[] {
+function listLinkTools({ wires }: View, name: string): Tool[] {
   return wires.filter(({ one, other }) => one === name || other === name).map((wire) => {
     const peer = wire.one === name ? wire.other : wire.one;
-    return { id: peer, title: peer, action: toggling(wire), enabled: true, pressed: wire.cut };
+    return { id: peer, title: peer, action: getToggleAction(wire), enabled: true, pressed: wire.cut };
   });
 }
 
-function onFlight({ verbs }: View, { source, target, place }: Flight): Tool[] {
+function listFlightTools({ verbs }: View, { source, target, place }: Flight): Tool[] {
   return [
     { id: "drop", title: "Drop", action: `drop ${source} ${target} ${place}`, enabled: verbs.includes("drop"), key: "d" },
     { id: "delay", title: "Delay by 0.2 s", action: `delay ${source} ${target} ${place}`, enabled: verbs.includes("delay"), key: "l" },
   ];
 }
 
-function onAll({ wires, offers, verbs }: View): Tool[] {
+function listSystemTools({ wires, offers, verbs }: View): Tool[] {
   const tools: Tool[] = [{ id: "heal", title: "Mend all links", action: "heal", enabled: wires.some(({ cut }) => cut), key: "m" }];
   const spare = Object.keys(offers).find((name) => offers[name]?.includes("add"));
   if (verbs.includes("add")) tools.push({ id: "add", title: "Add a member", action: `add ${spare}`, enabled: spare !== undefined });
@@ -76,8 +76,8 @@ class Row {
 
   show(title: string, tools: Tool[]): void {
     this.tools = tools;
-    say(this.#title, title);
-    set(this.root, "aria-label", title);
+    setText(this.#title, title);
+    setAttribute(this.root, "aria-label", title);
     this.root.hidden = !tools.length;
     if ([...this.#buttons.keys()].join() !== tools.map(({ id }) => id).join()) {
       this.#buttons.clear();
@@ -86,17 +86,17 @@ class Row {
     }
     for (const { id, title, action, enabled, key, pressed } of tools) {
       const button = this.#buttons.get(id) as HTMLButtonElement;
-      say(button, title);
-      set(button, "data-action", action);
+      setText(button, title);
+      setAttribute(button, "data-action", action);
       // A disabled button would lose the keyboard's focus.
-      set(button, "aria-disabled", !enabled && "true");
-      set(button, "aria-pressed", pressed === undefined ? null : String(pressed));
-      set(button, "aria-keyshortcuts", key || null);
+      setAttribute(button, "aria-disabled", !enabled && "true");
+      setAttribute(button, "aria-pressed", pressed === undefined ? null : String(pressed));
+      setAttribute(button, "aria-keyshortcuts", key || null);
     }
   }
 
   #press(id: string): void {
-    const tool = this.tools.find((one) => one.id === id);
+    const tool = this.tools.find((candidate) => candidate.id === id);
     if (tool?.enabled) this.act(tool.action);
   }
 }
@@ -116,18 +116,18 @@ export class Tools {
     const hadFocus = this.root.contains(document.activeElement);
     const flight = view.flights.find(({ number }) => number === selected);
     if (flight) {
-      first.show(`In flight: ${flight.text} from ${flight.source} to ${flight.target}, due in ${Math.round(flight.leftMs)}\u00a0ms`, onFlight(view, flight));
+      first.show(`In flight: ${flight.text} from ${flight.source} to ${flight.target}, due in ${Math.round(flight.leftMs)}\u00a0ms`, listFlightTools(view, flight));
       links.show("", []);
     } else {
-      first.show(String(selected), onMember(view, String(selected)));
-      links.show("Cut link to", onLinks(view, String(selected)));
+      first.show(String(selected), listMemberTools(view, String(selected)));
+      links.show("Cut link to", listLinkTools(view, String(selected)));
     }
-    all.show("Whole system", onAll(view));
+    all.show("Whole system", listSystemTools(view));
     if (hadFocus && !this.root.contains(document.activeElement)) first.root.querySelector("button")?.focus({ preventScroll: true });
   }
 
-  /** The action that a key stands for now. */
-  actionOf(key: string): string | undefined {
+  /** Returns the action that a keyboard key triggers now. */
+  findActionForKey(key: string): string | undefined {
     return this.#rows.flatMap(({ tools }) => tools).find((tool) => tool.key === key && tool.enabled)?.action;
   }
 }

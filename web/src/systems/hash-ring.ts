@@ -2,13 +2,13 @@
 
 import type { Mark } from "../model/contract.ts";
 import { el } from "../ui/dom.ts";
-import { colourOf, drawRing } from "../ui/ring.ts";
+import { getColourClass, drawRing } from "../ui/ring.ts";
 import type { Arc } from "../ui/ring.ts";
 import type { Panel } from "./picture.ts";
 
 const SLOTS = 16_384;
 /** `hash % n` alternates too finely to draw every slot, so its ring shows this many consecutive hashes. */
-const SAMPLE = 72;
+const SAMPLE_SIZE = 72;
 
 /** By slot, the node that serves it; undefined while that is unknown. */
 type Owners = (string | undefined)[];
@@ -24,13 +24,13 @@ export interface Placement {
   /** The owners before the first move since a node last joined. */
   before?: Owners;
   changes: number;
-  drawn?: { key: string; parts: HTMLElement[] };
+  cache?: { key: string; elements: HTMLElement[] };
 }
 
-export const emptyPlacement = (): Placement =>
+export const createPlacement = (): Placement =>
   ({ groups: new Uint32Array(SLOTS), moves: new Uint32Array(SLOTS), leaders: new Map(), started: new Set(), changes: 0 });
 
-const ownersOf = ({ groups, leaders }: Placement): Owners => Array.from(groups, (group) => leaders.get(group));
+const getOwners = ({ groups, leaders }: Placement): Owners => Array.from(groups, (group) => leaders.get(group));
 
 /** `faultlab/contract/facts/sharding.py`. */
 interface Handover {
@@ -39,38 +39,38 @@ interface Handover {
   places: [string, string | null][];
 }
 
-function take(placement: Placement, { move, group, places }: Handover): void {
+function applyHandover(placement: Placement, { move, group, places: ranges }: Handover): void {
   const { groups, moves } = placement;
-  for (const [start, end] of places) {
+  for (const [start, end] of ranges) {
     const last = end === null ? SLOTS : parseInt(end, 16);
     for (let slot = parseInt(start || "0", 16); slot < last; slot++) {
       // Each new leader of a group reports its handovers again.
       if (groups[slot] && (moves[slot] as number) >= move) continue;
-      if (move) placement.before ??= ownersOf(placement);
+      if (move) placement.before ??= getOwners(placement);
       groups[slot] = group;
       moves[slot] = move;
     }
   }
 }
 
-export function notePlacement(placement: Placement, { event, member, facts }: Mark): void {
+export function recordPlacement(placement: Placement, { event, member, facts }: Mark): void {
   if (event === "Started" && member && !placement.started.has(member)) {
     placement.started.add(member);
     placement.before = undefined;
   } else if (event === "ShardLed" && member && facts) {
     placement.leaders.set(facts.group as number, member);
   } else if (event === "Took" && facts) {
-    take(placement, facts as unknown as Handover);
+    applyHandover(placement, facts as unknown as Handover);
   } else return;
   placement.changes += 1;
 }
 
-const nodesOf = (owners: Owners): string[] =>
+const listNodes = (owners: Owners): string[] =>
   [...new Set(owners)].filter((node) => node !== undefined).sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
 
-const shareMoved = (before: Owners, now: Owners): number => now.filter((node, slot) => node !== before[slot]).length / now.length;
+const getMovedShare = (before: Owners, now: Owners): number => now.filter((node, slot) => node !== before[slot]).length / now.length;
 
-const modulo = (nodes: readonly string[], hashes: number): Owners => Array.from({ length: hashes }, (_, hash) => nodes[hash % nodes.length]);
+const assignByModulo = (nodes: readonly string[], hashes: number): Owners => Array.from({ length: hashes }, (_, hash) => nodes[hash % nodes.length]);
 
 export interface Comparison {
   before: Owners;
@@ -80,17 +80,17 @@ export interface Comparison {
   moduloWouldMove: number;
 }
 
-/** Undefined until every slot has a known owner. */
-export function compare(placement: Placement): Comparison | undefined {
-  const now = ownersOf(placement);
+/** Compares the share of slots that moved with the share that `hash % n` would move. Undefined until every slot has a known owner. */
+export function compareWithModulo(placement: Placement): Comparison | undefined {
+  const now = getOwners(placement);
   if (now.includes(undefined)) return undefined;
   const before = placement.before && !placement.before.includes(undefined) ? placement.before : now;
-  const moduloWouldMove = shareMoved(modulo(nodesOf(before), SLOTS), modulo(nodesOf(now), SLOTS));
-  return { before, now, moved: shareMoved(before, now), moduloWouldMove };
+  const moduloWouldMove = getMovedShare(assignByModulo(listNodes(before), SLOTS), assignByModulo(listNodes(now), SLOTS));
+  return { before, now, moved: getMovedShare(before, now), moduloWouldMove };
 }
 
-/** One arc for each run of slots that have the same owner, and had the same before. */
-function arcsOf(before: Owners, now: Owners): Arc[] {
+/** Returns an arc for each run of slots that have the same owner, and also had the same owner before. */
+function buildArcs(before: Owners, now: Owners): Arc[] {
   const arcs: Arc[] = [];
   let start = 0;
   for (let end = 1; end <= now.length; end++) {
@@ -101,34 +101,36 @@ function arcsOf(before: Owners, now: Owners): Arc[] {
   return arcs;
 }
 
-const percent = (share: number): string => `${Math.round(share * 100)}%`;
+const formatPercent = (share: number): string => `${Math.round(share * 100)}%`;
 
 function drawFigure(title: string, before: Owners, now: Owners, share: number, verb: string, nodes: string[]): HTMLElement {
   return el("figure", {},
-    drawRing(arcsOf(before, now), nodes, [percent(share), verb], `${title}: ${percent(share)} ${verb}`),
+    drawRing(buildArcs(before, now), nodes, [formatPercent(share), verb], `${title}: ${formatPercent(share)} ${verb}`),
     el("figcaption", {}, title));
 }
 
-/** `copies`: the nodes that hold each shard. With several, a new leader need not mean that keys were copied. */
-export function ringPanel(placement: Placement, copies: number): Panel {
+/** Builds the panel of both rings. `copies` is the number of replicas of a shard: with several, a new leader need not copy any keys. */
+export function buildRingPanel(placement: Placement, copies: number): Panel {
   const draw = (): HTMLElement[] => {
-    const found = compare(placement);
-    if (!found) return [];
-    const { before, now } = found;
-    const [were, are, all] = [nodesOf(before), nodesOf(now), nodesOf([...before, ...now])];
-    const nodes = were.length === are.length ? `${are.length} nodes` : `${were.length}\u00a0→\u00a0${are.length}\u00a0nodes`;
+    const comparison = compareWithModulo(placement);
+    if (!comparison) return [];
+    const { before, now } = comparison;
+    const [oldNodes, newNodes, allNodes] = [listNodes(before), listNodes(now), listNodes([...before, ...now])];
+    const nodes = oldNodes.length === newNodes.length ? `${newNodes.length} nodes` : `${oldNodes.length}\u00a0→\u00a0${newNodes.length}\u00a0nodes`;
     return [
       el("div", { class: "rings" },
-        drawFigure(`Consistent hashing, ${nodes}`, before, now, found.moved, copies > 1 ? "new leader" : "moved", all),
-        drawFigure(`hash % n, ${nodes} (computed)`, modulo(were, SAMPLE), modulo(are, SAMPLE), found.moduloWouldMove, "would move", all)),
+        drawFigure(`Consistent hashing, ${nodes}`, before, now, comparison.moved, copies > 1 ? "new leader" : "moved", allNodes),
+        drawFigure(`hash % n, ${nodes} (computed)`, assignByModulo(oldNodes, SAMPLE_SIZE), assignByModulo(newNodes, SAMPLE_SIZE),
+          comparison.moduloWouldMove, "would move", allNodes)),
       el("p", { class: "legend" },
-        ...are.map((node) => el("span", { class: `sign ${colourOf(node, all)}` }, `${node}: ${percent(now.filter((one) => one === node).length / SLOTS)}`)),
+        ...newNodes.map((node) => el("span", { class: `sign ${getColourClass(node, allNodes)}` },
+          `${node}: ${formatPercent(now.filter((owner) => owner === node).length / SLOTS)}`)),
         el("span", { class: "sign sign-line moved" }, "inner marks: hashes whose node has changed")),
     ];
   };
   // The table beside it changes much more often than the ring.
   const key = String(placement.changes);
-  if (placement.drawn?.key !== key) placement.drawn = { key, parts: draw() };
-  const { parts } = placement.drawn;
-  return { key, draw: () => parts };
+  if (placement.cache?.key !== key) placement.cache = { key, elements: draw() };
+  const { elements } = placement.cache;
+  return { key, draw: () => elements };
 }

@@ -1,41 +1,40 @@
-/** Distributed locks: a table that compares them, above the folded picture of their pods. */
+/** Distributed locks: a table that compares them, above the collapsed picture of their pods. */
 
-import { clashes } from "../model/state.ts";
+import { findRecentOverlaps } from "../model/state.ts";
 import { drawBoard } from "./locks/board.ts";
-import { lockRows, podLabel, tallyMark } from "./locks/model.ts";
+import { buildLockRows, getPodLabel, tallyMark } from "./locks/model.ts";
 import type { Tallies } from "./locks/model.ts";
 import type { Picture } from "./picture.ts";
 
-/** From this width on there is room for longer names. */
-const ROOMY = 640;
+const MIN_WIDTH_FOR_LONG_NAMES = 640;
 /** The table shows leases to a tenth of a second, and need not be drawn more often. */
 const LEASE_STEP_MS = 100;
 
 export const locks: Picture<Tallies> = {
-  memory: { start: () => new Map(), note: tallyMark },
+  memory: { create: () => new Map(), record: tallyMark },
 
   // The row's title says the rest.
-  name(system, member, width) {
-    const label = podLabel({ system }, member);
-    return width > ROOMY ? label : label.replace("server ", "");
+  getName(system, member, width) {
+    const label = getPodLabel({ system }, member);
+    return width > MIN_WIDTH_FOR_LONG_NAMES ? label : label.replace("server ", "");
   },
 
-  look({ state, system, atMs }, member, usual) {
-    const clash = clashes(state, system.id, atMs).flatMap((one) => one.holders).find((one) => one.member === member.name);
-    const held = state.holds.get(system.id)?.holds?.find((one) => one.member === member.name) ?? clash;
+  getAppearance({ state, system, atMs }, member, defaults) {
+    const clash = findRecentOverlaps(state, system.id, atMs).flatMap((overlap) => overlap.holders).find((holder) => holder.member === member.name);
+    const held = state.holds.get(system.id)?.holds?.find((hold) => hold.member === member.name) ?? clash;
     // The roles and terms of a lock's servers are no part of the comparison.
-    if (!held) return member.reachable ? { standing: "", crown: false, inside: "", caption: "" } : { inside: "" };
+    if (!held) return member.reachable ? { status: "", crown: false, inside: "", caption: "" } : { inside: "" };
     const caption = `holds ${held.lock}`;
     return {
-      standing: "", fill: clash ? "bad" : "main", classes: clash ? "holds clash" : "holds",
-      inside: "✓", caption, details: [caption, ...usual.details],
+      status: "", fill: clash ? "bad" : "main", classes: clash ? "holds clash" : "holds",
+      inside: "✓", caption, details: [caption, ...defaults.details],
     };
   },
 
-  alarms: ({ state, system, atMs }) => clashes(state, system.id, atMs).map(({ lock }) => `Two clients hold ${lock} at once`),
+  getAlarms: ({ state, system, atMs }) => findRecentOverlaps(state, system.id, atMs).map(({ lock }) => `Two clients hold ${lock} at once`),
 
-  summary(scene) {
-    const rows = lockRows(scene);
+  getOverview(scene) {
+    const rows = buildLockRows(scene);
     const key = JSON.stringify(rows, (name, value: unknown) => (name === "leftMs" ? Math.round(Number(value) / LEASE_STEP_MS) : value));
     return { key, draw: () => drawBoard(rows) };
   },

@@ -1,32 +1,32 @@
 /** What a system adds to the shared picture of members and links. `table.ts` lists the pictures by name.
  *
- * A picture is a set of functions of a `Scene`: the system at the moment shown. It cannot tell the live lab from a replay.
+ * A picture is a set of functions of a `Scene`: the system at the playback position. It cannot tell the live lab from a replay.
  */
 
 import type { Panel as StatePanel } from "../learn/mechanism/panels.ts";
 import type { Fault, Key, LogEnds, Mark, Member, System, Tone } from "../model/contract.ts";
-import type { Plan } from "../model/ring.ts";
+import type { Layout } from "../model/geometry.ts";
 import type { State } from "../model/state.ts";
 
 export interface Scene<Memory = undefined> {
   system: System;
   members: readonly Member[];
-  /** The moment shown, in milliseconds since 1970. */
+  /** The playback position, in milliseconds since 1970. */
   atMs: number;
-  /** What `Picture.memory` has gathered from the system's events up to that moment. */
+  /** What `Picture.memory` has gathered from the system's events up to `atMs`. */
   memory: Memory;
-  /** By member, what its status said last. */
+  /** By member, the fields of its latest status. */
   reported: Readonly<Record<string, LogEnds>>;
-  /** The faults that hold at that moment. */
+  /** The faults that are in effect at `atMs`. */
   faults: readonly Fault[];
   /** The whole lab. */
   state: State;
 }
 
 /** How one member is drawn. */
-export interface Look {
+export interface Appearance {
   /** `stale`: a leader that the others have replaced. `away`: it does not answer. */
-  standing: "" | "leader" | "stale" | "candidate" | "away";
+  status: "" | "leader" | "stale" | "candidate" | "away";
   crown: boolean;
   /** Fills the circle. */
   fill?: Tone;
@@ -63,32 +63,32 @@ export interface Panel {
 }
 
 export interface Picture<Memory = undefined> {
-  /** Gathers the system's events, in order. `note` changes the memory in place; going back in time starts a new one. */
-  memory?: { start(): Memory; note(memory: Memory, mark: Mark): void };
-  /** Places the members, instead of the document's layout. */
-  plan?(members: readonly Member[], clients: number, width: number): Plan;
-  /** Whether a line joins two members; by default all are joined. */
-  linked?(members: readonly Member[], a: Member, b: Member): boolean;
-  /** The name below a member; by default its pod's. */
-  name?(system: System, member: Member, width: number): string;
-  /** Whether clients send their requests to this member. */
-  serves?(member: Member): boolean;
-  /** What differs from the `usual` look. */
-  look?(scene: Scene<Memory>, member: Member, usual: Look): Partial<Look>;
-  arrows?(scene: Scene<Memory>): Arrow[];
-  /** Sentences in red that replace the card's status; `usual` are those about a second leader. */
-  alarms?(scene: Scene<Memory>, usual: string[]): string[];
-  /** Entries after those of the document's legend. */
-  legend?(scene: Scene<Memory>): Key[];
-  /** HTML that says more at a glance than the members do. It comes first, and the members are folded below it. */
-  summary?(scene: Scene<Memory>): Panel;
-  /** Below the members, drawn as in the lessons. */
-  state?(scene: Scene<Memory>): StatePanel[];
-  /** HTML below the members, for what the lessons have no panel for. */
-  panel?(scene: Scene<Memory>): Panel | undefined;
+  /** Gathers the system's events, in order. `record` mutates the memory. Going back in time creates a new memory. */
+  memory?: { create(): Memory; record(memory: Memory, mark: Mark): void };
+  /** Positions the members, instead of the document's layout. */
+  layOut?(members: readonly Member[], clients: number, width: number): Layout;
+  /** Returns whether a line joins two members. By default all are joined. */
+  areLinked?(members: readonly Member[], a: Member, b: Member): boolean;
+  /** Returns the name below a member. By default it is the pod's name. */
+  getName?(system: System, member: Member, width: number): string;
+  /** Returns whether clients send their requests to this member. */
+  servesClients?(member: Member): boolean;
+  /** Returns the fields of a member's appearance that differ from `defaults`. */
+  getAppearance?(scene: Scene<Memory>, member: Member, defaults: Appearance): Partial<Appearance>;
+  getArrows?(scene: Scene<Memory>): Arrow[];
+  /** Returns sentences in red that replace the card's status. `defaults` are the alarms about a second leader. */
+  getAlarms?(scene: Scene<Memory>, defaults: string[]): string[];
+  /** Returns entries to append to the document's legend. */
+  getLegend?(scene: Scene<Memory>): Key[];
+  /** Returns HTML that says more at a glance than the members do. It comes first, and the members are collapsed below it. */
+  getOverview?(scene: Scene<Memory>): Panel;
+  /** Returns panels to draw below the members, as in the lessons. */
+  getStatePanels?(scene: Scene<Memory>): StatePanel[];
+  /** Returns HTML to show below the members, for what the lessons have no panel for. */
+  getPanel?(scene: Scene<Memory>): Panel | undefined;
 }
 
-/** A pod's name without its system's. */
-export function withinSystem(system: System, name: string): string {
+/** Returns a pod's name without the prefix of its system's name. */
+export function stripSystemName(system: System, name: string): string {
   return name.startsWith(`${system.name}-`) ? name.slice(system.name.length + 1) : name;
 }

@@ -2,36 +2,36 @@
 
 import type { Move, Spread } from "../model/contract.ts";
 import { el } from "../ui/dom.ts";
-import { count, counted } from "../model/words.ts";
-import { emptyPlacement, notePlacement, ringPanel } from "./hash-ring.ts";
+import { formatNumber, formatCount } from "../model/format.ts";
+import { createPlacement, recordPlacement, buildRingPanel } from "./hash-ring.ts";
 import type { Placement } from "./hash-ring.ts";
 import type { Picture } from "./picture.ts";
 
-const WORDS: Record<string, string> = { move: "moves to", split: "splits into", merge: "merges into" };
+const MOVE_VERBS: Record<string, string> = { move: "moves to", split: "splits into", merge: "merges into" };
 
 function describeMove(move: Move): string {
   const target = move.source === move.target ? "" : ` ${move.target}`;
   const nodes = move.nodes?.length ? ` ${move.source === move.target ? "" : "on "}${move.nodes.join(", ")}` : "";
-  const copied = move.copied ? `, ${counted(move.copied, "key")} copied` : "";
-  return `${move.source} ${WORDS[move.what] ?? move.what}${target}${nodes}${copied}${move.reason ? ` (${move.reason})` : ""}`;
+  const copied = move.copied ? `, ${formatCount(move.copied, "key")} copied` : "";
+  return `${move.source} ${MOVE_VERBS[move.what] ?? move.what}${target}${nodes}${copied}${move.reason ? ` (${move.reason})` : ""}`;
 }
 
 function drawSpread(spread: Spread): (HTMLElement | false)[] {
   const shards = [...(spread.shards ?? [])].sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
   const nodes = [...(spread.nodes ?? [])].sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
-  const most = Math.max(1, ...shards.map((shard) => shard.perSecond ?? 0));
+  const maxRate = Math.max(1, ...shards.map((shard) => shard.perSecond ?? 0));
   const rows = nodes.map((node) => {
     const cells = shards.filter((shard) => shard.leader === node.name).map((shard) => {
       const cell = el("li", { title: shard.places || null },
-        shard.name.replace(/^shard /, ""), el("small", {}, ` ${count(shard.perSecond ?? 0)}/s`));
-      cell.style.setProperty("--heat", `${Math.round(((shard.perSecond ?? 0) / most) * 45)}%`);
+        shard.name.replace(/^shard /, ""), el("small", {}, ` ${formatNumber(shard.perSecond ?? 0)}/s`));
+      cell.style.setProperty("--heat", `${Math.round(((shard.perSecond ?? 0) / maxRate) * 45)}%`);
       return cell;
     });
-    const refused = node.refusedPerSecond ? `, ${count(node.refusedPerSecond)} refused` : "";
-    return el("tr", {}, el("th", { scope: "row" }, node.name, el("small", {}, `${count(node.perSecond ?? 0)} ops/s${refused}`)),
+    const refused = node.refusedPerSecond ? `, ${formatNumber(node.refusedPerSecond)} refused` : "";
+    return el("tr", {}, el("th", { scope: "row" }, node.name, el("small", {}, `${formatNumber(node.perSecond ?? 0)} ops/s${refused}`)),
       el("td", {}, el("ul", {}, ...cells)));
   });
-  const hot = (spread.hotKeys ?? []).slice(0, 3).map((one) => `${one.key} (${Math.round(one.share * 100)} %)`);
+  const hot = (spread.hotKeys ?? []).slice(0, 3).map((hotKey) => `${hotKey.key} (${Math.round(hotKey.share * 100)} %)`);
   return [
     el("table", {}, el("caption", {}, "Shards by the node that leads them; the darker, the busier"), el("tbody", {}, ...rows)),
     spread.maxToMean !== undefined && el("p", {}, `The busiest node carries ${spread.maxToMean.toFixed(1)} times the mean.`),
@@ -46,13 +46,13 @@ interface Settings {
 }
 
 export const sharding: Picture<Placement> = {
-  memory: { start: emptyPlacement, note: notePlacement },
+  memory: { create: createPlacement, record: recordPlacement },
 
-  alarms: (_, usual) => usual.map((sentence) => `${sentence} the directory`),
+  getAlarms: (_, defaults) => defaults.map((sentence) => `${sentence} the directory`),
 
-  panel({ state, system, memory }) {
+  getPanel({ state, system, memory }) {
     const { replicas = 1, partitioning }: Settings = system.drawing?.settings ?? {};
-    const ring = partitioning?.type === "consistentHash" ? ringPanel(memory, replicas) : undefined;
+    const ring = partitioning?.type === "consistentHash" ? buildRingPanel(memory, replicas) : undefined;
     const spread = state.spreads.get(system.id);
     return {
       key: JSON.stringify([ring?.key, spread]),

@@ -1,42 +1,42 @@
-/** The time axis: lanes, charts, and the hand on them (drag, wheel, click, slider, keys). */
+/** The timeline: lanes, charts and their controls (drag, wheel, click, slider, keys). */
 
-import { Chart, latency, throughput } from "./charts.ts";
+import { Chart, getLatencyData, getThroughputData } from "./charts.ts";
 import type { Band } from "./charts.ts";
-import { whenColoursChange } from "../ui/colours.ts";
+import { onColourSchemeChange } from "../ui/colours.ts";
 import { TICK_MS } from "../model/contract.ts";
 import type { Fault, System } from "../model/contract.ts";
-import { describeFault, shortLabels } from "../model/faults.ts";
-import { el, rem, say, set, show } from "../ui/dom.ts";
-import { textWidth } from "../ui/text.ts";
-import { freshStartMs } from "../model/happened.ts";
-import { laneKey, workloadLane } from "../model/history.ts";
+import { describeFault, getShortLabels } from "../model/faults.ts";
+import { el, getRemPx, setText, setAttribute, renderIfChanged } from "../ui/dom.ts";
+import { measureText } from "../ui/text.ts";
+import { getFreshStartMs } from "../model/event-log.ts";
+import { makeLaneKey, getWorkloadLane } from "../model/history.ts";
 import type { History } from "../model/history.ts";
 import { isLarge } from "../model/workloads.ts";
-import { drawLanes, ended, heightOf, lanesOfPods } from "./lanes.ts";
+import { drawLanes, getFaultEndMs, computeHeight, chooseLanes } from "./lanes.ts";
 import type { Lane, Rows } from "./lanes.ts";
-import { located, spansNamespaces } from "../model/namespaces.ts";
+import { prefixNamespace, spansNamespaces } from "../model/namespaces.ts";
 import { findParents } from "../model/nesting.ts";
 import type { Player } from "../model/player.ts";
-import { currentRun, hasTerms, leadership } from "../model/state.ts";
-import { count, moment } from "../model/words.ts";
+import { findCurrentRun, hasTerms, describeLeadership } from "../model/state.ts";
+import { formatNumber, formatTime } from "../model/format.ts";
 
 const SPEEDS = [0.1, 0.25, 0.5, 1, 2, 5, 10];
 /** More points than this cannot be told apart. */
-const POINTS = 700;
-const ZOOM = 1.6;
-/** The newest ticks are still on their way. */
-export const LATE_MS = 750;
-/** A press that moves less is a click. */
+const MAX_POINTS = 700;
+const ZOOM_FACTOR = 1.6;
+/** The live charts end this long before the present, because the newest ticks have not arrived yet. */
+export const TICK_DELAY_MS = 750;
+/** A pointer that moves fewer pixels than this clicks rather than drags. */
 const CLICK_PX = 5;
 
-/** Where the time axis begins, after the names. */
-export const gutterOf = (width: number, unit: number): number => Math.round(unit * (width < unit * 40 ? 4.2 : 6));
+/** Returns the width of the column of names, after which the time axis begins. */
+export const getGutterWidth = (width: number, remPx: number): number => Math.round(remPx * (width < remPx * 40 ? 4.2 : 6));
 
 export class Timeline {
   readonly root: HTMLElement;
-  /** The system to show; undefined: all. */
-  #only: string | undefined;
-  readonly #choice = el("select", { "aria-label": "Systems on the timeline", hidden: true });
+  /** The id of the system to show, or undefined for all systems. */
+  #selectedSystem: string | undefined;
+  readonly #systemSelect = el("select", { "aria-label": "Systems on the timeline", hidden: true });
   readonly #canvas = el("canvas", { role: "img", "aria-label": "Roles of the members over time" });
   readonly #rates: Chart;
   readonly #latency: Chart;
@@ -47,90 +47,90 @@ export class Timeline {
   readonly #slider = el("input", { type: "range", "aria-label": "Moment that is shown", step: TICK_MS });
   readonly #play = el("button", { type: "button", class: "play" }, "Pause");
   readonly #live = el("button", { type: "button" }, "Live");
-  readonly #fingers = new Map<number, number>();
+  readonly #pointers = new Map<number, number>();
   readonly #heading = el("h2", {}, "Timeline");
-  /** Operations a second that the chart has room for, however few there are. */
-  atLeast = 1;
+  /** The throughput chart's y axis reaches at least this many operations per second. */
+  minAxisTop = 1;
   /** Whether another drawing shares the time axis, so that long names must not move it. */
   fixedGutter = false;
   #gutter = 90;
-  #moved = 0;
+  #draggedPx = 0;
 
   constructor(private readonly history: History, private readonly player: Player) {
-    const time = (ms: number): string => moment(ms, this.zeroMs(), player.widthMs < 8000 ? 1 : 0);
-    this.#rates = new Chart([["ok", 2], ["fail", 2], ["info", -2]], false, time);
-    this.#latency = new Chart([["accent", 2], ["candidate", -2]], true, time, true);
-    const key = (kind: string, text: string): HTMLElement => el("span", { class: `key ${kind}` }, text);
-    const press = (text: string, label: string, act: () => void): HTMLElement =>
-      el("button", { type: "button", "aria-label": label, title: label, click: act }, text);
-    this.#play.addEventListener("click", () => player.toggle(this.firstMs(), this.endMs()));
+    const formatTick = (ms: number): string => formatTime(ms, this.getZeroMs(), player.widthMs < 8000 ? 1 : 0);
+    this.#rates = new Chart([["ok", 2], ["fail", 2], ["info", -2]], false, formatTick);
+    this.#latency = new Chart([["accent", 2], ["candidate", -2]], true, formatTick, true);
+    const drawKey = (kind: string, text: string): HTMLElement => el("span", { class: `key ${kind}` }, text);
+    const drawButton = (text: string, label: string, onClick: () => void): HTMLElement =>
+      el("button", { type: "button", "aria-label": label, title: label, click: onClick }, text);
+    this.#play.addEventListener("click", () => player.toggle(this.getFirstMs(), this.getEndMs()));
     this.#live.addEventListener("click", () => player.follow());
     this.#live.hidden = !player.live;
     this.#slider.addEventListener("input", () => player.seek(Number(this.#slider.value)));
-    this.#choice.addEventListener("change", () => (this.#only = this.#choice.value || undefined));
-    const speed = el("select", { "aria-label": "Speed" }, ...SPEEDS.map((one) => el("option", { value: one }, `${one} ×`)));
+    this.#systemSelect.addEventListener("change", () => (this.#selectedSystem = this.#systemSelect.value || undefined));
+    const speed = el("select", { "aria-label": "Speed" }, ...SPEEDS.map((factor) => el("option", { value: factor }, `${factor} ×`)));
     speed.value = "1";
     speed.addEventListener("change", () => (player.speed = Number(speed.value)));
-    const middle = (): number => player.fromMs + player.widthMs / 2;
+    const getMiddleMs = (): number => player.fromMs + player.widthMs / 2;
     this.#axis = el(
       "div", { class: "axis" }, this.#canvas,
-      el("p", { class: "legend" }, el("b", {}, "Operations per second"), key("ok", "done"), key("fail", "failed"),
-        key("info", "unknown")),
+      el("p", { class: "legend" }, el("b", {}, "Operations per second"), drawKey("ok", "done"), drawKey("fail", "failed"),
+        drawKey("info", "unknown")),
       this.#rates.root,
-      el("p", { class: "legend" }, el("b", {}, "Latency in ms"), key("p50", "median"), key("p99", "99th percentile"),
+      el("p", { class: "legend" }, el("b", {}, "Latency in ms"), drawKey("p50", "median"), drawKey("p99", "99th percentile"),
         el("span", {}, "from when a request was due to be sent")),
       this.#latency.root, this.#cursor, this.#hover, this.#tip,
     );
     this.root = el(
       "section", { class: "card timeline", "aria-label": "Timeline" },
       el("header", {}, this.#heading, this.#slider,
-        el("div", { class: "tools" }, this.#choice, this.#play, this.#live, speed,
-          press("−", "Show more time", () => player.zoom(ZOOM, this.#anchor(middle()), this.#longest())),
-          press("+", "Show less time", () => player.zoom(1 / ZOOM, this.#anchor(middle()), this.#longest())),
-          press("All", "Show all time", () => void this.older().then(() => player.fit(this.firstMs(), this.endMs()))))),
+        el("div", { class: "tools" }, this.#systemSelect, this.#play, this.#live, speed,
+          drawButton("−", "Show more time", () => player.zoom(ZOOM_FACTOR, this.#getZoomAnchorMs(getMiddleMs()), this.#getMaxWidthMs())),
+          drawButton("+", "Show less time", () => player.zoom(1 / ZOOM_FACTOR, this.#getZoomAnchorMs(getMiddleMs()), this.#getMaxWidthMs())),
+          drawButton("All", "Show all time", () => void this.loadOlder().then(() => player.fit(this.getFirstMs(), this.getEndMs()))))),
       this.#axis,
     );
-    this.#listen();
-    whenColoursChange(() => [this.#rates, this.#latency].forEach((chart) => chart.forget()));
+    this.#addListeners();
+    onColourSchemeChange(() => [this.#rates, this.#latency].forEach((chart) => chart.invalidate()));
   }
 
-  name(text: string): void {
-    say(this.#heading, text);
-    set(this.root, "aria-label", text);
+  setTitle(text: string): void {
+    setText(this.#heading, text);
+    setAttribute(this.root, "aria-label", text);
   }
 
-  /** The most operations in a second. */
-  highest(): number {
+  /** Returns the highest rate of successful operations per second. */
+  getPeakRate(): number {
     const { firstMs, lastMs } = this.history;
-    return Math.max(0, ...this.history.rates(firstMs, lastMs, TICK_MS, this.#loads()).ok);
+    return Math.max(0, ...this.history.computeRates(firstMs, lastMs, TICK_MS, this.#getLoadIds()).ok);
   }
 
-  firstMs = (): number => this.history.firstMs;
+  getFirstMs = (): number => this.history.firstMs;
 
-  /** Brings what there is of the time before `firstMs`. */
-  older = (): Promise<void> => Promise.resolve();
+  /** Loads the history from before `getFirstMs`, if there is any. */
+  loadOlder = (): Promise<void> => Promise.resolve();
 
-  /** The newest moment; live it advances even without events. */
-  endMs = (): number => this.history.lastMs;
+  /** Returns the newest time. On the live page it advances even without events. */
+  getEndMs = (): number => this.history.lastMs;
 
-  /** From when on times are counted; 0: they are those of the day. */
-  zeroMs = (): number => (this.player.live ? 0 : this.history.firstMs);
+  /** Returns the origin of displayed times, or 0 to display the time of day. */
+  getZeroMs = (): number => (this.player.live ? 0 : this.history.firstMs);
 
   draw(): void {
     const { history, player } = this;
     const width = this.#axis.clientWidth;
     if (!width || !history.firstMs) return;
-    const unit = rem();
-    const size = Math.round(unit * 0.75);
+    const remPx = getRemPx();
+    const fontSize = Math.round(remPx * 0.75);
     const [fromMs, toMs] = [player.fromMs, player.fromMs + player.widthMs];
-    const endMs = Math.min(this.endMs() - (player.live ? LATE_MS : 0), toMs);
-    // An earlier run is there for whoever goes back in time; live it would pass for a part of this one.
-    const sinceMs = player.following ? freshStartMs(history.latest) : 0;
-    const rows = this.#rows(fromMs, toMs, this.endMs(), sinceMs);
-    const longest = Math.max(0, ...rows.lanes.map((lane) => textWidth(lane.name, unit * 0.8))) + unit;
-    this.#gutter = Math.round(Math.max(gutterOf(width, unit), this.fixedGutter ? 0 : Math.min(longest, width * 0.36)));
-    const measures = { width, gutter: this.#gutter, row: Math.round(unit * 1.4) };
-    const height = heightOf(rows, measures);
+    const endMs = Math.min(this.getEndMs() - (player.live ? TICK_DELAY_MS : 0), toMs);
+    // An earlier run shows only when the user goes back in time. Live, it would be mistaken for the current run.
+    const sinceMs = player.following ? getFreshStartMs(history.latest) : 0;
+    const rows = this.#buildRows(fromMs, toMs, this.getEndMs(), sinceMs);
+    const longestName = Math.max(0, ...rows.lanes.map((lane) => measureText(lane.name, remPx * 0.8))) + remPx;
+    this.#gutter = Math.round(Math.max(getGutterWidth(width, remPx), this.fixedGutter ? 0 : Math.min(longestName, width * 0.36)));
+    const dimensions = { width, gutter: this.#gutter, row: Math.round(remPx * 1.4) };
+    const height = computeHeight(rows, dimensions);
     const ratio = devicePixelRatio;
     if (this.#canvas.width !== Math.round(width * ratio) || this.#canvas.height !== Math.round(height * ratio)) {
       this.#canvas.width = Math.round(width * ratio);
@@ -140,162 +140,163 @@ export class Timeline {
     const context = this.#canvas.getContext("2d") as CanvasRenderingContext2D;
     context.setTransform(ratio, 0, 0, ratio, 0, 0);
     context.clearRect(0, 0, width, height);
-    drawLanes(context, rows, measures);
+    drawLanes(context, rows, dimensions);
 
-    const step = TICK_MS * Math.max(1, Math.ceil(player.widthMs / TICK_MS / POINTS));
-    const loads = this.#loads();
-    const rates = history.rates(Math.max(fromMs, history.firstMs, Math.min(sinceMs, endMs)), endMs, step, loads);
-    // The last point is not full yet.
+    const step = TICK_MS * Math.max(1, Math.ceil(player.widthMs / TICK_MS / MAX_POINTS));
+    const loads = this.#getLoadIds();
+    const rates = history.computeRates(Math.max(fromMs, history.firstMs, Math.min(sinceMs, endMs)), endMs, step, loads);
+    // The last point is still incomplete.
     for (const column of Object.values(rates)) column.pop();
-    const bands = rows.faults.map((fault): Band => [fault.beganMs ?? 0, ended(fault, this.endMs())]);
-    const frame = { width, gutter: this.#gutter, size };
-    for (const chart of [this.#rates, this.#latency]) chart.startAt(this.zeroMs());
-    this.#rates.atLeast = this.atLeast;
-    this.#rates.draw(throughput(rates), fromMs, toMs, bands, { ...frame, height: Math.round(unit * 6) });
-    this.#latency.draw(latency(rates), fromMs, toMs, bands, { ...frame, height: Math.round(unit * 7) });
-    this.#hands();
+    const bands = rows.faults.map((fault): Band => [fault.beganMs ?? 0, getFaultEndMs(fault, this.getEndMs())]);
+    const frame = { width, gutter: this.#gutter, size: fontSize };
+    for (const chart of [this.#rates, this.#latency]) chart.setOrigin(this.getZeroMs());
+    this.#rates.minAxisTop = this.minAxisTop;
+    this.#rates.draw(getThroughputData(rates), fromMs, toMs, bands, { ...frame, height: Math.round(remPx * 6) });
+    this.#latency.draw(getLatencyData(rates), fromMs, toMs, bands, { ...frame, height: Math.round(remPx * 7) });
+    this.#updateControls();
   }
 
-  #hands(): void {
+  #updateControls(): void {
     const { player } = this;
-    const at = this.#x(player.atMs);
+    const at = this.#toX(player.atMs);
     this.#cursor.hidden = at < this.#gutter || at > this.#axis.clientWidth;
     this.#cursor.style.transform = `translateX(${at}px)`;
-    set(this.#slider, "min", Math.floor(this.firstMs()));
-    set(this.#slider, "max", Math.ceil(this.endMs()));
+    setAttribute(this.#slider, "min", Math.floor(this.getFirstMs()));
+    setAttribute(this.#slider, "max", Math.ceil(this.getEndMs()));
     this.#slider.value = String(player.atMs);
-    set(this.#slider, "aria-valuetext", moment(player.atMs, this.zeroMs()));
-    const runs = player.playing;
-    show(this.#play, String(runs), () => [runs ? "Pause" : "Play"]);
-    set(this.#live, "aria-pressed", String(player.following));
+    setAttribute(this.#slider, "aria-valuetext", formatTime(player.atMs, this.getZeroMs()));
+    const isPlaying = player.playing;
+    renderIfChanged(this.#play, String(isPlaying), () => [isPlaying ? "Pause" : "Play"]);
+    setAttribute(this.#live, "aria-pressed", String(player.following));
   }
 
-  #rows(fromMs: number, toMs: number, endMs: number, sinceMs: number): Rows {
+  #buildRows(fromMs: number, toMs: number, endMs: number, sinceMs: number): Rows {
     const { history } = this;
     const firstMs = Math.max(fromMs, sinceMs);
-    // What is gone stays on the axis where it was.
-    const all = [...history.systems.values()].filter(({ id }) => history.latest.systems.has(id) || this.#seen(id, firstMs, toMs));
-    this.#offer(all);
-    const systems = all.filter((one) => !this.#only || one.id === this.#only);
+    // A deleted system stays on the timeline for the time in which it existed.
+    const all = [...history.systems.values()].filter(({ id }) => history.latest.systems.has(id) || this.#isVisible(id, firstMs, toMs));
+    this.#updateSystemSelect(all);
+    const systems = all.filter((system) => !this.#selectedSystem || system.id === this.#selectedSystem);
     // The elections behind a lock have lanes only if their system is chosen.
     const nested = findParents(systems);
-    const lanes = systems.filter(({ id }) => !nested.has(id)).flatMap((system) => this.#lanes(system, sinceMs));
-    const ids = new Set(systems.map((one) => one.id));
+    const lanes = systems.filter(({ id }) => !nested.has(id)).flatMap((system) => this.#buildLanes(system, sinceMs));
+    const ids = new Set(systems.map((system) => system.id));
     return {
-      fromMs, toMs, endMs, lanes, labels: (fault) => [this.#label(fault), ...shortLabels(fault)],
-      phases: currentRun(history.latest)?.phases ?? [],
-      faults: [...history.faults.values()].filter((one) => (one.endedMs ?? Infinity) >= sinceMs && (!this.#only || !one.system || ids.has(one.system))),
-      marks: history.marks.filter((one) => one.atMs >= firstMs && one.atMs <= toMs && (!this.#only || !history.systems.has(one.of ?? "") || one.of === this.#only)),
+      fromMs, toMs, endMs, lanes, labels: (fault) => [this.#describeFault(fault), ...getShortLabels(fault)],
+      phases: findCurrentRun(history.latest)?.phases ?? [],
+      faults: [...history.faults.values()].filter((fault) => (fault.endedMs ?? Infinity) >= sinceMs && (!this.#selectedSystem || !fault.system || ids.has(fault.system))),
+      marks: history.marks.filter((mark) => mark.atMs >= firstMs && mark.atMs <= toMs
+        && (!this.#selectedSystem || !history.systems.has(mark.of ?? "") || mark.of === this.#selectedSystem)),
     };
   }
 
-  /** One for each member or, where there are locks, for each lock, with another for its overlaps. */
-  #lanes(system: System, sinceMs: number): Lane[] {
+  /** Returns a lane for each member or, in a system with locks, a lane for each lock and another for its overlaps. */
+  #buildLanes(system: System, sinceMs: number): Lane[] {
     const { history } = this;
-    const prefix = this.#named ? `${system.namespace}/` : "";
-    const recent = (stretch: { toMs?: number }): boolean => (stretch.toMs ?? Infinity) >= sinceMs;
-    const lane = (name: string, key: string): Lane =>
-      ({ name: prefix + name, system: system.id, member: key, spans: history.lanes.get(laneKey(system.id, key))?.filter(recent) ?? [] });
+    const prefix = this.#showsNamespaces ? `${system.namespace}/` : "";
+    const isRecent = (stretch: { toMs?: number }): boolean => (stretch.toMs ?? Infinity) >= sinceMs;
+    const makeLane = (name: string, key: string): Lane =>
+      ({ name: prefix + name, system: system.id, member: key, spans: history.lanes.get(makeLaneKey(system.id, key))?.filter(isRecent) ?? [] });
     const locks = history.locks.get(system.id);
     const leads = system.drawing?.titles?.leads;
     const pods = history.pods.get(system.id);
     if (pods) {
-      const all = [...pods].map(([name, workload]) => ({ ...lane(name, name), leads, workload })).filter((one) => one.spans.length);
-      return lanesOfPods(all, isLarge(system.members), (workload) => lane(workload, workloadLane(workload)));
+      const podLanes = [...pods].map(([name, workload]) => ({ ...makeLane(name, name), leads, workload })).filter((lane) => lane.spans.length);
+      return chooseLanes(podLanes, isLarge(system.members), (workload) => makeLane(workload, getWorkloadLane(workload)));
     }
-    if (!locks) return (system.members ?? []).map(({ name }) => ({ ...lane(name, name), leads }));
+    if (!locks) return (system.members ?? []).map(({ name }) => ({ ...makeLane(name, name), leads }));
     return locks.flatMap((lock) => {
-      const overlaps = history.overlaps.filter((one) => one.system === system.id && one.lock === lock && recent(one));
-      const own = lane(lock, `lock ${lock}`);
-      return overlaps.length ? [own, { ...own, name: "two holders", spans: [], overlaps }] : [own];
+      const overlaps = history.overlaps.filter((overlap) => overlap.system === system.id && overlap.lock === lock && isRecent(overlap));
+      const lockLane = makeLane(lock, `lock ${lock}`);
+      return overlaps.length ? [lockLane, { ...lockLane, name: "two holders", spans: [], overlaps }] : [lockLane];
     });
   }
 
-  get #named(): boolean {
+  get #showsNamespaces(): boolean {
     return spansNamespaces(this.history.systems.values());
   }
 
-  #label(fault: Fault): string {
-    return located(describeFault(fault, this.history.systems.get(fault.system ?? "")), fault.system ?? fault.id, this.#named);
+  #describeFault(fault: Fault): string {
+    return prefixNamespace(describeFault(fault, this.history.systems.get(fault.system ?? "")), fault.system ?? fault.id, this.#showsNamespaces);
   }
 
-  #seen(system: string, fromMs: number, toMs: number): boolean {
+  #isVisible(system: string, fromMs: number, toMs: number): boolean {
     for (const [key, spans] of this.history.lanes) {
       if (key.startsWith(`${system} `) && spans.some((span) => span.fromMs < toMs && (span.toMs ?? Infinity) > fromMs)) return true;
     }
     return false;
   }
 
-  /** Where several run, one of them can be looked at alone. */
-  #offer(systems: readonly System[]): void {
-    this.#choice.hidden = systems.length < 2;
-    if (!systems.some((one) => one.id === this.#only)) this.#only = undefined;
-    show(this.#choice, systems.map((one) => one.id).join(), () => [
+  /** Fills the list in which the user picks one of several systems. */
+  #updateSystemSelect(systems: readonly System[]): void {
+    this.#systemSelect.hidden = systems.length < 2;
+    if (!systems.some((system) => system.id === this.#selectedSystem)) this.#selectedSystem = undefined;
+    renderIfChanged(this.#systemSelect, systems.map((system) => system.id).join(), () => [
       el("option", { value: "" }, "All systems"),
-      ...systems.map((one) => el("option", { value: one.id, selected: one.id === this.#only }, `${one.namespace}/${one.name} (${one.kind})`)),
+      ...systems.map((system) => el("option", { value: system.id, selected: system.id === this.#selectedSystem }, `${system.namespace}/${system.name} (${system.kind})`)),
     ]);
   }
 
-  #loads(): string[] {
+  #getLoadIds(): string[] {
     return [...this.history.loads.values()]
-      .filter((load) => !this.#only || load.system === this.#only)
+      .filter((load) => !this.#selectedSystem || load.system === this.#selectedSystem)
       .map((load) => load.id);
   }
 
-  #longest(): number {
-    return Math.max(60_000, (this.endMs() - this.firstMs()) * 1.2);
+  #getMaxWidthMs(): number {
+    return Math.max(60_000, (this.getEndMs() - this.getFirstMs()) * 1.2);
   }
 
-  /** While the newest moment is followed, it stays where it is. */
-  #anchor(ms: number): number {
-    return this.player.bound ? this.player.atMs : ms;
+  /** Returns the time that stays fixed while zooming: the playback position if the range follows it, and otherwise `ms`. */
+  #getZoomAnchorMs(ms: number): number {
+    return this.player.autoScroll ? this.player.atMs : ms;
   }
 
-  #x(ms: number): number {
-    const wide = this.#axis.clientWidth - this.#gutter;
-    return this.#gutter + ((ms - this.player.fromMs) * wide) / this.player.widthMs;
+  #toX(ms: number): number {
+    const axisWidth = this.#axis.clientWidth - this.#gutter;
+    return this.#gutter + ((ms - this.player.fromMs) * axisWidth) / this.player.widthMs;
   }
 
-  #ms(clientX: number): number {
+  #toMs(clientX: number): number {
     const { left, width } = this.#axis.getBoundingClientRect();
     return this.player.fromMs + ((clientX - left - this.#gutter) * this.player.widthMs) / (width - this.#gutter);
   }
 
-  #listen(): void {
+  #addListeners(): void {
     const { player } = this;
     const axis = this.#axis;
     axis.addEventListener("pointerdown", (event) => {
-      if (!this.#fingers.size) this.#moved = 0;
-      this.#fingers.set(event.pointerId, event.clientX);
+      if (!this.#pointers.size) this.#draggedPx = 0;
+      this.#pointers.set(event.pointerId, event.clientX);
       axis.setPointerCapture(event.pointerId);
     });
     axis.addEventListener("pointermove", (event) => {
-      this.#point(event);
-      const before = this.#fingers.get(event.pointerId);
+      this.#showTooltip(event);
+      const before = this.#pointers.get(event.pointerId);
       if (before === undefined) return;
-      const others = [...this.#fingers].filter(([id]) => id !== event.pointerId);
-      const wide = axis.clientWidth - this.#gutter;
-      this.#fingers.set(event.pointerId, event.clientX);
-      this.#moved += Math.abs(event.clientX - before);
-      if (this.#moved < CLICK_PX) return;
+      const others = [...this.#pointers].filter(([id]) => id !== event.pointerId);
+      const axisWidth = axis.clientWidth - this.#gutter;
+      this.#pointers.set(event.pointerId, event.clientX);
+      this.#draggedPx += Math.abs(event.clientX - before);
+      if (this.#draggedPx < CLICK_PX) return;
       const other = others[0]?.[1];
-      if (other === undefined) player.pan(((before - event.clientX) * player.widthMs) / wide);
+      if (other === undefined) player.pan(((before - event.clientX) * player.widthMs) / axisWidth);
       else {
         const factor = Math.abs(before - other) / Math.max(10, Math.abs(event.clientX - other));
-        player.zoom(factor, this.#ms(other), this.#longest());
+        player.zoom(factor, this.#toMs(other), this.#getMaxWidthMs());
       }
     });
-    const up = (event: PointerEvent): void => {
-      const known = this.#fingers.delete(event.pointerId);
-      if (known && event.type === "pointerup" && this.#moved < CLICK_PX) player.seek(this.#ms(event.clientX));
+    const onPointerUp = (event: PointerEvent): void => {
+      const wasDown = this.#pointers.delete(event.pointerId);
+      if (wasDown && event.type === "pointerup" && this.#draggedPx < CLICK_PX) player.seek(this.#toMs(event.clientX));
     };
-    axis.addEventListener("pointerup", up);
-    axis.addEventListener("pointercancel", up);
+    axis.addEventListener("pointerup", onPointerUp);
+    axis.addEventListener("pointercancel", onPointerUp);
     axis.addEventListener("pointerleave", () => (this.#hover.hidden = this.#tip.hidden = true));
     // The wheel alone scrolls the page; a pinch on a touchpad comes as a wheel with ctrl.
     axis.addEventListener("wheel", (event) => {
       if (event.ctrlKey || event.metaKey) {
-        player.zoom(Math.exp(event.deltaY / 200), this.#ms(event.clientX), this.#longest());
+        player.zoom(Math.exp(event.deltaY / 200), this.#toMs(event.clientX), this.#getMaxWidthMs());
       } else if (Math.abs(event.deltaX) > Math.abs(event.deltaY)) {
         player.pan((event.deltaX * player.widthMs) / axis.clientWidth);
       } else return;
@@ -303,35 +304,39 @@ export class Timeline {
     }, { passive: false });
   }
 
-  /** What was at the moment under the pointer. */
-  #point(event: PointerEvent): void {
-    const ms = this.#ms(event.clientX);
-    const hidden = ms < Math.max(this.player.fromMs, this.history.firstMs) || ms > this.endMs();
+  /** Shows the state at the time under the pointer. */
+  #showTooltip(event: PointerEvent): void {
+    const ms = this.#toMs(event.clientX);
+    const hidden = ms < Math.max(this.player.fromMs, this.history.firstMs) || ms > this.getEndMs();
     this.#hover.hidden = this.#tip.hidden = hidden;
     if (hidden) return;
     const { left, width, top } = this.#axis.getBoundingClientRect();
     const x = event.clientX - left;
     this.#hover.style.transform = `translateX(${x}px)`;
     const from = Math.floor(ms / TICK_MS) * TICK_MS;
-    const rates = this.history.rates(from, from, TICK_MS, this.#loads());
-    const near = this.player.widthMs / 120;
-    const marks = this.history.marks.filter((one) => Math.abs(one.atMs - ms) < near && one.weight !== "detail").slice(0, 4);
+    const rates = this.history.computeRates(from, from, TICK_MS, this.#getLoadIds());
+    const toleranceMs = this.player.widthMs / 120;
+    const marks = this.history.marks.filter((mark) => Math.abs(mark.atMs - ms) < toleranceMs && mark.weight !== "detail").slice(0, 4);
     const faults = [...this.history.faults.values()].filter(
-      (one) => (one.beganMs ?? 0) <= ms && ended(one, this.endMs()) >= ms,
+      (fault) => (fault.beganMs ?? 0) <= ms && getFaultEndMs(fault, this.getEndMs()) >= ms,
     );
-    const led = [...this.history.stateAt(ms).systems.values()].filter(hasTerms);
-    const leaders = led.map((system) => located(system.leader ? leadership(system) : `${system.name}: ${leadership(system)}`, system.id, this.#named));
+    const withTerms = [...this.history.getStateAt(ms).systems.values()].filter(hasTerms);
+    const leaders = withTerms.map((system) => {
+      const sentence = describeLeadership(system);
+      return prefixNamespace(system.leader ? sentence : `${system.name}: ${sentence}`, system.id, this.#showsNamespaces);
+    });
+    const errorRate = (rates.fail[0] ?? 0) + (rates.info[0] ?? 0);
     const p99 = rates.p99[0];
     this.#tip.replaceChildren(
-      el("b", {}, moment(ms, this.zeroMs(), 1)),
+      el("b", {}, formatTime(ms, this.getZeroMs(), 1)),
       ...leaders.slice(0, 3).map((text) => el("div", {}, text)),
-      el("div", {}, `${count(rates.ok[0] ?? 0)} ops/s, ${count((rates.fail[0] ?? 0) + (rates.info[0] ?? 0))} errors/s${p99 ? `, p99 ${count(p99)} ms` : ""}`),
-      ...faults.map((fault) => el("div", { class: "bad" }, this.#label(fault))),
-      ...marks.map((mark) => el("div", { class: mark.weight === "alarm" ? "bad" : "" }, located(mark.message, mark.of, this.#named))),
+      el("div", {}, `${formatNumber(rates.ok[0] ?? 0)} ops/s, ${formatNumber(errorRate)} errors/s${p99 ? `, p99 ${formatNumber(p99)} ms` : ""}`),
+      ...faults.map((fault) => el("div", { class: "bad" }, this.#describeFault(fault))),
+      ...marks.map((mark) => el("div", { class: mark.weight === "alarm" ? "bad" : "" }, prefixNamespace(mark.message, mark.of, this.#showsNamespaces))),
     );
-    const wide = this.#tip.offsetWidth;
-    const shift = x + wide + 24 > width ? x - wide - 12 : x + 12;
+    const tipWidth = this.#tip.offsetWidth;
+    const shift = x + tipWidth + 24 > width ? x - tipWidth - 12 : x + 12;
     this.#tip.style.transform = `translate(${Math.max(0, shift)}px,${Math.max(0, event.clientY - top + 14)}px)`;
-    say(this.#hover, "");
+    setText(this.#hover, "");
   }
 }

@@ -4,33 +4,33 @@ import { showState } from "../learn/mechanism/state.ts";
 import type { Key, Mark, System } from "../model/contract.ts";
 import { describeFault } from "../model/faults.ts";
 import { isLeader } from "../model/history.ts";
-import { namespaceOf } from "../model/namespaces.ts";
-import { hasTerms, leadership, standing } from "../model/state.ts";
+import { getNamespace } from "../model/namespaces.ts";
+import { hasTerms, describeLeadership, findActiveFaults } from "../model/state.ts";
 import type { State } from "../model/state.ts";
-import { span } from "../model/words.ts";
+import { formatDuration } from "../model/format.ts";
 import { isLarge } from "../model/workloads.ts";
 import type { Picture, Scene } from "../systems/picture.ts";
 import { PICTURES } from "../systems/table.ts";
-import { el, say, set, show } from "../ui/dom.ts";
-import { helpOf, legendOf } from "./legend.ts";
-import { LOGS_HELP, logsOf } from "./logs.ts";
-import { Recollection } from "./memory.ts";
+import { el, setText, setAttribute, renderIfChanged } from "../ui/dom.ts";
+import { getHelp, buildLegend } from "./legend.ts";
+import { LOGS_HELP, buildLogsPanel } from "./logs.ts";
+import { MemoryTracker } from "./memory.ts";
 import { Topology } from "./topology.ts";
-import type { Chosen } from "./topology.ts";
+import type { Selection } from "./topology.ts";
 import { WORKLOAD_HELP, WORKLOAD_KEYS, Workloads } from "./workloads.ts";
 
-/** A leader that was cut off cannot know better, and may go on answering clients. */
-function secondLeaders({ system, members }: Scene<unknown>): string[] {
-  const others = members.filter((one) => one.reachable && isLeader(one.role) && one.name !== system.leader).map((one) => one.name);
+/** Returns an alarm if other members also act as leaders. A leader that was cut off cannot know better, and may still serve clients. */
+function describeStaleLeaders({ system, members }: Scene<unknown>): string[] {
+  const others = members.filter((member) => member.reachable && isLeader(member.role) && member.name !== system.leader).map((member) => member.name);
   if (!system.leader || !others.length) return [];
-  return [`${leadership(system)}, and ${others.join(", ")} still ${others.length > 1 ? "believe they lead" : "believes it leads"}`];
+  return [`${describeLeadership(system)}, and ${others.join(", ")} still ${others.length > 1 ? "believe they lead" : "believes it leads"}`];
 }
 
-const readiness = ({ message, ready }: System): string => message || (ready ? "Ready" : "Starting");
+const describeReadiness = ({ message, ready }: System): string => message || (ready ? "Ready" : "Starting");
 
-function calmStatus(system: System): string {
-  if (system.leader) return leadership(system);
-  return !system.message && hasTerms(system) ? leadership(system) : readiness(system);
+function describeStatus(system: System): string {
+  if (system.leader) return describeLeadership(system);
+  return !system.message && hasTerms(system) ? describeLeadership(system) : describeReadiness(system);
 }
 
 const drawKey = ({ sign, tone = "plain", text }: Key): HTMLElement => el("span", { class: sign && `sign sign-${sign} tone-${tone}` }, text);
@@ -38,12 +38,12 @@ const drawKey = ({ sign, tone = "plain", text }: Key): HTMLElement => el("span",
 export class SystemCard {
   readonly root: HTMLElement;
   readonly topology: Topology;
-  /** For the cards of the systems that run as a part of this system. */
+  /** The container for the cards of the systems that run inside this system. */
   readonly nested = el("div", { class: "nested" });
-  readonly #summary = el("div", { class: "overview" });
+  readonly #overview = el("div", { class: "overview" });
   readonly #workloads: Workloads;
   readonly #picture: Picture<unknown>;
-  readonly #recollection: Recollection<unknown>;
+  readonly #memory: MemoryTracker<unknown>;
   readonly #status = el("p", { class: "status" });
   readonly #gone = el("p", { class: "hint last", hidden: true }, "As it was at the end of the run. It is no longer running.");
   readonly #faults = el("ul", { class: "faults" });
@@ -54,66 +54,66 @@ export class SystemCard {
   readonly #help = el("details", { class: "help" });
   readonly #load = el("a", { hidden: true }, "Its load in Locust");
 
-  constructor({ id, name, kind, drawing }: System, choose: (chosen: Chosen) => void) {
+  constructor({ id, name, kind, drawing }: System, onSelect: (chosen: Selection) => void) {
     this.#picture = PICTURES[drawing?.picture ?? ""] ?? {};
-    this.#recollection = new Recollection(id, this.#picture.memory);
-    this.topology = new Topology(id, this.#picture, choose);
-    this.#workloads = new Workloads(id, choose);
+    this.#memory = new MemoryTracker(id, this.#picture.memory);
+    this.topology = new Topology(id, this.#picture, onSelect);
+    this.#workloads = new Workloads(id, onSelect);
     const members = [el("div", { class: "members" }, this.topology.root, this.#logs), this.#workloads.root, this.#legend, this.nested];
-    const body = this.#picture.summary
-      ? [this.#summary, el("details", { class: "pods-of-system" }, el("summary", {}, "The pods and their faults"), ...members)]
+    const body = this.#picture.getOverview
+      ? [this.#overview, el("details", { class: "pods-of-system" }, el("summary", {}, "The pods and their faults"), ...members)]
       : members;
     this.root = el(
-      "section", { class: `card system${drawing?.picture ? ` picture-${drawing.picture}` : ""}`, "aria-label": `${name} in ${namespaceOf(id)}` },
-      el("header", {}, el("h2", {}, name, " ", el("small", {}, `${kind} in namespace ${namespaceOf(id)}`)), this.#status), this.#gone, this.#faults,
+      "section", { class: `card system${drawing?.picture ? ` picture-${drawing.picture}` : ""}`, "aria-label": `${name} in ${getNamespace(id)}` },
+      el("header", {}, el("h2", {}, name, " ", el("small", {}, `${kind} in namespace ${getNamespace(id)}`)), this.#status), this.#gone, this.#faults,
       ...body, this.#state, this.#panel, el("footer", {}, this.#help, this.#load),
     );
   }
 
-  /** `marks`: all that the lab has sent, also those after `atMs`. `gone`: the system is no longer there, and this is its last picture. */
-  update(state: State, marks: readonly Mark[], atMs: number, gone: boolean): void {
+  /** Redraws the card. `marks` may include events after `atMs`. `isGone` means that the system was deleted, and this is its last state. */
+  update(state: State, marks: readonly Mark[], atMs: number, isGone: boolean): void {
     const { id } = this.topology;
     const system = state.systems.get(id);
     if (!system) return;
-    this.#gone.hidden = !gone;
+    this.#gone.hidden = !isGone;
     // Beside an outcome, which pods were still ready at the end is of no interest.
-    this.#status.hidden = gone && !!this.#picture.summary;
+    this.#status.hidden = isGone && !!this.#picture.getOverview;
     const scene: Scene<unknown> = {
       system, state, atMs, members: system.members ?? [], reported: state.logs.get(id) ?? {},
-      memory: this.#recollection.at(marks, state.goneMs.get(id) ?? 0, atMs),
-      // A lock's servers may be a system of their own: what is done to the one is done to the other.
-      faults: standing(state).filter((fault) => namespaceOf(fault.system) === namespaceOf(id)),
+      memory: this.#memory.getAt(marks, state.goneMs.get(id) ?? 0, atMs),
+      // A lock's servers may be a system of their own, and a fault on either system affects both.
+      faults: findActiveFaults(state).filter((fault) => getNamespace(fault.system) === getNamespace(id)),
     };
-    const usual = secondLeaders(scene);
-    const alarms = this.#picture.alarms?.(scene, usual) ?? usual;
-    say(this.#status, alarms.join(", ") || (this.#picture.summary ? readiness(system) : calmStatus(system)));
-    set(this.#status, "class", `status${!alarms.length && (system.leader || system.ready) ? "" : " bad"}`);
-    const faults = standing(state, id);
-    show(this.#faults, JSON.stringify([faults.map((one) => one.id), Math.floor(atMs / 1000)]), () =>
+    const defaultAlarms = describeStaleLeaders(scene);
+    const alarms = this.#picture.getAlarms?.(scene, defaultAlarms) ?? defaultAlarms;
+    setText(this.#status, alarms.join(", ") || (this.#picture.getOverview ? describeReadiness(system) : describeStatus(system)));
+    setAttribute(this.#status, "class", `status${!alarms.length && (system.leader || system.ready) ? "" : " bad"}`);
+    const faults = findActiveFaults(state, id);
+    renderIfChanged(this.#faults, JSON.stringify([faults.map((fault) => fault.id), Math.floor(atMs / 1000)]), () =>
       faults.map((fault) => {
-        const left = fault.endsMs && fault.endsMs > atMs ? `, ${span(fault.endsMs - atMs)} left` : "";
-        return el("li", {}, `${describeFault(fault, system)}${left}`);
+        const remaining = fault.endsMs && fault.endsMs > atMs ? `, ${formatDuration(fault.endsMs - atMs)} left` : "";
+        return el("li", {}, `${describeFault(fault, system)}${remaining}`);
       }),
     );
     const page = [...state.loads.values()].find((load) => load.system === id && load.page)?.page;
-    this.#load.hidden = !page || gone;
-    if (page) set(this.#load, "href", `${page}?tab=faults`);
-    const large = isLarge(scene.members);
-    this.#workloads.root.hidden = !large;
-    this.topology.root.style.display = large ? "none" : "";
-    if (large) this.#workloads.update(scene);
+    this.#load.hidden = !page || isGone;
+    if (page) setAttribute(this.#load, "href", `${page}?tab=faults`);
+    const isLargeSystem = isLarge(scene.members);
+    this.#workloads.root.hidden = !isLargeSystem;
+    this.topology.root.style.display = isLargeSystem ? "none" : "";
+    if (isLargeSystem) this.#workloads.update(scene);
     // Kept without members, so that a hidden ring costs nothing.
-    this.topology.update(large ? { ...scene, system: { ...system, members: [] }, members: [], faults: [] } : scene);
-    const legend = large ? WORKLOAD_KEYS : [...legendOf(scene, this.topology.captions), ...(this.#picture.legend?.(scene) ?? [])];
-    show(this.#legend, JSON.stringify(legend), () => legend.map(drawKey));
-    const logs = logsOf(scene, this.topology.behind);
+    this.topology.update(isLargeSystem ? { ...scene, system: { ...system, members: [] }, members: [], faults: [] } : scene);
+    const legend = isLargeSystem ? WORKLOAD_KEYS : [...buildLegend(scene, this.topology.captions), ...(this.#picture.getLegend?.(scene) ?? [])];
+    renderIfChanged(this.#legend, JSON.stringify(legend), () => legend.map(drawKey));
+    const logs = buildLogsPanel(scene, this.topology.behind);
     showState(this.#logs, logs ? [logs] : []);
-    showState(this.#state, this.#picture.state?.(scene) ?? []);
-    const summary = this.#picture.summary?.(scene);
-    if (summary) show(this.#summary, summary.key, summary.draw);
-    const panel = this.#picture.panel?.(scene);
-    show(this.#panel, panel ? `:${panel.key}` : "", () => panel?.draw() ?? []);
-    const help = large ? WORKLOAD_HELP : [...helpOf(scene), ...(logs ? [LOGS_HELP] : [])];
-    show(this.#help, help.join(), () => [el("summary", {}, "What do I see here?"), ...help.map((text) => el("p", {}, text))]);
+    showState(this.#state, this.#picture.getStatePanels?.(scene) ?? []);
+    const overview = this.#picture.getOverview?.(scene);
+    if (overview) renderIfChanged(this.#overview, overview.key, overview.draw);
+    const panel = this.#picture.getPanel?.(scene);
+    renderIfChanged(this.#panel, panel ? `:${panel.key}` : "", () => panel?.draw() ?? []);
+    const help = isLargeSystem ? WORKLOAD_HELP : [...getHelp(scene), ...(logs ? [LOGS_HELP] : [])];
+    renderIfChanged(this.#help, help.join(), () => [el("summary", {}, "What do I see here?"), ...help.map((text) => el("p", {}, text))]);
   }
 }

@@ -1,56 +1,56 @@
-/** Messages on their way, as dots: samples, never all. */
+/** Animated dots for a sample of the messages in flight. */
 
 import { svg } from "../ui/dom.ts";
-import type { Point } from "../model/ring.ts";
+import type { Point } from "../model/geometry.ts";
 
 interface Dot {
   shape: SVGCircleElement;
   from: Point;
   to: Point;
-  /** 0 to 1. */
-  done: number;
+  /** From 0 to 1. */
+  progress: number;
   lost: boolean;
-  ringFrom?: number;
+  waveRadius?: number;
 }
 
 const TRAVEL_MS = 420;
-const MOST = 80;
-/** On one way, so that a fast cluster stays a picture. */
-const APART_MS = 180;
+const MAX_DOTS = 80;
+/** The time between two dots of one kind on one edge, so that a busy cluster stays readable. */
+const MIN_INTERVAL_MS = 180;
 
 export class Dots {
   readonly root = svg("g", { class: "dots", "aria-hidden": "true" });
-  readonly #still = matchMedia("(prefers-reduced-motion: reduce)");
-  readonly #sent = new Map<string, number>();
+  readonly #reducedMotion = matchMedia("(prefers-reduced-motion: reduce)");
+  readonly #lastSentMs = new Map<string, number>();
   #dots: Dot[] = [];
 
-  /** `lost`: it never arrives. */
-  send(way: string, from: Point, to: Point, kind: string, lost: boolean): void {
+  /** Starts a dot. A `lost` dot fades out halfway. */
+  send(edgeKey: string, from: Point, to: Point, kind: string, lost: boolean): void {
     const now = performance.now();
-    const name = `${way} ${kind}`;
-    if (this.#still.matches || this.#dots.length >= MOST || now - (this.#sent.get(name) ?? 0) < APART_MS) return;
-    this.#sent.set(name, now);
-    this.#add({ shape: svg("circle", { class: kind, r: kind === "vote" ? 5 : 4 }), from, to, done: 0, lost });
+    const name = `${edgeKey} ${kind}`;
+    if (this.#reducedMotion.matches || this.#dots.length >= MAX_DOTS || now - (this.#lastSentMs.get(name) ?? 0) < MIN_INTERVAL_MS) return;
+    this.#lastSentMs.set(name, now);
+    this.#add({ shape: svg("circle", { class: kind, r: kind === "vote" ? 5 : 4 }), from, to, progress: 0, lost });
   }
 
-  /** A wave around somebody who was elected. */
-  ring(at: Point, radius: number): void {
-    if (this.#still.matches) return;
-    this.#add({ shape: svg("circle", { class: "wave" }), from: at, to: at, done: 0, lost: false, ringFrom: radius });
+  /** Starts a wave around a member that was elected. */
+  emitWave(at: Point, radius: number): void {
+    if (this.#reducedMotion.matches) return;
+    this.#add({ shape: svg("circle", { class: "wave" }), from: at, to: at, progress: 0, lost: false, waveRadius: radius });
   }
 
-  move(passedMs: number): void {
+  advance(elapsedMs: number): void {
     if (!this.#dots.length) return;
     for (const dot of this.#dots) {
-      dot.done += passedMs / (dot.ringFrom ? TRAVEL_MS * 2 : TRAVEL_MS);
-      const part = Math.min(1, dot.done) * (dot.lost ? 0.5 : 1);
-      dot.shape.setAttribute("cx", String(dot.from.x + (dot.to.x - dot.from.x) * part));
-      dot.shape.setAttribute("cy", String(dot.from.y + (dot.to.y - dot.from.y) * part));
-      if (dot.ringFrom) dot.shape.setAttribute("r", String(dot.ringFrom * (1 + dot.done * 1.2)));
-      if (dot.lost || dot.ringFrom) dot.shape.setAttribute("opacity", String(Math.max(0, 1 - dot.done ** 2)));
+      dot.progress += elapsedMs / (dot.waveRadius ? TRAVEL_MS * 2 : TRAVEL_MS);
+      const fraction = Math.min(1, dot.progress) * (dot.lost ? 0.5 : 1);
+      dot.shape.setAttribute("cx", String(dot.from.x + (dot.to.x - dot.from.x) * fraction));
+      dot.shape.setAttribute("cy", String(dot.from.y + (dot.to.y - dot.from.y) * fraction));
+      if (dot.waveRadius) dot.shape.setAttribute("r", String(dot.waveRadius * (1 + dot.progress * 1.2)));
+      if (dot.lost || dot.waveRadius) dot.shape.setAttribute("opacity", String(Math.max(0, 1 - dot.progress ** 2)));
     }
-    for (const dot of this.#dots) if (dot.done >= 1) dot.shape.remove();
-    this.#dots = this.#dots.filter((dot) => dot.done < 1);
+    for (const dot of this.#dots) if (dot.progress >= 1) dot.shape.remove();
+    this.#dots = this.#dots.filter((dot) => dot.progress < 1);
   }
 
   #add(dot: Dot): void {

@@ -1,11 +1,11 @@
-/** The legend and the help below a picture: those of the system's document, or else what fits the members' reports. */
+/** The legend and the help below a picture. They come from the system's document, or else from what the members report. */
 
 import type { Key } from "../model/contract.ts";
 import { isLeader } from "../model/history.ts";
 import { hasReplicas } from "../model/lag.ts";
 import { hasTerms } from "../model/state.ts";
 import type { Scene } from "../systems/picture.ts";
-import { POSITION_SIGN } from "./look.ts";
+import { POSITION_SIGN } from "./appearance.ts";
 
 const DOTS: Key[] = [
   { sign: "dot", tone: "good", text: "request" },
@@ -14,13 +14,13 @@ const DOTS: Key[] = [
   { sign: "ring", tone: "bad", text: "refused or lost" },
 ];
 
-/** `captions`: those below the members. */
-export function legendOf(scene: Scene<unknown>, captions: readonly string[]): Key[] {
+/** Returns the legend's entries. `captions` are the texts below the members. */
+export function buildLegend(scene: Scene<unknown>, captions: readonly string[]): Key[] {
   const showsPositions = captions.some((caption) => caption.includes(POSITION_SIGN));
-  return [...signsOf(scene), ...(showsPositions ? [{ text: `After ${POSITION_SIGN}: its last log entry.` }] : [])];
+  return [...getSigns(scene), ...(showsPositions ? [{ text: `After ${POSITION_SIGN}: its last log entry.` }] : [])];
 }
 
-function signsOf({ system, state }: Scene<unknown>): Key[] {
+function getSigns({ system, state }: Scene<unknown>): Key[] {
   if (system.drawing?.legend) return system.drawing.legend;
   if (hasTerms(system)) return [...DOTS, { text: "In the circle: the term." }];
   return hasReplicas(state, system) ? [{ text: "In the circle: the keys that a member stores. Amber: it is behind." }] : [];
@@ -45,8 +45,8 @@ const HELP = {
   group: ["Each circle is a member: one of the servers that do this together. Nothing gets through where a line is red."],
 };
 
-/** What the picture shows, for somebody who has never heard of any of this. */
-export function helpOf({ system, state, members }: Scene<unknown>): string[] {
+/** Returns the paragraphs that explain the picture to a newcomer. */
+export function getHelp({ system, state, members }: Scene<unknown>): string[] {
   if (system.drawing?.help) return system.drawing.help;
   if (hasTerms(system)) return HELP.leader;
   if (hasReplicas(state, system)) return HELP.replicas;

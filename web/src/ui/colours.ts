@@ -1,4 +1,4 @@
-/** The page's colours for what is drawn on a canvas; they are defined in style.css and follow dark and light. */
+/** The page's colours, for drawing on a canvas. style.css defines them for the dark and the light scheme. */
 
 const NAMES = [
   "ink", "soft", "line", "page", "card", "leader", "on-leader", "candidate", "follower", "cut", "band", "ok", "fail", "info",
@@ -7,21 +7,21 @@ const NAMES = [
 
 export type Colours = Record<(typeof NAMES)[number], string> & { font: string };
 
-let known: Colours | undefined;
+let cached: Colours | undefined;
 
-export function colours(): Colours {
-  if (!known) {
+export function getColours(): Colours {
+  if (!cached) {
     const style = getComputedStyle(document.documentElement);
-    known = Object.fromEntries(NAMES.map((name) => [name, style.getPropertyValue(`--${name}`).trim()])) as Colours;
-    known.font = style.fontFamily;
+    cached = Object.fromEntries(NAMES.map((name) => [name, style.getPropertyValue(`--${name}`).trim()])) as Colours;
+    cached.font = style.fontFamily;
   }
-  return known;
+  return cached;
 }
 
-export function whenColoursChange(then: () => void): void {
+export function onColourSchemeChange(listener: () => void): void {
   const media = matchMedia("(prefers-color-scheme: dark)");
   media.addEventListener("change", () => {
-    known = undefined;
-    then();
+    cached = undefined;
+    listener();
   });
 }

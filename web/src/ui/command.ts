@@ -1,26 +1,26 @@
-import { el, say } from "./dom.ts";
+import { el, setText } from "./dom.ts";
 import { isOnCluster } from "./world.ts";
 
-/** A `faultlab` command. On a cluster it gives way to `withKubectl`, or else says how to get the program. */
-export function labCommand(text: string, withKubectl?: string): HTMLElement {
-  if (!isOnCluster()) return command(text);
-  if (withKubectl) return command(withKubectl);
-  return el("div", { class: "needs-install" }, command(text),
+/** Draws a `faultlab` command. On a cluster it draws `withKubectl` instead, or else adds how to install the program. */
+export function drawLabCommand(text: string, withKubectl?: string): HTMLElement {
+  if (!isOnCluster()) return drawCommand(text);
+  if (withKubectl) return drawCommand(withKubectl);
+  return el("div", { class: "needs-install" }, drawCommand(text),
     el("p", { class: "hint" }, "Needs the command line: ", el("code", {}, "pipx install ."), " in the checkout."));
 }
 
-/** A line to type or to hand on, with a button that copies it. */
-export function command(text: string): HTMLElement {
+/** Draws a command or a link, with a button that copies it. */
+export function drawCommand(text: string): HTMLElement {
   const code = el("code", {}, text);
   const button = el("button", { type: "button", "aria-label": `Copy: ${text}` }, "Copy");
   button.addEventListener("click", async () => {
     try {
       await navigator.clipboard.writeText(text);
-      say(button, "Copied");
+      setText(button, "Copied");
     } catch {
-      // Only pages of this machine or over HTTPS may use the clipboard.
+      // Only pages served from localhost or over HTTPS may use the clipboard.
       getSelection()?.selectAllChildren(code);
-      say(button, "Press Ctrl+C");
+      setText(button, "Press Ctrl+C");
     }
   });
   return el("div", { class: "command" }, code, button);

@@ -1,53 +1,57 @@
-/** Elements by a call, without markup: data from the lab can never become a script or a style. */
+/** Builds DOM elements without parsing markup, so that data from the lab can never become a script or a style. */
 
 type Child = Node | string | null | undefined | false;
-type Values = Record<string, string | number | boolean | null | undefined | ((event: never) => void)>;
+type Attributes = Record<string, string | number | boolean | null | undefined | ((event: never) => void)>;
 
-function fill(made: Element, values: Values, children: Child[]): void {
-  for (const [name, value] of Object.entries(values)) {
-    if (typeof value === "function") made.addEventListener(name, value as EventListener);
-    else set(made, name, value);
+function populate(element: Element, attributes: Attributes, children: Child[]): void {
+  for (const [name, value] of Object.entries(attributes)) {
+    if (typeof value === "function") element.addEventListener(name, value as EventListener);
+    else setAttribute(element, name, value);
   }
-  made.append(...children.filter((child): child is Node | string => !!child));
+  element.append(...children.filter((child): child is Node | string => !!child));
 }
 
+/** Creates an HTML element. A function among `attributes` becomes an event listener, and falsy children are skipped. */
 export function el<T extends keyof HTMLElementTagNameMap>(
-  tag: T, values: Values = {}, ...children: Child[]
+  tag: T, attributes: Attributes = {}, ...children: Child[]
 ): HTMLElementTagNameMap[T] {
-  const made = document.createElement(tag);
-  fill(made, values, children);
-  return made;
+  const element = document.createElement(tag);
+  populate(element, attributes, children);
+  return element;
 }
 
+/** Creates an SVG element. The arguments are those of `el`. */
 export function svg<T extends keyof SVGElementTagNameMap>(
-  tag: T, values: Values = {}, ...children: Child[]
+  tag: T, attributes: Attributes = {}, ...children: Child[]
 ): SVGElementTagNameMap[T] {
-  const made = document.createElementNS("http://www.w3.org/2000/svg", tag);
-  fill(made, values, children);
-  return made;
+  const element = document.createElementNS("http://www.w3.org/2000/svg", tag);
+  populate(element, attributes, children);
+  return element;
 }
 
-/** Writes only what differs, so that browsers and screen readers hear of nothing else. */
-export function set(of: Element, name: string, value: string | number | boolean | null | undefined): void {
+/** Sets an attribute, or removes it for null, undefined and false. It writes only changes, so screen readers announce nothing else. */
+export function setAttribute(element: Element, name: string, value: string | number | boolean | null | undefined): void {
   if (value === null || value === undefined || value === false) {
-    if (of.hasAttribute(name)) of.removeAttribute(name);
+    if (element.hasAttribute(name)) element.removeAttribute(name);
   } else {
     const text = value === true ? "" : String(value);
-    if (of.getAttribute(name) !== text) of.setAttribute(name, text);
+    if (element.getAttribute(name) !== text) element.setAttribute(name, text);
   }
 }
 
-export function say(of: Element, text: string): void {
-  if (of.textContent !== text) of.textContent = text;
+/** Sets an element's text, unless it is unchanged. */
+export function setText(element: Element, text: string): void {
+  if (element.textContent !== text) element.textContent = text;
 }
 
-/** Replaces the children if `key` is another than last time. */
-const shown = new WeakMap<Element, string>();
-export function show(of: Element, key: string, children: () => Child[]): void {
-  if (shown.get(of) === key) return;
-  shown.set(of, key);
-  of.replaceChildren(...children().filter((child): child is Node | string => !!child));
+const renderedKeys = new WeakMap<Element, string>();
+
+/** Replaces an element's children if `key` differs from the key of the previous call for that element. */
+export function renderIfChanged(element: Element, key: string, children: () => Child[]): void {
+  if (renderedKeys.get(element) === key) return;
+  renderedKeys.set(element, key);
+  element.replaceChildren(...children().filter((child): child is Node | string => !!child));
 }
 
-/** One rem in pixels: everything that is drawn grows with the letters. */
-export const rem = (): number => parseFloat(getComputedStyle(document.documentElement).fontSize) || 16;
+/** Returns one rem in pixels. All drawings scale with the font size. */
+export const getRemPx = (): number => parseFloat(getComputedStyle(document.documentElement).fontSize) || 16;

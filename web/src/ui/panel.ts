@@ -1,10 +1,10 @@
-/** A card that opens beside the picture for something chosen. It covers nothing: what is done shows at once. */
+/** A card that opens beside the picture for the selected item. It covers nothing, so an action's effect is visible at once. */
 
 import { el } from "./dom.ts";
 
 export class Panel {
   readonly root = el("section", { class: "card panel", hidden: true, tabindex: -1 });
-  #from: Element | null = null;
+  #previousFocus: Element | null = null;
 
   constructor() {
     this.root.addEventListener("keydown", (event) => {
@@ -13,20 +13,20 @@ export class Panel {
   }
 
   open(title: string, ...children: (Node | false)[]): void {
-    if (!this.root.contains(document.activeElement)) this.#from = document.activeElement;
+    if (!this.root.contains(document.activeElement)) this.#previousFocus = document.activeElement;
     this.root.setAttribute("aria-label", title);
-    const close = el("button", { type: "button", "aria-label": "Close", click: () => this.close() }, "✕");
+    const closeButton = el("button", { type: "button", "aria-label": "Close", click: () => this.close() }, "✕");
     this.root.replaceChildren(
-      el("header", {}, el("h2", {}, title), close), ...children.filter((child): child is Node => !!child),
+      el("header", {}, el("h2", {}, title), closeButton), ...children.filter((child): child is Node => !!child),
     );
     this.root.hidden = false;
     this.root.focus({ preventScroll: true });
     this.root.scrollIntoView({ block: "nearest" });
   }
 
-  /** The keyboard goes back to where it was. */
+  /** Hides the panel and returns the keyboard focus to where it was. */
   close(): void {
     this.root.hidden = true;
-    if (this.#from instanceof HTMLElement || this.#from instanceof SVGElement) this.#from.focus({ preventScroll: true });
+    if (this.#previousFocus instanceof HTMLElement || this.#previousFocus instanceof SVGElement) this.#previousFocus.focus({ preventScroll: true });
   }
 }

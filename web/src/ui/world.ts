@@ -2,12 +2,12 @@
 
 let onCluster = false;
 
-/** `world`: that of the `Lab` document. The manual's site has no lab, and never calls this. */
+/** Records the `world` of the `Lab` document. The manual's site has no lab, and never calls this. */
 export function setWorld(world: string): void {
   onCluster = !["", "embedded", "simulation"].includes(world);
 }
 
 export const isOnCluster = (): boolean => onCluster;
 
-/** Runs a scenario of the library from a checkout, also if it has run before. */
-export const kubectlRun = (scenario: string): string => `kubectl replace --force -n faultlab -f chaos/scenarios/${scenario}.yaml`;
+/** Returns the kubectl command that runs a scenario of the library from a checkout, even if it has run before. */
+export const formatKubectlRun = (scenario: string): string => `kubectl replace --force -n faultlab -f chaos/scenarios/${scenario}.yaml`;

@@ -1,88 +1,88 @@
 /** Two past runs on one page: their pictures side by side, their timelines one above the other on one axis. */
 
-import { anchors, moved } from "../model/align.ts";
+import { findOrigins, shiftTimes } from "../model/align.ts";
 import type { Change, Difference } from "../model/contract.ts";
 import { el } from "../ui/dom.ts";
-import { differences, replay, summary } from "../model/feed.ts";
+import { fetchDifferences, fetchReplay, fetchRun } from "../model/feed.ts";
 import type { PastRun } from "../model/feed.ts";
 import { View } from "./view.ts";
-import { count, span } from "../model/words.ts";
+import { formatNumber, formatDuration } from "../model/format.ts";
 
-/** Two runs with more settings of their own are of different things. */
-const MOST = 12;
-const NAMES = ["before", "after"] as const;
+/** More differing settings than this are collapsed: such runs are of different scenarios. */
+const MAX_LISTED_SETTINGS = 12;
+const RUN_LABELS = ["before", "after"] as const;
 
-const ms = (value?: number | null): string => (value === undefined || value === null ? "not measured" : span(value));
+const formatMeasurement = (value?: number | null): string => (value === undefined || value === null ? "not measured" : formatDuration(value));
 
-/** What people ask of a run first. */
-function numbers({ verdict, headline, lesson }: PastRun): [string, string][] {
-  const done = headline?.operations;
+/** Returns the main results of a run as pairs of label and value. */
+function listResults({ verdict, headline, lesson: summary }: PastRun): [string, string][] {
+  const operations = headline?.operations;
   return [
     ["verdict", verdict ?? "none"],
-    ["what happened", lesson?.happened ?? "–"],
-    ["time until a new leader", ms(headline?.failoverMs)],
-    ["longest time without a successful write", ms(headline?.unavailabilityMs)],
+    ["what happened", summary?.happened ?? "–"],
+    ["time until a new leader", formatMeasurement(headline?.failoverMs)],
+    ["longest time without a successful write", formatMeasurement(headline?.unavailabilityMs)],
     ["leader", `${headline?.leaderBefore ?? "–"} → ${headline?.leaderAfter ?? "–"}`],
-    ["operations done", done ? count(done.ok) : "–"],
-    ["failed", done ? count(done.fail) : "–"],
-    ["unknown", done ? count(done.info) : "–"],
+    ["operations done", operations ? formatNumber(operations.ok) : "–"],
+    ["failed", operations ? formatNumber(operations.fail) : "–"],
+    ["unknown", operations ? formatNumber(operations.info) : "–"],
   ];
 }
 
-function table(caption: string, rows: readonly (readonly string[])[]): HTMLElement {
+function drawTable(caption: string, rows: readonly (readonly string[])[]): HTMLElement {
   return el("div", { class: "wide", tabindex: 0, role: "group", "aria-label": caption },
     el("table", {}, el("caption", {}, caption),
-      el("thead", {}, el("tr", {}, el("td", {}), ...NAMES.map((name) => el("th", { scope: "col" }, name)))),
+      el("thead", {}, el("tr", {}, el("td", {}), ...RUN_LABELS.map((name) => el("th", { scope: "col" }, name)))),
       el("tbody", {}, ...rows.map(([name = "", ...values]) =>
-        el("tr", { class: values[0] === values[1] ? null : "differs" }, el("th", { scope: "row" }, name), ...values.map((one) => el("td", {}, one)))))));
+        el("tr", { class: values[0] === values[1] ? null : "differs" }, el("th", { scope: "row" }, name), ...values.map((value) => el("td", {}, value)))))));
 }
 
-const row = (each: Difference): string[] => [each.name, each.before, each.after];
+const toRow = (difference: Difference): string[] => [difference.name, difference.before, difference.after];
 
-/** Both on one axis, moved by one player; `since`: what that counts from. */
-export function pair(changes: readonly Change[][], titles: readonly string[]): { views: [View, View]; since: string } {
-  const { zeros, since } = anchors(changes);
+/** Creates and starts two views that share a time axis and a player. `since` names the event from which the axis counts. */
+export function createAlignedViews(changes: readonly Change[][], titles: readonly string[]): { views: [View, View]; since: string } {
+  const { zeros, since } = findOrigins(changes);
   const [zero = 0] = zeros;
   const views: View[] = [];
   for (const [index, runChanges] of changes.entries()) {
     const view = new View(false, () => undefined, views[0]?.player);
-    view.name(NAMES[index] ?? "", titles[index] ?? "");
-    view.take(moved<readonly Change[]>(runChanges, zero - (zeros[index] as number)));
-    view.timeline.zeroMs = () => zero;
+    view.setLabel(RUN_LABELS[index] ?? "", titles[index] ?? "");
+    view.load(shiftTimes<readonly Change[]>(runChanges, zero - (zeros[index] as number)));
+    view.timeline.getZeroMs = () => zero;
     view.timeline.fixedGutter = true;
     views.push(view);
   }
-  const [one, other] = views as [View, View];
-  other.timeline.root.classList.add("second");
-  const highest = Math.max(...views.map((view) => view.timeline.highest()));
+  const [first, second] = views as [View, View];
+  second.timeline.root.classList.add("second");
+  const highest = Math.max(...views.map((view) => view.timeline.getPeakRate()));
   const [fromMs, endMs] = [Math.min(...views.map((view) => view.history.firstMs)), Math.max(...views.map((view) => view.endMs))];
   for (const view of views) {
-    view.timeline.atLeast = highest;
-    view.timeline.firstMs = () => fromMs;
-    view.timeline.endMs = () => Math.max(...views.map((each) => each.history.lastMs));
+    view.timeline.minAxisTop = highest;
+    view.timeline.getFirstMs = () => fromMs;
+    view.timeline.getEndMs = () => Math.max(...views.map((view) => view.history.lastMs));
   }
-  one.player.fit(fromMs, endMs);
-  one.player.atMs = fromMs;
+  first.player.fit(fromMs, endMs);
+  first.player.atMs = fromMs;
   for (const view of views) view.start();
-  return { views: [one, other], since };
+  return { views: [first, second], since };
 }
 
-/** The page's body, once both are there. Raises an Error with what is missing. */
-export async function compare(uids: readonly [string, string]): Promise<HTMLElement> {
+/** Fetches two runs and returns the page's body. Throws an Error that says what is missing. */
+export async function drawComparison(uids: readonly [string, string]): Promise<HTMLElement> {
   const [changes, runs, settings] = await Promise.all([
-    Promise.all(uids.map((uid) => replay(uid))), Promise.all(uids.map((uid) => summary(uid))), differences(...uids),
+    Promise.all(uids.map((uid) => fetchReplay(uid))), Promise.all(uids.map((uid) => fetchRun(uid))), fetchDifferences(...uids),
   ]);
   const titles = runs.map(({ title, name, startedAt }) => `${title || name}, ${startedAt ? new Date(startedAt).toLocaleString() : ""}`);
-  const { views: [one, other], since } = pair(changes, titles);
+  const { views: [first, second], since } = createAlignedViews(changes, titles);
   return el("main", { class: "compared" },
-    one.timeline.root, other.timeline.root,
-    el("div", { class: "stage" }, el("div", { class: "pair" }, one.systems, other.systems)),
+    first.timeline.root, second.timeline.root,
+    el("div", { class: "stage" }, el("div", { class: "pair" }, first.systems, second.systems)),
     el("div", { class: "side" },
       el("section", { class: "card differences" }, el("h2", {}, "What differs"),
-        table("Results", numbers(runs[0] as PastRun).map(([name, value], row) => [name, value, numbers(runs[1] as PastRun)[row]?.[1] ?? ""])),
-        settings.length > 0 && settings.length <= MOST && table("Settings", settings.map(row)),
-        settings.length > MOST && el("details", {}, el("summary", {}, `${settings.length} settings`), table("Settings", settings.map(row))),
+        drawTable("Results", listResults(runs[0] as PastRun).map(([name, value], row) => [name, value, listResults(runs[1] as PastRun)[row]?.[1] ?? ""])),
+        settings.length > 0 && settings.length <= MAX_LISTED_SETTINGS && drawTable("Settings", settings.map(toRow)),
+        settings.length > MAX_LISTED_SETTINGS && el("details", {}, el("summary", {}, `${settings.length} settings`), drawTable("Settings", settings.map(toRow))),
         !settings.length && el("p", {}, "Both ran with the same settings: what differs is chance."),
         el("p", { class: "legend" }, `The time axis counts from the moment when ${since}.`)),
-      one.story.root, other.story.root));
+      first.story.root, second.story.root));
 }

@@ -1,14 +1,14 @@
-/** The value under the pointer in a report's heat map. */
+/** A tooltip with the value under the pointer in a report's heat map. */
 
 import { el } from "../ui/dom.ts";
-import { count } from "../model/words.ts";
+import { formatNumber } from "../model/format.ts";
 
 /** As `faultlab_operator/report/heat.py` writes it. */
 interface Heat {
   /** Seconds. */
   start: number;
   width: number;
-  /** Of a row, in the drawing's units. */
+  /** The height of a row, in the drawing's units. */
   height: number;
   unit: string;
   rows: [name: string, y: number, values: (number | null)[]][];
@@ -18,7 +18,7 @@ interface Heat {
   to: number;
 }
 
-export function showHeat(charts: NodeListOf<SVGSVGElement>): void {
+export function addHeatTooltips(charts: NodeListOf<SVGSVGElement>): void {
   if (!charts.length) return;
   const tip = el("div", { class: "tip", hidden: true });
   tip.style.position = "fixed";
@@ -35,7 +35,7 @@ export function showHeat(charts: NodeListOf<SVGSVGElement>): void {
       tip.hidden = !row || x < heat.left || x > heat.right;
       if (!row || tip.hidden) return;
       const value = row[2][Math.floor((seconds - heat.start) / heat.width)];
-      const label = value === undefined || value === null ? "not known" : `${count(value)} ${heat.unit}`;
+      const label = value === undefined || value === null ? "not known" : `${formatNumber(value)} ${heat.unit}`;
       tip.replaceChildren(el("b", {}, `${seconds.toFixed(2)} s`), el("div", {}, `${row[0]}: ${label}`));
       tip.style.left = `${Math.min(event.clientX + 16, innerWidth - tip.offsetWidth - 8)}px`;
       tip.style.top = `${Math.min(event.clientY + 16, innerHeight - tip.offsetHeight - 8)}px`;

@@ -3,34 +3,34 @@
 import type { Proof, Run } from "../model/contract.ts";
 import { el } from "../ui/dom.ts";
 import { drawProof } from "./proof.ts";
-import { currentRun } from "../model/state.ts";
+import { findCurrentRun } from "../model/state.ts";
 import type { View } from "./view.ts";
 
-/** A scenario may also expect that something goes wrong, and pass for it. */
-const guilty = (run: Run): boolean => !!run.checks?.some((one) => one.result === "fail" || one.name.startsWith("anomaly"));
+/** Returns whether a run may have proofs. A scenario that expects an anomaly has them even if it passes. */
+const mayHaveProofs = (run: Run): boolean => !!run.checks?.some((check) => check.result === "fail" || check.name.startsWith("anomaly"));
 
-export class Proofs {
+export class ProofsCard {
   readonly root = el("section", { class: "card proofs", hidden: true, "aria-label": "Proof" });
   #run: string | undefined;
 
-  constructor(private readonly ask: (run: string) => Promise<Proof[]>, private readonly view: View) {}
+  constructor(private readonly fetchProofs: (run: string) => Promise<Proof[]>, private readonly view: View) {}
 
-  /** Of the last run that is known, whatever moment is shown. */
+  /** Shows the proofs of the latest run, regardless of the playback position. */
   update(): void {
-    const run = currentRun(this.view.history.latest);
-    const failed = run?.verdict && guilty(run) ? run : undefined;
+    const run = findCurrentRun(this.view.history.latest);
+    const failed = run?.verdict && mayHaveProofs(run) ? run : undefined;
     if (failed?.id === this.#run) return;
     this.#run = failed?.id;
     this.root.hidden = true;
-    if (failed) void this.ask(failed.id).then((found) => this.#run === failed.id && this.#show(failed, found));
+    if (failed) void this.fetchProofs(failed.id).then((proofs) => this.#run === failed.id && this.#show(failed, proofs));
   }
 
-  #show(run: Run, found: readonly Proof[]): void {
+  #show(run: Run, proofs: readonly Proof[]): void {
     const { timeline } = this.view;
-    this.root.hidden = !found.length;
+    this.root.hidden = !proofs.length;
     this.root.replaceChildren(
       el("h2", {}, run.verdict === "Fail" ? "Why it failed" : "What was found"),
-      ...found.map((proof) => drawProof(proof, timeline.zeroMs(), (ms) => this.#seek(ms))),
+      ...proofs.map((proof) => drawProof(proof, timeline.getZeroMs(), (ms) => this.#seek(ms))),
     );
   }
 

@@ -1,16 +1,16 @@
-/** The run in words (phase, what it expects, verdict), and what happened lately. */
+/** The cards that describe the run (phase, expectations, verdict) and list the recent events. */
 
-import { HINT, showOrder } from "./causality.ts";
+import { HINT, showCausalOrder } from "./causality.ts";
 import type { Mark, Run } from "../model/contract.ts";
-import { el, set, show } from "../ui/dom.ts";
-import { happened } from "../model/happened.ts";
+import { el, setAttribute, renderIfChanged } from "../ui/dom.ts";
+import { listRecentEvents } from "../model/event-log.ts";
 import type { History } from "../model/history.ts";
-import { drawLesson, verdictBadge } from "./lesson.ts";
-import { located } from "../model/namespaces.ts";
+import { drawSummary, drawVerdictBadge } from "./summary.ts";
+import { prefixNamespace } from "../model/namespaces.ts";
 import { findParents } from "../model/nesting.ts";
-import { currentRun } from "../model/state.ts";
+import { findCurrentRun } from "../model/state.ts";
 import type { State } from "../model/state.ts";
-import { moment, plain, span } from "../model/words.ts";
+import { formatTime, humanize, formatDuration } from "../model/format.ts";
 
 const SIGNS = { pass: "✓", fail: "✗", unknown: "?" } as const;
 
@@ -23,11 +23,11 @@ export class Story {
   #marks: readonly Mark[] = [];
   readonly #details = el("input", { type: "checkbox" });
 
-  /** Whether past runs can be played at this address. */
-  replays = false;
+  /** Whether this page can replay past runs. */
+  canReplay = false;
   /** Whether several namespaces are shown, so that each line has to name its own. */
-  named = false;
-  /** When the load began, from which the run's sentences count. */
+  showsNamespaces = false;
+  /** When the load began. The times in the run's story count from then. */
   loadMs: number | undefined;
 
   constructor() {
@@ -39,78 +39,78 @@ export class Story {
     );
   }
 
-  /** Tells it from another on the same page. */
-  name(called: string): void {
-    set(this.#run, "aria-label", `Run, ${called}`);
-    set(this.#scroll, "aria-label", `What happened, ${called}`);
+  /** Labels the cards, to distinguish them from those of another run on the page. */
+  setLabel(label: string): void {
+    setAttribute(this.#run, "aria-label", `Run, ${label}`);
+    setAttribute(this.#scroll, "aria-label", `What happened, ${label}`);
   }
 
   update(state: State, { marks, faults, systems }: History, atMs: number, zeroMs: number): void {
-    const run = currentRun(state);
+    const run = findCurrentRun(state);
     this.#run.hidden = !run;
-    if (run) show(this.#run, JSON.stringify([run, this.named, run.endedMs ? 0 : Math.floor(atMs / 1000)]), () => this.#describe(run, atMs, zeroMs));
+    if (run) renderIfChanged(this.#run, JSON.stringify([run, this.showsNamespaces, run.endedMs ? 0 : Math.floor(atMs / 1000)]), () => this.#drawRun(run, atMs, zeroMs));
     const details = this.#details.checked;
-    const recent = happened(state, marks, faults.values(), atMs, details, new Set(findParents(systems.values()).keys()));
+    const recent = listRecentEvents(state, marks, faults.values(), atMs, details, new Set(findParents(systems.values()).keys()));
     const last = recent[0];
     this.#marks = marks;
     this.#hint.hidden = !recent.find((mark) => mark.member)?.clocks;
-    const words = (mark: Mark): HTMLElement => {
-      const text = el("span", {}, located(mark.message, mark.of, this.named));
-      const click = (): void => showOrder(mark, () => this.#marks, (ms) => moment(ms, zeroMs, 3));
+    const drawMessage = (mark: Mark): HTMLElement => {
+      const text = el("span", {}, prefixNamespace(mark.message, mark.of, this.showsNamespaces));
+      const click = (): void => showCausalOrder(mark, () => this.#marks, (ms) => formatTime(ms, zeroMs, 3));
       return mark.clocks ? el("button", { type: "button", class: "event", "aria-haspopup": "dialog", click }, text) : text;
     };
-    show(this.#log, JSON.stringify([last?.atMs, last?.message, details, recent.length, this.named]), () =>
+    renderIfChanged(this.#log, JSON.stringify([last?.atMs, last?.message, details, recent.length, this.showsNamespaces]), () =>
       recent.map((mark) =>
         el("li", { class: `${mark.weight ?? "news"} ${mark.event}` },
-          el("time", {}, moment(mark.atMs, zeroMs, 1)), " ", words(mark)),
+          el("time", {}, formatTime(mark.atMs, zeroMs, 1)), " ", drawMessage(mark)),
       ),
     );
   }
 
-  #describe(run: Run, atMs: number, zeroMs: number): HTMLElement[] {
+  #drawRun(run: Run, atMs: number, zeroMs: number): HTMLElement[] {
     const phases = (run.phases ?? []).map((phase) => {
-      const now = phase.endedMs === undefined && !run.endedMs;
-      const took = span(Math.max(0, (phase.endedMs ?? atMs) - phase.beganMs));
-      return el("li", { class: now ? "now" : "", "aria-current": now ? "step" : null }, plain(phase.name), el("small", {}, ` ${took}`));
+      const isCurrent = phase.endedMs === undefined && !run.endedMs;
+      const duration = formatDuration(Math.max(0, (phase.endedMs ?? atMs) - phase.beganMs));
+      return el("li", { class: isCurrent ? "now" : "", "aria-current": isCurrent ? "step" : null }, humanize(phase.name), el("small", {}, ` ${duration}`));
     });
     const links = Object.keys(run.files ?? {}).sort((a, b) => Number(b === "report.html") - Number(a === "report.html"))
       .map((name) => el("a", { href: `v1/runs/${encodeURIComponent(run.id)}/artifacts/${encodeURIComponent(name)}` }, name));
     const reasons = (run.reasons ?? []).map((text) => el("p", { class: "reason" }, text));
-    const lesson = run.lesson ? [drawLesson(run.lesson, run.tiles)] : [];
-    const parts = [
-      el("header", {}, el("h2", {}, run.title || run.name, this.named && el("small", {}, ` in ${run.namespace}`)),
-        run.verdict ? verdictBadge(run.verdict, run.lesson) : el("strong", { class: "verdict" }, plain(run.phase ?? ""))),
-      // Why a run is Inconclusive comes before all that it cannot vouch for. A Fail's lesson already says what broke.
-      ...(run.verdict === "Inconclusive" ? [...reasons, ...lesson] : [...lesson, ...reasons]),
+    const summary = run.lesson ? [drawSummary(run.lesson, run.tiles)] : [];
+    const children = [
+      el("header", {}, el("h2", {}, run.title || run.name, this.showsNamespaces && el("small", {}, ` in ${run.namespace}`)),
+        run.verdict ? drawVerdictBadge(run.verdict, run.lesson) : el("strong", { class: "verdict" }, humanize(run.phase ?? ""))),
+      // An Inconclusive run's reasons come first, because they qualify its summary. A Fail's summary already says what broke.
+      ...(run.verdict === "Inconclusive" ? [...reasons, ...summary] : [...summary, ...reasons]),
       el("ol", { class: "phases", "aria-label": "Phases" }, ...phases),
-      ...conditions(run),
+      ...drawChecks(run),
     ];
     if (run.story?.length) {
       const offset = this.loadMs !== undefined && this.loadMs !== zeroMs
-        && el("p", { class: "legend" }, `These times count from the start of the load, at ${moment(this.loadMs, zeroMs, 1)} on the timeline.`);
-      parts.push(el("details", {}, el("summary", {}, "The run in sentences"), offset, ...run.story.map((text) => el("p", {}, text))));
+        && el("p", { class: "legend" }, `These times count from the start of the load, at ${formatTime(this.loadMs, zeroMs, 1)} on the timeline.`);
+      children.push(el("details", {}, el("summary", {}, "The run in sentences"), offset, ...run.story.map((text) => el("p", {}, text))));
     }
     if (run.verdict && links.length) {
-      const again = this.replays && el("a", { class: "again", href: `?run=${encodeURIComponent(run.id)}` }, "Play it again");
-      parts.push(el("p", { class: "links" }, ...(again ? [again] : []), ...links));
+      const replayLink = this.canReplay && el("a", { class: "again", href: `?run=${encodeURIComponent(run.id)}` }, "Play it again");
+      children.push(el("p", { class: "links" }, ...(replayLink ? [replayLink] : []), ...links));
     }
-    return parts;
+    return children;
   }
 }
 
-/** Before the verdict: what the scenario is meant to show, and what must hold. After it: each check's result. */
-function conditions({ checks = [], expects = [], intended = {}, meanings = {} }: Run): HTMLElement[] {
-  const meaning = (name: string): HTMLElement | false => !!meanings[name] && el("small", { class: "meaning" }, meanings[name]);
-  const list = (title: string, items: HTMLElement[]): HTMLElement[] =>
+/** Draws each check's result or, before the verdict, the expected anomalies and the checks that must pass. */
+function drawChecks({ checks = [], expects = [], intended = {}, meanings = {} }: Run): HTMLElement[] {
+  const drawMeaning = (name: string): HTMLElement | false => !!meanings[name] && el("small", { class: "meaning" }, meanings[name]);
+  const drawList = (title: string, items: HTMLElement[]): HTMLElement[] =>
     items.length ? [el("h3", {}, title), el("ul", { class: "checks" }, ...items)] : [];
   if (checks.length) {
-    return list("What was checked", checks.map(({ name, result, message, shown }) => {
-      const title = shown ? `shown: ${intended[name] ?? plain(name)}` : plain(name);
-      return el("li", { class: shown ? "shown" : result }, el("b", {}, `${SIGNS[result]} ${title}`), !shown && meaning(name), message && el("small", {}, message));
+    return drawList("What was checked", checks.map(({ name, result, message, shown }) => {
+      const title = shown ? `shown: ${intended[name] ?? humanize(name)}` : humanize(name);
+      return el("li", { class: shown ? "shown" : result }, el("b", {}, `${SIGNS[result]} ${title}`), !shown && drawMeaning(name), message && el("small", {}, message));
     }));
   }
   return [
-    ...list("What it is meant to show", expects.filter((text) => text in intended).map((text) => el("li", { class: "shown" }, el("b", {}, `○ ${intended[text]}`)))),
-    ...list("What must hold", expects.filter((text) => !(text in intended)).map((text) => el("li", {}, el("b", {}, `○ ${plain(text)}`), meaning(text)))),
+    ...drawList("What it is meant to show", expects.filter((text) => text in intended).map((text) => el("li", { class: "shown" }, el("b", {}, `○ ${intended[text]}`)))),
+    ...drawList("What must hold", expects.filter((text) => !(text in intended)).map((text) => el("li", {}, el("b", {}, `○ ${humanize(text)}`), drawMeaning(text)))),
   ];
 }

@@ -1,32 +1,33 @@
-/** What was taken in, drawn at the player's moment: the live lab, a replay, or a run within its report. */
+/** Draws the recorded history at the player's position, for the live lab, a replay, or a run inside its report. */
 
 import { SystemCard } from "../topology/card.ts";
 import type { Change } from "../model/contract.ts";
-import { el, set } from "../ui/dom.ts";
+import { el, setAttribute } from "../ui/dom.ts";
 import { History } from "../model/history.ts";
 import { spansNamespaces } from "../model/namespaces.ts";
 import { findParents } from "../model/nesting.ts";
 import { Player } from "../model/player.ts";
-import { currentRun, EMPTY } from "../model/state.ts";
+import { findCurrentRun, EMPTY } from "../model/state.ts";
 import type { State } from "../model/state.ts";
 import { setWorld } from "../ui/world.ts";
 import { Story } from "./story.ts";
 import { Timeline } from "../timeline/timeline.ts";
-import type { Chosen } from "../topology/topology.ts";
+import type { Selection } from "../topology/topology.ts";
 
-/** How old a change may be to be shown as it happens. */
-export const FRESH_MS = 1500;
-const DRAW_MS = 100;
+/** Only a change that is younger than this is animated. */
+export const MAX_ANIMATED_AGE_MS = 1500;
+const DRAW_INTERVAL_MS = 100;
 
-interface Last {
+/** The systems of a run as they were when its judging began. */
+interface FinalSnapshot {
   atMs: number;
-  /** How far back the history went, which may change. */
+  /** Where the history began when the snapshot was taken. It changes when older history is loaded. */
   firstMs: number;
   state: State;
   systems: State["systems"];
 }
 
-const NO_RUN: Last = { atMs: 0, firstMs: 0, state: EMPTY, systems: EMPTY.systems };
+const NO_RUN: FinalSnapshot = { atMs: 0, firstMs: 0, state: EMPTY, systems: EMPTY.systems };
 
 export class View {
   readonly history = new History();
@@ -34,99 +35,99 @@ export class View {
   readonly timeline: Timeline;
   readonly story = new Story();
   readonly systems = el("div", { class: "systems" });
-  /** After each drawing. */
-  drawn: (state: State) => void = () => undefined;
+  /** Called after each redraw. */
+  onDrawn: (state: State) => void = () => undefined;
   readonly #cards = new Map<string, SystemCard>();
   #state: State | undefined;
-  #last = NO_RUN;
-  #called = "";
+  #finalSnapshot = NO_RUN;
+  #label = "";
   #drawnMs = 0;
-  /** The moment that was shown last. */
+  /** The playback position of the previous frame. */
   #shownMs = 0;
-  #beforeMs = performance.now();
+  #lastFrameMs = performance.now();
 
-  /** `choose`: somebody has clicked on a member, or between two. `shared`: another view's player, which moves it. */
-  constructor(live: boolean, private readonly choose: (chosen: Chosen) => void = () => undefined, private readonly shared?: Player) {
-    this.player = shared ?? new Player(live);
+  /** `onSelect` is called for a click on a member or a link. With `sharedPlayer`, another view drives this view's position. */
+  constructor(live: boolean, private readonly onSelect: (chosen: Selection) => void = () => undefined, private readonly sharedPlayer?: Player) {
+    this.player = sharedPlayer ?? new Player(live);
     this.timeline = new Timeline(this.history, this.player);
   }
 
-  /** Tells it from another on the same page, in a word; `title` is over its time axis. */
-  name(called: string, title: string): void {
-    this.#called = called;
-    this.timeline.name(`${called}: ${title}`);
-    this.story.name(called);
+  /** Labels the view, to distinguish it from another on the page. `title` goes above its timeline. */
+  setLabel(label: string, title: string): void {
+    this.#label = label;
+    this.timeline.setTitle(`${label}: ${title}`);
+    this.story.setLabel(label);
   }
 
   start(): void {
-    requestAnimationFrame(this.#frame);
+    requestAnimationFrame(this.#onFrame);
   }
 
-  /** All of a past run, from its beginning. */
+  /** Loads a past run and plays it from its beginning. */
   play(changes: readonly Change[]): void {
-    this.take(changes);
-    // The run's own words count from when the load began.
+    this.load(changes);
+    // The run's story counts from the start of the load.
     const { loadMs } = this.story;
-    if (loadMs) this.timeline.zeroMs = () => loadMs;
+    if (loadMs) this.timeline.getZeroMs = () => loadMs;
     this.player.fit(this.history.firstMs, this.endMs);
     this.player.atMs = this.#shownMs = this.history.firstMs;
   }
 
-  take(changes: readonly Change[]): void {
-    for (const change of changes) this.history.take(change);
+  load(changes: readonly Change[]): void {
+    for (const change of changes) this.history.record(change);
     setWorld(this.history.latest.world);
     this.story.loadMs = changes.find((change) => change.type === "load")?.atMs;
   }
 
-  /** Of what there is to see: while a run is judged, nothing happens any more. */
+  /** The end of what is worth showing. Nothing happens any more while a run is judged. */
   get endMs(): number {
-    const check = currentRun(this.history.latest)?.phases?.find((phase) => phase.name === "Check");
+    const check = findCurrentRun(this.history.latest)?.phases?.find((phase) => phase.name === "Check");
     return Math.min(this.history.lastMs, (check?.beganMs ?? Infinity) + 1000);
   }
 
-  /** What moves between members shows as it happens. */
-  pass(change: Change): void {
-    for (const card of this.#cards.values()) card.topology.pass(change);
+  /** Animates the messages between members that a change implies. */
+  animate(change: Change): void {
+    for (const card of this.#cards.values()) card.topology.animate(change);
   }
 
-  readonly #frame = (nowMs: number): void => {
-    const passed = Math.min(1000, nowMs - this.#beforeMs);
-    this.#beforeMs = nowMs;
+  readonly #onFrame = (nowMs: number): void => {
+    const elapsedMs = Math.min(1000, nowMs - this.#lastFrameMs);
+    this.#lastFrameMs = nowMs;
     const player = this.player;
-    const before = this.#shownMs;
-    if (this.history.firstMs && !this.shared) player.advance(passed, this.timeline.firstMs(), this.timeline.endMs());
+    const previousMs = this.#shownMs;
+    if (this.history.firstMs && !this.sharedPlayer) player.advance(elapsedMs, this.timeline.getFirstMs(), this.timeline.getEndMs());
     this.#shownMs = player.atMs;
-    const state = player.following ? this.history.latest : this.history.stateAt(player.atMs);
-    const played = player.atMs - before;
-    if (!player.following && player.playing && played > 0 && played < FRESH_MS) {
-      for (const change of this.history.between(before, player.atMs)) this.pass(change);
+    const state = player.following ? this.history.latest : this.history.getStateAt(player.atMs);
+    const playedMs = player.atMs - previousMs;
+    if (!player.following && player.playing && playedMs > 0 && playedMs < MAX_ANIMATED_AGE_MS) {
+      for (const change of this.history.getChangesBetween(previousMs, player.atMs)) this.animate(change);
     }
-    if (state !== this.#state || nowMs - this.#drawnMs > DRAW_MS) this.#draw(state);
-    if (nowMs - this.#drawnMs > DRAW_MS) {
+    if (state !== this.#state || nowMs - this.#drawnMs > DRAW_INTERVAL_MS) this.#draw(state);
+    if (nowMs - this.#drawnMs > DRAW_INTERVAL_MS) {
       this.#drawnMs = nowMs;
       this.timeline.draw();
     }
-    for (const card of this.#cards.values()) card.topology.move(passed);
-    requestAnimationFrame(this.#frame);
+    for (const card of this.#cards.values()) card.topology.advance(elapsedMs);
+    requestAnimationFrame(this.#onFrame);
   };
 
-  /** The systems of a run that is over, as they were when its judging began: their pictures stay beside the verdict. */
-  #lastOfRun(state: State): Last {
-    const run = currentRun(state);
+  /** Returns the systems of a finished run as they were when its judging began, so that their pictures stay beside the verdict. */
+  #getFinalSnapshot(state: State): FinalSnapshot {
+    const run = findCurrentRun(state);
     const atMs = run?.phases?.find((phase) => phase.name === "Check")?.beganMs ?? run?.endedMs;
     if (!run || atMs === undefined) return NO_RUN;
-    if (this.#last.atMs !== atMs || this.#last.firstMs !== this.history.firstMs) {
-      const then = this.history.stateAt(atMs);
-      const systems = new Map([...then.systems].filter(([id]) => run.systems?.includes(id)));
-      this.#last = { atMs, firstMs: this.history.firstMs, state: then, systems };
+    if (this.#finalSnapshot.atMs !== atMs || this.#finalSnapshot.firstMs !== this.history.firstMs) {
+      const finalState = this.history.getStateAt(atMs);
+      const systems = new Map([...finalState.systems].filter(([id]) => run.systems?.includes(id)));
+      this.#finalSnapshot = { atMs, firstMs: this.history.firstMs, state: finalState, systems };
     }
-    return this.#last;
+    return this.#finalSnapshot;
   }
 
   #draw(state: State): void {
     this.#state = state;
-    const last = this.#lastOfRun(state);
-    const systems = new Map([...last.systems, ...state.systems]);
+    const snapshot = this.#getFinalSnapshot(state);
+    const systems = new Map([...snapshot.systems, ...state.systems]);
     for (const [id, card] of this.#cards) {
       if (systems.has(id)) continue;
       card.root.remove();
@@ -135,20 +136,20 @@ export class View {
     for (const system of systems.values()) {
       let card = this.#cards.get(system.id);
       if (!card) {
-        card = new SystemCard(system, this.choose);
+        card = new SystemCard(system, this.onSelect);
         this.#cards.set(system.id, card);
-        if (this.#called) set(card.root, "aria-label", `${system.name}, ${this.#called}`);
+        if (this.#label) setAttribute(card.root, "aria-label", `${system.name}, ${this.#label}`);
       }
-      const gone = !state.systems.has(system.id);
-      card.update(gone ? last.state : state, this.history.marks, gone ? last.atMs : this.player.atMs, gone);
+      const isGone = !state.systems.has(system.id);
+      card.update(isGone ? snapshot.state : state, this.history.marks, isGone ? snapshot.atMs : this.player.atMs, isGone);
     }
     const parents = findParents(systems.values());
     for (const [id, card] of this.#cards) {
-      const place = this.#cards.get(parents.get(id) ?? "")?.nested ?? this.systems;
-      if (card.root.parentElement !== place) place.append(card.root);
+      const container = this.#cards.get(parents.get(id) ?? "")?.nested ?? this.systems;
+      if (card.root.parentElement !== container) container.append(card.root);
     }
-    this.story.named = spansNamespaces(this.history.systems.values());
-    this.story.update(state, this.history, this.player.atMs, this.timeline.zeroMs());
-    this.drawn(state);
+    this.story.showsNamespaces = spansNamespaces(this.history.systems.values());
+    this.story.update(state, this.history, this.player.atMs, this.timeline.getZeroMs());
+    this.onDrawn(state);
   }
 }

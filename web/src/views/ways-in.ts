@@ -1,8 +1,8 @@
-/** The three things that a newcomer is offered. A test holds the words to those of `faultlab.course.ways_in`. */
+/** The three first steps that a newcomer is offered. A test checks that the texts equal those of `faultlab.course.ways_in`. */
 
-import { labCommand } from "../ui/command.ts";
+import { drawLabCommand } from "../ui/command.ts";
 import { el } from "../ui/dom.ts";
-import { kubectlRun } from "../ui/world.ts";
+import { formatKubectlRun } from "../ui/world.ts";
 
 const WAYS = [
   ["see", "See one failover", "a minute", "Cut off the leader of a cluster under load, and watch another take over.", "faultlab run raft-leader-partition"],
@@ -10,11 +10,12 @@ const WAYS = [
   ["test", "Test your own service", "ten minutes", "The lab looks at a Kubernetes namespace and proposes what to break.", "faultlab try NAMESPACE"],
 ] as const;
 
-/** Each way leads to an address, or does something on this page. */
-export function waysIn(targets: Record<(typeof WAYS)[number][0], string | (() => void)>): HTMLElement {
-  return el("ul", { class: "ways" }, ...WAYS.map(([name, title, takes, text, line]) => {
+/** Draws the three cards. Each target is an address to link to, or a function to call. */
+export function drawWaysIn(targets: Record<(typeof WAYS)[number][0], string | (() => void)>): HTMLElement {
+  return el("ul", { class: "ways" }, ...WAYS.map(([name, title, duration, text, line]) => {
     const target = targets[name];
     const start = typeof target === "string" ? el("a", { href: target }, title) : el("button", { type: "button", class: "as-link", click: target }, title);
-    return el("li", { class: "card" }, el("h3", {}, start, " ", el("small", {}, takes)), el("p", {}, text), labCommand(line, name === "see" ? kubectlRun("raft-leader-partition") : undefined));
+    return el("li", { class: "card" }, el("h3", {}, start, " ", el("small", {}, duration)), el("p", {}, text),
+      drawLabCommand(line, name === "see" ? formatKubectlRun("raft-leader-partition") : undefined));
   }));
 }

@@ -69,7 +69,7 @@ def _read_asset(name: str) -> str:
 
 
 def build_diagram_data(events: Sequence[TraceEvent], formatter: TraceFormatter) -> dict[str, Any]:
-    """Returns the data that the page draws: `Written` in web/src/diagram/run.ts, without the headline."""
+    """Returns the data that the page draws: `EncodedRun` in web/src/diagram/run.ts, without the headline."""
     lanes = sorted(
         {event.member for event in events if event.kind in ("started", "sent")}, key=_natural_sort_key
     )

@@ -1,16 +1,16 @@
 /** Transactions side by side, with time running downwards. */
 
 import { el } from "../../ui/dom.ts";
-import { marked } from "./changes.ts";
+import { markIfChanged } from "./changes.ts";
 import type { Schedule, Statement } from "./panels.ts";
 
 export function drawSchedule({ transactions, statements }: Schedule, before: Schedule | undefined): HTMLElement {
   const drawStatement = ({ transaction, text, sql, result, tone = "plain" }: Statement, index: number): HTMLElement => {
-    const place = transactions.indexOf(transaction);
-    const item = el("li", { class: `statement is-${tone} transaction-${place}` },
+    const column = transactions.indexOf(transaction);
+    const item = el("li", { class: `statement is-${tone} transaction-${column}` },
       el("b", {}, `${transaction} `), text && el("strong", {}, `${text} `), sql && el("code", {}, `${sql} `), result && el("samp", {}, `→ ${result}`));
-    item.style.setProperty("--place", `${place}`);
-    return marked(item, !!before && index >= before.statements.length);
+    item.style.setProperty("--place", `${column}`);
+    return markIfChanged(item, !!before && index >= before.statements.length);
   };
   if (!statements.length) return el("p", { class: "schedule note" }, "None of them has begun yet.");
   const list = el("ol", { class: `schedule of-${transactions.length}` }, ...statements.map(drawStatement));

@@ -1,7 +1,7 @@
 /** Draws the state of a step, and marks what has changed since the step before. */
 
 import { drawCycle } from "../../ui/cycle.ts";
-import { el, show } from "../../ui/dom.ts";
+import { el, renderIfChanged } from "../../ui/dom.ts";
 import { drawLogs } from "./logs.ts";
 import type { Panel } from "./panels.ts";
 import { drawQuorums } from "./quorums.ts";
@@ -11,39 +11,41 @@ import { drawTable } from "./table.ts";
 import { drawTimeline } from "./timeline.ts";
 
 function drawPanel(panel: Panel, before: readonly Panel[]): HTMLElement {
-  const earlier = <T extends Panel>(now: T): T | undefined => before.find(({ kind, title }) => kind === now.kind && title === now.title) as T | undefined;
+  const findPrevious = <T extends Panel>(now: T): T | undefined => before.find(({ kind, title }) => kind === now.kind && title === now.title) as T | undefined;
   switch (panel.kind) {
-    case "table": return drawTable(panel, earlier(panel));
-    case "logs": return drawLogs(panel, earlier(panel));
-    case "quorums": return drawQuorums(panel, earlier(panel));
-    case "ring": return drawHashRing(panel, earlier(panel));
-    case "schedule": return drawSchedule(panel, earlier(panel));
+    case "table": return drawTable(panel, findPrevious(panel));
+    case "logs": return drawLogs(panel, findPrevious(panel));
+    case "quorums": return drawQuorums(panel, findPrevious(panel));
+    case "ring": return drawHashRing(panel, findPrevious(panel));
+    case "schedule": return drawSchedule(panel, findPrevious(panel));
     case "cycle": return drawCycle(panel.dependencies);
-    case "timeline": return drawTimeline(panel, earlier(panel));
+    case "timeline": return drawTimeline(panel, findPrevious(panel));
   }
 }
 
-/** Nothing is marked in a panel that `before` lacks. */
+/** Draws the panels, and marks what differs from `before`. Nothing is marked in a panel that `before` lacks. */
 export function drawState(state: readonly Panel[] = [], before: readonly Panel[] = []): HTMLElement {
   const root = el("div", { class: "mechanism" }, ...state.map((panel) => el("div", { class: "panel" },
     el("p", { class: "title" }, panel.title),
     // A keyboard must be able to scroll what is wider than a phone.
     el("div", { class: "drawing", role: "group", "aria-label": panel.title, tabindex: (panel.kind === "logs" || panel.kind === "table") && 0 }, drawPanel(panel, before)),
     panel.note && el("p", { class: "note" }, panel.note))));
-  if (root.querySelector(".is-changed")) root.append(el("p", { class: "note about-marks", "aria-hidden": "true" }, el("span", { class: "is-changed" }), "changed in this step"));
+  if (root.querySelector(".is-changed")) {
+    root.append(el("p", { class: "note about-marks", "aria-hidden": "true" }, el("span", { class: "is-changed" }), "changed in this step"));
+  }
   return root;
 }
 
-/** For a state that changes by itself: each drawing keeps the keyboard's focus, and stays where it was scrolled to. */
-export function showState(within: Element, state: readonly Panel[]): void {
-  const drawings = (): HTMLElement[] => [...within.querySelectorAll<HTMLElement>(".drawing")];
+/** Redraws a state that changes by itself. Each drawing keeps its keyboard focus and its scroll position. */
+export function showState(container: Element, state: readonly Panel[]): void {
+  const findDrawings = (): HTMLElement[] => [...container.querySelectorAll<HTMLElement>(".drawing")];
   let old: { scrolled: number; focused: boolean }[] = [];
-  show(within, JSON.stringify(state), () => {
-    old = drawings().map((one) => ({ scrolled: one.scrollLeft, focused: one === document.activeElement }));
+  renderIfChanged(container, JSON.stringify(state), () => {
+    old = findDrawings().map((drawing) => ({ scrolled: drawing.scrollLeft, focused: drawing === document.activeElement }));
     return [state.length > 0 && drawState(state)];
   });
-  for (const [place, drawing] of drawings().entries()) {
-    if (old[place]?.scrolled) drawing.scrollLeft = old[place].scrolled;
-    if (old[place]?.focused) drawing.focus({ preventScroll: true });
+  for (const [index, drawing] of findDrawings().entries()) {
+    if (old[index]?.scrolled) drawing.scrollLeft = old[index].scrolled;
+    if (old[index]?.focused) drawing.focus({ preventScroll: true });
   }
 }

@@ -13,7 +13,7 @@ export interface RequestSample {
   asked: Asked[];
 }
 
-export interface Version {
+export interface VersionSample {
   value: string | null;
   timestampMs: number;
   dot?: [actor: string, counter: number];
@@ -23,7 +23,7 @@ export interface Sample {
   hints?: Record<string, number>;
   key?: string;
   owners?: string[];
-  versions?: Version[];
+  versions?: VersionSample[];
   moreVersions?: number;
   clock?: Record<string, number>;
   moreActors?: number;
@@ -44,7 +44,7 @@ export interface Request extends RequestSample {
 
 export interface Copy {
   member: string;
-  /** Otherwise a substitute, or a coordinator that keeps a hint. */
+  /** Whether the member is one of the key's owners. Otherwise it is a substitute, or a coordinator that keeps a hint. */
   owns: boolean;
   /** Absent if the member does not answer, or has not been asked for the key since it started. */
   sample?: Sample;
@@ -52,7 +52,7 @@ export interface Copy {
   behind: boolean;
 }
 
-export interface Followed {
+export interface TrackedKey {
   key: string;
   copies: Copy[];
   write?: Request;
@@ -65,71 +65,71 @@ export interface Hints {
   keys: number;
 }
 
-/** By member: the samples of those that answer. */
+/** The samples of the members that respond, by member. */
 export type Samples = ReadonlyMap<string, Sample>;
 
-/** Each member follows the lowest key that it is asked for, so the lowest of theirs is the one that they will agree on. */
-export function followed(samples: Samples): Followed | undefined {
-  const [key] = [...samples.values()].flatMap((one) => one.key ?? []).sort();
+/** Merges the samples of one key. Each member tracks the lowest key that it is asked for, so all will agree on the lowest of theirs. */
+export function findTrackedKey(samples: Samples): TrackedKey | undefined {
+  const [key] = [...samples.values()].flatMap((sample) => sample.key ?? []).sort();
   if (key === undefined) return undefined;
-  const about = new Map([...samples].filter(([, one]) => one.key === key));
-  const [write, read] = [latest(about, "write"), latest(about, "read")];
-  const owners = [...about.values()][0]?.owners ?? [];
+  const samplesOfKey = new Map([...samples].filter(([, sample]) => sample.key === key));
+  const [write, read] = [findLatestRequest(samplesOfKey, "write"), findLatestRequest(samplesOfKey, "read")];
+  const owners = [...samplesOfKey.values()][0]?.owners ?? [];
   const involved = new Set(owners);
   for (const { member } of [...(write?.asked ?? []), ...(read?.asked ?? [])]) involved.add(member);
-  for (const [member, sample] of about) if (sample.versions?.length) involved.add(member);
+  for (const [member, sample] of samplesOfKey) if (sample.versions?.length) involved.add(member);
   const copies = [...involved].sort().map((member): Copy => {
-    const sample = about.get(member);
+    const sample = samplesOfKey.get(member);
     const owns = owners.includes(member);
-    return { member, owns, sample, behind: owns && !!sample && [...about.values()].some((other) => lacks(sample, other)) };
+    return { member, owns, sample, behind: owns && !!sample && [...samplesOfKey.values()].some((other) => lacksVersionOf(sample, other)) };
   });
   return { key, copies, write, read };
 }
 
-function latest(samples: Samples, kind: "write" | "read"): Request | undefined {
-  let found: Request | undefined;
+function findLatestRequest(samples: Samples, kind: "write" | "read"): Request | undefined {
+  let latest: Request | undefined;
   for (const [coordinator, sample] of samples) {
     const request = sample[kind];
-    if (request && (!found || request.ageMs < found.ageMs)) found = { ...request, coordinator };
+    if (request && (!latest || request.ageMs < latest.ageMs)) latest = { ...request, coordinator };
   }
-  return found;
+  return latest;
 }
 
-function lacks(copy: Sample, other: Sample): boolean {
+function lacksVersionOf(copy: Sample, other: Sample): boolean {
   // A clock that was cut short may only seem to lack an actor.
   if (other.clock) return Object.entries(other.clock).some(([actor, counter]) => (copy.clock?.[actor] ?? (copy.moreActors ? counter : 0)) < counter);
   return (copy.versions?.at(-1)?.timestampMs ?? 0) < (other.versions?.at(-1)?.timestampMs ?? 0);
 }
 
-/** Whether a member's reply was part of the request's quorum. */
-export function counted(request: Request | undefined, member: string): boolean {
-  const reply = request?.asked.find((one) => one.member === member)?.reply;
+/** Returns whether a member's reply counted towards the request's quorum. */
+export function isInQuorum(request: Request | undefined, member: string): boolean {
+  const reply = request?.asked.find((asked) => asked.member === member)?.reply;
   return reply === "counted" || reply === "stale";
 }
 
-/** The hints that wait for their owners, the largest heap first. */
-export function waitingHints(samples: Samples): Hints[] {
-  const found: Hints[] = [];
+/** Returns the hints that wait for their owners, those with the most keys first. */
+export function listWaitingHints(samples: Samples): Hints[] {
+  const hints: Hints[] = [];
   for (const [holder, sample] of samples) {
-    for (const [owner, keys] of Object.entries(sample.hints ?? {})) found.push({ holder, owner, keys });
+    for (const [owner, keys] of Object.entries(sample.hints ?? {})) hints.push({ holder, owner, keys });
   }
-  return found.sort((a, b) => b.keys - a.keys);
+  return hints.sort((a, b) => b.keys - a.keys);
 }
 
-/** What N, W and R promise. */
-export function guarantee({ copies, writeQuorum, readQuorum, sloppy }: Settings): string {
+/** Returns a sentence about what N, W and R guarantee. */
+export function describeGuarantee({ copies, writeQuorum, readQuorum, sloppy }: Settings): string {
   if (writeQuorum + readQuorum <= copies) return "W + R ≤ N: a read can miss every copy that a write has reached.";
   if (sloppy) return "W + R > N, but substitutes count too, so a read can miss a write.";
   return "W + R > N: every read meets a copy of each acknowledged write.";
 }
 
-/** Short names for the actors `MEMBER.NUMBER` of vector clocks: `n2`, or `n2a` and `n2b` where a member has had several. */
-export function actorNames(copies: readonly Copy[]): (actor: string) => string {
-  const actors = [...new Set(copies.flatMap((one) => Object.keys(one.sample?.clock ?? {})))].sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
-  const memberOf = (actor: string): string => actor.split(".")[0] ?? "";
+/** Returns a function that shortens an actor `MEMBER.NUMBER` of a vector clock: `n2`, or `n2a` and `n2b` if a member has had several. */
+export function makeActorNamer(copies: readonly Copy[]): (actor: string) => string {
+  const actors = [...new Set(copies.flatMap((copy) => Object.keys(copy.sample?.clock ?? {})))].sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
+  const getMember = (actor: string): string => actor.split(".")[0] ?? "";
   return (actor) => {
-    const same = actors.filter((one) => memberOf(one) === memberOf(actor));
-    const letter = same.length > 1 && same.includes(actor) ? (same.indexOf(actor) + 10).toString(36) : "";
-    return `n${memberOf(actor)}${letter}`;
+    const sameMember = actors.filter((other) => getMember(other) === getMember(actor));
+    const letter = sameMember.length > 1 && sameMember.includes(actor) ? (sameMember.indexOf(actor) + 10).toString(36) : "";
+    return `n${getMember(actor)}${letter}`;
   };
 }

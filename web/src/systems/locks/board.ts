@@ -1,53 +1,53 @@
 /** Draws the lock comparison's table. Each cell has a main line and a remark, so that rows keep their height. */
 
-import { count, counted, span } from "../../model/words.ts";
+import { formatNumber, formatCount, formatDuration } from "../../model/format.ts";
 import { el } from "../../ui/dom.ts";
 import type { Lease, LockRow } from "./model.ts";
 
 type Content = (Node | string | false | undefined)[];
 
-const line = (text: string, tone?: string): HTMLElement => el("b", { class: tone && `tone-${tone}` }, text);
-const remark = (text: string): HTMLElement => el("small", {}, text);
-const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
+const drawLine = (text: string, tone?: string): HTMLElement => el("b", { class: tone && `tone-${tone}` }, text);
+const drawRemark = (text: string): HTMLElement => el("small", {}, text);
+const formatSeconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
 
 function drawHolders({ holders, lastHolder, hasTwoHolders }: LockRow): Content {
-  if (!holders.length) return [line("nobody", "plain"), lastHolder && remark(`last: ${lastHolder}`)];
-  return holders.map(({ name }) => line(`● ${name}`, hasTwoHolders ? "bad" : "main"));
+  if (!holders.length) return [drawLine("nobody", "plain"), lastHolder && drawRemark(`last: ${lastHolder}`)];
+  return holders.map(({ name }) => drawLine(`● ${name}`, hasTwoHolders ? "bad" : "main"));
 }
 
 function describeLease(lease: Lease | undefined): string {
   if (!lease) return "–";
-  return lease.leftMs === undefined ? "renewed" : `${lease.estimated ? "≈ " : ""}${seconds(lease.leftMs)}`;
+  return lease.leftMs === undefined ? "renewed" : `${lease.estimated ? "≈ " : ""}${formatSeconds(lease.leftMs)}`;
 }
 
 function drawLeases({ holders, leaseMs }: LockRow): Content {
-  if (holders.length > 1) return holders.map(({ lease }) => line(describeLease(lease)));
+  if (holders.length > 1) return holders.map(({ lease }) => drawLine(describeLease(lease)));
   const lease = holders[0]?.lease;
-  const length = leaseMs > 0 && remark(`of ${span(leaseMs)}`);
-  if (lease?.leftMs === undefined || !leaseMs) return [line(describeLease(lease), lease ? undefined : "plain"), length];
+  const length = leaseMs > 0 && drawRemark(`of ${formatDuration(leaseMs)}`);
+  if (lease?.leftMs === undefined || !leaseMs) return [drawLine(describeLease(lease), lease ? undefined : "plain"), length];
   const bar = el("span");
   bar.style.setProperty("width", `${Math.min(100, (100 * lease.leftMs) / leaseMs)}%`);
-  return [line(describeLease(lease)), el("span", { class: "lease", "aria-hidden": "true" }, bar)];
+  return [drawLine(describeLease(lease)), el("span", { class: "lease", "aria-hidden": "true" }, bar)];
 }
 
 function drawTokens({ holders, hasTokens, lastToken }: LockRow): Content {
-  if (!hasTokens) return [line("none", "warn"), remark("not offered")];
-  if (holders.length) return holders.map(({ token }) => line(token === undefined ? "–" : `token ${token}`));
-  return lastToken === undefined ? [line("–", "plain")] : [line(`token ${lastToken}`, "plain"), remark("the last one seen")];
+  if (!hasTokens) return [drawLine("none", "warn"), drawRemark("not offered")];
+  if (holders.length) return holders.map(({ token }) => drawLine(token === undefined ? "–" : `token ${token}`));
+  return lastToken === undefined ? [drawLine("–", "plain")] : [drawLine(`token ${lastToken}`, "plain"), drawRemark("the last one seen")];
 }
 
 function drawLateWrites({ accepted, refused, lateWrite, hasTokens }: LockRow): Content {
-  if (!lateWrite) return [line("none", "plain")];
+  if (!lateWrite) return [drawLine("none", "plain")];
   const { token, highestToken } = lateWrite;
   if (accepted) {
     const why = hasTokens ? "despite its token" : "no token to check";
-    return [line(`✗ ${count(accepted)} accepted`, "bad"), remark(refused ? `and ${count(refused)} refused` : why)];
+    return [drawLine(`✗ ${formatNumber(accepted)} accepted`, "bad"), drawRemark(refused ? `and ${formatNumber(refused)} refused` : why)];
   }
-  return [line(`✓ ${count(refused)} refused`, "good"), remark(token && highestToken ? `token ${token} < ${highestToken}` : "its token was too old")];
+  return [drawLine(`✓ ${formatNumber(refused)} refused`, "good"), drawRemark(token && highestToken ? `token ${token} < ${highestToken}` : "its token was too old")];
 }
 
 function drawOverlaps({ overlaps }: LockRow): Content {
-  return overlaps ? [line(`✗ ${overlaps === 1 ? "once" : `${count(overlaps)} times`}`, "bad"), remark("the lock failed")] : [line("never", "plain")];
+  return overlaps ? [drawLine(`✗ ${overlaps === 1 ? "once" : `${formatNumber(overlaps)} times`}`, "bad"), drawRemark("the lock failed")] : [drawLine("never", "plain")];
 }
 
 const COLUMNS: readonly [title: string, draw: (row: LockRow) => Content][] = [
@@ -55,9 +55,9 @@ const COLUMNS: readonly [title: string, draw: (row: LockRow) => Content][] = [
 ];
 
 function drawRow(row: LockRow): HTMLElement {
-  const about = row.faults.length ? el("small", { class: "tone-bad" }, row.faults.join("; ")) : remark(counted(row.servers, "server"));
+  const about = row.faults.length ? el("small", { class: "tone-bad" }, row.faults.join("; ")) : drawRemark(formatCount(row.servers, "server"));
   return el("tr", { "data-lock": row.lock },
-    el("th", { scope: "row" }, line(row.lock), about),
+    el("th", { scope: "row" }, drawLine(row.lock), about),
     ...COLUMNS.map(([title, draw]) => el("td", { "data-name": title }, ...draw(row))));
 }
 

@@ -1,10 +1,10 @@
 /** The lock comparison as one row for each lock: its holders, its fencing token, and what went wrong so far. Pure. */
 
 import type { Hold, Mark, Member } from "../../model/contract.ts";
-import { strikes } from "../../model/faults.ts";
-import { edgesOf } from "../../model/ring.ts";
-import { clashes } from "../../model/state.ts";
-import { withinSystem } from "../picture.ts";
+import { affectsMember } from "../../model/faults.ts";
+import { getEdges } from "../../model/geometry.ts";
+import { findRecentOverlaps } from "../../model/state.ts";
+import { stripSystemName } from "../picture.ts";
 import type { Scene } from "../picture.ts";
 
 /** `LateWrite` of workloads/faultlab/contract/facts/locks.py. */
@@ -28,7 +28,7 @@ export interface Tally {
 /** By the lock's name. */
 export type Tallies = Map<string, Tally>;
 
-/** The part of a LockComparison's spec that the picture reads. */
+/** The fields of a LockComparison's spec that the picture reads. */
 interface Settings {
   backends?: { type: string; client?: string }[];
   lease?: string;
@@ -54,13 +54,13 @@ export interface LockRow extends Tally {
   lastToken?: number;
   hasTokens: boolean;
   leaseMs: number;
-  /** Whether the guard sees two holders now, or did a moment ago. */
+  /** Whether the guard sees two holders now, or did very recently. */
   hasTwoHolders: boolean;
 }
 
 const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
 
-/** `1m30s` as 90,000. */
+/** Parses a duration such as `1m30s` into milliseconds. */
 function parseDuration(text = ""): number {
   let totalMs = 0;
   for (const [, amount, unit = ""] of text.matchAll(/([\d.]+)(ms|s|m|h)/g)) totalMs += Number(amount) * (UNIT_MS[unit] ?? 0);
@@ -81,10 +81,10 @@ export function tallyMark(tallies: Tallies, { event, facts, clash }: Mark): void
   if (lateWrite.accepted || !tally.accepted) tally.lateWrite = lateWrite;
 }
 
-/** A pod's name without those of its system and its lock: `holder`, `clients`, `server 0`. */
-export function podLabel(scene: Pick<Scene<unknown>, "system">, { name, part }: Member): string {
-  const own = withinSystem(scene.system, name);
-  const rest = part && own.startsWith(`${part}-`) ? own.slice(part.length + 1) : own;
+/** Returns a pod's name without the names of its system and its lock: `holder`, `clients`, `server 0`. */
+export function getPodLabel(scene: Pick<Scene<unknown>, "system">, { name, part }: Member): string {
+  const shortName = stripSystemName(scene.system, name);
+  const rest = part && shortName.startsWith(`${part}-`) ? shortName.slice(part.length + 1) : shortName;
   return /^\d+$/.test(rest) ? `server ${rest}` : rest;
 }
 
@@ -93,25 +93,25 @@ function describeFaults(scene: Scene<Tallies>, pods: readonly Member[]): string[
   const names = new Set(pods.map((pod) => pod.name));
   for (const fault of scene.faults) {
     if (fault.makes) {
-      const struck = pods.filter((pod) => strikes(fault, pod.name, scene.atMs));
-      if (struck.length) effects.add(`${struck.map((pod) => podLabel(scene, pod)).join(", ")}: ${fault.makes}`);
+      const affected = pods.filter((pod) => affectsMember(fault, pod.name, scene.atMs));
+      if (affected.length) effects.add(`${affected.map((pod) => getPodLabel(scene, pod)).join(", ")}: ${fault.makes}`);
     }
-    for (const { source, target, state } of edgesOf(fault)) {
+    for (const { source, target, state } of getEdges(fault)) {
       if (names.has(source) || names.has(target)) effects.add(state === "slow" ? "links degraded" : "links cut");
     }
   }
   return [...effects];
 }
 
-/** The holds of one lock. An overlap may fall between two samples, so the guard's event supplies its holders. */
-function currentHolds({ state, system, atMs }: Scene<Tallies>, lock: string): Hold[] {
+/** Returns the current tenures of one lock. An overlap may fall between two samples, so the guard's event supplies its holders. */
+function getCurrentHolds({ state, system, atMs }: Scene<Tallies>, lock: string): Hold[] {
   const sampled = state.holds.get(system.id)?.holds?.filter((hold) => hold.lock === lock) ?? [];
-  const clash = clashes(state, system.id, atMs).find((overlap) => overlap.lock === lock);
+  const clash = findRecentOverlaps(state, system.id, atMs).find((overlap) => overlap.lock === lock);
   if (!clash) return sampled;
   return clash.holders.map((holder) => sampled.find((hold) => hold.member === holder.member && hold.client === holder.client) ?? holder);
 }
 
-function leaseOf({ state, system, members, atMs }: Scene<Tallies>, hold: Hold, settings: Settings): Lease | undefined {
+function getLease({ state, system, members, atMs }: Scene<Tallies>, hold: Hold, settings: Settings): Lease | undefined {
   if (hold.leaseLeftMs !== undefined) {
     const sinceSampleMs = Math.max(0, atMs - (state.holds.get(system.id)?.atMs ?? atMs));
     return { leftMs: Math.max(0, hold.leaseLeftMs - sinceSampleMs) };
@@ -125,11 +125,11 @@ function leaseOf({ state, system, members, atMs }: Scene<Tallies>, hold: Hold, s
   return workMs > leaseMs || leftMs < 0 ? {} : { leftMs: Math.min(leftMs, leaseMs), estimated: true };
 }
 
-/** Members that belong to no lock, such as the guard, get no row. */
-export function lockRows(scene: Scene<Tallies>): LockRow[] {
+/** Returns a row for each lock. Members that belong to no lock, such as the guard, are in no row. */
+export function buildLockRows(scene: Scene<Tallies>): LockRow[] {
   const { state, system, members, memory, atMs } = scene;
   const settings: Settings = system.drawing?.settings ?? {};
-  const clientName = ({ member, client }: Hold): string =>
+  const getClientName = ({ member, client }: Hold): string =>
     members.find(({ name }) => name === member)?.place === "holder" ? "holder" : `client ${client}`;
   const locks = new Set(members.flatMap((member) => member.part ?? []));
   return [...locks].map((lock) => {
@@ -140,13 +140,13 @@ export function lockRows(scene: Scene<Tallies>): LockRow[] {
       lock, accepted: 0, refused: 0, overlaps: 0, ...memory.get(lock),
       servers: pods.filter((pod) => pod.place === "server").length,
       faults: describeFaults(scene, pods),
-      holders: currentHolds(scene, lock).map((hold) => ({ name: clientName(hold), token: hold.token, lease: leaseOf(scene, hold, settings) })),
-      lastHolder: last && clientName(last),
+      holders: getCurrentHolds(scene, lock).map((hold) => ({ name: getClientName(hold), token: hold.token, lease: getLease(scene, hold, settings) })),
+      lastHolder: last && getClientName(last),
       lastToken: last?.token,
       // The libraries' locks give out no token, even on etcd.
       hasTokens: last ? last.token !== undefined : !backend?.client && ["etcd", "raft"].includes(backend?.type ?? ""),
       leaseMs: parseDuration(settings.lease),
-      hasTwoHolders: clashes(state, system.id, atMs).some((overlap) => overlap.lock === lock),
+      hasTwoHolders: findRecentOverlaps(state, system.id, atMs).some((overlap) => overlap.lock === lock),
     };
   });
 }

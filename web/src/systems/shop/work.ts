@@ -13,13 +13,13 @@ export interface Work {
 
 export const SERVICES = ["orders", "inventory", "payments", "shipping"];
 
-export const workOf = (mark: Mark): Work | undefined => (mark.event === "Worked" ? mark.facts : undefined);
+export const getWork = (mark: Mark): Work | undefined => (mark.event === "Worked" ? mark.facts : undefined);
 
-/** The order that an event is about, if any. */
-export const orderOf = ({ facts }: Mark): string | undefined => (typeof facts?.order === "string" ? facts.order : undefined);
+/** Returns the order that an event is about, if any. */
+export const getOrder = ({ facts }: Mark): string | undefined => (typeof facts?.order === "string" ? facts.order : undefined);
 
-/** An order's name without the prefix of its load. */
-export const short = (order: string): string => order.slice(order.indexOf("-") + 1);
+/** Returns an order's name without the prefix of its load. */
+export const shortenOrder = (order: string): string => order.slice(order.indexOf("-") + 1);
 
-/** Members are named `SYSTEM-ROLE-NUMBER`, and no role that sends events has a dash. */
-export const roleOf = (member: string): string => member.split("-").at(-2) ?? "";
+/** Returns the role in a member's name `SYSTEM-ROLE-NUMBER`. No role that sends events has a dash. */
+export const getRole = (member: string): string => member.split("-").at(-2) ?? "";

@@ -1,7 +1,7 @@
 """What the lab's page draws of a member: its copy of one key, the last requests for it, and its hints.
 
 All members follow the same key without a message about it: the lowest that is in use. A sample has a bounded
-size, and the protocol decides nothing by it. web/src/systems/quorum-model.ts reads these documents.
+size, and the protocol decides nothing by it. web/src/systems/leaderless/model.ts reads these documents.
 """
 
 from collections.abc import Mapping, Sized

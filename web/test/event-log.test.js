@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { freshStartMs, happened } from "../node_modules/.tried/model/happened.js";
-import { apply, EMPTY } from "../node_modules/.tried/model/state.js";
+import { getFreshStartMs, listRecentEvents } from "../node_modules/.tried/model/event-log.js";
+import { applyChange, EMPTY } from "../node_modules/.tried/model/state.js";
 
 const mark = (atMs, of, message) => ({ type: "mark", atMs, of, event: "Something", message });
 const pause = (beganMs, system, member) => ({ kind: "ProcessFault", system, members: [member], makes: "paused", beganMs, endedMs: beganMs + 2 });
 const state = [
   { type: "system", id: "Shop/lab/shop", atMs: 1 }, { type: "system", id: "Store/other/own", atMs: 1 }, { type: "gone", id: "Shop/lab/shop", atMs: 9 },
   { type: "run", id: "second", namespace: "lab", atMs: 10, beganMs: 10 }, { type: "system", id: "Store/lab/demo", atMs: 11 },
-].reduce(apply, EMPTY);
-const lines = (marks, faults, atMs) => happened(state, marks, faults, atMs, false).map((one) => one.message);
+].reduce(applyChange, EMPTY);
+const lines = (marks, faults, atMs) => listRecentEvents(state, marks, faults, atMs, false).map((event) => event.message);
 
 test("a run shows its own events and faults, and none of an earlier run", () => {
   const marks = [mark(2, "Shop/lab/shop", "old"), mark(3, "Store/other/own", "a neighbour's"), mark(13, "Store/lab/demo", "new")];
@@ -19,10 +19,10 @@ test("a run shows its own events and faults, and none of an earlier run", () => 
 });
 
 test("the timeline starts afresh with a run, unless a neighbour lives on", () => {
-  assert.equal(freshStartMs(state), 0);
+  assert.equal(getFreshStartMs(state), 0);
   const alone = { ...state, systems: new Map([...state.systems].filter(([id]) => id !== "Store/other/own")) };
-  assert.equal(freshStartMs(alone), 10);
-  assert.equal(freshStartMs(EMPTY), 0);
+  assert.equal(getFreshStartMs(alone), 10);
+  assert.equal(getFreshStartMs(EMPTY), 0);
 });
 
 test("a flood of events does not push a fault out", () => {
@@ -33,6 +33,6 @@ test("a flood of events does not push a fault out", () => {
 test("the elections of a nested system are details, but its alarms are not", () => {
   const of = "Store/lab/demo";
   const marks = [mark(12, of, "elected"), { ...mark(13, of, "two leaders"), weight: "alarm" }];
-  const shown = (details) => happened(state, marks, [], 14, details, new Set([of])).map(({ message }) => message);
-  assert.deepEqual([shown(false), shown(true)], [["two leaders"], ["two leaders", "elected"]]);
+  const listMessages = (details) => listRecentEvents(state, marks, [], 14, details, new Set([of])).map(({ message }) => message);
+  assert.deepEqual([listMessages(false), listMessages(true)], [["two leaders"], ["two leaders", "elected"]]);
 });
