@@ -1,5 +1,6 @@
 /** One step of a run: members and clients, the messages between them, and the links that are cut. */
 
+import { compareNames } from "../model/format.ts";
 import { el, svg } from "../ui/dom.ts";
 import { measureText } from "../ui/text.ts";
 import type { Member, Message, Step } from "./documents.ts";
@@ -99,7 +100,7 @@ export class Picture {
     if (!step || !width) return;
     const listNames = (clients: boolean): string[] => [...new Set(this.#allMembers.filter((member) => isClient(member) === clients).map(({ name }) => name))];
     // A recording lists its clients in the order of their first action, but they keep their positions from the situation's picture.
-    const clients = listNames(true).sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
+    const clients = listNames(true).sort(compareNames);
     const { boxes, height } = arrange(clients, listNames(false), width, this.#getBoxSize(width));
     const router = new Router([...boxes.values()], width, height);
     const route = ({ source, target }: Message): Point[] | undefined => {

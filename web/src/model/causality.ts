@@ -1,6 +1,7 @@
 /** Happened-before, by the vector clocks of events. Pure. */
 
 import type { Mark, Stamp } from "./contract.ts";
+import { compareNames } from "./format.ts";
 
 export type StampedMark = Mark & { clocks: Stamp };
 export type Side = "before" | "concurrent" | "after";
@@ -55,7 +56,7 @@ export function contradictsWallClock(chosen: Stamp, side: Side, other: Stamp): b
 /** Formats a vector clock, as in `demo-0: 17, demo-1: 4, demo-1 (restarted): 9`. */
 export function formatVector({ vector }: Stamp): string {
   const incarnations = new Map<string, number>();
-  const hosts = Object.keys(vector).sort((a, b) => getMemberName(a).localeCompare(getMemberName(b), "en", { numeric: true }) || (a < b ? -1 : 1));
+  const hosts = Object.keys(vector).sort((a, b) => compareNames(getMemberName(a), getMemberName(b)) || (a < b ? -1 : 1));
   return hosts.map((host) => {
     const member = getMemberName(host);
     const incarnation = (incarnations.get(member) ?? 0) + 1;

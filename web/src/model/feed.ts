@@ -40,10 +40,15 @@ export async function measureClockOffsetMs(): Promise<number> {
   return Math.abs(aheadMs) < 2500 ? 0 : aheadMs;
 }
 
-export async function fetchReplay(run: string): Promise<Change[]> {
-  const response = await fetch(`v1/runs/${encodeURIComponent(run)}/replay`);
+/** Fetches a JSON document. Throws an Error with the lab's explanation if the lab refuses. */
+async function fetchDocument<T>(address: string): Promise<T> {
+  const response = await fetch(address);
   if (!response.ok) throw new Error((await response.text()) || `the lab answered ${response.status}`);
-  return ((await response.json()) as { changes: Change[] }).changes;
+  return (await response.json()) as T;
+}
+
+export async function fetchReplay(run: string): Promise<Change[]> {
+  return (await fetchDocument<{ changes: Change[] }>(`v1/runs/${encodeURIComponent(run)}/replay`)).changes;
 }
 
 /** Fetches the proofs of a past run's failed checks. Returns none if the request fails. */
@@ -70,10 +75,8 @@ export interface PastRun {
   };
 }
 
-export async function fetchRun(run: string): Promise<PastRun> {
-  const response = await fetch(`v1/runs/${encodeURIComponent(run)}`);
-  if (!response.ok) throw new Error((await response.text()) || `the lab answered ${response.status}`);
-  return (await response.json()) as PastRun;
+export function fetchRun(run: string): Promise<PastRun> {
+  return fetchDocument(`v1/runs/${encodeURIComponent(run)}`);
 }
 
 /** Fetches the settings in which a run differs from an earlier run. */

@@ -1,4 +1,4 @@
-/** Formats numbers and times. */
+/** Formats numbers, times and names. */
 
 /** Formats a number with thousands separators, and with one decimal if it is below 10. */
 export const formatNumber = (value: number): string =>
@@ -23,3 +23,6 @@ export function formatTime(ms: number, zeroMs: number, digits = 0): string {
 /** Turns an identifier into words: `preCandidate` into `pre-candidate`, `LeaderElected` into `leader elected`. */
 export const humanize = (name: string): string =>
   name.replace(/([a-z])([A-Z])/g, (_, a: string, b: string) => `${a}${a === "e" && b === "C" ? "-" : " "}${b}`).toLowerCase();
+
+/** Orders names with their numbers by value, so that `node-2` comes before `node-10`. */
+export const compareNames = (a: string, b: string): number => a.localeCompare(b, "en", { numeric: true });

@@ -1,6 +1,7 @@
 /** The ring of a store with consistent hashing, beside what `hash % n` would have done with the same nodes. */
 
 import type { Mark } from "../model/contract.ts";
+import { compareNames } from "../model/format.ts";
 import { el } from "../ui/dom.ts";
 import { getColourClass, drawRing } from "../ui/ring.ts";
 import type { Arc } from "../ui/ring.ts";
@@ -66,7 +67,7 @@ export function recordPlacement(placement: Placement, { event, member, facts }: 
 }
 
 const listNodes = (owners: Owners): string[] =>
-  [...new Set(owners)].filter((node) => node !== undefined).sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
+  [...new Set(owners)].filter((node) => node !== undefined).sort(compareNames);
 
 const getMovedShare = (before: Owners, now: Owners): number => now.filter((node, slot) => node !== before[slot]).length / now.length;
 

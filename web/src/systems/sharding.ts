@@ -2,7 +2,7 @@
 
 import type { Move, Spread } from "../model/contract.ts";
 import { el } from "../ui/dom.ts";
-import { formatNumber, formatCount } from "../model/format.ts";
+import { compareNames, formatCount, formatNumber } from "../model/format.ts";
 import { createPlacement, recordPlacement, buildRingPanel } from "./hash-ring.ts";
 import type { Placement } from "./hash-ring.ts";
 import type { Picture } from "./picture.ts";
@@ -17,8 +17,8 @@ function describeMove(move: Move): string {
 }
 
 function drawSpread(spread: Spread): (HTMLElement | false)[] {
-  const shards = [...(spread.shards ?? [])].sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
-  const nodes = [...(spread.nodes ?? [])].sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
+  const shards = [...(spread.shards ?? [])].sort((a, b) => compareNames(a.name, b.name));
+  const nodes = [...(spread.nodes ?? [])].sort((a, b) => compareNames(a.name, b.name));
   const maxRate = Math.max(1, ...shards.map((shard) => shard.perSecond ?? 0));
   const rows = nodes.map((node) => {
     const cells = shards.filter((shard) => shard.leader === node.name).map((shard) => {

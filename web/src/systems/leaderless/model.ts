@@ -1,5 +1,7 @@
 /** Puts the samples of a QuorumStore's members together: one key, its copies, and its last write and read. Pure. */
 
+import { compareNames } from "../../model/format.ts";
+
 /** The documents of workloads/faultlab/systems/leaderless/sample.py. */
 export interface Asked {
   member: string;
@@ -125,7 +127,7 @@ export function describeGuarantee({ copies, writeQuorum, readQuorum, sloppy }: S
 
 /** Returns a function that shortens an actor `MEMBER.NUMBER` of a vector clock: `n2`, or `n2a` and `n2b` if a member has had several. */
 export function makeActorNamer(copies: readonly Copy[]): (actor: string) => string {
-  const actors = [...new Set(copies.flatMap((copy) => Object.keys(copy.sample?.clock ?? {})))].sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
+  const actors = [...new Set(copies.flatMap((copy) => Object.keys(copy.sample?.clock ?? {})))].sort(compareNames);
   const getMember = (actor: string): string => actor.split(".")[0] ?? "";
   return (actor) => {
     const sameMember = actors.filter((other) => getMember(other) === getMember(actor));

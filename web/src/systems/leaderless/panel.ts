@@ -1,7 +1,7 @@
 /** Below a QuorumStore's members: one key's copies and its last write and read, as the panels that the lessons draw. Pure. */
 
 import type { Cell, Quorum, Quorums, Table, Vote } from "../../learn/mechanism/panels.ts";
-import { formatNumber } from "../../model/format.ts";
+import { compareNames, formatNumber } from "../../model/format.ts";
 import { makeActorNamer, isInQuorum, describeGuarantee } from "./model.ts";
 import type { Asked, Copy, TrackedKey, Request, Settings, VersionSample } from "./model.ts";
 
@@ -40,7 +40,7 @@ function buildQuorum(kind: Kind, request: Request, needed: number, shorten: Name
     member: shorten(member), answer: isInQuorum(request, member) ? "yes" : "none",
     text: [owner !== member && `for ${shorten(owner)}`, remarks[reply]].filter(Boolean).join(", "),
   });
-  const asked = [...request.asked].sort((a, b) => a.member.localeCompare(b.member, "en", { numeric: true }));
+  const asked = [...request.asked].sort((a, b) => compareNames(a.member, b.member));
   return { name: `${kind} via ${shorten(request.coordinator)}${request.ok ? "" : ", which failed"}`, needed, votes: asked.map(toVote) };
 }
 
