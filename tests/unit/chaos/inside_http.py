@@ -59,7 +59,7 @@ class Server(http.server.ThreadingHTTPServer):
         self.release = threading.Event()
 
     def handle_error(self, *_: object) -> None:
-        """Its connections are reset on purpose."""
+        """Ignores errors, because the server's connections are reset on purpose."""
 
 
 class Lab:

@@ -35,7 +35,7 @@ def machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
 
 
 class Meter:
-    """Of the first pod."""
+    """Meters the traffic of the first pod."""
 
     def __init__(self, node: Node) -> None:
         self.lab, (self.pod, self.other) = NetworkLab(node), node.pods
@@ -45,7 +45,7 @@ class Meter:
         return (await self.lab.post("node", "/v1/meter", request, MeterReadings)).pods
 
     async def counts(self):
-        """By peer, port, whether the pod is the client, whether it sent, and size."""
+        """Returns message counts by peer, port, whether the pod is the client, whether it sent, and size."""
         await asyncio.sleep(1.1 * MESSAGE_WINDOW_S)  # Until then the last message may still grow.
         reading = (await self.read(self.pod.ref))[self.pod.ref.name]
         return Counter(

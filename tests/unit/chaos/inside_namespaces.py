@@ -383,7 +383,7 @@ async def test_a_dead_pods_network_goes_though_it_was_cut_and_probed(node: Node)
 
 
 async def test_no_thread_of_the_agent_stays_in_a_pods_network(node: Node) -> None:
-    """It would keep that network after the pod's end."""
+    """Such a thread would keep the network alive after the pod has ended."""
     a, b, _ = node.pods
     await node.put(OWNER, injection("visited", deaf(b, a)))
     await node.probe([(a, b)])

@@ -33,7 +33,7 @@ def interfaces(pod: Pod) -> set[str]:
 
 
 class NetworkLab:
-    """Also serves as the operator's `Agents`."""
+    """A lab for network faults, which also serves as the operator's `Agents`."""
 
     def __init__(self, node: Node) -> None:
         self.node = node

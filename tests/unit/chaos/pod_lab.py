@@ -85,7 +85,7 @@ class Pod:
         return made
 
     def tables(self) -> set[str]:
-        """What of ours stands in this pod's kernel tables, expired or not."""
+        """Returns the lab's tables in this pod's kernel, expired or not."""
 
         def read() -> set[str]:
             with nftables.open_kernel() as kernel:
@@ -113,7 +113,7 @@ class Pod:
         return self.inside(make)
 
     def forget_neighbours(self) -> None:
-        """It has to ask for their link addresses again."""
+        """Flushes the neighbour cache, so that the pod has to ask for link addresses again."""
 
         def flush() -> None:
             with IPRoute() as route:
@@ -126,7 +126,7 @@ class Pod:
         self.inside(flush)
 
     def end(self) -> None:
-        """Its end of the cable goes first: the kernel takes a while for a dead process' network."""
+        """Ends the pod. The veth goes first, because the kernel is slow to remove a dead process's network."""
         with IPRoute() as route, suppress(NetlinkError):
             route.link("del", ifname=self.veth)
         shutil.rmtree(self.roots / self.container_id)
@@ -245,7 +245,7 @@ class Node:
         return list((await self.ask(wire.InjectionsStatus, "GET", "/v1/injections")).injections)
 
     async def probe(self, pairs: Sequence[tuple[Pod, Pod]], wait_ms: int = 300) -> set[tuple[Pod, Pod]]:
-        """Those of the pairs (from, to) whose datagrams arrived, one of each family: both do, or neither."""
+        """Returns the pairs (from, to) whose datagrams arrived. Both address families must agree."""
         opened = await self.ask(
             wire.OpenedProbes, "POST", "/v1/probes/open", wire.OpenProbes(tuple(to.ref for _, to in pairs))
         )
@@ -276,7 +276,7 @@ class Node:
 
 
 def deaf(pod: Pod, *sources: Pod) -> DropRule:
-    """In both families."""
+    """Returns a rule by which `pod` drops packets from `sources`, in both address families."""
     return DropRule(
         pod.ref, tuple(source.address for source in sources), tuple(source.ipv6 for source in sources)
     )

@@ -108,7 +108,7 @@ def render(values: Object | None = None, *arguments: str, namespace: str = NAMES
 
 @functools.cache
 def _rendered(values: str, arguments: tuple[str, ...], namespace: str) -> str:
-    """As JSON, so that every test gets a copy that it may change."""
+    """Returns the rendered manifests as JSON, so that every test gets a copy that it may change."""
     done = template(json.loads(values), *arguments, namespace=namespace)
     assert done.returncode == 0, done.stderr
     return json.dumps(documents(done.stdout))
@@ -119,9 +119,9 @@ def documents(text: str) -> list[Object]:
 
 
 def refusal(values: Object) -> str:
-    """Why Helm does not take the values. Fails where it does.
+    """Returns Helm's reason for refusing the values, and fails if Helm accepts them.
 
-    Versions of Helm word the schema's refusals differently. The value's place is given as `a.b` for all.
+    Versions of Helm word the schema's refusals differently. The value's path is normalized to `a.b`.
     """
     done = template(values)
     assert done.returncode != 0, f"{values} was taken"

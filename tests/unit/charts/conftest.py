@@ -46,6 +46,6 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
 
 @pytest.fixture
 def installed(cluster: Cluster) -> Cluster:
-    """With the chart in it, with its default values."""
+    """Returns the cluster with the chart installed, with its default values."""
     cluster.ensure_installed()
     return cluster

@@ -1,4 +1,4 @@
-"""Descriptions make the CRDs grow, and Kubernetes limits the places in which installers keep them."""
+"""Descriptions make the CRDs grow, and Kubernetes limits the objects in which installers keep them."""
 
 import base64
 import gzip

@@ -89,7 +89,7 @@ def facts(pod: Object) -> dict[str, Any]:
 
 
 def ignoring_defaults(found: dict[str, Any]) -> dict[str, Any]:
-    """Without what is said in one place and left out in another."""
+    """Drops the defaults that one installation spells out and the other omits."""
     for name, (read_only, volume) in [
         (name, value) for name, value in found.items() if name.startswith("mount ")
     ]:

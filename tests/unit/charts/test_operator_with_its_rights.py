@@ -23,7 +23,7 @@ from tests.unit.charts.chart_cluster import Cluster
 from tests.unit.charts.chart_lab import NAMESPACE, ROOT, Object
 
 REFUSED = re.compile(r"(?<!\d,)\b40[13]\b|forbidden|not enough permissions", re.IGNORECASE)
-"""In a line of the log, whose time may end in ,401 or ,403."""
+"""Matches a refusal in a log line, but not a timestamp that ends in ,401 or ,403."""
 
 
 class Operator:
@@ -129,7 +129,7 @@ OURS = f"/apis/faultlab.dev/v1alpha1/{LAB}"
 
 
 def test_nothing_of_its_work_is_refused(operator: tuple[Cluster, Operator]) -> None:
-    """As far as it comes where no pod ever runs: children and status of all kinds, the key and the lock."""
+    """Covers what the operator does where no pod runs: children and statuses, the key and the lock."""
     cluster, running = operator
     scenario, system = SCENARIO["metadata"]["name"], SCENARIO["spec"]["systems"][0]["metadata"]["name"]
     given = {

@@ -13,7 +13,7 @@ DIGEST = "sha256:" + "a" * 64
 
 
 def policy(values: Object) -> str:
-    """That of operator, agent and test pod, and the one that the operator is given for members and loads."""
+    """Returns the pull policy of operator, agent and test pod, which members and loads get too."""
     objects = render(values | {"crds": {"enabled": False}})
     operator = one(objects, "Deployment", "faultlab-operator")["spec"]["template"]
     agent = one(objects, "DaemonSet", "faultlab-agent")["spec"]["template"]

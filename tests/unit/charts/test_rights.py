@@ -61,7 +61,7 @@ ELSEWHERE = "somebody-elses"
 
 @pytest.fixture
 def fresh(installed: Cluster) -> Cluster:
-    """With an account that has no role, to compare with."""
+    """Returns the installed cluster, with a service account that has no role, for comparison."""
     installed.make_account("somebody")
     return installed
 
@@ -115,7 +115,10 @@ def test_rights_to_single_objects_end_at_their_names(
 
 @pytest.fixture
 def confined(cluster: Cluster) -> Cluster:
-    """With an operator that serves the namespace faultlab alone. Its tests come last, to save an upgrade."""
+    """Returns a cluster whose operator serves only the namespace faultlab.
+
+    The tests that use this fixture come last, to save an upgrade.
+    """
     cluster.ensure_installed({"operator": {"watchNamespaces": ["faultlab"]}})
     cluster.make_account("somebody")
     return cluster

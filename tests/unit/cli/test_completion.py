@@ -24,7 +24,7 @@ finally:
 
 
 def pressed(words: str, home: Path) -> list[str]:
-    """As bash asks, where the last word is not finished."""
+    """Asks for completions as bash does. The last of `words` is unfinished."""
     asked = {
         "COMP_WORDS": words,
         "COMP_CWORD": str(words.count(" ")),

@@ -1,4 +1,4 @@
-"""A place that cannot be written is found before the work, and asking leaves nothing behind."""
+"""A path that cannot be written is found before the work, and the check leaves nothing behind."""
 
 import argparse
 from pathlib import Path

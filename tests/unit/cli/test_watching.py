@@ -1,4 +1,4 @@
-"""The lab in a terminal: the stream taken up again, the state it makes, the picture, the events in words."""
+"""The lab in a terminal: resuming the stream, the state that it builds, and the display of state and events."""
 
 import contextlib
 import os
@@ -53,7 +53,7 @@ def system(at_ms: int, leader: str | None, *, away: str = "") -> System:
 
 
 def sent(*changes: Change, first_id: int = 1) -> httpx.Response:
-    """As the operator streams them, with a comment and a word that this version does not know."""
+    """Returns the operator's stream of the changes, with a comment and a type unknown to this version."""
     frames = [
         b"id: a-%d\ndata: %s\n\n" % (number, msgspec.json.encode(change))
         for number, change in enumerate(changes, first_id)

@@ -46,7 +46,7 @@ def docker(*arguments: str) -> subprocess.CompletedProcess[str]:
 
 
 def inside(*command: str) -> subprocess.CompletedProcess[str]:
-    """As strictly as a member pod runs, and without a network."""
+    """Runs a command in the image, confined as strictly as a member pod, and without a network."""
     confined = (
         "--read-only",
         "--cap-drop",

@@ -43,7 +43,7 @@ def test_loading_it_imports_nothing_else_and_using_it_blocks_no_module() -> None
 
 
 def test_clients_go_to_the_world_and_afterwards_back(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    """With stand-ins for a library that was imported before, and one that the test imports."""
+    """Uses stand-ins for a library that was imported before, and for one that the test imports."""
     theirs = {"KUBECONFIG": "/theirs", "KUBERNETES_SERVICE_HOST": "cluster.invalid", "no_proxy": "a.invalid"}
     for name, value in {**theirs, "https_proxy": "http://proxy.invalid"}.items():
         monkeypatch.setenv(name, value)

@@ -206,7 +206,7 @@ def test_what_is_left_of_a_pod_without_containers_is_not_taken_for_one(proc: Pat
 
 
 def test_a_network_that_only_a_file_holds_is_found_by_its_inode(proc: Path, tmp_path: Path) -> None:
-    """As CRI-O leaves it while a pod's container is restarted: what was cut there can still be healed."""
+    """CRI-O leaves such a file while a pod's container is restarted. A cut there can still be healed."""
     make_process(proc, 1, 0, "0::/init.scope\n")
     finder = ContainerFinder([tmp_path], proc)
     assert finder.open_inode(0) is None

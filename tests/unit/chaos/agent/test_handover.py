@@ -1,4 +1,4 @@
-"""What an agent that is told to end makes of the API server's answers."""
+"""How an agent that is asked to terminate interprets the API server's responses."""
 
 import asyncio
 from collections.abc import AsyncIterator

@@ -9,7 +9,7 @@ from faultlab_chaos.metering.tap import Packet
 
 
 def segment(time_s, sequence, size, port=40_000):
-    """From a client to the pod's port 80."""
+    """Returns a TCP segment from a client to the pod's port 80."""
     ip = struct.pack("!B8xB2x4s4s", 0x45, socket.IPPROTO_TCP, bytes([10, 0, 0, 2]), bytes([10, 0, 0, 1]))
     return Packet(time_s, False, 40 + size, ip + struct.pack("!HHI4xBB6x", port, 80, sequence, 5 << 4, 0x18))
 

@@ -9,7 +9,7 @@ WANTED = (
     b'[{"pod":{"namespace":"lab","name":"demo-0","containerId":"containerd://a","uid":"u"},'
     b'"sources":["10.0.0.1"]}]}],"validUntilMs":5}'
 )
-"""As the operator of the first release writes it."""
+"""The document that the operator of the first release writes."""
 
 
 def test_a_partition_is_reported_as_the_first_release_reports_it() -> None:

@@ -1,5 +1,4 @@
-"""Processes that are told another time: by their own clocks, while their neighbours' go on, and true again by
-itself."""
+"""Shifted clocks: a process reads another time, its neighbours do not, and the shift ends by itself."""
 
 import ctypes
 import json
@@ -112,7 +111,7 @@ reader["main"]()
 
 @pytest.fixture
 def strict_kernel(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    """As with CONFIG_PROC_MEM_FORCE_PTRACE: the agent's own writes respect page protection."""
+    """Makes the agent's own writes respect page protection, as CONFIG_PROC_MEM_FORCE_PTRACE does."""
 
     def write(process: int, address: int, content: bytes) -> None:
         buffer, vector = ctypes.create_string_buffer(content), ctypes.c_ulong * 2

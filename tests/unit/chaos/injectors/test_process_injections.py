@@ -1,5 +1,4 @@
-"""Processes that stand still, at once or at their mark, and run again whoever dies; and containers that are
-killed."""
+"""Killed containers, and processes that are paused (at once or at their mark) and resume whoever dies."""
 
 import os
 import signal

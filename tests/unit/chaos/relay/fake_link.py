@@ -56,7 +56,7 @@ class FakeLink(Link):
 
     @property
     def counts(self) -> RuleCounts:
-        """Those of the only rule."""
+        """Returns the counts of the only rule."""
         (counts,) = self.rules.rule_counts()
         return counts
 

@@ -67,7 +67,7 @@ def shared_bench() -> Iterator[Bench]:
 
 @pytest.fixture
 def bench(shared_bench: Bench) -> Iterator[Bench]:
-    """Also checks that the test's connections leave nothing behind."""
+    """Yields the shared bench, and then checks that the test's connections left nothing behind."""
     yield shared_bench
     shared_bench.hang_up()
     shared_bench.relay.apply()

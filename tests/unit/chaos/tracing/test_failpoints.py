@@ -1,4 +1,4 @@
-"""Faults that begin exactly at the nth time that a program reaches a named moment."""
+"""Faults that begin exactly at the nth time that a program reaches a failpoint."""
 
 import os
 import signal

@@ -146,7 +146,7 @@ def _file_system_of(folder: Path) -> str:
 
 
 def test_syncfs_protects_every_file_of_its_file_system(store: Store) -> None:
-    """It counts when it is entered. The kernel refuses O_PATH, so the disk of other tests is not held up."""
+    """The call counts on entry. The kernel refuses O_PATH, so the disk of other tests is not held up."""
     store.begin()
     store("os.write(log, b'new'), os.write(other, b'new')")
     store.program("libc.syncfs(os.open('.', os.O_PATH))")

@@ -29,7 +29,7 @@ from tests.support.polling import until
 
 Document = dict[str, Any]
 UNUSED = {"server": "http://127.0.0.1:1"}
-"""For tests that never connect."""
+"""A cluster entry for tests that never connect."""
 PRINT_TOKEN = """echo '{"status": {"token": "secret"}}'"""
 
 
@@ -39,7 +39,10 @@ class Server(NamedTuple):
 
 
 def write_certificates(folder: Path) -> None:
-    """For `localhost` only, without key identifiers (as in older EKS) or key usage (as in MicroK8s)."""
+    """Writes certificates for `localhost` only.
+
+    They have no key identifiers (as in older EKS) and no key usage (as in MicroK8s).
+    """
     ca_key, key = (ec.generate_private_key(ec.SECP256R1()) for _ in range(2))
     issuer, subject = map(x509.Name.from_rfc4514_string, ("CN=kubernetes", "CN=apiserver"))
     validity = datetime.now(UTC) - timedelta(days=1), datetime.now(UTC) + timedelta(days=1)

@@ -1,4 +1,4 @@
-"""Which cluster is meant, and with which credentials: contradictions and gaps are told with what there is."""
+"""Which cluster is meant, and with which credentials. Errors list the available choices."""
 
 import contextlib
 import json
@@ -179,7 +179,7 @@ def test_an_exec_plugin_that_fails_is_a_sentence(tmp_path: Path, script: str, ex
 
 
 def test_an_exec_plugin_may_give_a_certificate_instead(tmp_path: Path) -> None:
-    """As those of Teleport and Pinniped do."""
+    """The plugins of Teleport and Pinniped do this."""
     made = make_certificates([])
     made.write(tmp_path)
     key, name = ec.generate_private_key(ec.SECP256R1()), x509.Name([])

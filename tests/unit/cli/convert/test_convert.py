@@ -39,7 +39,7 @@ def converter() -> Converter:
 
 @pytest.fixture(scope="module")
 def by_labels() -> Converter:
-    """As without --system."""
+    """Returns the converter that the command uses without --system."""
     return Converter()
 
 

@@ -136,7 +136,7 @@ def _schema(kind: str) -> Any:
 
 @cache
 def _admit(kind: str, spec: str, name: str, with_rules: bool) -> None:
-    """As the API server does."""
+    """Checks the spec against the CRD's schema and fills in defaults, as the API server does."""
     schema = _schema(kind)
     obj = {
         "apiVersion": "faultlab.dev/v1alpha1",

@@ -30,7 +30,7 @@ POD = "/api/v1/namespaces/shop/pods/web-0"
 
 
 class Server:
-    """One pod whose successor stands there as soon as it is deleted."""
+    """A server with one pod, whose successor appears as soon as it is deleted."""
 
     def __init__(self) -> None:
         self.asked: list[httpx.URL] = []

@@ -70,7 +70,7 @@ def _run(*arguments: object, hash_seed: str = "0", **more: str) -> subprocess.Co
 
 
 def _simulate(scenario: Path, out: Path, seed: int | None = None) -> int:
-    """In this process, which has imported everything; the exit code."""
+    """Simulates the scenario in this process, which has imported everything, and returns the exit code."""
     return simulate_scenario(
         load_scenario(scenario), namespace=None, out=out, seed=seed, console=Console()
     ).exit_code

@@ -341,7 +341,7 @@ async def test_two_versions_are_one_object(api: Any) -> None:
 
 
 async def test_a_patch_of_a_status_is_held_to_its_object_by_a_test_alone(api: Any) -> None:
-    """As Kubernetes does it: a merge patch's uid is put back before anybody looks at it."""
+    """Kubernetes restores a merge patch's uid before anything checks it."""
     api.registry.create(CRDS, crd({"type": "object"}))
     mine = make(api.registry, {})["metadata"]["uid"]
     path = "/apis/example.dev/v1/namespaces/default/things/t"

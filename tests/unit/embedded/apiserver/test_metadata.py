@@ -1,4 +1,4 @@
-"""Metadata: owners, finalizers, deletion, and what is told about them."""
+"""Metadata: owners, finalizers, deletion, and what is reported about them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Which addresses stand behind a Service."""
+"""Which addresses are the endpoints of a Service."""
 
 from __future__ import annotations
 

@@ -48,7 +48,7 @@ class Repository(ThreadingHTTPServer):
         self.url = f"http://127.0.0.1:{self.server_port}/maven2"
         self.jars = {CORE: b"core\n", LOG: b"log\n"}
         self.logins: dict[str, str | None] = {}
-        """By the path of each request."""
+        """The login of each request, by its path."""
         self.redirects = False
         self.withheld_bytes = 0
 

@@ -1,4 +1,4 @@
-"""The container's root: which directories have to be opened up so that every mount has its place."""
+"""The container's root: which directories have to be opened up so that every mount has a mount point."""
 
 from __future__ import annotations
 

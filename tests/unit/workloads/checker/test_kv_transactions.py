@@ -1,4 +1,4 @@
-"""Transactions in the model `kv`: what is in one happens at one moment, or not at all."""
+"""Transactions in the model `kv`: all steps of a transaction happen atomically, or none does."""
 
 import random
 from collections.abc import Sequence
@@ -128,7 +128,7 @@ def random_history(seed: int) -> list[Event]:
 
 
 def has_an_order(operations: Sequence[Operation]) -> bool:
-    """By trying all of them."""
+    """Returns whether the operations can be linearized, by trying all orders."""
 
     def after(state: dict[str, str], op: Operation) -> dict[str, str] | None:
         parts = op.value if op.f == "multi" else [[op.f, op.key, op.value]]

@@ -1,4 +1,4 @@
-"""What a key may have held while operations ran, as it is told to people."""
+"""What a key may have held while operations ran, as it is reported to users."""
 
 import random
 from collections.abc import Callable

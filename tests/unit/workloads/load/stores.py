@@ -23,7 +23,7 @@ from tests.support.programs import ETCD, REDIS, executable
 
 @contextmanager
 def redis(folder: Path, *settings: str) -> Iterator[int]:
-    """Its port."""
+    """Runs a Redis server and yields its port."""
     (port,) = free_ports(1)
     with _running([executable(REDIS), "--port", str(port), "--save", "", *settings], folder, port):
         yield port

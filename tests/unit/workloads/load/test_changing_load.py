@@ -38,7 +38,7 @@ class Clock:
 
 
 class Stopped(BaseException):
-    """As gevent's GreenletExit."""
+    """A stand-in for gevent's GreenletExit."""
 
 
 class Answering:

@@ -22,7 +22,7 @@ from faultlab.load.workloads.contract import Invocation
 from tests.unit.workloads.load.fake_member import in_session, meta, serving
 
 TIMEOUT_S = 30.0
-"""For answers that are certain to come."""
+"""The timeout for responses that are certain to come."""
 
 
 class Patient:

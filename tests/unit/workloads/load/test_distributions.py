@@ -158,5 +158,5 @@ def test_the_final_read_has_what_all_processes_wrote_and_nothing_that_never_came
 
 
 def _of_first(during: list[Event]) -> int:
-    """Of the events of the first process before the final read."""
+    """Counts the first process's events before the final read."""
     return sum(1 for event in during if isinstance(event.process, int) and event.process < 10_000_000)

@@ -133,7 +133,10 @@ def test_a_load_moves_to_a_members_new_address_only_with_the_token(
 
 
 def _counted_by_locust(base: str, more_than: int) -> dict[str, Any]:
-    """Its statistics, once they have so many operations: workers tell of theirs in turns."""
+    """Waits until Locust's statistics exceed `more_than` operations, and returns them.
+
+    Workers report their counts only periodically.
+    """
     return wait_until(
         lambda: json.loads(fetch(f"{base}/stats/requests"))["stats"][-1],
         holds=lambda stats: stats["num_requests"] > more_than,

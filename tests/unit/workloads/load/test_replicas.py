@@ -1,4 +1,4 @@
-"""Loading stores whose replicas may differ: the hosted dialect, roaming, sessions and the final read."""
+"""Loading stores whose replicas may differ: the hosted driver, roaming, sessions and the final read."""
 
 from itertools import count
 from pathlib import Path

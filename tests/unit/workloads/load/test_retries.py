@@ -245,7 +245,7 @@ def test_the_longest_operation_is_bounded_and_known(tmp_path: Path) -> None:
     clock = Clock()
 
     class Silent:
-        """Opens a session at the last moment, and answers nothing else."""
+        """A member that opens a session just before the deadline, and answers nothing else."""
 
         def __init__(self, *_: object) -> None: ...
 

@@ -1,8 +1,8 @@
-"""A seed offers the same operations in every version: what is drawn, sent and written down stands in a file.
+"""A seed offers the same operations in every version. A file records what is drawn, sent and logged.
 
-`offered.txt` has a line for each operation: what went to the member, and how it stands in the history. A run
-that somebody kept can be had again only as long as this holds. Where a change is meant to draw something
-else, run this file as a program: it writes the lines anew.
+`offered.txt` has a line for each operation: what went to the member, and how it appears in the history. A
+saved run can be reproduced only as long as these lines stay the same. If a change is meant to draw something
+else, run this file as a program: it rewrites the lines.
 """
 
 from pathlib import Path

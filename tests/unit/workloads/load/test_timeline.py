@@ -1,4 +1,4 @@
-"""What the Faults tab of Locust's page is told: ticks, errors by kind, and what the operator said."""
+"""What the Faults tab of Locust's page receives: ticks, errors by kind, and the operator's updates."""
 
 import msgspec
 

@@ -26,7 +26,7 @@ def _only(name: str) -> Mix:
 
 
 def _history(folder: Path, mix: Mix, members: Members) -> list[Event]:
-    """Of two hundred operations and the final read."""
+    """Returns the history of two hundred operations and the final read."""
     config = LoadConfig("demo", MEMBERS, mix=mix, keys=Keys(count=5), data_dir=str(folder))
     times = iter(range(10**9))
     worker = StoreWorker(

@@ -44,7 +44,7 @@ def redis(port: int, folder: Path, *options: str) -> Iterator["subprocess.Popen[
 
 @contextmanager
 def etcd(folder: Path) -> Iterator[int]:
-    """Its client port; elections are quick, so that short leases are granted."""
+    """Runs etcd and yields its client port. Elections are quick, so that short leases are granted."""
     client, peer = free_port(), free_port()
     peers, clients = f"http://127.0.0.1:{peer}", f"http://127.0.0.1:{client}"
     command = [

@@ -31,7 +31,10 @@ from tests.unit.workloads.locks.servers import Relay, etcd, free_port, redis, st
 LEASE_S = 60.0
 """The lease of tests in which none is to expire."""
 TIMEOUT_S = 30.0
-"""For answers that are certain to come. A locker's own timeout is at most a second, which a stall exceeds."""
+"""The timeout for responses that are certain to come.
+
+A locker's own timeout is at most a second, which a stall exceeds.
+"""
 
 
 @pytest.fixture(scope="module")
@@ -208,7 +211,7 @@ def test_a_free_lock_of_etcd_is_had_at_once_though_the_last_holds_lease_is_over(
 
 @pytest.mark.slow
 def test_a_member_of_etcd_that_says_nothing_is_left_for_another(urls: dict[str, str]) -> None:
-    """Whether or not what it was asked is done, no place in the queue is taken twice, and none left over."""
+    """Whether or not the request took effect, no queue entry is duplicated, and none is left over."""
 
     def check(lost: str) -> None:
         # The locker keeps its own short timeouts, so in a stall both members look silent.
@@ -490,7 +493,7 @@ def test_a_signal_goes_to_the_command_and_the_lock_is_held_until_it_ends(
 
 @pytest.mark.slow
 def test_the_lock_of_etcd3_waits_expires_and_reports_its_loss(urls: dict[str, str]) -> None:
-    """In a process of its own, because etcd3 needs protobuf's pure-Python implementation."""
+    """Runs in a process of its own, because etcd3 needs protobuf's pure-Python implementation."""
     program = """
 import sys, time, pytest
 from faultlab.locks import Busy, Lost, locker

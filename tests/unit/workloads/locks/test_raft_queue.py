@@ -23,7 +23,7 @@ CLOCKS_S = 0.002
 
 
 class Task:
-    """Somebody who does one thing after the other, in a thread that runs when it is told to."""
+    """A sequential actor, in a thread that runs only when it is scheduled."""
 
     def __init__(self, work: Callable[[], None], wake_at: float) -> None:
         self.work, self.wake_at = work, wake_at
@@ -82,7 +82,10 @@ class World:
                 raise task.error
 
     def carry_out(self, commands: tuple[tuple[Any, ...], ...]) -> list[Any]:
-        """As a member does; between two entries of the log others may have theirs."""
+        """Executes commands as a member does.
+
+        Other clients' entries may come between two entries of the log.
+        """
         answers: list[Any] = []
         queued: list[bytes] | None = None
         for command in commands:
@@ -203,7 +206,7 @@ def test_one_holds_it_at_a_time_and_each_has_a_greater_index_as_its_token(
 
 
 def test_who_waits_has_the_lock_in_the_order_in_which_it_came(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Also where some of them died while they waited, and soon after their time is over."""
+    """This is also true if some waiters died. The others get the lock soon after those entries expire."""
     world = World(1)
     monkeypatch.setattr(module, "time", world)
     order: list[int] = []
@@ -216,7 +219,7 @@ def test_who_waits_has_the_lock_in_the_order_in_which_it_came(monkeypatch: pytes
         client.release(hold)
 
     def die() -> None:
-        """With a place in the queue."""
+        """Joins the queue and never returns to it."""
         Client(world, 0.0)._claim(module._QueueEntry("x", LEASE_S), [])
 
     for number in range(30):

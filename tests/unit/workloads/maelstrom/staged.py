@@ -40,7 +40,7 @@ class Wires:
     def __init__(self, nodes: int = 3, seed: int = 0, **changes: Any) -> None:
         self.loop = Loop()
         self.got: dict[str, list[dict]] = {name: [] for name in (*numbered_nodes(nodes), "c0")}
-        """By receiver: its messages, each with the time `at`."""
+        """The messages of each receiver, each with its time of arrival in `at`."""
         self.calls: list[tuple[str, str]] = []
         self.network = Network(self, short("echo", nodes, **changes), Random(seed))
         self.services = Services(self.network, self.loop, Random(seed))

@@ -1,4 +1,4 @@
-"""For each challenge, and each workload without one, a correct node passes and every broken one fails."""
+"""A correct node passes and every broken one fails, for each challenge and each workload without one."""
 
 import re
 import subprocess
@@ -30,7 +30,7 @@ OTHER_SOLUTIONS = [
     for node in subject.also_correct
 ]
 MOST_OPERATIONS = 300
-"""Of a shortened run."""
+"""The limit on the operations of a shortened run."""
 
 
 def runs_of(name):
@@ -38,7 +38,7 @@ def runs_of(name):
 
 
 def verdict_of(name, node, runs):
-    """That of the first run that does not pass, as the command has it."""
+    """Returns the verdict and message of the first run that does not pass, as the command does."""
     for options in runs:
         judgement = judged(variant(SUBJECTS[name].file, node), options)
         if judgement.decisive:

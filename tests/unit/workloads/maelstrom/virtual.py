@@ -12,7 +12,7 @@ from faultlab.maelstrom.run import Run
 from faultlab.sim.loop import Loop
 
 HANDLING_NS = 100_000
-"""From a line's arrival to its handling."""
+"""The time from a line's arrival to its handling."""
 
 
 class Life:

@@ -66,7 +66,7 @@ async def test_all_ports_of_a_member_listen_on_the_families_asked_for(
 async def test_a_peer_whose_first_address_is_dead_is_reached_at_its_next(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """As of a name with an address in each family, whose member listens on one of them."""
+    """This happens when a name has an address in each family, and its member listens on only one."""
     pair = Members("a", "b")
     dead = free_port()
 

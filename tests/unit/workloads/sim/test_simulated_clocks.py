@@ -1,4 +1,4 @@
-"""In the simulator, the clocks agree with the paths that the trace's messages took."""
+"""The simulator's logical clocks agree with the paths that the trace's messages took."""
 
 from collections import defaultdict
 

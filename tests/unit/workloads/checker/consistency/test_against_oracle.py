@@ -60,7 +60,7 @@ def verdict_of(model: str, history: list[Txn], transactional: bool, *, versions:
 @KINDS
 @pytest.mark.parametrize("model", ORDERED)
 def test_the_verdict_is_the_oracles(model: str, transactional: bool) -> None:
-    """With unique values, a small history is never unknown."""
+    """A small history with unique values is never unknown."""
     verdicts: Counter[str] = Counter()
     for seed in seeds(500):
         history = random_history(Random(seed), transactional=transactional)

@@ -18,7 +18,7 @@ FORKED = [*WRITES, *READS, ("ok", [["r", 2, 1], ["r", 1, None]])]
 
 
 def records_of(transactions: list[tuple[str, list[list[Any]]]]) -> list[Record]:
-    """As the long fork workload names them. All are concurrent."""
+    """Returns the transactions as concurrent records, named as in the long fork workload."""
     invocations, completions = [], []
     for process, (outcome, steps) in enumerate(transactions):
         common = {"process": process, "f": "read" if steps[0][0] == "r" else "write"}

@@ -70,7 +70,7 @@ def test_otherwise_the_outcome_is_unknown(answers: list[Any], over: Event) -> No
 @needs_linux
 @pytest.mark.slow
 def test_a_silent_member_blocks_nobody_when_gevent_patches_after_the_import() -> None:
-    """That is the order in a load pod."""
+    """A load pod imports and patches in this order."""
     program = """
 from faultlab.load.drivers.byzantine import BroadcastConnection, Reply
 from gevent import monkey, sleep

@@ -1,4 +1,4 @@
-"""The PostgreSQL dialect against a real primary and its replica."""
+"""The PostgreSQL driver against a real primary and its replica."""
 
 import os
 import shutil

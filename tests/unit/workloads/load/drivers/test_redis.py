@@ -47,7 +47,7 @@ def test_all_operations_on_a_real_redis_have_an_order(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_clients_send_to_whom_their_home_takes_for_the_primary(tmp_path: Path) -> None:
-    """Also where there are two of them, as while a cut lasts; and the history names whom they sent to."""
+    """This is also true with two primaries, as during a cut. The history names each request's receiver."""
     (tmp_path / "b").mkdir()
     with (
         redis(tmp_path, "--repl-diskless-sync-delay", "0") as first,

@@ -36,7 +36,7 @@ def client_file(folder: Path, body: str) -> Path:
 
 @contextmanager
 def members(count: int = 2) -> Iterator[tuple[PeerAddress, ...]]:
-    """Their ports are open, which is all that the load itself asks of them."""
+    """Yields members whose ports are open, which is all that the load itself needs of them."""
     with ExitStack() as stack:
         ports = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
         yield tuple(
@@ -150,7 +150,7 @@ def record_of(workload: str, expect: Sequence[str] = ()) -> RunRecord:
 
 
 def judged(folder: Path, history: bytes, workload: str, expect: Sequence[str] = ()) -> VerdictDocument:
-    """Also draws the report, which must cope with these operations."""
+    """Judges the history and renders the report, which must cope with these operations."""
     write_record(folder, record_of(workload, expect))
     (folder / HISTORY_FILE).write_bytes(history)
     return judge_directory(folder)

@@ -1,4 +1,4 @@
-"""Who is blamed when a load stands still: a line of the user's code, or the machine."""
+"""Who is blamed when a load stalls: a line of the user's code, or the machine."""
 
 import os
 import signal
@@ -22,7 +22,7 @@ CALL, OTHER = CodeLocation("locustfile.py", 11, "grpc"), CodeLocation("shop.py",
 
 
 def step(place: CodeLocation | None, **fields: Any) -> Sample:
-    """By default the thread slept for the time between two samples."""
+    """Returns a sample in which, by default, the thread slept for the whole sampling interval."""
     return Sample(0, SAMPLE_NS, 0, 0, was_stopped=False, location=place)._replace(**fields)
 
 

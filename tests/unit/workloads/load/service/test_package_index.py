@@ -1,4 +1,4 @@
-"""How pip is told about the index of a locustfile's requirements."""
+"""How pip is configured with the index of a locustfile's requirements."""
 
 import pytest
 

@@ -104,7 +104,7 @@ class Stranger:
         return await self.answer()
 
     async def shake_hands(self, own: Identity, to: str) -> tuple[int, bytes]:
-        """As a member with `own` identity would; the last frame of the answer."""
+        """Shakes hands as a member with the identity `own`, and returns the last frame of the reply."""
         dialling = DiallingHandshake(own, to, lambda _id, _uuid: None)
         frame = await self.exchange(dialling.hello())
         if (proof := dialling.received(*frame)) is not None:

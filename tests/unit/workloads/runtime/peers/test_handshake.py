@@ -266,7 +266,7 @@ async def test_a_replayed_handshake_is_refused_and_counted(pair: Members) -> Non
 
 
 async def test_what_a_member_says_is_refused_when_it_is_sent_back_to_it(pair: Members) -> None:
-    """A mirror in b's place: what a sends to it comes back, on the same and on a new connection."""
+    """A mirror replaces b: whatever a sends to it comes back, on the same and on a new connection."""
     mirrored: list[tuple[int, bytes]] = []
 
     async def mirror(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -185,7 +185,7 @@ def test_inline_commands_may_appear_anywhere_between_arrays(requests: list[list[
 def test_a_pipeline_of_requests_that_are_alike_comes_out_as_it_went_in(
     count: int, place: int, odd: bytes, seed: int
 ) -> None:
-    """Also with one among them that is not, and however it is cut."""
+    """This is also true with one different request among them, and however the bytes are split."""
     requests = [[b"SET", b"key:%d" % number, b"value"] for number in range(count)]
     if place < count:
         requests[place][1 + seed % 2] = odd

@@ -23,7 +23,7 @@ _ASK_FOR_END = pack(b"ECHO", b"that was all it")
 
 @pytest.fixture(scope="module")
 def redis(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
-    """Its socket."""
+    """Runs a Redis server and yields the path of its socket."""
     binary = os.environ.get("FAULTLAB_TEST_REDIS") or executable(REDIS)
     folder = tmp_path_factory.mktemp("redis")
     path = folder / "socket"
@@ -43,7 +43,11 @@ def redis(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
 
 
 def ask_redis(path: Path, sent: bytes) -> bytes:
-    """In one piece, or a server that refuses it would reset the connection, and its answers were lost."""
+    """Sends the bytes to Redis and returns its replies.
+
+    They are sent in one piece. Otherwise a server that refuses them would reset the connection, and its
+    replies would be lost.
+    """
     with socket.socket(socket.AF_UNIX) as client:
         client.settimeout(10)
         client.connect(str(path))
@@ -66,7 +70,10 @@ def ask_port(chunks: list[bytes], store: Applied | None = None) -> bytes:
 
 
 def lines(answers: bytes) -> list[bytes]:
-    """Of an error its code and whether the protocol is blamed, as words differ; one kind of null."""
+    """Splits replies into comparable lines, with only one kind of null.
+
+    Error texts differ, so an error keeps only its code and whether it blames the protocol.
+    """
     found = answers.replace(b"*-1\r\n", b"$-1\r\n").split(b"\r\n")
     return [
         line.split()[0] + (b" Protocol error" if b"Protocol error" in line else b"")

@@ -19,7 +19,7 @@ from tests.unit.workloads.runtime.resp.test_redis import ask_port, ask_redis, li
 
 
 class Store(Applied):
-    """As a member, without a log."""
+    """A store that behaves like a member, but has no log."""
 
     def prepare_transaction(
         self,

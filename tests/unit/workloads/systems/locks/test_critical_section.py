@@ -14,7 +14,7 @@ from faultlab.systems.locks.critical_section.protocol import Guard, NoState
 
 
 class Section:
-    """A guard with one client, and a clock that stands still until it is moved."""
+    """A guard with one client, and a clock that advances only when the test moves it."""
 
     def __init__(self) -> None:
         self.now = 100.0
@@ -39,7 +39,7 @@ class Section:
         return now_ms + round(lease_s * 1000)
 
     def enter(self, lock: str, name: str, token: str = "") -> None:
-        """With a lease of a second."""
+        """Enters the section with a lease of one second."""
         assert self.ask("ENTER", lock, name, token, str(self.until_ms(1.0))) == "+OK"
 
     def counts(self, lock: str) -> LockCounts:

@@ -1,4 +1,4 @@
-"""The keepers' invariants, with models of their servers under seeded crashes, cuts and clock drift."""
+"""The failover agents' invariants, with models of their servers under seeded crashes, cuts and clock drift."""
 
 import os
 import random
@@ -31,7 +31,7 @@ class Violated(AssertionError):
 
 @dataclass
 class Pod:
-    """A keeper and its server. The log is a list of unique records, and an LSN is its length."""
+    """A failover agent and its server. The log is a list of unique records, and an LSN is its length."""
 
     name: str
     speed: float

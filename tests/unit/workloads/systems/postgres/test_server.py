@@ -1,4 +1,4 @@
-"""The keeper's side of a real PostgreSQL server under `server.sh`."""
+"""The failover agent's side of a real PostgreSQL server under `server.sh`."""
 
 import os
 import subprocess

@@ -85,9 +85,9 @@ class Cluster:
         )
         self.settings = settings
         self.ids: dict[int, str] = {}
-        """As the operator would write them into the configuration."""
+        """The members' ids, as the operator would write them into the configuration."""
         self.headers: dict[str, str] = {}
-        """Of orders."""
+        """The HTTP headers that are sent with administrative requests."""
         self.versions: dict[int, ForkServer] = {}
         """What starts the members that run another version of the program."""
         self.processes: dict[int, Process] = {}
@@ -158,7 +158,7 @@ class Cluster:
         self.processes[index].send_signal(number)
 
     def kill(self, index: int) -> None:
-        """As a power cut to the process: SIGKILL."""
+        """Kills the member with SIGKILL, which is like a power cut to the process."""
         process = self.processes.pop(index)
         process.kill()
         process.wait(MAX_WAIT_S)
@@ -187,8 +187,10 @@ class Cluster:
     def change_members(
         self, indexes: Sequence[int], replace: Sequence[str] = (), deadline_s: float = TIMEOUT_S
     ) -> None:
-        """As the operator does it: asks whoever leads, again and again, until it is reached. Learners are
-        started under their new ids."""
+        """Requests the membership from the current leader until it is reached, as the operator does.
+
+        Learners are started under their new ids.
+        """
         wanted = {"members": [self.address(index) for index in indexes], "replace": list(replace)}
         at = self.leader()
 

@@ -61,7 +61,7 @@ def test_redis_py_works_on_every_member(shared_cluster: "Cluster", protocol: int
 
 @pytest.mark.parametrize("protocol", [2, 3])
 def test_redis_pys_transactions_work_on_every_member(shared_cluster: "Cluster", protocol: int) -> None:
-    """Its pipelines are transactions unless told otherwise."""
+    """The pipelines of redis-py are transactions by default."""
     clients = [redis.Redis(port=p, protocol=protocol) for p in shared_cluster.client_ports[:3]]
     clients[0].delete("n", "l")
     for client in clients:

@@ -20,9 +20,10 @@ MakeCluster = Callable[..., "Cluster"]
 
 ELECTION_TIMEOUT_S = 60.0
 SLOW = {"electionTimeoutMs": int(ELECTION_TIMEOUT_S * 1000), "heartbeatIntervalMs": 600}
-"""So that an election by timeout cannot be mistaken for a transfer, however busy the machine is.
+"""Timeouts so long that an election cannot be mistaken for a transfer, however busy the machine is.
 
-Requests are kept for two heartbeats while nobody leads, and an election has to wait for the disks."""
+Requests are kept for two heartbeats while nobody leads, and an election has to wait for the disks.
+"""
 
 
 def test_a_transfer_is_a_short_wait_for_clients_and_no_error(make_cluster: MakeCluster) -> None:

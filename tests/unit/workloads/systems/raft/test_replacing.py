@@ -148,8 +148,11 @@ def test_without_a_majority_of_the_others_nobody_is_replaced(make_cluster: MakeC
 
 @pytest.mark.parametrize("rule", [None, "reviveEmpty"])
 def test_what_the_shortcut_would_lose(make_cluster: MakeCluster, rule: str | None) -> None:
-    """An entry that two of three acknowledged is gone once one of the two comes back empty and makes a
-    majority with the third, which never had it. With the guard the cluster stands still instead."""
+    """An acknowledged entry is lost if a member comes back empty.
+
+    Two of three members had the entry. The empty one makes a majority with the third, which never had it.
+    With the guard the cluster stalls instead.
+    """
     cluster = make_cluster(3, **({"breakRule": rule} if rule else {}))
     leader = cluster.leader()
     cluster.settings["initialState"] = "existing"

@@ -29,7 +29,7 @@ class Shop:
         }
         self.members, self.stored, self.events, self.answers = {}, {}, [], {}
         self.kill_at = None
-        """A member and the moment at which it dies."""
+        """A member and the failpoint at which it dies."""
         self.facts = []
         """The facts of each event, with its member."""
         self.unanswered = lambda _call: False

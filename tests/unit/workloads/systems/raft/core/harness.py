@@ -43,7 +43,7 @@ class Host:
         self.disk_entries: list[Entry] = []
         self.disk_snapshot = SnapshotMeta(configuration=bootstrap)
         self.files: dict[int, bytes] = {0: _write([])}
-        """Of the two latest snapshots."""
+        """The files of the two latest snapshots."""
         self.up = False
         self.life = 0
         self.rate = 1.0
@@ -66,7 +66,7 @@ class Host:
         )
 
     def clock_ns(self) -> int:
-        """Its own clock, which may go at another rate than the world's."""
+        """Returns the member's own clock, which may run at another rate than the cluster's."""
         now, then = self.cluster.now, self.rate_since
         return int((self.clock_then + (now - then) * self.rate) * 1e6)
 
@@ -192,7 +192,7 @@ class Cluster:
     # Time.
 
     def slow(self, host: Host, rate: float) -> None:
-        """That member's clock and ticks go at this rate from now on."""
+        """Makes the member's clock and ticks run at `rate` from now on."""
         host.clock_then = host.clock_ns() / 1e6
         host.rate_since = self.now
         host.rate = rate

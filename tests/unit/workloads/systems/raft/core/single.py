@@ -24,7 +24,7 @@ VOTERS = ("a", "b", "c", "d", "e")
 
 
 class Clock:
-    """A monotonic clock that stands still unless told."""
+    """A monotonic clock that advances only when the test moves it."""
 
     def __init__(self) -> None:
         self.now_ns = 1_000_000_000_000
@@ -33,7 +33,7 @@ class Clock:
         return self.now_ns
 
     def pass_ticks(self, count: float) -> None:
-        """That many ticks pass; the core is not told."""
+        """Advances the clock by `count` ticks, without ticking the core."""
         self.now_ns += int(count * TICK_NS)
 
 

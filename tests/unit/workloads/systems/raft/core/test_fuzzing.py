@@ -61,7 +61,7 @@ entries = st.builds(Entry, numbers, numbers, data, st.sampled_from([0, 0, 1, 1, 
 
 @st.composite
 def consecutive(draw: st.DrawFn) -> list[Entry]:
-    """As a leader would send them, were the data right."""
+    """Draws entries with consecutive indexes, as a leader would send them, but with arbitrary data."""
     first, term = draw(small), draw(small)
     kinds = draw(st.lists(st.sampled_from([0, 0, 1]), max_size=4))
     return [Entry(index, term, draw(data), kind) for index, kind in enumerate(kinds, first)]

@@ -383,7 +383,7 @@ def test_reads_by_lease_are_never_stale_while_settings_change_in_one_member_afte
 def test_a_clock_that_is_slower_than_assumed_makes_a_deposed_leader_answer_from_the_past(
     rate: float, stale: bool
 ) -> None:
-    """The leader's clock and ticks stand at `rate`; the others elect a new one meanwhile."""
+    """The leader's clock and ticks run at `rate`. The others elect a new leader meanwhile."""
     found = False
     for seed in range(10):
         cluster = Cluster(3, seed, lease=True, tick_ns=10_000_000)

@@ -61,7 +61,7 @@ def appended(raft: Raft) -> list[Configuration]:
 
 
 def settle(raft: Raft, *peers: str) -> None:
-    """These followers have all there is, and the leader has nothing left to hand out."""
+    """Lets `peers` acknowledge the whole log, and drains the leader's output."""
     for peer in peers:
         accept(raft, peer, raft.last_index)
     while raft.has_ready():

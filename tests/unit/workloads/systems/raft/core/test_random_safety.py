@@ -55,7 +55,7 @@ def live(seed: int, steps: int = 150) -> Cluster:
 
 
 def live_with_changes(seed: int, steps: int = 200) -> Cluster:
-    """As `live`, and whoever leads is asked for other members, snapshots and successors."""
+    """Runs like `live`, and also asks the leader for membership changes, snapshots and transfers."""
     rng = random.Random(f"changes {seed}")
     lease = rng.random() < 0.3
     cluster = Cluster(
@@ -78,7 +78,7 @@ def live_with_changes(seed: int, steps: int = 200) -> Cluster:
 
 
 def until_busy(cluster: Cluster, steps: int) -> Iterator[int]:
-    """So many steps, and more while little is committed: a few seeds draw an outage that lasts throughout."""
+    """Yields `steps` steps, and more while little is committed: a few seeds draw an outage throughout."""
     for step in range(5 * steps):
         if step >= steps and len(cluster.chosen) > 20:
             return
@@ -96,7 +96,7 @@ def work(cluster: Cluster, rng: random.Random, step: int) -> None:
 
 
 def disturb(cluster: Cluster, rng: random.Random) -> None:
-    """In some steps one fault, in some a cure."""
+    """Occasionally injects one fault, or heals."""
     dice = rng.random()
     names = list(cluster.hosts)
     if dice < 0.02:
@@ -118,7 +118,7 @@ def disturb(cluster: Cluster, rng: random.Random) -> None:
 
 
 def change(cluster: Cluster, rng: random.Random) -> None:
-    """In some steps a snapshot, other members, another leader, or a false alarm."""
+    """Occasionally causes a snapshot, a membership change, a leadership transfer or a false alarm."""
     dice = rng.random()
     names = list(cluster.hosts)
     host = cluster.hosts[rng.choice(names)]
@@ -141,7 +141,7 @@ def change(cluster: Cluster, rng: random.Random) -> None:
 
 
 def _new(leader: Host, names: list[str]) -> list[str]:
-    """Those of `names` that have no vote now: a voter is removed before it may learn."""
+    """Returns the `names` that have no vote now. A voter must be removed before it can be a learner."""
     return [name for name in names if not leader.raft.configuration.has_vote(name)]
 
 

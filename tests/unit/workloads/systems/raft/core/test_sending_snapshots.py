@@ -36,7 +36,7 @@ def wants(raft: Raft, offset: int, rejected: bool = False) -> None:
 
 
 def nudge(raft: Raft, times: int = 5) -> None:
-    """So many regular heartbeats are answered."""
+    """Lets the follower answer `times` regular heartbeats."""
     for _ in range(times):
         raft.tick()
         sync(raft)

@@ -125,7 +125,7 @@ def test_arbitrary_forwarding_frames_are_taken_or_refused(payload: bytes) -> Non
 
 
 class Answer:
-    """What a client of this member is told."""
+    """The reply that a client of this member receives."""
 
     result: Any = "nothing"
 

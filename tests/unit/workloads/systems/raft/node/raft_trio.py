@@ -27,7 +27,7 @@ from tests.support.fake_clocks import LoopClock
 
 
 class Loop:
-    """A scheduler whose time passes with the ticks that it is told of."""
+    """A scheduler whose time advances with the ticks that the test reports."""
 
     def __init__(self) -> None:
         self.now_s = 0.0
@@ -41,7 +41,7 @@ class Loop:
 
 
 class Disk:
-    """A queue of jobs that can stand still."""
+    """A queue of jobs that can stall."""
 
     def __init__(self, loop: Loop) -> None:
         self._loop = loop
@@ -59,7 +59,7 @@ class Disk:
             self.run_next()
 
     def run_next(self) -> None:
-        """One job, if there is one, even of a disk that stands still."""
+        """Runs one job, if there is one, even if the disk is stalled."""
         if self._jobs:
             job, done = self._jobs.pop(0)
             job()

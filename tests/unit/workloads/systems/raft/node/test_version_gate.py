@@ -19,7 +19,7 @@ MakeTrio = Callable[..., Trio]
 
 
 def set_log_version(node: RaftNode, log_version: int) -> None:
-    """What the node says of itself from now on, as a process of another version in its place would."""
+    """Makes the node announce `log_version` from now on, as if another version had replaced it."""
     state = node.core._state
     state.config = msgspec.structs.replace(state.config, log_version=log_version)
 

@@ -1,4 +1,4 @@
-"""What those who wait are told: never a definite answer that could turn out false."""
+"""The replies to waiting clients: never a definite result that could turn out false."""
 
 import asyncio
 from typing import Any
@@ -19,7 +19,7 @@ SET_K_V = b"\x93\x01\xc4\x01k\xc4\x01v"
 
 
 class Answer:
-    """A slot that remembers what it was told, and that it is told once."""
+    """A slot that remembers its reply, and checks that it gets only one."""
 
     def __init__(self) -> None:
         self.results: list[tuple[Result, str | None, int | None]] = []

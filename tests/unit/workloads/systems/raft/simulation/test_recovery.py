@@ -50,7 +50,7 @@ def _end(
     trace: Trace | None = None,
     **options: bool,
 ) -> SimulationOutcome:
-    """A calm run at whose end one of three members is in that trouble, whatever the options can bear."""
+    """Runs calmly, and leaves one of three members with a lasting fault of `kind`, tolerable or not."""
 
     def choose(recovery: Recovery) -> tuple[str, ...]:
         leader = recovery._sim.find_leader()

@@ -14,7 +14,7 @@ from faultlab.systems.raft.simulation.supervisor import Supervisor
 
 
 def _supervisor(configuration: Configuration, members: int = 5) -> Supervisor:
-    """Of a cluster that has committed this, and in which nobody runs."""
+    """Returns the supervisor of a cluster that has committed `configuration`, and in which no member runs."""
     supervisor = Supervisor(RaftSimulation(RandomStreams(1), Options(members=members)))
     supervisor._sim.observer.configuration = configuration
     return supervisor

@@ -1,8 +1,9 @@
-"""Logs that were damaged in a known place, in a known way, and what must become of each.
+"""Logs that were damaged at a known location, in a known way, and what must become of each.
 
-`make_case(kind, where, seed)` writes a log through the storage itself, on a disk in memory, and knows of each
-group where it lies and what the log held after it. Then it damages the files, and says by where the damage
-lies, not by what the storage thinks of it, what is right: to start, with which state, or to refuse.
+`make_case(kind, where, seed)` writes a log through the storage itself, on a disk in memory. It records where
+each group lies and what the log contained after it. Then it damages the files. The expected outcome (to
+start, with which state, or to refuse) follows from the location of the damage, not from the storage's own
+diagnosis.
 """
 
 import random
@@ -19,7 +20,7 @@ from faultlab.systems.raft.storage.store import Recovered, Storage, StorageSetti
 KINDS = ("cut", "torn", "zeroed", "flipped", "reordered", "duplicated")
 PLACES = ("beyond", "before", "last", "sealed", "segment start", "snapshot")
 SEEDS_EACH = 28
-"""6 kinds, 6 places: 1008 cases."""
+"""The seeds for each of 6 kinds and 6 locations, which makes 1008 cases."""
 
 DATA = Path("/data")
 MEMBER_DIR = DATA / "demo-0"
@@ -69,7 +70,7 @@ class Case:
     """Every entry ever written: nothing else may come back."""
 
     def open(self) -> tuple[Storage, Recovered]:
-        """As the member does."""
+        """Opens the storage as a member does."""
         return open_storage(self.files, DATA, "demo", "demo-0", BOOTSTRAP, settings=self.settings)
 
     def image(self) -> dict[str, bytes]:
@@ -124,7 +125,7 @@ class History:
         return self.groups[-1]
 
     def take_snapshot(self) -> None:
-        """Of what is committed; drops what it covers from the log."""
+        """Takes a snapshot of committed entries, and drops the entries that it covers from the log."""
         index = self.rng.randint(max(1, self.snapshot.index), len(self.log))
         writer = self.storage.open_snapshot_writer()
         for _ in range(self.rng.randint(1, 4)):
@@ -331,7 +332,7 @@ def _snapshot(history: History, kind: str) -> Case:
 def _damage_for_certain(
     rng: random.Random, data: bytearray, group: Group, kind: str, others: list[Group]
 ) -> None:
-    """Damages a group so that its place in the log alone decides what follows; never leaves it as it was."""
+    """Damages a group so that its position in the log alone decides the outcome. The data always changes."""
     before = bytes(data)
     filled = group.sectors(data)
     if kind == "cut":

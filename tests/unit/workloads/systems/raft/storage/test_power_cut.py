@@ -64,7 +64,7 @@ class Member:
         self.acked_state = HardState()
         self.acked_snapshot = 0
         self.log: list[Entry] = []
-        """With what was being written, as `state`."""
+        """The log including the entries that were being written. `state` includes them too."""
         self.state = HardState()
         self.snapshot = 0
         self.term = 1
@@ -168,7 +168,7 @@ class Member:
         return [*covered, *recovered.entries]
 
     def _check(self, recovered: Recovered) -> None:
-        """It is what was acknowledged, or that and all of the group that was being written; nothing else."""
+        """Checks that exactly the acknowledged data was recovered, or that plus the whole group in flight."""
         snapshot = recovered.snapshot
         assert snapshot.index >= self.acked_snapshot, "a snapshot that was durable is gone"
         possible = []

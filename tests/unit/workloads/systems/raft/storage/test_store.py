@@ -379,7 +379,7 @@ def _sectors(place: tuple[FileSystem, Path], change: Callable[[bytearray], None]
 
 
 def test_a_header_that_is_elsewhere_proves_that_its_group_was_written(place: tuple[FileSystem, Path]) -> None:
-    """The disk has put the last group's first sector somewhere else: a sector of zeros is in its place."""
+    """The disk has put the last group's first sector somewhere else, and left a sector of zeros."""
     storage, _ = open_(place)
     write(storage, run(1, 3, size=500))
     storage.close()
@@ -436,7 +436,7 @@ def test_every_single_byte_flip_of_what_was_synced_is_noticed() -> None:
 def test_with_the_guard_off_damage_is_cut_off_with_all_behind_it(
     place: tuple[FileSystem, Path], segments: int
 ) -> None:
-    """What the guard is for: entries that were acknowledged are gone, and nobody is told."""
+    """Shows what the guard is for: acknowledged entries are gone, and no error is raised."""
     storage, _ = open_(place)
     for index in range(1, 20 * segments):
         write(storage, run(index, index, size=300))

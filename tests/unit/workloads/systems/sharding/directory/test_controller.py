@@ -21,7 +21,7 @@ class EventEmitter:
 
 
 class Groups:
-    """Takes commands, and answers when it is told to."""
+    """Fake groups that take commands, and reply only when the test says so."""
 
     def __init__(self):
         self.waiting = {}

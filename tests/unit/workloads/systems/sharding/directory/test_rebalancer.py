@@ -1,4 +1,4 @@
-"""What the directory's leader reports of hot spots and cures."""
+"""What the directory's leader reports about hot spots and mitigations."""
 
 from types import SimpleNamespace
 

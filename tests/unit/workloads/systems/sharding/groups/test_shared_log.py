@@ -15,7 +15,7 @@ MEMBERS = Configuration(("demo-0", "demo-1", "demo-2"))
 
 
 class Turns:
-    """A scheduler, and a disk that does what it is told when the turn is over."""
+    """A scheduler, and a disk that runs its jobs at the end of each iteration."""
 
     def __init__(self):
         self.soon, self.jobs, self.batches = deque(), deque(), 0

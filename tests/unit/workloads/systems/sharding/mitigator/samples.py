@@ -13,7 +13,7 @@ EVEN = {shard: {"reads": 100} for shard in range(1, 9)}
 
 
 def shard_map(**changes):
-    """Of eight shards, the first led by the first node, and so on in turn."""
+    """Returns a map of eight shards, whose leaders are the nodes in rotation."""
     starts = [b"%d" % number for number in range(8)] if changes.pop("by_key", False) else None
     return replace(make_map(dict.fromkeys(NODES), shards=8, starts=starts, replicas=4), **changes)
 
@@ -33,6 +33,6 @@ def samples(a_map, loads):
 
 
 def picture(loads, **changes):
-    """Of these loads, all other shards as in EVEN."""
+    """Returns a load snapshot with `loads`, and with all other shards as in EVEN."""
     a_map = shard_map(**changes)
     return LoadSnapshot(a_map, samples(a_map, EVEN | loads))

@@ -39,7 +39,7 @@ ACT = Mitigation(mode="act")
 
 
 def make_map(capacities, *, starts=None, shards=16, replicas=3):
-    """With `starts`, keys in order; else slots. Leaders take turns."""
+    """Returns a map of key ranges if `starts` is given, and else of slots. Leaders rotate."""
     names = list(capacities)
     if starts is None:
         space, starts = TokenSpace(), [(SLOTS * index // shards).to_bytes(2) for index in range(shards)]
@@ -126,7 +126,7 @@ class SimulatedStore:
         self.meters = {name: Meter(name, now_s=0.0, rng=self.chance) for name in shard_map.nodes}
         self.tokens = dict.fromkeys(shard_map.nodes, 0.0)
         self.came, self.served = defaultdict(Counter), defaultdict(Counter)
-        """By second and node."""
+        """The operations that arrived and that were served, by second and node."""
         self.copying_s, self.under_way = copying_s, []
         self.decisions = []
         self.spots = []
@@ -134,7 +134,7 @@ class SimulatedStore:
         self.use(shard_map)
 
     def use(self, shard_map):
-        """From now on this is the map."""
+        """Makes `shard_map` the current map."""
         self.map = shard_map
         self.maps.append((self.now_s, shard_map))
         self.find = shard_map.make_shard_finder()
@@ -229,7 +229,7 @@ class SimulatedStore:
         self.use(replace(self.map, moves=(*self.map.moves, move), last_move=number))
 
     def max_to_mean(self, seconds=5):
-        """Of what came to nodes in the last seconds, by their capacities."""
+        """Returns the highest node load over the mean in the last `seconds`, relative to capacities."""
         now = int(self.now_s)
         loads = {
             name: sum(self.came[second][name] for second in range(now - seconds, now)) / (node.capacity or 1)
@@ -240,7 +240,7 @@ class SimulatedStore:
         return max(loads.values()) / (total / capacity)
 
     def share_served(self, seconds=5):
-        """Of what came in the last seconds."""
+        """Returns the share of the operations of the last `seconds` that were served."""
         now = int(self.now_s)
         came, served = (
             sum(counts[second].total() for second in range(now - seconds, now))

@@ -4,7 +4,7 @@ from faultlab.systems.sharding.mitigator.frontier import MAX_SERIES, Frontier
 
 
 def share_ahead(slices):
-    """Of the writes after the first slice."""
+    """Returns the share of the writes after the first slice that lay beyond the frontier."""
     frontier, ahead, writes = Frontier(), 0, 0
     for number, places in enumerate(slices):
         beyond = sum(frontier.record_write(place) is not None for place in places)

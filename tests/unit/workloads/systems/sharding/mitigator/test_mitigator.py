@@ -31,7 +31,7 @@ def evenly(_now_s, chance):
 
 
 def celebrity(share, *, key=b"user:000007", reads=True, until_s=1e9):
-    """From ONSET_S on one key has that share of all operations."""
+    """Returns a workload in which, from ONSET_S on, `key` gets `share` of all operations."""
 
     def draw(now_s, chance):
         if ONSET_S < now_s <= until_s and chance.random() < share:
@@ -210,7 +210,7 @@ def test_observe_mode_reports_the_same_decisions_and_repeats_them():
 
 def test_a_cure_that_does_not_help_is_left_alone_for_longer_each_time():
     class Stubborn(SimulatedStore):
-        """Its rules change nothing, and are forgotten."""
+        """A store whose rules change nothing, and are forgotten."""
 
         def use(self, shard_map):
             super().use(replace(shard_map, rules=()) if self.now_s % 5 == 0 else shard_map)
@@ -232,7 +232,7 @@ def test_a_cure_that_does_not_help_is_left_alone_for_longer_each_time():
 
 def test_what_the_directory_refused_is_soon_decided_again():
     class Busy(SimulatedStore):
-        """Its first change is lost to another one."""
+        """A store that loses its first change to a concurrent one."""
 
         def begin(self, action):
             if len(self.decisions) > 1:

@@ -45,7 +45,7 @@ def test_shards_share_everything_and_each_owns_something(way, shards):
 
 
 def test_no_shard_is_left_without_a_slot_on_the_ring():
-    """As could happen where each has one point only."""
+    """An empty shard is likeliest where each shard has only one point."""
     way = Partitioning(type="consistentHash", virtual_nodes=1)
     for shards in range(4, MAX_GROUPS + 1, 4):
         assert {region.shard for region in make_initial_regions(way, shards)} == {*range(1, shards + 1)}

@@ -1,4 +1,4 @@
-"""Places, pieces of their order, and what passes from one shard to another."""
+"""Tokens, ranges of tokens, and what passes from one shard to another."""
 
 import pytest
 from hypothesis import given

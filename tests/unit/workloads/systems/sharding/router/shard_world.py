@@ -18,7 +18,7 @@ from faultlab.systems.sharding.router.scatter_gather import ScatterGather
 from tests.support.fake_clocks import LoopClock
 
 DELAY_S = 0.001
-"""Of a frame on its way."""
+"""The time that a frame is in transit."""
 
 
 class Loop:
@@ -56,7 +56,7 @@ class Disk:
 
 
 class Wire:
-    """From one node to another, in order. What is sent to a node that is down, or cut off, is lost."""
+    """An ordered link between two nodes. Frames for a node that is down or cut off are lost."""
 
     def __init__(self, world, sender, to):
         self._world, self._sender, self._to = world, sender, to
@@ -163,7 +163,7 @@ class World:
             self.loop.step()
 
     def send(self, node, *words, by_map=False):
-        """As a client of that node; `by_map`: as one that keeps a map."""
+        """Sends a command as a client of `node`. With `by_map`, the client is one that caches the map."""
         args = [word if isinstance(word, bytes) else str(word).encode() for word in words]
         spec = COMMANDS[args[0].decode()]
         answer = Answer(self.loop)

@@ -16,7 +16,7 @@ LETTERS = "abcdefghijklmnopqrstuvwxyz"
 
 @pytest.fixture(scope="module", params=["hash", "range"])
 def filled(request):
-    """With 26 keys, whose values are 0 to 25."""
+    """Returns a store with 26 keys, whose values are 0 to 25."""
     world = World(shards=4, partitioning=BY_KEY if request.param == "range" else None)
     assert world.ask("MSET", *[word for at, key in enumerate(LETTERS) for word in (key, at)]) == "+OK"
     return world
@@ -93,7 +93,7 @@ def test_bad_words_are_refused(filled, words, code):
 
 
 def confined(world, *words):
-    """As a user who may read what begins with b."""
+    """Sends a command as a user who may read only the keys that begin with b."""
     args, endpoint = [word.encode() for word in words], world.endpoints["n0"]
     spec, answer = endpoint.commands[words[0]], Answer(world.loop)
     assert spec.names_keys

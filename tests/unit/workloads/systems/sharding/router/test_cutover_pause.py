@@ -1,4 +1,4 @@
-"""For how long clients wait while their keys pass from one group to another."""
+"""How long clients wait while their keys pass from one group to another."""
 
 import pytest
 

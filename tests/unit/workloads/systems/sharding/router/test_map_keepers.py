@@ -11,8 +11,10 @@ from tests.unit.workloads.systems.sharding.router.shard_world import World
 
 
 class MapKeeper:
-    """As Redis documents them: sends each request to who had the slot last, follows -MOVED
-    from then on, and -ASK this once."""
+    """A client that caches the slot map, as Redis documents it.
+
+    It sends each request to the slot's last known owner, follows -MOVED from then on, and follows -ASK once.
+    """
 
     def __init__(self, world):
         self.world, self.followed = world, 0

@@ -47,7 +47,7 @@ def claim_ports(claims):
 
 
 class Store:
-    """Its nodes run in one loop, in a thread of their own."""
+    """A store whose nodes run in one event loop, in a thread of their own."""
 
     def __init__(self, directory):
         self.claims = contextlib.ExitStack()

@@ -1,4 +1,4 @@
-"""Rules for hot keys: what clients are told stays right, also while only some of the nodes know the rule."""
+"""Rules for hot keys: replies stay correct, even while only some of the nodes know the rule."""
 
 import random
 
@@ -131,7 +131,7 @@ class TestSubSharded:
     @pytest.mark.slow
     @pytest.mark.parametrize("seed", range(3))
     def test_a_node_with_an_older_map_that_gets_to_lead_serves_nobody(self, seed):
-        """It would take the key's own part for the whole."""
+        """Such a node would mistake the key's own sub-shard for the whole value."""
         world = World(shards=4, seed=seed)
         maps = world.nodes["n0"].maps
         group = maps.group_of(b"likes")

@@ -1,4 +1,4 @@
-"""A sharded store in the simulator: one owner for each place, no write lost or doubled, no move hangs."""
+"""A sharded store in the simulator: one owner for each token, no write lost or doubled, no move hangs."""
 
 import os
 import subprocess

@@ -1,4 +1,4 @@
-"""Places pass from one group to another: nothing is lost or done twice, and nobody owns a place twice."""
+"""Tokens pass from one group to another: nothing is lost or done twice, and no token has two owners."""
 
 import random
 
@@ -36,7 +36,7 @@ class Group:
         return self.store.apply(Entry(self.index, 1, data))
 
     def restart(self):
-        """From a snapshot, as another member would have it."""
+        """Rebuilds the store from a snapshot, as another member would."""
         other = ShardStore(self.store.ownership.space)
         other.load(read_chunks(self.store.freeze().chunks()))
         assert other.fingerprint() == self.store.fingerprint()
