@@ -60,9 +60,9 @@ def test_each_command_of_the_tutorial_and_the_how_to_is_typed_by_a_test() -> Non
     for name in ("test_manual.py", "test_manual_on_kind.py", "test_installing.py", "test_shop.py"):
         tree = ast.parse((ROOT / "tests" / "e2e" / name).read_text())
         typed |= {node.value for node in ast.walk(tree) if isinstance(node, ast.Constant)}
-    shown = {command for page in manual_pages.pages() for command in manual_pages.commands(page)}
-    assert "make demo" in shown
-    assert shown - typed == set()
+    documented = {command for page in manual_pages.pages() for command in manual_pages.commands(page)}
+    assert "make demo" in documented
+    assert documented - typed == set()
 
 
 def test_the_how_to_on_audits_shows_the_files_that_it_runs() -> None:

@@ -103,14 +103,14 @@ class Lab:
             within_s=20,
         )
 
-    async def state(self, holds=lambda _: True, name="f") -> wire.InjectionState:
+    async def state(self, condition=lambda _: True, name="f") -> wire.InjectionState:
         """Waits for a state with this property, also of an injection that has ended."""
 
         async def read_state() -> wire.InjectionState:
             status = await self.node.ask(wire.InjectionsStatus, "GET", "/v1/injections")
             return [state for state in (*status.ended, *status.injections) if state.id == name][-1]
 
-        return await until(read_state, holds=holds)
+        return await until(read_state, holds=condition)
 
     async def leftovers(self) -> list[str]:
         found = await self.node.ask(wire.Leftovers, "GET", "/v1/leftovers")

@@ -48,13 +48,11 @@ class Meter:
         """Returns message counts by peer, port, whether the pod is the client, whether it sent, and size."""
         await asyncio.sleep(1.1 * MESSAGE_WINDOW_S)  # Until then the last message may still grow.
         reading = (await self.read(self.pod.ref))[self.pod.ref.name]
-        return Counter(
-            {
-                (flow.peer, flow.port, flow.is_client, count.sent, count.size): count.messages
-                for flow in reading.flows
-                for count in flow.counts
-            }
-        )
+        counts = Counter()
+        for flow in reading.flows:
+            for count in flow.counts:
+                counts[flow.peer, flow.port, flow.is_client, count.sent, count.size] = count.messages
+        return counts
 
     @contextmanager
     def connection(self, address, inside, source_port=0):

@@ -25,7 +25,7 @@ from faultlab_chaos.injectors.partition.injector import PartitionInjector
 
 from tests.support.deadlines import assert_in_time, retry_if_late_async
 from tests.support.polling import MAX_WAIT_S, until
-from tests.unit.chaos.pod_lab import NODE_ADDRESS, NODE_IPV6, Node, deaf, injection
+from tests.unit.chaos.pod_lab import NODE_ADDRESS, NODE_IPV6, Node, drop_rule, injection
 
 OWNER = "operator"
 ARRIVAL_S = 0.1
@@ -56,15 +56,15 @@ async def node(machine: Node) -> AsyncIterator[Node]:
 async def test_a_cut_edge_loses_datagrams_and_the_opposite_edge_does_not(node: Node) -> None:
     a, b, c = node.pods
     for pod in node.pods:
-        pod.forget_neighbours()  # Who is deaf must still find those whom it does not hear.
-    states = await node.put(OWNER, injection("one-way", deaf(b, a)))
+        pod.forget_neighbours()  # A pod must still resolve the peers whose packets it drops.
+    states = await node.put(OWNER, injection("one-way", drop_rule(b, a)))
     assert [(state.applied, state.pod, state.lease_remaining_ms) for state in states] == [(True, b.ref, 5000)]
     assert await node.probe([(a, b), (b, a), (c, b), (a, c)]) == {(b, a), (c, b), (a, c)}
 
 
 async def test_an_empty_request_heals_at_once_and_leaves_no_table(node: Node) -> None:
     a, b, c = node.pods
-    await node.put(OWNER, injection("both", deaf(a, b, c), deaf(b, a), deaf(c, a)))
+    await node.put(OWNER, injection("both", drop_rule(a, b, c), drop_rule(b, a), drop_rule(c, a)))
     assert await node.probe([(a, b), (b, a), (c, a), (b, c)]) == {(b, c)}
     assert await node.put(OWNER) == []
     assert await node.probe([(a, b), (b, a), (c, a), (b, c)]) == {(a, b), (b, a), (c, a), (b, c)}
@@ -74,10 +74,10 @@ async def test_an_empty_request_heals_at_once_and_leaves_no_table(node: Node) ->
 
 async def test_a_table_that_the_agent_does_not_track_is_a_leftover(node: Node) -> None:
     a, b, _ = node.pods
-    await node.put(OWNER, injection("tracked", deaf(a, b)))
+    await node.put(OWNER, injection("tracked", drop_rule(a, b)))
     assert (await node.ask(wire.Leftovers, "GET", "/v1/leftovers")).leftovers == ()
     with closing(PartitionInjector(ContainerFinder([node.roots]))) as other:
-        await asyncio.to_thread(other.apply, "other", [injection("stray", deaf(b, a))])
+        await asyncio.to_thread(other.apply, "other", [injection("stray", drop_rule(b, a))])
     (found,) = (await node.ask(wire.Leftovers, "GET", "/v1/leftovers")).leftovers
     assert b.ref.container_id.endswith(found.container_id)
 
@@ -91,7 +91,7 @@ async def test_an_established_connection_is_cut_and_goes_on_after_the_heal(node:
         server.settimeout(MAX_WAIT_S)
         client.sendall(b"before")
         assert server.recv(100) == b"before"
-        await node.put(OWNER, injection("cut", deaf(b, a)))
+        await node.put(OWNER, injection("cut", drop_rule(b, a)))
         client.sendall(b"during")
         server.settimeout(0.6)
         with pytest.raises(TimeoutError):
@@ -105,7 +105,7 @@ async def test_the_node_still_reaches_a_pod_that_hears_nobody(node: Node) -> Non
     a, b, c = node.pods
     listener = a.inside(lambda: socket.create_server((a.address, 0)))
     with listener:
-        await node.put(OWNER, injection("isolate", deaf(a, b, c), deaf(b, a), deaf(c, a)))
+        await node.put(OWNER, injection("isolate", drop_rule(a, b, c), drop_rule(b, a), drop_rule(c, a)))
         with socket.create_connection(listener.getsockname(), timeout=MAX_WAIT_S):
             pass
 
@@ -113,7 +113,7 @@ async def test_the_node_still_reaches_a_pod_that_hears_nobody(node: Node) -> Non
 async def test_the_kernel_ends_an_unrenewed_cut_within_its_lease_though_the_agent_is_dead(node: Node) -> None:
     a, b, _ = node.pods
     asked = time.monotonic()
-    await node.put(OWNER, injection("leased", deaf(b, a), lease_ms=1000))
+    await node.put(OWNER, injection("leased", drop_rule(b, a), lease_ms=1000))
     answered = time.monotonic()
     node.end_agent(signal.SIGKILL)
     with (
@@ -137,7 +137,7 @@ async def test_renewals_keep_a_cut_for_longer_than_its_lease_and_not_one_datagra
     a, b, _ = node.pods
 
     async def attempt(scale: int) -> None:
-        wanted = injection("renewed", deaf(b, a), lease_ms=1800 * scale)
+        wanted = injection("renewed", drop_rule(b, a), lease_ms=1800 * scale)
         renewals = [time.monotonic()]
         await node.put(OWNER, wanted)
         sent = 0
@@ -165,27 +165,27 @@ async def test_renewals_keep_a_cut_for_longer_than_its_lease_and_not_one_datagra
 
 async def test_a_renewal_after_the_lease_has_ended_cuts_again(node: Node) -> None:
     a, b, _ = node.pods
-    await node.put(OWNER, injection("late", deaf(b, a), lease_ms=1000))
+    await node.put(OWNER, injection("late", drop_rule(b, a), lease_ms=1000))
     with a.datagram_socket() as sender, b.datagram_socket() as receiver:
         await until(lambda: arrives(sender, receiver), "b hears a again")
-        await node.put(OWNER, injection("late", deaf(b, a), lease_ms=60_000))
+        await node.put(OWNER, injection("late", drop_rule(b, a), lease_ms=60_000))
         assert not arrives(sender, receiver)
 
 
 async def test_an_empty_table_is_swept_after_its_lease(node: Node) -> None:
     a, b, _ = node.pods
-    await node.put(OWNER, injection("forgotten", deaf(b, a), lease_ms=60_000))
+    await node.put(OWNER, injection("forgotten", drop_rule(b, a), lease_ms=60_000))
     assert len(b.tables()) == 1
-    await node.put(OWNER, injection("forgotten", deaf(b, a), lease_ms=500))
+    await node.put(OWNER, injection("forgotten", drop_rule(b, a), lease_ms=500))
     await until(lambda: not b.tables(), "the table is gone", within_s=6)
 
 
 async def test_a_changed_injection_replaces_the_sources(node: Node) -> None:
     a, b, c = node.pods
-    await node.put(OWNER, injection("moves", deaf(b, a)))
-    await node.put(OWNER, injection("moves", deaf(b, c)))
+    await node.put(OWNER, injection("moves", drop_rule(b, a)))
+    await node.put(OWNER, injection("moves", drop_rule(b, c)))
     assert await node.probe([(a, b), (c, b)]) == {(a, b)}
-    await node.put(OWNER, injection("moves", deaf(c, a)))
+    await node.put(OWNER, injection("moves", drop_rule(c, a)))
     assert await node.probe([(a, b), (c, b), (a, c)]) == {(a, b), (c, b)}
     assert b.tables() == set()
 
@@ -193,7 +193,7 @@ async def test_a_changed_injection_replaces_the_sources(node: Node) -> None:
 async def test_an_injection_that_loses_a_family_is_healed_in_that_family_at_once(node: Node) -> None:
     """An operator of version 0.1.0 names IPv4 addresses alone, and may follow one that named both."""
     a, b, _ = node.pods
-    both = deaf(b, a)
+    both = drop_rule(b, a)
     await node.put(OWNER, injection("families", both))
     with (
         a.datagram_socket(ipv6=True) as sender6,
@@ -212,11 +212,11 @@ async def test_an_injection_that_loses_a_family_is_healed_in_that_family_at_once
 
 async def test_overlapping_injections_add_up_and_removing_one_leaves_the_other(node: Node) -> None:
     a, b, c = node.pods
-    await node.put("first", injection("x", deaf(b, a)), injection("y", deaf(b, a, c)))
-    await node.put("second", injection("x", deaf(b, a)))
+    await node.put("first", injection("x", drop_rule(b, a)), injection("y", drop_rule(b, a, c)))
+    await node.put("second", injection("x", drop_rule(b, a)))
     edges = [(a, b), (c, b)]
     assert await node.probe(edges) == set()
-    await node.put("first", injection("x", deaf(b, a)))
+    await node.put("first", injection("x", drop_rule(b, a)))
     assert await node.probe(edges) == {(c, b)}
     await node.put("first")
     assert await node.probe(edges) == {(c, b)}
@@ -227,7 +227,7 @@ async def test_overlapping_injections_add_up_and_removing_one_leaves_the_other(n
 
 async def test_a_restarted_agent_adopts_what_is_active_and_its_owner_can_end_it(node: Node) -> None:
     a, b, _ = node.pods
-    wanted = injection("adopted", deaf(b, a), lease_ms=60_000)
+    wanted = injection("adopted", drop_rule(b, a), lease_ms=60_000)
     asked = time.monotonic()
     await node.put(OWNER, wanted)
     node.end_agent(signal.SIGKILL)
@@ -246,7 +246,7 @@ async def test_a_restarted_agent_adopts_what_is_active_and_its_owner_can_end_it(
 
 async def test_a_new_agent_removes_the_expired_tables_of_a_dead_one(node: Node) -> None:
     a, b, _ = node.pods
-    await node.put(OWNER, injection("expired", deaf(b, a), lease_ms=500))
+    await node.put(OWNER, injection("expired", drop_rule(b, a), lease_ms=500))
     node.end_agent(signal.SIGKILL)
     with a.datagram_socket() as sender, b.datagram_socket() as receiver:
         await until(lambda: arrives(sender, receiver), "b hears a again")
@@ -257,7 +257,7 @@ async def test_a_new_agent_removes_the_expired_tables_of_a_dead_one(node: Node) 
 
 async def test_sigterm_heals(node: Node) -> None:
     a, b, _ = node.pods
-    await node.put(OWNER, injection("clean", deaf(b, a), lease_ms=30_000))
+    await node.put(OWNER, injection("clean", drop_rule(b, a), lease_ms=30_000))
     node.end_agent(signal.SIGTERM)
     assert b.tables() == set()
 
@@ -266,7 +266,7 @@ async def test_sigterm_leaves_the_cut_to_its_lease_if_configured(node: Node) -> 
     a, b, _ = node.pods
     node.end_agent(signal.SIGTERM)
     await node.start_agent("--at-end", "leave")
-    await node.put(OWNER, injection("left", deaf(b, a), lease_ms=30_000))
+    await node.put(OWNER, injection("left", drop_rule(b, a), lease_ms=30_000))
     node.end_agent(signal.SIGTERM)
     with a.datagram_socket() as sender, b.datagram_socket() as receiver:
         assert not arrives(sender, receiver)
@@ -281,7 +281,7 @@ async def test_a_request_to_a_stopped_agent_is_applied_later_only_if_still_valid
     assert node.agent is not None
     node.agent.send_signal(signal.SIGSTOP)
     valid_until_ms = clock_ms + valid_ms if valid_ms else 0
-    wanted = wire.WantedInjections(OWNER, (injection("ghost", deaf(b, a)),), valid_until_ms)
+    wanted = wire.WantedInjections(OWNER, (injection("ghost", drop_rule(b, a)),), valid_until_ms)
     asked = asyncio.create_task(node.call("PUT", "/v1/injections", wanted))
     await until(lambda: time.monotonic() * 1000 > clock_ms + 400, "it is too late")
     assert not asked.done()
@@ -293,7 +293,7 @@ async def test_a_request_to_a_stopped_agent_is_applied_later_only_if_still_valid
 async def test_a_pod_that_is_not_here_is_not_applied_and_the_others_are(node: Node) -> None:
     a, b, _ = node.pods
     stranger = wire.DropRule(wire.PodRef("faultlab", "demo-9", "containerd://" + "f" * 64), (a.address,))
-    states = await node.put(OWNER, injection("partly", deaf(b, a), stranger))
+    states = await node.put(OWNER, injection("partly", drop_rule(b, a), stranger))
     by_name = {state.pod.name: state for state in states}
     assert by_name["demo-1"].applied
     assert not by_name["demo-9"].applied
@@ -303,7 +303,7 @@ async def test_a_pod_that_is_not_here_is_not_applied_and_the_others_are(node: No
 async def test_a_pid_that_was_given_to_another_process_is_not_the_container(node: Node) -> None:
     a, b, _ = node.pods
     b.write_state(init_process_start=1)
-    (state,) = await node.put(OWNER, injection("stale", deaf(b, a)))
+    (state,) = await node.put(OWNER, injection("stale", drop_rule(b, a)))
     assert not state.applied
     assert b.tables() == set()
 
@@ -311,7 +311,7 @@ async def test_a_pid_that_was_given_to_another_process_is_not_the_container(node
 async def test_the_network_of_the_node_is_never_cut(node: Node) -> None:
     a, b, _ = node.pods
     b.write_state(init_process_pid=os.getpid())
-    (state,) = await node.put(OWNER, injection("host", deaf(b, a)))
+    (state,) = await node.put(OWNER, injection("host", drop_rule(b, a)))
     assert not state.applied
     assert "node's own network" in state.message
 
@@ -351,7 +351,7 @@ async def test_a_cut_is_healed_though_the_container_that_it_was_asked_for_has_en
     a, b, _ = node.pods
     with b.second_process() as container:
         b.write_state(init_process_pid=container.pid)
-        await node.put(OWNER, injection("restart", deaf(b, a)))
+        await node.put(OWNER, injection("restart", drop_rule(b, a)))
         assert await node.probe([(a, b)]) == set()
         container.kill()
     (b.roots / b.container_id / "state.json").unlink()
@@ -362,7 +362,7 @@ async def test_a_cut_is_healed_though_the_container_that_it_was_asked_for_has_en
 
 async def test_a_restarted_container_is_under_the_same_cut_without_a_second_table(node: Node) -> None:
     a, b, _ = node.pods
-    wanted = injection("restart", deaf(b, a))
+    wanted = injection("restart", drop_rule(b, a))
     await node.put(OWNER, wanted)
     with b.second_process() as container:
         b.write_state(init_process_pid=container.pid)
@@ -374,7 +374,7 @@ async def test_a_restarted_container_is_under_the_same_cut_without_a_second_tabl
 async def test_a_dead_pods_network_goes_though_it_was_cut_and_probed(node: Node) -> None:
     (b,) = await asyncio.to_thread(node.add_pods, 1)
     a = node.pods[0]
-    await node.put(OWNER, injection("dies", deaf(b, a), lease_ms=30_000))
+    await node.put(OWNER, injection("dies", drop_rule(b, a), lease_ms=30_000))
     await node.probe([(a, b)])
     b.process.kill()
     b.process.wait()
@@ -385,7 +385,7 @@ async def test_a_dead_pods_network_goes_though_it_was_cut_and_probed(node: Node)
 async def test_no_thread_of_the_agent_stays_in_a_pods_network(node: Node) -> None:
     """Such a thread would keep the network alive after the pod has ended."""
     a, b, _ = node.pods
-    await node.put(OWNER, injection("visited", deaf(b, a)))
+    await node.put(OWNER, injection("visited", drop_rule(b, a)))
     await node.probe([(a, b)])
 
     def networks() -> set[str]:
@@ -443,7 +443,7 @@ async def test_a_probe_socket_that_nobody_collects_is_closed_after_its_lifetime(
 
 async def test_prometheus_needs_no_key_and_learns_what_is_active(node: Node) -> None:
     a, b, _ = node.pods
-    await node.put(OWNER, injection("counted", deaf(b, a)))
+    await node.put(OWNER, injection("counted", drop_rule(b, a)))
     assert (await node.call("GET", "/nothing", b"", key="wrong"))[0] == 401
     status, text = await node.call("GET", "/metrics", b"", key="wrong")
     assert status == 200
@@ -493,7 +493,9 @@ async def test_what_the_kernel_can_do_is_reported_with_a_message_each(node: Node
 async def test_repeated_puts_for_five_pods_leave_the_agent_under_60_mb_and_40_descriptors(node: Node) -> None:
     await asyncio.to_thread(node.add_pods, 2)
     pods = node.pods
-    wanted = injection("quick", *(deaf(pod, *(other for other in pods if other is not pod)) for pod in pods))
+    wanted = injection(
+        "quick", *(drop_rule(pod, *(other for other in pods if other is not pod)) for pod in pods)
+    )
     for _ in range(30):
         await node.put(OWNER, wanted)
     await node.probe([(pods[0], pods[1])])

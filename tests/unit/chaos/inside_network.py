@@ -28,7 +28,7 @@ from faultlab_operator.faults.resource import ServiceAt
 from tests.support.kernel import skip_without_shaping
 from tests.support.polling import until
 from tests.unit.chaos.network_lab import NetworkLab, interfaces
-from tests.unit.chaos.pod_lab import NODE_ADDRESS, NODE_IPV6, Node, Pod, deaf, injection
+from tests.unit.chaos.pod_lab import NODE_ADDRESS, NODE_IPV6, Node, Pod, drop_rule, injection
 
 EVERYTHING = {"percent": "100"}
 EFFECTS = {
@@ -175,7 +175,7 @@ async def test_overlapping_faults_add_up_and_healing_one_leaves_the_other(lab: N
     assert [(datagram.transit_ms > 29, datagram.intact) for datagram in await lab.datagrams(a, b, 1)] == [
         (True, True)
     ]
-    await lab.node.put("other", injection("cut", deaf(b, c)))
+    await lab.node.put("other", injection("cut", drop_rule(b, c)))
     assert "1 edge cut by another fault" in await lab.proven(slow)
     assert not passes(c, b)
     await lab.node.put("other")

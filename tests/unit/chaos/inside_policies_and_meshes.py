@@ -23,7 +23,7 @@ from faultlab_operator.faults.preflight import check_network
 from faultlab_operator.faults.resource import ServiceAt
 
 from tests.unit.chaos.network_lab import NetworkLab
-from tests.unit.chaos.pod_lab import Node, Pod, deaf, injection
+from tests.unit.chaos.pod_lab import Node, Pod, drop_rule, injection
 
 NFT = shutil.which("nft") or shutil.which("nft", path="/usr/sbin:/sbin")
 pytestmark = pytest.mark.skipif(NFT is None, reason="needs the program nft")
@@ -68,13 +68,15 @@ def add_rule(pod: Pod, hook: str, rule: str) -> None:
     subprocess.run(command, input=table, text=True, check=True)
 
 
-async def test_a_firewall_and_a_mesh_are_told_from_a_healthy_or_faulted_network(lab: ProbingLab) -> None:
+async def test_a_firewall_and_a_mesh_are_distinguished_from_a_healthy_or_faulted_network(
+    lab: ProbingLab,
+) -> None:
     server, client, bystander = lab.node.pods
     fault = lab.fault(delay={"time": "50ms"})
     fault.status.services = [ServiceAt(name="web", addresses=[server.address], port=80, pods=["demo-0"])]
     with server.inside(lambda: socket.create_server(("", 80))):
         os.kill(bystander.process.pid, signal.SIGSTOP)
-        await lab.node.put("network", injection("cut", deaf(server, bystander)))
+        await lab.node.put("network", injection("cut", drop_rule(server, bystander)))
         assert await lab.check(fault) == ""
         await lab.node.put("network")
 

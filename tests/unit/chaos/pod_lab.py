@@ -126,7 +126,7 @@ class Pod:
         self.inside(flush)
 
     def end(self) -> None:
-        """Ends the pod. The veth goes first, because the kernel is slow to remove a dead process's network."""
+        """Ends the pod. The veth goes first: the kernel is slow to remove a dead process's network."""
         with IPRoute() as route, suppress(NetlinkError):
             route.link("del", ifname=self.veth)
         shutil.rmtree(self.roots / self.container_id)
@@ -275,7 +275,7 @@ class Node:
             pod.end()
 
 
-def deaf(pod: Pod, *sources: Pod) -> DropRule:
+def drop_rule(pod: Pod, *sources: Pod) -> DropRule:
     """Returns a rule by which `pod` drops packets from `sources`, in both address families."""
     return DropRule(
         pod.ref, tuple(source.address for source in sources), tuple(source.ipv6 for source in sources)

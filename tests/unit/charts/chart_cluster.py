@@ -3,6 +3,7 @@
 import json
 import os
 import subprocess
+from itertools import product
 from pathlib import Path
 
 from tests.support.real_api import RealApi
@@ -125,14 +126,14 @@ class Cluster:
         status, answer = self.api.request("POST", path, review, token=self.token(account))
         assert status == 201, answer
         assert not answer["status"]["incomplete"], answer
-        return {
-            " ".join(filter(None, (verb, f"{resource}.{group}".rstrip("."), name)))
-            for rule in answer["status"]["resourceRules"]
-            for verb in rule["verbs"]
-            for group in rule["apiGroups"]
-            for resource in rule["resources"]
-            for name in rule.get("resourceNames") or [""]
-        }
+        rights: set[str] = set()
+        for rule in answer["status"]["resourceRules"]:
+            names = rule.get("resourceNames") or [""]
+            for verb, group, resource, name in product(
+                rule["verbs"], rule["apiGroups"], rule["resources"], names
+            ):
+                rights.add(" ".join(filter(None, (verb, f"{resource}.{group}".rstrip("."), name))))
+        return rights
 
     def make_account(self, name: str) -> None:
         """An account of the lab's namespace that nobody gave anything."""

@@ -55,12 +55,12 @@ def test_every_metric_and_label_that_a_query_names_exists(file: Path) -> None:
     endpoint = monitor["spec"]["podMetricsEndpoints"][0]
     given = BY_PROMETHEUS | {rule["targetLabel"] for rule in endpoint["relabelings"]}
     metrics = described()
-    for query, shown in queries(file):
+    for query, legend in queries(file):
         names = set(re.findall(r"faultlab_\w+", query))
         assert names
         assert names <= metrics.keys()
         groups = re.findall(r"(?:by|on) \(([^)]*)\)", query)
-        labels = {*re.findall(r"(\w+)=~?\"", query), *re.findall(r"\w+", " ".join([shown, *groups]))}
+        labels = {*re.findall(r"(\w+)=~?\"", query), *re.findall(r"\w+", " ".join([legend, *groups]))}
         assert labels <= given.union(*(metrics[name] for name in names)), query
 
 
@@ -120,15 +120,15 @@ def test_operator_and_agents_are_found_by_labels_and_port_that_their_pods_have()
         assert spec["podMetricsEndpoints"][0]["port"] in ports
 
 
-def test_panels_have_titles_words_and_places_of_their_own() -> None:
+def test_panels_have_titles_descriptions_and_positions_of_their_own() -> None:
     for file in DASHBOARDS:
         panels = json.loads(file.read_text())["panels"]
         assert all(panel["title"] and panel["description"] for panel in panels)
         cells = [
             (x, y)
-            for place in (panel["gridPos"] for panel in panels)
-            for x in range(place["x"], place["x"] + place["w"])
-            for y in range(place["y"], place["y"] + place["h"])
+            for position in (panel["gridPos"] for panel in panels)
+            for x in range(position["x"], position["x"] + position["w"])
+            for y in range(position["y"], position["y"] + position["h"])
         ]
         assert len(cells) == len(set(cells)), "panels lie over each other"
 

@@ -234,6 +234,6 @@ REFUSED: list[tuple[str, dict[str, Any], str]] = [
 
 
 @pytest.mark.parametrize("case", REFUSED, ids=lambda case: case[0])
-def test_nonsense_is_refused_with_its_place_or_its_remedy(case: tuple[str, dict[str, Any], str]) -> None:
+def test_nonsense_is_refused_with_its_path_or_its_remedy(case: tuple[str, dict[str, Any], str]) -> None:
     _, values, says = case
     assert says in refusal(values)

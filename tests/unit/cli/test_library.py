@@ -62,9 +62,9 @@ def test_the_list_has_a_sentence_for_each_and_show_prints_the_file(shelf: Manife
     for line in listed:
         name, sentence = line.split(maxsplit=1)
         assert re.search(r"[^.?][.?]$", sentence), "the opening comment's first sentence"
-        shown = CliRunner().invoke(app, [shelf.plural, "show", name]).stdout
+        output = CliRunner().invoke(app, [shelf.plural, "show", name]).stdout
         file = shelf.folder / f"{name}.yaml"
-        assert shown == file.read_text()
+        assert output == file.read_text()
         assert read_yaml(file)["apiVersion"] == "faultlab.dev/v1alpha1"
 
 

@@ -17,7 +17,7 @@ from tests.support import ROOT
 SCENARIO = ROOT / "chaos" / "scenarios" / "raft-leader-partition.yaml"
 
 
-def test_a_place_that_can_be_written_is_left_as_it_was(tmp_path: Path) -> None:
+def test_a_path_that_can_be_written_is_left_as_it_was(tmp_path: Path) -> None:
     (tmp_path / "old.json").write_text("old")
 
     check_folder(tmp_path)
@@ -36,7 +36,7 @@ def test_benchmarks_refuse_a_file_that_cannot_be_written(path: str) -> None:
         file_argument(path)
 
 
-def test_a_simulation_does_not_begin_without_a_place_for_its_files(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_simulation_does_not_begin_without_a_folder_for_its_files(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(simulation, "SimulatedEnvironment", lambda *_: pytest.fail("the work has begun"))
     document = yaml.safe_load(SCENARIO.read_text())
 

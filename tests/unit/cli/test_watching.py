@@ -1,4 +1,4 @@
-"""The lab in a terminal: resuming the stream, the state that it builds, and the display of state and events."""
+"""The lab in a terminal: resuming the stream, the state that it builds, and how both are displayed."""
 
 import contextlib
 import os
@@ -93,11 +93,14 @@ def test_a_stream_that_breaks_off_is_taken_up_after_the_last_event(lab: Cluster)
 def test_nobody_waits_for_a_world_that_has_ended(lab: Cluster) -> None:
     lab.answers[proxied("v1/lab/stream")] = [sent(Lab(1)), httpx.ConnectError("refused")]
     kube = lab.kube()
-    news = follow(OperatorPod(kube), 60)
-    assert [next(news), next(news)] == [Lab(1), ConnectionChange(Mentioning("operator", "ended", "stream"))]
+    updates = follow(OperatorPod(kube), 60)
+    assert [next(updates), next(updates)] == [
+        Lab(1),
+        ConnectionChange(Mentioning("operator", "ended", "stream")),
+    ]
     kube.has_ended = lambda: True
     with pytest.raises(CliError, match="has ended"):
-        next(news)
+        next(updates)
 
 
 def test_an_operator_without_the_stream_is_reported_as_older(lab: Cluster) -> None:
@@ -107,13 +110,13 @@ def test_an_operator_without_the_stream_is_reported_as_older(lab: Cluster) -> No
 
 
 def test_the_past_is_over_once_the_present_is_reached() -> None:
-    def news() -> Iterator[Change]:
+    def updates() -> Iterator[Change]:
         yield Lab(1000)
         yield Gone(1500, "x")
         yield Gone(3000, "y")
         time.sleep(60)
 
-    assert [update.at_ms for update in read_until_now(Feed(news()), 2)] == [1000, 1500, 3000]
+    assert [update.at_ms for update in read_until_now(Feed(updates()), 2)] == [1000, 1500, 3000]
     with pytest.raises(CliError, match="nobody"):
         list(read_until_now(Feed(iter([ConnectionChange("nobody answers")])), 2))
 
@@ -158,7 +161,7 @@ def full() -> LabState:
     return state
 
 
-def test_the_picture_has_members_load_and_faults_with_what_they_went_through() -> None:
+def test_the_display_has_members_load_and_faults_with_what_they_went_through() -> None:
     text = [line.plain for line in draw(full(), NOW_MS, 100)]
     rows = {line.split()[0]: line for line in text if line.startswith("  ")}
     assert "demo-1 leads in term 3" in "\n".join(text)
@@ -220,7 +223,7 @@ def test_what_a_member_says_all_the_time_is_reported_again_only_after_a_silence(
     assert [is_shown(at_ms) for at_ms in (1, 5000, 12_000, 12_001 + QUIET_MS)] == [True, False, False, True]
 
 
-def test_late_marks_find_their_place() -> None:
+def test_late_marks_find_their_position() -> None:
     waiting = ReorderBuffer(delay_s=1.0, get_time=lambda mark: mark.at_ms)
     waiting.add([Mark(20, "b", "")], now_s=0.0)
     waiting.add([Mark(10, "a", "")], now_s=0.5)

@@ -12,7 +12,7 @@ import faultlab
 from tests.support import ROOT
 
 IMAGE = f"faultlab/faultlab:{faultlab.__version__}"
-SIZE_LIMIT_BYTES = 350_000_000
+MAX_SIZE_BYTES = 350_000_000
 PROGRAMS = ("faultlab-node", "faultlab-load", "faultlab-agent", "faultlab-operator")
 
 CONTENTS = """
@@ -72,7 +72,7 @@ def image() -> dict[str, Any]:
 
 
 def test_it_is_small_unprivileged_and_labelled(image: dict[str, Any]) -> None:
-    assert image["Size"] < SIZE_LIMIT_BYTES
+    assert image["Size"] < MAX_SIZE_BYTES
     assert image["Config"]["User"] == "65532:65532"
     assert not image["Config"]["Entrypoint"]
     labels = image["Config"]["Labels"]

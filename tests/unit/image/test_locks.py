@@ -82,12 +82,12 @@ def test_a_lock_names_no_index(lock: str) -> None:
 def test_the_package_alone_brings_what_its_parts_need() -> None:
     """Each extra is whole by itself, so what both name must have one range."""
     extras = PROJECT["project"]["optional-dependencies"]
-    parts = {Requirement(line) for extra in (*EXTRAS, "embedded", "cli") for line in extras[extra]}
+    in_extras = {Requirement(line) for extra in (*EXTRAS, "embedded", "cli") for line in extras[extra]}
     plain = {
         requirement.name: requirement.specifier
         for requirement in map(Requirement, PROJECT["project"]["dependencies"])
     }
-    assert {requirement.name: requirement.specifier for requirement in parts} == {
+    assert {requirement.name: requirement.specifier for requirement in in_extras} == {
         name: specifier for name, specifier in plain.items() if name != "greenlet"
     }
 

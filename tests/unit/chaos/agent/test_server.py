@@ -14,14 +14,14 @@ from tests.support.polling import until
 
 
 async def test_requests_that_arrive_during_a_read_share_the_next_read(monkeypatch):
-    keeper, may_finish, arrived = Mock(), threading.Event(), []
-    keeper.read.return_value = InjectionsStatus(())
-    monkeypatch.setattr(server, "InjectionManager", lambda _: keeper)
+    manager, may_finish, arrived = Mock(), threading.Event(), []
+    manager.read.return_value = InjectionsStatus(())
+    monkeypatch.setattr(server, "InjectionManager", lambda _: manager)
     monkeypatch.setattr(server, "capabilities", Mock())
 
     def read_slowly():
         may_finish.wait()
-        return InjectionsStatus((), clock_ms=keeper.read.call_count)
+        return InjectionsStatus((), clock_ms=manager.read.call_count)
 
     @web.middleware
     async def record_arrival(request, handler):
@@ -35,10 +35,10 @@ async def test_requests_that_arrive_during_a_read_share_the_next_read(monkeypatc
     app = server.Agent(Mock(), lambda: b"key", "", AsyncMock()).app()
     app.middlewares.append(record_arrival)
     async with TestClient(TestServer(app), headers={"Authorization": "Bearer key"}) as client:
-        keeper.read = Mock(side_effect=read_slowly)
+        manager.read = Mock(side_effect=read_slowly)
         try:
             first = asyncio.create_task(get_read_number())
-            await until(lambda: keeper.read.called)
+            await until(lambda: manager.read.called)
             later = [asyncio.create_task(get_read_number()) for _ in range(20)]
             await until(lambda: len(arrived) == 21)
         finally:

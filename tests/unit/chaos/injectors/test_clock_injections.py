@@ -336,9 +336,9 @@ def test_a_true_clock_is_no_shifted_one_however_it_is_corrected(
         vdso = read_vdso(program.process.pid)
         with Attacher(TIMEOUT_S).pause_briefly(
             Container(POD.name, vdso.process, read_start_ticks(vdso.process))
-        ) as hold:
+        ) as attachment:
             originals = placement.get_trampoline().originals
-            hold.write(vdso.process, {vdso.address + at: code for at, code in originals.items()})
+            attachment.write(vdso.process, {vdso.address + at: code for at, code in originals.items()})
         assert_mentions(one(agent.active()).message, "wall clock", "not shifted")
         sped_up = Clocks(wall=ClockReading(0, 5000), monotonic=ClockReading(0, 0))
         monkeypatch.setattr(

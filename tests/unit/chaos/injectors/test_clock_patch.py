@@ -106,8 +106,8 @@ def readings(code: bytes, seed: int) -> list[tuple[object, ...]]:
     failing = None
 
     @clock_gettime_type
-    def true_clock(clock: int, told: "ctypes._Pointer[ctypes.c_long]") -> int:
-        told[0], told[1] = divmod(now + (clock - 1) * 1_234_567_891, 10**9)
+    def true_clock(clock: int, timespec: "ctypes._Pointer[ctypes.c_long]") -> int:
+        timespec[0], timespec[1] = divmod(now + (clock - 1) * 1_234_567_891, 10**9)
         return -22 if clock == failing else 0
 
     target = struct.pack("<Q", ctypes.cast(true_clock, ctypes.c_void_p).value)
@@ -126,16 +126,20 @@ def readings(code: bytes, seed: int) -> list[tuple[object, ...]]:
 
     results: list[tuple[object, ...]] = []
     for _ in range(300):
-        shown = [chance.choice((0, chance.getrandbits(60))) for _ in range(CLOCK_COUNT)]
+        clock_values = [chance.choice((0, chance.getrandbits(60))) for _ in range(CLOCK_COUNT)]
         since, rate = chance.getrandbits(40), chance.randint(-(2**32), 2**34)
         span, left = since + chance.choice((-1, 0, 1, 10**9)), chance.choice((0, chance.getrandbits(40)))
-        page[:SETTINGS_BYTES] = struct.pack(f"<{CLOCK_COUNT}qqqQq", *shown, now - since, rate, span, left)
+        page[:SETTINGS_BYTES] = struct.pack(
+            f"<{CLOCK_COUNT}qqqQq", *clock_values, now - since, rate, span, left
+        )
         failing = chance.choice((None, None, 1, chance.randrange(CLOCK_COUNT)))
-        told, zone = (ctypes.c_long * 2)(), (ctypes.c_long * 1)(-1)
-        results += [(clock, clock_gettime(clock, told), *told) for clock in range(-1, CLOCK_COUNT + 1)]
-        results.append((gettimeofday(told, zone), gettimeofday(None, None), *told, *zone))
+        timespec, zone = (ctypes.c_long * 2)(), (ctypes.c_long * 1)(-1)
+        results += [
+            (clock, clock_gettime(clock, timespec), *timespec) for clock in range(-1, CLOCK_COUNT + 1)
+        ]
+        results.append((gettimeofday(timespec, zone), gettimeofday(None, None), *timespec, *zone))
         if "time" in NATIVE.vdso_clocks:
-            results.append((time(told), time(None), told[0]))
+            results.append((time(timespec), time(None), timespec[0]))
     return results
 
 

@@ -114,8 +114,10 @@ def test_the_operator_finds_the_successor_paused_and_its_memory_can_be_edited(no
     successor = node.create().start_paused()
     node.agent.apply("lab", [msgspec.structs.replace(kill, held=(successor.ref,))])
     assert [state.applied for state in node.agent.active()] == [True, True]
-    with node.agent._attacher.pause_briefly(node.agent._finder.find([successor.ref])[successor.ref]) as hold:
-        hold.write(successor.pid, {})  # As a ClockFault does.
+    with node.agent._attacher.pause_briefly(
+        node.agent._finder.find([successor.ref])[successor.ref]
+    ) as attachment:
+        attachment.write(successor.pid, {})  # As a ClockFault does.
     assert not successor.served()
     node.agent.apply("lab", [])
     assert successor.served(TIMEOUT_S)
@@ -135,7 +137,7 @@ def test_a_successor_runs_when_the_lease_is_over(node: Node) -> None:
     assert successor.served(TIMEOUT_S)
 
 
-def test_a_kill_at_a_moment_keeps_down_only_once_the_moment_has_come(node: Node) -> None:
+def test_a_kill_at_a_failpoint_keeps_down_only_once_the_failpoint_is_reached(node: Node) -> None:
     victim = node.create().start()
     armed = ProcessInjection(
         "f", 60_000, killed=(victim.ref,), unseen=True, trigger=Trigger("committed"), keeps_down=True

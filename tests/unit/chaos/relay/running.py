@@ -37,8 +37,8 @@ class RunningRelay:
     def counts_of(self, rule: HttpRule) -> RuleCounts:
         return next(counts for counts in self.counts().rules if counts.id == rule.id)
 
-    def wait_for_counts(self, holds: Callable[[RelayCounts], object]) -> RelayCounts:
-        return wait_until(self.counts, holds=holds)
+    def wait_for_counts(self, condition: Callable[[RelayCounts], object]) -> RelayCounts:
+        return wait_until(self.counts, holds=condition)
 
     def connect(self) -> socket.socket:
         return socket.create_connection(self.address, TIMEOUT_S)

@@ -59,7 +59,7 @@ class Program:
         assert self.process.stdout is not None
         return ast.literal_eval(self.process.stdout.readline().decode())
 
-    def import_moments(self) -> None:
+    def import_failpoints(self) -> None:
         packages = str(Path(moments.__file__).parents[2])  # The program runs without `site`.
         self(f"__import__('sys').path.append({packages!r})")
         self(f"exec(open({moments.__file__!r}).read())")
@@ -102,14 +102,11 @@ class Node(ContainerFinder):
             if type(injection) not in self.injectors:
                 self.injectors[type(injection)] = INJECTORS[type(injection)](self, TIMEOUT_S)  # type: ignore[call-arg]
             self.injectors[type(injection)].check(injection)
-        return [
-            state.message
-            for kind, injector in self.injectors.items()
-            for state in injector.apply(
-                "lab", [injection for injection in injections if type(injection) is kind]
-            )
-            if not state.applied
-        ]
+        refusals: list[str] = []
+        for kind, injector in self.injectors.items():
+            of_kind = [injection for injection in injections if type(injection) is kind]
+            refusals += [state.message for state in injector.apply("lab", of_kind) if not state.applied]
+        return refusals
 
     def apply(self, *injections: Injection) -> None:
         refusals = self.request(*injections)

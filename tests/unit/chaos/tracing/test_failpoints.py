@@ -26,7 +26,7 @@ STEPS = (
 
 @pytest.fixture(autouse=True)
 def _names_moments(program: Program) -> None:
-    program.import_moments()
+    program.import_failpoints()
 
 
 def test_a_pause(node: Node, program: Program) -> None:
@@ -54,14 +54,14 @@ def test_a_kill(node: Node, program: Program, unseen: bool) -> None:
     assert (node.folder / "log").read_text() == "pcpcp"
 
 
-def test_a_crash_before_the_moment_is_not_the_faults_kill(node: Node, program: Program) -> None:
+def test_a_crash_before_the_failpoint_is_not_the_faults_kill(node: Node, program: Program) -> None:
     fault = ProcessInjection("f", LEASE_MS, killed=(program.pod,), unseen=True, trigger=THIRD)
     node.apply(fault)
     program.crash()
     assert node.request(fault) == [Mentioning("container ended", "before")]
 
 
-def test_a_disk_fault_which_then_needs_no_moment_after_a_restart(node: Node, program: Program) -> None:
+def test_a_disk_fault_which_then_needs_no_failpoint_after_a_restart(node: Node, program: Program) -> None:
     fault = DiskInjection("f", LEASE_MS, (program.pod,), THIRD, action="error", calls=("write",))
     node.apply(fault)
     assert program(STEPS) == "EIO"
@@ -81,7 +81,7 @@ def test_a_clock_jump(node: Node, program: Program) -> None:
     assert node.proven(fault).marked_unix_ns
 
 
-def test_no_signal_is_raised_unless_a_tracer_waits_for_that_moment(node: Node, program: Program) -> None:
+def test_no_signal_is_raised_unless_a_tracer_waits_for_that_failpoint(node: Node, program: Program) -> None:
     program("signal.signal(signal.SIGWINCH, lambda *_: os.write(log, b'!')) and None or 0")
     program("moment('prepared')")
     node.apply(ProcessInjection("f", LEASE_MS, held=(program.pod,), trigger=THIRD))

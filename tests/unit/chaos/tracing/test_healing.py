@@ -79,7 +79,7 @@ def test_a_fault_ends_with_its_agent_and_is_a_leftover_to_another(node: Node, pr
 
 def test_a_killed_worker_is_replaced_and_never_garbles_a_call(node: Node, program: Program) -> None:
     fault = DiskInjection("f", LEASE_MS, (program.pod,), action="error", calls=("write",), percent=50)
-    # See `arm64._skip`: a tracer that dies while it fails a call may leave another error.
+    # See `arm64._skip_call`: a tracer that dies while it fails a call may leave another error.
     errors = ("EIO", "ENOSYS") if NATIVE.name == "arm64" else ("EIO",)
     loop = f"""
 written = 0

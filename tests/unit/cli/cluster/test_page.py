@@ -42,6 +42,6 @@ def test_who_may_not_read_the_key_gets_the_page_alone(cluster: Cluster) -> None:
 
 
 @pytest.mark.parametrize("reply", [None, {"type": "lab", "atMs": 1}, {"runs": []}])
-def test_an_operator_that_does_not_know_its_page_is_no_trouble(cluster: Cluster, reply: Any) -> None:
+def test_an_operator_that_does_not_know_its_page_is_not_an_error(cluster: Cluster, reply: Any) -> None:
     cluster.answers[proxied("v1/lab")] = reply
     assert page(cluster) is None

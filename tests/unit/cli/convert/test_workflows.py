@@ -63,7 +63,7 @@ def times(conversion: Conversion) -> list[tuple[str, str]]:
     return [(step["at"], step["fault"]["spec"]["duration"]) for step in scenario["spec"]["timeline"]]
 
 
-def said(conversion: Conversion, text: str) -> bool:
+def has_note(conversion: Conversion, text: str) -> bool:
     return any(text in note for note in conversion.notes)
 
 
@@ -149,7 +149,7 @@ def test_a_step_that_cannot_be_kept_is_named(
 ) -> None:
     conversion = converter.convert(serial(slow("a", "5s"), lost, slow("b", "5s")))
     assert times(conversion) == [("0s", "5s"), (next_at, "5s")]
-    assert (said(conversion, note), conversion.complete) == (True, False)
+    assert (has_note(conversion, note), conversion.complete) == (True, False)
 
 
 DOUBLING = [step(f"s{level}", "Parallel", children=[f"s{level + 1}"] * 2) for level in range(40)]
@@ -196,8 +196,8 @@ def test_a_scheduled_workflow_runs_once_on_a_system_of_its_name() -> None:
     }
     conversion = Converter().convert(source)
     assert conversion.manifests[0]["spec"]["load"]["system"] == {"kind": "ExistingSystem", "name": "drill"}
-    assert said(conversion, "runs once")
-    assert said(conversion, "pass --system")
+    assert has_note(conversion, "runs once")
+    assert has_note(conversion, "pass --system")
 
 
 def test_a_store_of_the_lab_gets_a_check_that_it_supports() -> None:

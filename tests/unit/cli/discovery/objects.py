@@ -88,7 +88,7 @@ def inventory(*objects: Object) -> Inventory:
     return build_inventory({"metadata": {"name": "ns"}}, objects)
 
 
-def said(*objects: Object, service: str | None = None) -> str:
+def plan_text(*objects: Object, service: str | None = None) -> str:
     found = inventory(*objects)
     return "\n".join(describe_plan(found, build_plan(found, service), Path("plan.yaml"), ""))
 

@@ -20,9 +20,9 @@ from tests.unit.cli.discovery.objects import (
     fault_of,
     inventory,
     members,
+    plan_text,
     pod,
     proposed,
-    said,
     service,
     validated,
     workload,
@@ -152,7 +152,7 @@ def test_load_generators_and_workers_get_no_fault() -> None:
         unserved("idle"),
         unserved("worker", BROKER_URL="amqp://jobs"),
     )
-    found, text = proposed(*objects), said(*objects)
+    found, text = proposed(*objects), plan_text(*objects)
     assert " ".join(found) == "starve-shop cut-jobs restart-shop kill-shop"
     assert members(found["kill-shop"], *objects) == "shop jobs worker"
     for remark in (
@@ -190,7 +190,7 @@ def test_a_graph_of_services_gets_one_experiment_for_each_question() -> None:
     assert bounds["kill-stock"] == ["30s"]
     assert bounds["restart-site"] == ["0", "10s"]
     assert "no persistent volume" in found["kill-sessions"]["description"]
-    assert_mentions(said(*objects), "Left out: search-db, booking and search", "short")
+    assert_mentions(plan_text(*objects), "Left out: search-db, booking and search", "short")
 
 
 @pytest.mark.slow
@@ -229,7 +229,7 @@ def test_the_bounds_on_endpoints_and_restarts_allow_for_the_faults_own_targets()
         "kill-web": ("2", "0", None),
         "kill-db": (None, "0", "2s"),
     }
-    assert_mentions(said(*objects), "at most 5 %", "at least 2 ready", "no restart", "back to normal")
+    assert_mentions(plan_text(*objects), "at most 5 %", "at least 2 ready", "no restart", "back to normal")
 
 
 @pytest.mark.parametrize(("replicas", "least"), [(1, None), (2, "1"), (40, "35")])
@@ -294,7 +294,7 @@ def test_no_proposal_has_more_pods_than_the_lab_takes() -> None:
     objects = *app("web", replicas=40, API_HOST="api"), *app("api", replicas=40), *app("big", replicas=200)
     found = proposed(*objects)
     assert members(found["kill-web"], *objects) == "web api"
-    assert_mentions(said(*objects), "Deployment big", "250 pods")
+    assert_mentions(plan_text(*objects), "Deployment big", "250 pods")
     assert "value" not in fault_of(found["slow-api"])["of"]  # A fault on links takes all 40.
     assert fault_of(found["evict-web"])["target"]["value"] == "16"
     assert "restart-web" in found
@@ -344,10 +344,10 @@ def test_it_asks_for_the_consent_to_replace_pods_where_that_is_needed(
 )
 def test_it_warns_of_network_policies_on_the_members(selector: Object, warns: bool) -> None:
     policy = {"kind": "NetworkPolicy", "metadata": {"name": "only-tcp"}, "spec": {"podSelector": selector}}
-    assert ("NetworkPolicies select these pods (only-tcp)" in said(*app("web"), policy)) == warns
+    assert ("NetworkPolicies select these pods (only-tcp)" in plan_text(*app("web"), policy)) == warns
 
 
-def test_kinds_that_are_missing_or_forbidden_do_not_stop_the_survey() -> None:
+def test_kinds_that_are_missing_or_forbidden_do_not_stop_discovery() -> None:
     statuses = {"httproutes": 404, "clusters": 404, "nodes": 403, "faultlab-pod-faults": 403}
     items = dict(zip(("deployments", "services"), app("web"), strict=True))
 
@@ -368,6 +368,6 @@ def test_kinds_that_are_missing_or_forbidden_do_not_stop_the_survey() -> None:
 
 def test_an_http_fault_that_is_left_out_is_named_with_the_reason() -> None:
     front, api = app("web", A="api:8080"), app("api")
-    assert "failing calls" not in said(*front, *api)
+    assert "failing calls" not in plan_text(*front, *api)
     api[1]["spec"]["ports"].append({"name": "grpc", "port": 9000})
-    assert_mentions(said(*front, *api), "Left out", "calls to api", "several ports")
+    assert_mentions(plan_text(*front, *api), "Left out", "calls to api", "several ports")

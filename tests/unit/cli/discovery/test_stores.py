@@ -12,10 +12,10 @@ from tests.unit.cli.discovery.objects import (
     fault_of,
     inventory,
     members,
+    plan_text,
     pod,
     proposed,
     redis,
-    said,
     service,
     with_secret,
     workload,
@@ -151,8 +151,8 @@ def test_the_kill_names_the_stores_container(objects: list[Object]) -> None:
 
 def test_a_store_without_a_persistent_volume_is_pointed_out() -> None:
     claims = [{"metadata": {"name": "data"}}]
-    assert "no persistent volume" in said(workload("db", "app=db"))
-    assert "no persistent volume" not in said(workload("db", "app=db", volumeClaimTemplates=claims))
+    assert "no persistent volume" in plan_text(workload("db", "app=db"))
+    assert "no persistent volume" not in plan_text(workload("db", "app=db", volumeClaimTemplates=claims))
 
 
 def test_an_exporter_is_no_store() -> None:
@@ -211,7 +211,9 @@ def script(name: str, text: str, image: str = "redis:7.2") -> Object:
         ),
     ],
 )
-def test_a_store_is_told_from_a_sidecar_in_its_image_by_what_they_run(beside: Object, store: Object) -> None:
+def test_a_store_is_distinguished_from_a_sidecar_in_its_image_by_what_they_run(
+    beside: Object, store: Object
+) -> None:
     port = 5432 if store["name"] == "db" else 6379
     found = proposed(workload("db", "app=db", beside, store), service("db", "app=db", port))
     assert found["kill-db"]["timeline"][0]["fault"]["spec"]["container"] == store["name"]
@@ -231,7 +233,7 @@ def test_a_guess_is_not_written_as_the_container(containers: list[Object], ports
     services = [service(f"port-{port}", "app=a", port) for port in ports]
     objects = workload("a", "app=a", *containers), *services
     assert not any("container" in fault_of(spec) for spec in proposed(*objects).values())
-    text = said(*objects)
+    text = plan_text(*objects)
     assert "which container of a" in text
     assert "`container: NAME`" in text
     assert "in container" not in text
@@ -310,7 +312,7 @@ def test_the_database_of_an_operator_is_tested_behind_its_pooler(chosen: str | N
             "database": "app",
         }
     }
-    assert_mentions(said(*cloudnativepg()), "Left out: Deployment pool", "pooler")
+    assert_mentions(plan_text(*cloudnativepg()), "Left out: Deployment pool", "pooler")
 
 
 def test_the_login_is_that_of_the_clusters_bootstrap() -> None:
@@ -332,7 +334,7 @@ def test_behind_a_service_an_operators_primary_is_killed_although_no_label_is_sh
         {"check": "recovered", "atMost": "30s"},
     ]
     assert "kill-pool" in found
-    assert_mentions(said(*objects), "Left out: Job backup", "completion")
+    assert_mentions(plan_text(*objects), "Left out: Job backup", "completion")
 
 
 def test_patroni_is_selected_without_the_label_that_moves_and_with_its_superuser() -> None:

@@ -111,8 +111,8 @@ def test_it_runs_again_on_saving_and_gives_one_hint_at_a_time(
         "Passed.",
         "return max(",
     ]
-    places = [output.index(text) for text in in_order]
-    assert places == sorted(places)
+    positions = [output.index(text) for text in in_order]
+    assert positions == sorted(positions)
     assert (output.count("Running"), "Hint 2" in output, waits) == (3, False, [])
 
 

@@ -49,14 +49,14 @@ def person(monkeypatch: pytest.MonkeyPatch, *lines: str) -> Dialogue:
     return dialogue
 
 
-def moments(text: str) -> str:
+def step_numbers(text: str) -> str:
     return "".join(re.findall(r"\[(\d)/3\]", text))
 
 
 def test_the_seven_steps_come_in_order_and_explain_the_chosen_answer() -> None:
     text = learn("example", "--set", "wait=2", answers="C\n2\n")
     assert re.findall(r"^(\d)\. ", text, re.MULTILINE) == list("1234567")
-    assert moments(text) == "123"
+    assert step_numbers(text) == "123"
     assert "a --x b  Append (lost)" in text
     assert "[x] = 1" in text
     assert_mentions(text, "expected some", "1 write was lost.")
@@ -146,7 +146,7 @@ def test_a_person_steps_forward_and_back(
 ) -> None:
     dialogue = person(monkeypatch, "b", "", "b", "e", "9", "2", "", "")
     stepper.step_through(run_with({"wait": 1}), dialogue)
-    assert moments(capsys.readouterr().out) == "1121323"
+    assert step_numbers(capsys.readouterr().out) == "1121323"
 
 
 @pytest.mark.parametrize(("paused", "shown"), [(True, "121"), (False, "1232")])
@@ -157,7 +157,7 @@ def test_a_run_plays_until_it_is_paused(
     monkeypatch.setattr(dialogue, "is_interrupted_within", lambda _seconds: paused)
     with pytest.raises(StudentQuit):
         stepper.step_through(run_with({"wait": 1}), dialogue)
-    assert moments(capsys.readouterr().out) == shown
+    assert step_numbers(capsys.readouterr().out) == shown
 
 
 def test_a_person_is_asked_again_looks_again_and_chooses_the_other_value(
@@ -167,7 +167,7 @@ def test_a_person_is_asked_again_looks_again_and_chooses_the_other_value(
     lesson_flow.take_lesson(catalogue.load("example"), {}, run_with, dialogue)
     text = capsys.readouterr().out
     assert "Type a, b or c" in text
-    assert moments(text) == "1313"
+    assert step_numbers(text) == "1313"
     assert "near: 0, gone: 2." in text
 
 

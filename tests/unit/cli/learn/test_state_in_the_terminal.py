@@ -104,9 +104,9 @@ def test_routine_steps_and_those_that_show_nothing_new_take_one_line(
     dialogue = Dialogue()
     dialogue.is_interactive = True
     stepper.step_through(RUN, dialogue)
-    shown = re.findall(r"\[(\d)/5\]|(Terms)", capsys.readouterr().out)
+    headings = re.findall(r"\[(\d)/5\]|(Terms)", capsys.readouterr().out)
     # A folded step has its tables only if it is asked for by its number.
-    assert "".join(number or "T" for number, _ in shown) == "1T234T1T2T34T5T"
+    assert "".join(number or "T" for number, _ in headings) == "1T234T1T2T34T5T"
 
 
 def test_transactions_their_cycle_and_a_time_line_are_tables_too() -> None:

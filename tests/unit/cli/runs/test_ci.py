@@ -137,8 +137,8 @@ def test_the_link_leads_where_others_can_follow(page: str | None, environ: dict[
 
 
 def test_a_run_without_a_verdict_leaves_files_that_are_no_success(tmp_path: Path) -> None:
-    papers = CiReports(tmp_path / "new" / "junit.xml", tmp_path / "summary.md")
-    with pytest.raises(CliError), papers.reporting_errors("s"):
+    reports = CiReports(tmp_path / "new" / "junit.xml", tmp_path / "summary.md")
+    with pytest.raises(CliError), reports.reporting_errors("s"):
         raise CliError("no operator runs")
     found = suite((tmp_path / "new" / "junit.xml").read_bytes())
     assert found.get("errors") == "1"

@@ -148,8 +148,8 @@ def test_an_undecided_check_has_a_remedy() -> None:
 
 @pytest.mark.parametrize("verbose", [False, True])
 def test_a_simulated_anomaly_says_both_on_the_last_line_below_the_callers_advice(verbose: bool) -> None:
-    shown = check("anomaly acknowledgedWritesLost", check="acknowledgedWritesKept", anomaly="lost")
-    verdict = verdict_of("Pass", [shown], world="simulation", story=("The whole story.",))
+    anomaly_check = check("anomaly acknowledgedWritesLost", check="acknowledgedWritesKept", anomaly="lost")
+    verdict = verdict_of("Pass", [anomaly_check], world="simulation", story=("The whole story.",))
     lines = screen(verdict, next_steps=[NextStep("For real processes:", "make kind-up")], verbose=verbose)
     assert_mentions(lines[-1], "PASS", "(simulated)", "expected anomaly", "writes were lost")
     find_mention(lines, "Next", "make kind-up")

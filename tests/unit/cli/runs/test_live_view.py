@@ -71,7 +71,7 @@ def test_the_panel_shows_phase_members_cuts_and_load() -> None:
     console, out = _console()
     console.print(LiveScreen("The leader is cut off").render(_view()))
     text = out.getvalue()
-    for shown in (
+    for expected in (
         "The leader is cut off",
         "Fault",
         "12 s of about 40 s",
@@ -87,7 +87,7 @@ def test_the_panel_shows_phase_members_cuts_and_load() -> None:
         "demo-0 ╳ demo-1",
         "demo-2 ╳→ demo-0",
     ):
-        assert shown in text
+        assert expected in text
 
 
 def test_a_run_that_outlasts_its_estimate_does_not_show_the_estimate() -> None:
@@ -126,7 +126,7 @@ def test_the_verdict_shows_reasons_numbers_checks_and_where_the_report_is(tmp_pa
     )
     print_verdict(console, verdict, tmp_path)
     text = out.getvalue()
-    for shown in (
+    for expected in (
         "FAIL",
         "a read was stale",
         "10 ok, 2 failed, 1 unknown",
@@ -135,7 +135,7 @@ def test_the_verdict_shows_reasons_numbers_checks_and_where_the_report_is(tmp_pa
         "✘ linearizable  key k1 has no order",
         "report.html",
     ):
-        assert shown in text
+        assert expected in text
     assert "unavailability" not in text, "what cannot be stated gets no row"
 
 
@@ -156,10 +156,10 @@ def test_the_panel_fits_eighty_columns_with_nothing_folded() -> None:
 
 def test_a_member_that_has_not_started_yet_is_not_called_unreachable() -> None:
     members = (MemberView("demo-0", False),)
-    for phase, shown in (("Healthy", "starting"), ("Fault", "unreachable")):
+    for phase, expected in (("Healthy", "starting"), ("Fault", "unreachable")):
         console, out = _console()
         console.print(LiveScreen("s").render(_view(phase=phase, members=members, cut_edges=())))
-        assert shown in out.getvalue()
+        assert expected in out.getvalue()
 
 
 def test_the_panel_of_a_service_shows_pods_and_requests_that_hang() -> None:
@@ -168,6 +168,6 @@ def test_the_panel_of_a_service_shows_pods_and_requests_that_hang() -> None:
     load = LoadStatus("shop", "running", 50, 2, 0, 0, 5, window, 1, NOW, 0, longest_wait_ms=4200)
     console.print(LiveScreen("s").render(_view(of_requests=True, load=load)))
     text = out.getvalue()
-    for shown in ("POD", "not running", "52 requests by 5 users", "a request has waited 4 s"):
-        assert shown in text
+    for expected in ("POD", "not running", "52 requests by 5 users", "a request has waited 4 s"):
+        assert expected in text
     assert not any(word in text for word in ("TERM", "leader", "unknown"))

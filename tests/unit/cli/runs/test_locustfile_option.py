@@ -53,7 +53,7 @@ def write(files: Mapping[str, str | bytes]) -> None:
 class Sent:
     spec: Locustfile
     files: dict[str, bytes]
-    said: str
+    output: str
     left: LeftBehind
 
 
@@ -115,8 +115,8 @@ def test_imports_are_followed_through_packages_and_nothing_else_is_sent() -> Non
     write({"locustfile.py": "import common", **needed, "common/unused.py": "", "app.py": "", "notes.txt": ""})
     sent = send(".")
     assert sent.spec.files == needed
-    assert "Sending 7 files" in sent.said
-    assert all(name in sent.said for name in needed)
+    assert "Sending 7 files" in sent.output
+    assert all(name in sent.output for name in needed)
 
 
 @pytest.mark.parametrize(
@@ -210,7 +210,7 @@ def test_one_file_among_large_unrelated_things_goes_alone() -> None:
     write({"locustfile.py": code, "out.log": NOISE, "data/big.bin": NOISE, "dump.bin": NOISE})
     sent = send()
     assert sent.spec.wire() == {"inline": code}
-    assert "Not sent" not in sent.said
+    assert "Not sent" not in sent.output
 
 
 @pytest.mark.parametrize(
@@ -233,15 +233,15 @@ def test_the_shells_variables_that_the_code_reads_are_named(monkeypatch: pytest.
     helper = "int(os.environ.get('SHOP_USER', '1')), os.getenv('SHOP_MODE', 'a'), os.getenv('HOME')"
     write({"locustfile.py": code, "helper.py": helper})
     sent = send(own={"env": {"SHOP_GIVEN": "1"}})
-    assert "Not sent: SHOP_KEY, SHOP_MODE, SHOP_USER. If" in sent.said
-    assert "private" not in f"{sent.spec.wire()}{sent.said}"
+    assert "Not sent: SHOP_KEY, SHOP_MODE, SHOP_USER. If" in sent.output
+    assert "private" not in f"{sent.spec.wire()}{sent.output}"
 
 
 @pytest.mark.parametrize("code", ["load_dotenv(override=True)", "load_dotenv(find_dotenv())"])
 def test_a_dotenv_file_above_the_code_is_named(monkeypatch: pytest.MonkeyPatch, code: str) -> None:
     write({"tests/load/locustfile.py": code, ".env": "A=1", ".git/HEAD": ""})
     monkeypatch.chdir("tests/load")
-    assert_mentions(send().said, "Not sent: ../../.env", "secrets")
+    assert_mentions(send().output, "Not sent: ../../.env", "secrets")
 
 
 @pytest.mark.parametrize(
@@ -267,7 +267,7 @@ def test_a_file_with_a_telling_name_is_not_sent_on_a_guess() -> None:
     write({"locustfile.py": f"{CONFIGURED}\nos.walk(CONFIG)"})
     sent = send()
     assert set(sent.files) == {"config/staging.yaml", "config/tokens.csv"}
-    assert sent.said.count("(may hold secrets)") == len(private)
+    assert sent.output.count("(may hold secrets)") == len(private)
     assert "config/token.txt" in send(include=["config/token.txt"]).files
 
 
@@ -277,7 +277,7 @@ def test_what_git_ignores_is_not_sent_on_a_guess(monkeypatch: pytest.MonkeyPatch
     write({"load/locustfile.py": f"{CONFIGURED}\nos.walk(CONFIG)", ".gitignore": "prod.*\n*.csv\nown/"})
     sent = send("load")
     assert set(sent.files) == {"load/config/staging.yaml", "load/config/tokens.csv"}
-    assert "load/config/prod.yaml (is ignored by git)" in sent.said
+    assert "load/config/prod.yaml (is ignored by git)" in sent.output
     write({".gitignore": "load/"})
     assert len(send("load").files) == 4
 
@@ -326,7 +326,7 @@ def test_a_credential_stays_behind_however_it_is_found(code: str, encoding: str)
     for sent in (send(), send(include=["in"])):
         assert set(sent.files) == {"in/order.json"}
         assert sent.left.files == dict.fromkeys(paths, Reason.CREDENTIAL)
-        assert "in/adc.json (may hold secrets)" in sent.said
+        assert "in/adc.json (may hold secrets)" in sent.output
     assert set(send(include=paths).files) == {*paths, "in/order.json"}
 
 
@@ -356,7 +356,7 @@ def test_what_git_ignores_is_sent_only_by_its_name(monkeypatch: pytest.MonkeyPat
     write({"in/made.csv": "", "in/customers.csv": ""})
     sent = send()
     assert set(sent.files) == {"in/made.csv"}
-    assert_mentions(sent.said, "Not sent: in/customers.csv", "ignored by git")
+    assert_mentions(sent.output, "Not sent: in/customers.csv", "ignored by git")
     assert set(send(include=["in/*.csv"]).files) == {"in/made.csv", "in/customers.csv"}
 
 
@@ -380,7 +380,7 @@ def test_what_the_code_names_outside_the_project_is_named_and_the_home_folder_is
     code = "HOME = Path(__file__).parents[1]\nglob('../shared/*.json'), open('~/users.csv')"
     write({"locustfile.py": code, "../shared/1.json": "", "../users.csv": "", "../diary.txt": ""})
     sent = send()
-    assert_mentions(sent.said, "../shared", "outside", "../users.csv", "absolute")
+    assert_mentions(sent.output, "../shared", "outside", "../users.csv", "absolute")
     assert (sent.files, list(sent.left.files), sent.left.folders) == ({}, ["shared/1.json"], {})
 
 
@@ -390,7 +390,7 @@ def test_without_an_answer_from_git_only_what_is_named_is_sent(monkeypatch: pyte
     monkeypatch.setenv("PATH", "")
     sent = send()
     assert set(sent.files) == {"a.csv"}
-    assert_mentions(sent.said, "b.csv", "git", "not be asked")
+    assert_mentions(sent.output, "b.csv", "git", "not be asked")
 
 
 def test_the_names_of_what_stays_behind_travel_but_for_those_of_no_load() -> None:
@@ -417,7 +417,7 @@ def test_a_secret_that_the_code_names_is_sent_only_when_asked_for() -> None:
     write({"locustfile.py": "load_dotenv()\nopen('client.pem')", ".env": "A=1", "client.pem": KEY})
     sent = send()
     assert sent.files == {}
-    assert_mentions(sent.said, "Not sent: .env", "secrets", "client.pem", "secrets")
+    assert_mentions(sent.output, "Not sent: .env", "secrets", "client.pem", "secrets")
     assert send(include=["*"]).files == {}
     assert set(send(include=[".env", "client.pem"]).files) == {".env", "client.pem"}
     with pytest.raises(CliError, match=r"--include nothing.*no such file"):
@@ -432,7 +432,7 @@ def test_links_are_followed_only_within_the_folder(project: Path) -> None:
         (project / name).symlink_to(target)
     sent = send()
     assert sent.files == {"in.csv": b"in"}
-    assert_mentions(sent.said, "out.csv", "link")
+    assert_mentions(sent.output, "out.csv", "link")
 
 
 def test_too_much_is_refused_with_the_largest_files_and_what_packs_well_fits() -> None:
@@ -447,7 +447,7 @@ def test_a_guess_that_does_not_fit_is_named_and_stops_nothing() -> None:
     write({"locustfile.py": "f'{name}.bin'", "film.bin": NOISE})
     sent = send()
     assert sent.files == {}
-    assert_mentions(sent.said, "Not sent: *.bin", "not fit")
+    assert_mentions(sent.output, "Not sent: *.bin", "not fit")
 
 
 def test_nothing_is_guessed_in_a_home_folder(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -503,5 +503,5 @@ def test_settings_are_merged_as_locust_does_and_the_labs_stay_here(monkeypatch: 
         "settings": {"exclude-tags": "destructive", "tags": '["b", "c"]', "shop": "b", "colour": "blue"},
         "env": {"LOCUST_USER_CLASSES": "Buyer"},
     }
-    assert_mentions(sent.said, "aside: master, host", "Service", "run-time")
-    assert "Not sent: LOCUST_PASSWORD" in sent.said
+    assert_mentions(sent.output, "aside: master, host", "Service", "run-time")
+    assert "Not sent: LOCUST_PASSWORD" in sent.output

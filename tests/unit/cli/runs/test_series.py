@@ -72,18 +72,18 @@ def test_junit_summary_and_json_have_all_scenarios() -> None:
 def test_a_series_that_ends_early_is_no_success(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(JOB_SUMMARY_VARIABLE, "s.md")
     Path("j.xml").write_text("of an earlier job")
-    papers = SeriesCiReports(Path("j.xml"), Path("s.md"), scenarios=("a", "b", "c"))
+    reports = SeriesCiReports(Path("j.xml"), Path("s.md"), scenarios=("a", "b", "c"))
     if_killed = []
 
     def run_one(name: str, _out: None) -> int:
         if_killed.append(errors_by_suite("j.xml"))
         if name == "b":
             raise CliError("no operator runs")
-        papers.write(verdict(scenario=name, verdict="Pass", reasons=(), checks=(HELD,)), Path(name))
+        reports.write(verdict(scenario=name, verdict="Pass", reasons=(), checks=(HELD,)), Path(name))
         return 0
 
     with pytest.raises(CliError, match="no operator runs"):
-        run_series(papers, run_one, None, PlainPrinter())
+        run_series(reports, run_one, None, PlainPrinter())
     assert if_killed == [{"a": "1", "b": "1", "c": "1"}, {"a": "0", "b": "1", "c": "1"}]
     messages = [error.get("message") for error in ElementTree.parse("j.xml").iter("error")]
     assert messages == ["no operator runs", NOT_RUN_REASON]

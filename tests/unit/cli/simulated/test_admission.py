@@ -21,10 +21,10 @@ EXAMPLE: dict[str, Any] = yaml.safe_load(SCENARIO.read_text())
 def scenario(path: str = "", **changes: Any) -> dict[str, Any]:
     """The example with other values under a path such as `spec.systems.0`."""
     document = deepcopy(EXAMPLE)
-    place: Any = document
+    parent: Any = document
     for part in filter(None, path.split(".")):
-        place = place[int(part) if part.isdigit() else part]
-    place.update(changes)
+        parent = parent[int(part) if part.isdigit() else part]
+    parent.update(changes)
     return document
 
 

@@ -301,7 +301,7 @@ def test_a_copy_with_a_truncated_history_does_not_pass(simulated, tmp_path, kept
     assert f"history.ndjson {said}" in verdict.reasons[0]
 
 
-def test_an_unreadable_history_is_said_to_leave_the_earlier_verdict(simulated, tmp_path) -> None:
+def test_an_unreadable_history_is_reported_to_leave_the_earlier_verdict(simulated, tmp_path) -> None:
     copy = shutil.copytree(simulated, tmp_path / "copy")
     (copy / "history.ndjson").write_text('{"process"\n')
     with pytest.raises(CliError, match=r"verdict\.json.*earlier"):

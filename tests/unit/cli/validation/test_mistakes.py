@@ -261,11 +261,11 @@ def test_a_malformed_scenario_never_ends_in_a_traceback() -> None:
     chance = random.Random(1)
     for _ in range(12):
         scenario = yaml.safe_load(VALID)
-        place, key = scenario, "spec"
-        while isinstance(place[key], dict | list) and chance.random() < 0.8:
-            place = place[key]
-            key = chance.choice(list(place) if isinstance(place, dict) else range(len(place)))  # type: ignore[arg-type]
-        place[key] = chance.choice([[[]], [None], {"": {}}, True, -1.5, "\x1b"])
+        parent, key = scenario, "spec"
+        while isinstance(parent[key], dict | list) and chance.random() < 0.8:
+            parent = parent[key]
+            key = chance.choice(list(parent) if isinstance(parent, dict) else range(len(parent)))  # type: ignore[arg-type]
+        parent[key] = chance.choice([[[]], [None], {"": {}}, True, -1.5, "\x1b"])
         assert run(json.dumps(scenario)), scenario
 
 

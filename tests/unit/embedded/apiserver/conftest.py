@@ -42,7 +42,7 @@ class Shouter:
         self.hung_up = asyncio.Event()
         self.stuck = False
         self.exited: asyncio.Future[int] = asyncio.get_running_loop().create_future()
-        self._said: dict[Channel, asyncio.Queue[bytes]] = {
+        self._outputs: dict[Channel, asyncio.Queue[bytes]] = {
             channel: asyncio.Queue() for channel in (Channel.STDOUT, Channel.STDERR)
         }
 
@@ -58,13 +58,13 @@ class Shouter:
         return self
 
     def end(self, code: int, last_words: bytes = b"") -> None:
-        self._said[Channel.STDOUT].put_nowait(last_words)
-        for output in self._said.values():
+        self._outputs[Channel.STDOUT].put_nowait(last_words)
+        for output in self._outputs.values():
             output.put_nowait(b"")
         self.exited.set_result(code)
 
     def outputs(self) -> dict[Channel, AsyncIterator[bytes]]:
-        return {channel: self._read(output) for channel, output in self._said.items()}
+        return {channel: self._read(output) for channel, output in self._outputs.items()}
 
     async def _read(self, output: asyncio.Queue[bytes]) -> AsyncIterator[bytes]:
         while data := await output.get():
@@ -77,8 +77,8 @@ class Shouter:
             if line.startswith("exit "):
                 self.end(int(line.removeprefix("exit ")))
             elif line:
-                self._said[Channel.STDOUT].put_nowait(line.upper().encode())
-                self._said[Channel.STDERR].put_nowait(b"!")
+                self._outputs[Channel.STDOUT].put_nowait(line.upper().encode())
+                self._outputs[Channel.STDERR].put_nowait(b"!")
 
     async def end_input(self) -> None:
         if not self.exited.done():

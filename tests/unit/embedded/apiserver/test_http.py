@@ -183,10 +183,10 @@ async def test_an_eviction_respects_the_budget(api: Any) -> None:
 
     # An unready pod needs no allowance, but by default it stays while too few are healthy.
     path, eviction["metadata"] = "/api/v1/namespaces/default/pods/unready/eviction", {"name": "unready"}
-    place = ("poddisruptionbudgets.policy", "default", "b")
-    api.registry.patch(*place, {"status": {"currentHealthy": 0}}, subresource="status")
+    budget_key = ("poddisruptionbudgets.policy", "default", "b")
+    api.registry.patch(*budget_key, {"status": {"currentHealthy": 0}}, subresource="status")
     assert (await api.call("POST", path, eviction))[0] == 429
-    api.registry.patch(*place, {"spec": {"unhealthyPodEvictionPolicy": "AlwaysAllow"}})
+    api.registry.patch(*budget_key, {"spec": {"unhealthyPodEvictionPolicy": "AlwaysAllow"}})
     assert (await api.call("POST", path, eviction))[0] == 201
 
 

@@ -185,9 +185,9 @@ async def test_custom_resources_are_checked_shown_scaled_and_explained(kubectl: 
         {"status": {"size": 3, "conditions": [{"type": "Ready", "status": "True"}]}},
         subresource="status",
     )
-    shown = (await kubectl.run("get", "wd")).split("\n")
-    assert shown[0].split() == ["NAME", "SIZE", "READY"]
-    assert shown[1].split() == ["w", "3", "True"]
+    output = (await kubectl.run("get", "wd")).split("\n")
+    assert output[0].split() == ["NAME", "SIZE", "READY"]
+    assert output[1].split() == ["w", "3", "True"]
     assert "red" in await kubectl.run("get", "gadgets", "-o", "wide")
     await kubectl.run("wait", "--for=condition=Ready", "widget/w", "--timeout=10s")
     await kubectl.run("scale", "widget/w", "--replicas=5")

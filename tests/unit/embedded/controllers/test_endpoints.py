@@ -38,11 +38,11 @@ async def test_a_named_target_port_is_looked_up_on_each_pod(cluster: Any, templa
     def seen() -> dict[str, list[int]]:
         found = cluster.registry.find("endpoints", "default", "web")
         subsets = (found.decode().get("subsets") or []) if found else []
-        return {
-            address["targetRef"]["name"]: [port["port"] for port in subset["ports"]]
-            for subset in subsets
-            for address in subset.get("addresses") or ()
-        }
+        ports_by_pod: dict[str, list[int]] = {}
+        for subset in subsets:
+            for address in subset.get("addresses") or ():
+                ports_by_pod[address["targetRef"]["name"]] = [port["port"] for port in subset["ports"]]
+        return ports_by_pod
 
     await cluster.until(lambda: seen() == {"a": [8080], "b": [8081]})
     await cluster.settle()

@@ -164,10 +164,10 @@ def test_an_unreachable_mirror_is_named_without_its_password(
 ) -> None:
     with socket.socket() as refusing:
         refusing.bind(("127.0.0.1", 0))
-        place = f"127.0.0.1:{refusing.getsockname()[1]}/m"
-        monkeypatch.setenv("FAULTLAB_MAVEN_MIRROR", f"http://me:hunter2@{place}")
+        address = f"127.0.0.1:{refusing.getsockname()[1]}/m"
+        monkeypatch.setenv("FAULTLAB_MAVEN_MIRROR", f"http://me:hunter2@{address}")
         message = refusal(tmp_path)
-    assert f"from http://{place} (" in message
+    assert f"from http://{address} (" in message
     assert "FAULTLAB_MAVEN_MIRROR" in message
     assert "hunter2" not in message
 

@@ -289,7 +289,7 @@ def test_crashing_container_restarts_at_once_and_then_backs_off(api: Any) -> Non
     wait_until(lambda: api.pod("crash") is None, within_s=3)
 
 
-def test_what_a_container_said_last_is_in_its_status_where_the_policy_says_so(api: Any) -> None:
+def test_a_containers_last_output_is_in_its_status_where_the_policy_says_so(api: Any) -> None:
     policy = {"terminationMessagePolicy": "FallbackToLogsOnError"}
     api.run("told", ["sh", "-c", "echo one; echo two >&2; exit 3"], container=policy)
     api.run("well", ["sh", "-c", "echo all is well"], container=policy)

@@ -140,9 +140,9 @@ def assert_nothing_left(pids: set[int], spaces: list[int], home: Path) -> None:
 @pytest.fixture
 def home(tmp_path: Path) -> Any:
     """A directory for a world that is gone after the test, whatever happened."""
-    place = tmp_path / "home"
-    yield place
-    down(place, purge=True)
+    world_home = tmp_path / "home"
+    yield world_home
+    down(world_home, purge=True)
 
 
 def test_static_pods_run_when_up_returns_and_objects_are_there(home: Path, start_world: Start) -> None:
@@ -268,13 +268,13 @@ def test_world_whose_launcher_was_killed_ends_by_itself(home: Path, start_world:
         "import sys\nfrom pathlib import Path\nfrom faultlab_embedded.world import up\nup(Path(sys.argv[1]))"
     )
     launcher = subprocess.Popen([sys.executable, "-c", script, str(home)])
-    place = WorldHome(home)
-    wait_until(lambda: place.is_alive(), "the supervisor has begun")
+    world_home = WorldHome(home)
+    wait_until(lambda: world_home.is_alive(), "the supervisor has begun")
     assert status(home) is None
     launcher.kill()
     launcher.wait()
-    wait_until(lambda: not place.is_alive(), "it ends")
-    assert not place.info.exists()
+    wait_until(lambda: not world_home.is_alive(), "it ends")
+    assert not world_home.info.exists()
 
 
 @pytest.mark.parametrize("victim", ["pid", "world_pid"])

@@ -42,7 +42,7 @@ def test_valid_is_0(tmp_path: Path, history: History) -> None:
 
 
 @pytest.mark.parametrize(("outcome", "warns"), [("fail", True), ("info", True), ("ok", False)])
-def test_a_valid_history_without_a_success_is_said_to_show_nothing(
+def test_a_valid_history_without_a_success_is_reported_to_show_nothing(
     tmp_path: Path, history: History, outcome: str, warns: bool
 ) -> None:
     path = tmp_path / "h.ndjson"

@@ -11,10 +11,10 @@ from faultlab.history import Event, HistoryError, Operation, pair_events
 
 
 def multi(
-    process: int, start: int, end: int, parts: list[list[Any]], answers: Any, outcome: str = "ok"
+    process: int, start: int, end: int, steps: list[list[Any]], answers: Any, outcome: str = "ok"
 ) -> list[tuple[int, Event]]:
     return [
-        (start, Event(process, "invoke", "multi", None, parts, start)),
+        (start, Event(process, "invoke", "multi", None, steps, start)),
         (end, Event(process, outcome, "multi", None, answers, end)),  # type: ignore[arg-type]
     ]
 
@@ -29,9 +29,8 @@ def plain(
 
 
 def verdict(*operations: list[tuple[int, Event]]) -> str:
-    events = [
-        event for _, event in sorted((event for pair in operations for event in pair), key=lambda i: i[0])
-    ]
+    timed_events = [timed_event for pair in operations for timed_event in pair]
+    events = [event for _, event in sorted(timed_events, key=lambda timed_event: timed_event[0])]
     return check(events, "kv").result
 
 
@@ -51,26 +50,26 @@ def test_nobody_sees_half_of_it() -> None:
 
 
 def test_a_later_command_sees_an_earlier_one_of_the_same() -> None:
-    parts = [["set", "a", "x"], ["get", "a", None], ["incr", "n", None], ["get", "n", None]]
-    assert verdict(multi(1, 1, 2, parts, ["OK", "x", 1, "1"])) == "valid"
-    assert verdict(multi(1, 1, 2, parts, ["OK", "x", 1, "2"])) == "invalid"
+    steps = [["set", "a", "x"], ["get", "a", None], ["incr", "n", None], ["get", "n", None]]
+    assert verdict(multi(1, 1, 2, steps, ["OK", "x", 1, "1"])) == "valid"
+    assert verdict(multi(1, 1, 2, steps, ["OK", "x", 1, "2"])) == "invalid"
 
 
 def test_what_only_a_transaction_wrote_was_written() -> None:
-    parts = [["set", "a", "x"], ["incr", "n", 2], ["mset", None, {"b": "y", "c": "z"}]]
+    steps = [["set", "a", "x"], ["incr", "n", 2], ["mset", None, {"b": "y", "c": "z"}]]
     reads = [plain(2, 2 * n, 2 * n + 1, "get", key, None, value) for n, (key, value) in enumerate(
         [("a", "x"), ("n", "2"), ("b", "y"), ("c", "z")], 2)]  # fmt: skip
-    assert verdict(multi(1, 1, 2, parts, ["OK", 2, "OK"]), *reads) == "valid"
-    assert verdict(multi(1, 1, 2, parts, parts, "info"), *reads) == "valid"
+    assert verdict(multi(1, 1, 2, steps, ["OK", 2, "OK"]), *reads) == "valid"
+    assert verdict(multi(1, 1, 2, steps, steps, "info"), *reads) == "valid"
 
 
 def test_one_that_was_answered_with_null_did_nothing() -> None:
     read = plain(2, 3, 4, "get", "a", None, "x")
-    parts = [["set", "a", "x"]]
-    assert verdict(multi(1, 1, 2, parts, ["OK"]), read) == "valid"
-    assert verdict(multi(1, 1, 2, parts, None), read) == "invalid"
-    assert verdict(multi(1, 1, 2, parts, parts, "info"), read) == "valid"
-    assert verdict(multi(1, 1, 2, parts, parts, "fail"), read) == "invalid"
+    steps = [["set", "a", "x"]]
+    assert verdict(multi(1, 1, 2, steps, ["OK"]), read) == "valid"
+    assert verdict(multi(1, 1, 2, steps, None), read) == "invalid"
+    assert verdict(multi(1, 1, 2, steps, steps, "info"), read) == "valid"
+    assert verdict(multi(1, 1, 2, steps, steps, "fail"), read) == "invalid"
 
 
 @pytest.mark.parametrize(
@@ -110,7 +109,7 @@ def random_history(seed: int) -> list[Event]:
         start, end = at - rng.random() * 2, at + rng.random() * 2
         if rng.random() < 0.6:
             f, key, value = "multi", None, [draw() for _ in range(rng.randint(1, 3))]
-            answer: Any = [run(*part) for part in value]
+            answer: Any = [run(*step) for step in value]
             if rng.random() < 0.2:
                 answer[rng.randrange(len(answer))] = rng.randint(1, 3) if value[-1][0] == "incr" else None
         else:
@@ -131,12 +130,12 @@ def has_an_order(operations: Sequence[Operation]) -> bool:
     """Returns whether the operations can be linearized, by trying all orders."""
 
     def after(state: dict[str, str], op: Operation) -> dict[str, str] | None:
-        parts = op.value if op.f == "multi" else [[op.f, op.key, op.value]]
+        steps = op.value if op.f == "multi" else [[op.f, op.key, op.value]]
         answers = op.result if op.f == "multi" else [op.result]
         if op.outcome == "ok" and answers is None:
             return state
         state = dict(state)
-        for place, (f, key, value) in enumerate(parts):
+        for position, (f, key, value) in enumerate(steps):
             answer: Any = state.get(key)
             if f == "incr":
                 answer = int(state.get(key, "0")) + 1
@@ -144,17 +143,21 @@ def has_an_order(operations: Sequence[Operation]) -> bool:
             elif f == "set":
                 state[key] = value
                 continue  # its answer says nothing
-            if op.outcome == "ok" and str(answers[place]) != str(answer):
+            if op.outcome == "ok" and str(answers[position]) != str(answer):
                 return None
         return state
 
     def fits(left: list[Operation], state: dict[str, str]) -> bool:
-        return all(op.outcome == "info" for op in left) or any(
-            (changed := after(state, op)) is not None
-            and fits([other for other in left if other is not op], changed)
-            for op in left
-            if not any(other.end is not None and other.end < op.start for other in left if other is not op)
-        )
+        if all(op.outcome == "info" for op in left):
+            return True
+        for op in left:
+            others = [other for other in left if other is not op]
+            if any(other.end is not None and other.end < op.start for other in others):
+                continue
+            changed = after(state, op)
+            if changed is not None and fits(others, changed):
+                return True
+        return False
 
     return fits(list(operations), {})
 

@@ -89,7 +89,7 @@ def test_leaving_out_what_nobody_left_sees_keeps_the_order(kind: str) -> None:
         model, part = valid_part(kind, seed)
         rng = random.Random(seed)
         for _ in range(10):
-            kept = {place for place in range(len(part)) if rng.random() < 0.3}
+            kept = {position for position in range(len(part)) if rng.random() < 0.3}
             kept |= MODELS[model].dependencies(part, kept)
-            rest = [part[place] for place in sorted(kept)]
+            rest = [part[position] for position in sorted(kept)]
             assert MODELS[model].search(rest).run(100_000, math.inf) is True, f"seed {seed}, {sorted(kept)}"

@@ -50,8 +50,8 @@ def fetch(url: str, method: str = "GET", data: bytes | None = None) -> bytes:
         return bytes(answer.read())
 
 
-def wait_for_status(base: str, holds: Callable[[dict[str, Any]], bool]) -> dict[str, Any]:
+def wait_for_status(base: str, condition: Callable[[dict[str, Any]], bool]) -> dict[str, Any]:
     """Returns the first status of the load for which the condition holds."""
     return wait_until(
-        lambda: json.loads(fetch(f"{base}/faultlab/status")), within_s=30, holds=holds, ignoring=OSError
+        lambda: json.loads(fetch(f"{base}/faultlab/status")), within_s=30, holds=condition, ignoring=OSError
     )

@@ -31,8 +31,8 @@ class Clock:
 
     def sleep(self, seconds: float) -> None:
         self.now += int(seconds * 1e9)
-        for moment in sorted(time_s for time_s in self.at if time_s <= self.now):
-            act = self.at.pop(moment)
+        for due_s in sorted(time_s for time_s in self.at if time_s <= self.now):
+            act = self.at.pop(due_s)
             assert callable(act)
             act()
 

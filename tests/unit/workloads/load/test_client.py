@@ -154,9 +154,9 @@ def test_no_answer_in_time_is_info(tmp_path: Path) -> None:
 
 
 def test_a_refused_connection_is_a_definite_failure_under_the_same_process(tmp_path: Path) -> None:
-    with socket.socket() as deaf:  # Stays bound, so that no other server gets the port.
-        deaf.bind(("127.0.0.1", 0))
-        lab = Lab(tmp_path, deaf.getsockname()[1])
+    with socket.socket() as unlistening:  # Stays bound, so that no other server gets the port.
+        unlistening.bind(("127.0.0.1", 0))
+        lab = Lab(tmp_path, unlistening.getsockname()[1])
         first, completion = lab.perform(WRITE)
         second, _ = lab.perform(WRITE)
     assert completion.type == "fail"

@@ -53,7 +53,7 @@ def test_a_celebrity_has_its_part_of_the_reads_and_no_more_writes_than_others() 
     assert max(shares(drawn(keys, WRITES)).values()) < 0.03
 
 
-def test_a_hot_spot_of_several_keys_lies_in_one_place_of_their_order() -> None:
+def test_a_hot_spot_of_several_keys_is_contiguous_in_their_order() -> None:
     hot = [
         key for key, share in shares(drawn(Keys(100, "hotspot", hot_keys=4), READS)).items() if share > 0.05
     ]

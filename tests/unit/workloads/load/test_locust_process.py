@@ -148,10 +148,10 @@ def _look_at_the_tab(base: str) -> None:
     deadline, after, done = time.monotonic() + TIMEOUT_S, "", Counter[str]()
     while min(done["load m-0"], done["load m-1"]) < 100:
         assert time.monotonic() < deadline, done
-        news = json.loads(fetch(f"{base}/faultlab/timeline?after={after}"))
-        assert news["whole"] == (not after)
-        after = news["id"]
-        for change in news["changes"]:
+        update = json.loads(fetch(f"{base}/faultlab/timeline?after={after}"))
+        assert update["whole"] == (not after)
+        after = update["id"]
+        for change in update["changes"]:
             done.update({load: slice_.get("ok", 0) for load, slice_ in change.get("loads", {}).items()})
         time.sleep(0.1)
     assert done["load"] == done["load m-0"] + done["load m-1"]
@@ -162,9 +162,7 @@ def _asked_for(changes: list[dict[str, Any]]) -> list[dict[str, Any]]:
     return [change for change in changes if change["by"] != "machine"]
 
 
-def test_whoever_changes_the_load_is_written_down_with_the_moment(
-    tmp_path: Path, unused_tcp_port: int
-) -> None:
+def test_whoever_changes_the_load_is_recorded_with_the_time(tmp_path: Path, unused_tcp_port: int) -> None:
     with serving(store()) as member:
         arrival = {"mode": "constantRate", "operationsPerSecond": 200}
         config = _config(tmp_path, [member], arrival=arrival)
@@ -246,7 +244,7 @@ def test_users_follow_a_shape_that_waits_for_the_lab(tmp_path: Path, unused_tcp_
             fetch(f"{base}/faultlab/offer", "POST", b'{"begin": true}')
             wait_for_status(base, lambda status: status["users"] == 3)
             wait_for_status(base, lambda status: status["users"] == 12)
-            # Faults may stand: it stops, and the lab has it finished when they do not any more.
+            # Faults may still be active: the load stops, and the lab finishes it once they have healed.
             assert _wait_for(base, "finishing")["ended"] == "after 7 s"
             time.sleep(0.5)
             assert _wait_for(base, "finishing")["ok"]

@@ -52,7 +52,7 @@ def test_the_first_condition_that_is_met_ends_the_load(stop: Stop | None, expect
 
 
 @pytest.mark.parametrize("pace", [None, LoadPace(1.0, 100, 2, 900, 100), LoadPace(3.0, 5, 2, 900, 5)])
-def test_one_bad_moment_ends_no_load(pace: LoadPace | None) -> None:
+def test_one_brief_failure_ends_no_load(pace: LoadPace | None) -> None:
     assert describe_met_stop_condition(Stop(error_rate=0.01, p99_ms=1), 10_000, 500, pace) == ""
 
 

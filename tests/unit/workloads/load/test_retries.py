@@ -16,7 +16,7 @@ from faultlab.load.drivers.faultlab import connect_over_tcp
 from tests.unit.workloads.load.fake_member import Answer, FakeMember, meta, serving, store
 from tests.unit.workloads.load.test_client import APPEND, INCR, READ, READ_LIST, TIMEOUT_S, WRITE, Lab
 
-LIMIT_S = 30.0
+MAX_RETRY_S = 30.0
 
 
 class Clock:
@@ -55,7 +55,7 @@ def test_a_write_whose_reply_is_lost_is_sent_again_elsewhere_under_its_number_an
 ) -> None:
     shared = store()
     with serving(losing(shared, lambda count, _: count == 0)) as home, serving(shared) as other:
-        lab = Lab(tmp_path, home.port, other_ports=(other.port,), retry_limit_s=LIMIT_S)
+        lab = Lab(tmp_path, home.port, other_ports=(other.port,), retry_limit_s=MAX_RETRY_S)
         invoke, completion = lab.perform(INCR)
         again = lab.perform(INCR)
     assert (completion.type, completion.value, completion.attempts) == ("ok", 1, 2)
@@ -104,14 +104,14 @@ def test_what_was_refused_when_it_was_sent_first_certainly_failed_and_is_not_sen
         return meta(b":7\r\n" if command[0] == b"SESSION" else refusal)
 
     with serving(answer) as home:
-        _, completion = Lab(tmp_path, home.port, retry_limit_s=LIMIT_S).perform(WRITE)
+        _, completion = Lab(tmp_path, home.port, retry_limit_s=MAX_RETRY_S).perform(WRITE)
         assert len(home.commands) == 1
     assert (completion.type, completion.attempts) == ("fail", 1)
 
 
 def test_without_a_session_nothing_is_sent_and_that_is_a_definite_failure(tmp_path: Path) -> None:
     with serving(lambda _: None) as home:
-        lab = Lab(tmp_path, home.port, retry_limit_s=LIMIT_S)
+        lab = Lab(tmp_path, home.port, retry_limit_s=MAX_RETRY_S)
         first, completion = lab.perform(WRITE)
         second, _ = lab.perform(WRITE)
         assert home.commands == []
@@ -125,7 +125,7 @@ def test_a_redirect_during_a_retry_is_followed_and_the_next_operation_begins_at_
         moved = meta(b"-MOVED 0 127.0.0.1:%d\r\n" % leader.port)
         with serving(lambda _: moved) as follower:
             ports = (follower.port, leader.port)
-            lab = Lab(tmp_path, home.port, other_ports=ports, retry_limit_s=LIMIT_S)
+            lab = Lab(tmp_path, home.port, other_ports=ports, retry_limit_s=MAX_RETRY_S)
             first = lab.perform(INCR)
             second = lab.perform(INCR)
         assert len(leader.commands) == 1
@@ -140,7 +140,7 @@ def test_an_expired_session_ends_the_retries_as_info_and_another_is_opened(tmp_p
         serving(losing(shared, lambda count, _: count == 0)) as home,
         serving(lambda _: expired) as other,
     ):
-        lab = Lab(tmp_path, home.port, other_ports=(other.port,), retry_limit_s=LIMIT_S)
+        lab = Lab(tmp_path, home.port, other_ports=(other.port,), retry_limit_s=MAX_RETRY_S)
         _, completion = lab.perform(INCR)
         _, after = lab.perform(INCR)
     assert (completion.type, completion.attempts) == ("info", 2)
@@ -161,7 +161,7 @@ def test_a_session_that_had_expired_before_anything_was_sent_is_a_definite_failu
         return meta(b"+OK\r\n" if command[1] == b"2" else b"-SESSIONEXPIRED there is no such session\r\n")
 
     with serving(answer) as home:
-        lab = Lab(tmp_path, home.port, retry_limit_s=LIMIT_S)
+        lab = Lab(tmp_path, home.port, retry_limit_s=MAX_RETRY_S)
         outcomes = [lab.perform(WRITE)[1].type for _ in range(3)]
     assert outcomes == ["fail", "ok", "ok"]
     assert sessions == 2
@@ -169,7 +169,7 @@ def test_a_session_that_had_expired_before_anything_was_sent_is_a_definite_failu
 
 def test_reads_are_sent_once(tmp_path: Path) -> None:
     with serving(lambda _: None) as home:
-        _, completion = Lab(tmp_path, home.port, retry_limit_s=LIMIT_S).perform(READ)
+        _, completion = Lab(tmp_path, home.port, retry_limit_s=MAX_RETRY_S).perform(READ)
         assert home.commands == [[b"GET", b"k"]]
     assert (completion.type, completion.attempts) == ("info", 1)
 
@@ -181,7 +181,9 @@ def test_retries_apply_twice_what_has_no_session_and_the_checker_says_so(
     """Every third reply is lost after the write was applied, as by a leader that dies before it answers."""
     answer = losing(store(), lambda count, _: count % 3 == 0)
     with serving(answer) as home, serving(answer) as other:
-        lab = Lab(tmp_path, home.port, other_ports=(other.port,), retry_limit_s=LIMIT_S, sessions=sessions)
+        lab = Lab(
+            tmp_path, home.port, other_ports=(other.port,), retry_limit_s=MAX_RETRY_S, sessions=sessions
+        )
         for _ in range(6):
             for operation in (INCR, APPEND, READ_LIST):
                 lab.perform(operation)
@@ -206,7 +208,7 @@ def test_clients_at_two_members_that_lose_replies_at_random_leave_a_history_that
     members: list[FakeMember] = []
     with serving(losing(shared, lose)) as one, serving(losing(shared, lose)) as other:
         members += [one, other]
-        lab = Lab(tmp_path, one.port, other_ports=(other.port,), retry_limit_s=LIMIT_S)
+        lab = Lab(tmp_path, one.port, other_ports=(other.port,), retry_limit_s=MAX_RETRY_S)
         addresses = list(lab.client._members.values())
         clients = [
             LoadClient(
@@ -216,7 +218,7 @@ def test_clients_at_two_members_that_lose_replies_at_random_leave_a_history_that
                 timeout_s=TIMEOUT_S,
                 connect=connect_over_tcp,
                 members=addresses,
-                retry_limit_s=LIMIT_S,
+                retry_limit_s=MAX_RETRY_S,
             )
             for number in range(4)
         ]

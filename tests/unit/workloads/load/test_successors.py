@@ -36,7 +36,7 @@ def answered_by(directory: Path) -> list[str | None]:
     return [event.member for event in read_events(history_path(str(directory), 0)) if event.type != "invoke"]
 
 
-def test_only_a_pod_that_answers_takes_a_place_and_only_that_of_one_that_has_left() -> None:
+def test_only_a_pod_that_answers_replaces_a_member_and_only_one_that_has_left() -> None:
     before = {"cache-a": "10.0.0.1", "db-0": "10.0.0.2", "cache-b": "10.0.0.3", "cache-c": "10.0.0.4"}
     hosts = {"cache-c": "10.0.0.4", "cache-stuck": "10.0.0.5", "cache-new": "10.0.0.6"}
     answers = {"db-0": False, "cache-c": True, "cache-stuck": False, "cache-new": True}

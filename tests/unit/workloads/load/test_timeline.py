@@ -17,8 +17,8 @@ SYSTEM = System(5, "RaftCluster/lab/demo", "RaftCluster", "lab", "demo", ready=T
 FAULT = Fault(5, "NetworkPartition/lab/cut", "NetworkPartition", "standing", system=SYSTEM.id, began_ms=900)
 
 
-def _changes(news: TimelineUpdate) -> list[Change]:
-    return [msgspec.json.decode(change, type=Change) for change in news.changes]
+def _changes(update: TimelineUpdate) -> list[Change]:
+    return [msgspec.json.decode(change, type=Change) for change in update.changes]
 
 
 def test_ticks_hold_what_was_answered_in_them_by_member() -> None:
@@ -97,7 +97,7 @@ def test_the_timeline_reports_each_change_once_and_a_state_only_when_it_is_anoth
     assert timeline.read(second.id, 1900).changes == ()
 
 
-def test_a_new_account_of_the_lab_ends_what_is_not_in_it() -> None:
+def test_a_new_snapshot_of_the_lab_ends_what_is_not_in_it() -> None:
     timeline = Timeline("a")
     timeline.add_lab_events(LabUpdate((Lab(1000, systems=(SYSTEM,), faults=(FAULT,)),)))
     last = timeline.read("", 0).id
@@ -111,18 +111,18 @@ def test_beyond_its_bound_a_timeline_keeps_the_state_that_all_led_to() -> None:
     early = timeline.read("", 0).id
     for number in range(1, 500):
         timeline.add_tick(Tick(1000 + 250 * number, {"m-0": (number, 0, 0)}))
-    news = timeline.read(early, 0)
-    assert news.whole
-    told = _changes(news)
-    assert told[0] == msgspec.structs.replace(SYSTEM, at_ms=1000)
-    assert {type(event) for event in told[1:]} == {TickChange}
-    assert sum(map(len, news.changes)) < 6000
+    update = timeline.read(early, 0)
+    assert update.whole
+    changes = _changes(update)
+    assert changes[0] == msgspec.structs.replace(SYSTEM, at_ms=1000)
+    assert {type(event) for event in changes[1:]} == {TickChange}
+    assert sum(map(len, update.changes)) < 6000
 
 
 def test_ids_of_another_load_or_of_nobody_begin_anew() -> None:
     timeline = Timeline("b")
     timeline.add_tick(Tick(250, {"m-0": (1, 0, 0)}))
     for after in ("a-1", "b-7", "b-x", "-1", "b--1", "b-" + "9" * 40, "ü"):
-        news = timeline.read(after, 0)
-        assert (news.whole, len(news.changes)) == (True, 1), after
+        update = timeline.read(after, 0)
+        assert (update.whole, len(update.changes)) == (True, 1), after
     assert timeline.read("b-1", 0).changes == ()

@@ -112,14 +112,14 @@ def _outlives_its_lease_while_extended(urls: dict[str, str], backend: str, scale
     # etcd's leases are whole seconds.
     url, name, lease_s = urls[backend], f"leased-{scale}", (2.0 if backend == "etcd" else 1.6) * scale
     with locker(url, LEASE_S, TIMEOUT_S) as one, locker(url, LEASE_S, TIMEOUT_S) as other:
-        hold = one.acquire(name, lease_s, None)
+        tenure = one.acquire(name, lease_s, None)
         lost: list[str] = []
         taken = None
-        with LeaseRenewer(one, hold, lease_s, lost.append) as kept, suppress(Busy):
+        with LeaseRenewer(one, tenure, lease_s, lost.append) as kept, suppress(Busy):
             taken = other.acquire(name, LEASE_S, lease_s * 1.2)
         assert_in_time(not lost and time.monotonic() < kept.hold.valid_until, f"every renewal: {lost}")
         assert taken is None, "two holders at once"
-        assert kept.hold.valid_until > hold.valid_until
+        assert kept.hold.valid_until > tenure.valid_until
         later = other.acquire(name, LEASE_S, lease_s * 3)
         assert time.monotonic() >= kept.hold.valid_until - 0.05
         with pytest.raises(Lost):
@@ -137,18 +137,18 @@ def three(tmp_path: Path) -> Iterator[Trio]:
 @pytest.mark.slow
 def test_redlock_holds_with_a_majority_and_not_without(three: Trio) -> None:
     with locker(three.url(), LEASE_S, TIMEOUT_S) as lock:
-        hold = lock.acquire("x", LEASE_S, 1.0)
+        tenure = lock.acquire("x", LEASE_S, 1.0)
         three.servers[0].send_signal(signal.SIGSTOP)
         began = time.monotonic()
         for _ in range(20):
-            hold = lock.extend(hold, LEASE_S)
+            tenure = lock.extend(tenure, LEASE_S)
         assert time.monotonic() - began < TIMEOUT_S, "a server that says nothing was waited for"
     three.stop(1)
 
     def ask_the_minority(scale: int) -> None:
         with locker(three.url(), LEASE_S, 0.5 * scale) as lock:
             with pytest.raises(Unsure):
-                lock.extend(hold, LEASE_S)
+                lock.extend(tenure, LEASE_S)
             with pytest.raises(Unsure) as unsure:
                 lock.acquire("y", LEASE_S, 0.2)
         assert_in_time("2 of 3 servers did not answer" in str(unsure.value), f"one answer: {unsure.value}")
@@ -160,7 +160,7 @@ def test_a_server_that_forgot_gives_the_lock_away_unless_it_stays_away_for_a_lea
     """The first holder has two of three servers; one comes back empty and makes the other majority."""
     with locker(three.url(), LEASE_S, TIMEOUT_S) as one:
         three.stop(2)
-        hold = one.acquire("x", LEASE_S, 0.0)
+        tenure = one.acquire("x", LEASE_S, 0.0)
         three.stop(1)
         with redis(three.ports[1], three.folder), redis(three.ports[2], three.folder):
             careful = locker(three.url("?restarts=delayed"), LEASE_S, TIMEOUT_S)
@@ -168,7 +168,7 @@ def test_a_server_that_forgot_gives_the_lock_away_unless_it_stays_away_for_a_lea
                 careful.acquire("x", LEASE_S, 0.0)
             with locker(three.url(), LEASE_S, TIMEOUT_S) as other:
                 second = other.acquire("x", LEASE_S, 0.2)
-            assert time.monotonic() < min(hold.valid_until, second.valid_until), "two holders at once"
+            assert time.monotonic() < min(tenure.valid_until, second.valid_until), "two holders at once"
 
 
 def test_counted_tokens_go_back_where_servers_have_counted_apart(three: Trio) -> None:
@@ -192,20 +192,20 @@ def test_an_etcd_lock_is_lost_with_its_key_and_shares_nothing_with_a_longer_name
 ) -> None:
     url = urls["etcd"]
     with locker(url, LEASE_S, TIMEOUT_S) as one, locker(url, LEASE_S, TIMEOUT_S) as other:
-        hold = one.acquire("jobs", LEASE_S, 0.0)
+        tenure = one.acquire("jobs", LEASE_S, 0.0)
         other.release(other.acquire("jobs/nightly", LEASE_S, 0.0))
         again = other.acquire("jobs/nightly", LEASE_S, 0.0)
-        one.release(one.extend(hold, LEASE_S))
+        one.release(one.extend(tenure, LEASE_S))
         with pytest.raises(Lost, match="its key is gone"):
-            one.extend(hold, LEASE_S)
+            one.extend(tenure, LEASE_S)
         other.release(again)
 
 
 def test_a_free_lock_of_etcd_is_had_at_once_though_the_last_holds_lease_is_over(urls: dict[str, str]) -> None:
     with locker(urls["etcd"], LEASE_S, TIMEOUT_S) as one:
-        hold = one.acquire("idle", LEASE_S, 0.0)
-        one.release(hold)
-        EtcdClient("127.0.0.1", port_of(urls["etcd"]), TIMEOUT_S).revoke(int(hold.secret, 16))
+        tenure = one.acquire("idle", LEASE_S, 0.0)
+        one.release(tenure)
+        EtcdClient("127.0.0.1", port_of(urls["etcd"]), TIMEOUT_S).revoke(int(tenure.secret, 16))
         one.release(one.acquire("idle", LEASE_S, 0.0))
 
 
@@ -233,17 +233,17 @@ def _silent_member_is_left(urls: dict[str, str], lost: str, scale: int) -> None:
         with locker(f"etcd://127.0.0.1:{first.port},127.0.0.1:{second.port}", lease_s) as one:
             one.release(one.acquire(name, LEASE_S, TIMEOUT_S))
             due = only(first)
-            hold = one.acquire(name, LEASE_S, TIMEOUT_S)
+            tenure = one.acquire(name, LEASE_S, TIMEOUT_S)
             assert_in_time(time.monotonic() < due, "the acquisition")
             due = only(second)
-            extended = one.extend(hold, LEASE_S)
+            extended = one.extend(tenure, LEASE_S)
             assert_in_time(time.monotonic() < due, "the renewal")
-            assert extended.valid_until > hold.valid_until
+            assert extended.valid_until > tenure.valid_until
             due = only(first)
             one.release(extended)
             assert_in_time(time.monotonic() < due, "the release")
-            next_hold = other.acquire(name, LEASE_S, 0.0)
-            assert (next_hold.token or 0) > (hold.token or 0)
+            next_tenure = other.acquire(name, LEASE_S, 0.0)
+            assert (next_tenure.token or 0) > (tenure.token or 0)
 
             with ThreadPoolExecutor(1) as pool:
                 attempts = one.attempts
@@ -251,7 +251,7 @@ def _silent_member_is_left(urls: dict[str, str], lost: str, scale: int) -> None:
                 wait_until(lambda: one.attempts != attempts)
                 time.sleep(lease_s * 0.4)  # it waits, and has renewed its lease meanwhile
                 only(second)
-                other.release(next_hold)
+                other.release(next_tenure)
                 released_at = time.monotonic()
                 try:
                     one.release(waiting.result())
@@ -261,17 +261,19 @@ def _silent_member_is_left(urls: dict[str, str], lost: str, scale: int) -> None:
 
 
 @pytest.mark.slow
-def test_who_waits_for_etcds_lock_for_longer_than_the_lease_keeps_the_place(urls: dict[str, str]) -> None:
+def test_a_client_that_waits_for_etcds_lock_for_longer_than_the_lease_keeps_its_position(
+    urls: dict[str, str],
+) -> None:
     def attempt(scale: int) -> None:
         url, name, lease_s = urls["etcd"], f"long-{scale}", 1.0 * scale
         with ExitStack() as stack:
             first, second, third = (stack.enter_context(locker(url, 2.0, TIMEOUT_S)) for _ in range(3))
-            hold = first.acquire(name, LEASE_S, 0.0)
+            tenure = first.acquire(name, LEASE_S, 0.0)
             pool = stack.enter_context(ThreadPoolExecutor(1))
             waiting = pool.submit(second.acquire, name, lease_s, LEASE_S)
             wait_until(lambda: second.attempts)
             time.sleep(2.5 * lease_s)  # Longer than the waiter's lease, even if etcd rounds it up to 2 s.
-            first.release(hold)
+            first.release(tenure)
             second.release(waiting.result())
             assert_in_time(
                 second.attempts == 2, f"one look to join the queue, one at its turn: {second.attempts}"
@@ -302,23 +304,23 @@ def test_a_holder_hears_in_time_that_its_lease_ends_though_it_still_waits_for_an
     answers = threading.Event()
 
     class Silent:
-        def extend(self, _hold: Hold, _lease_s: float) -> Hold:
+        def extend(self, _tenure: Hold, _lease_s: float) -> Hold:
             answers.wait(LEASE_S)
             raise Unsure("no answer")
 
     lost: list[tuple[str, float]] = []
-    hold = Hold("x", "secret", time.monotonic() + LEASE_S)
+    tenure = Hold("x", "secret", time.monotonic() + LEASE_S)
     notice_s = LEASE_S - 0.3  # due just after the first renewal began, and long before the end
 
     def on_lost(why: str) -> None:
         lost.append((why, time.monotonic()))
         answers.set()
 
-    with LeaseRenewer(Silent(), hold, 0.6, on_lost, notice_s=notice_s):  # type: ignore[arg-type]
+    with LeaseRenewer(Silent(), tenure, 0.6, on_lost, notice_s=notice_s):  # type: ignore[arg-type]
         assert answers.wait(TIMEOUT_S)
     ((why, at),) = lost
     assert_mentions(why, "before", "lease", "0.6 s")
-    assert hold.valid_until - notice_s <= at < hold.valid_until
+    assert tenure.valid_until - notice_s <= at < tenure.valid_until
 
 
 def port_of(url: str) -> int:
@@ -434,11 +436,11 @@ def test_a_command_runs_under_a_lock_and_ends_with_it(tmp_path: Path) -> None:
     with redis(port, tmp_path) as server:
         assert lock("-b", url, "job", "--", "sh", "-c", "echo done; exit 3").returncode == 3
         with locker(url, LEASE_S, TIMEOUT_S) as other:
-            hold = other.acquire("job", LEASE_S, None)
+            tenure = other.acquire("job", LEASE_S, None)
             taken = lock("-b", url, "-n", "-E", "9", "job", "--", "echo", "never")
             assert (taken.returncode, taken.stdout) == (9, "")
             assert "held by somebody else" in taken.stderr
-            other.release(hold)
+            other.release(tenure)
         missing = lock("-b", url, "job", "--", "/nowhere/program")
         assert (missing.returncode, missing.stderr) == (
             69,

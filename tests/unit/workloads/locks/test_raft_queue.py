@@ -31,7 +31,7 @@ class Task:
         self.error: BaseException | None = None
 
 
-class World:
+class Simulation:
     """A store, its log and one clock for all; `seed` decides who is next."""
 
     def __init__(self, seed: int, delays_s: tuple[float, ...] = (0.0, 0.0, 0.001)) -> None:
@@ -147,20 +147,20 @@ def text_of(answer: Any) -> Any:
 class Client(RaftLock):
     """One whose requests and answers may be lost, or come late."""
 
-    def __init__(self, world: World, trouble: float, old_member: bool = False) -> None:
+    def __init__(self, sim: Simulation, trouble: float, old_member: bool = False) -> None:
         super().__init__([("nowhere", 1)], 1.0)
-        self._world, self._trouble, self._old_member = world, trouble, old_member
+        self._sim, self._failure_rate, self._old_member = sim, trouble, old_member
 
     def _send(self, *commands: tuple[Any, ...], blocks_s: float = 0.0) -> list[Any]:
-        world = self._world
+        sim = self._sim
         if blocks_s and self._old_member:
             raise module._CannotBlock
-        if world.random.random() < self._trouble:
-            if world.random.random() < 0.5:
-                after_s = world.random.choice([0.0, 0.1, 2 * LEASE_S])
-                world.begin(lambda: world.carry_out(commands) and None, after_s)
+        if sim.random.random() < self._failure_rate:
+            if sim.random.random() < 0.5:
+                after_s = sim.random.choice([0.0, 0.1, 2 * LEASE_S])
+                sim.begin(lambda: sim.carry_out(commands) and None, after_s)
             raise Unsure("no answer")
-        return world.carry_out(commands)
+        return sim.carry_out(commands)
 
 
 @pytest.mark.slow
@@ -170,116 +170,114 @@ def test_one_holds_it_at_a_time_and_each_has_a_greater_index_as_its_token(
     seed: int, trouble: float, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Whoever gives it back, dies with it, or comes back when its time is over."""
-    world = World(seed, (*[0.0] * 20, *[0.001] * 10, 0.05, 0.05, 1.2 * LEASE_S))
-    monkeypatch.setattr(module, "time", world)
-    holds: list[Hold] = []
+    sim = Simulation(seed, (*[0.0] * 20, *[0.001] * 10, 0.05, 0.05, 1.2 * LEASE_S))
+    monkeypatch.setattr(module, "time", sim)
+    tenures: list[Hold] = []
     inside: list[Hold] = []
 
     def work() -> None:
-        client = Client(world, trouble, old_member=world.random.random() < 0.3)
+        client = Client(sim, trouble, old_member=sim.random.random() < 0.3)
         for _ in range(4):
-            before = world.store.applied_index
+            before = sim.store.applied_index
             try:
                 hold = client.acquire("x", LEASE_S, None)
             except Unsure:
                 continue
-            assert not [tenure for tenure in inside if tenure.valid_until > world.now + CLOCKS_S], (
-                "two at once"
-            )
-            assert before < (hold.token or 0) <= world.store.applied_index
-            assert not holds or (holds[-1].token or 0) < (hold.token or 0)
-            holds.append(hold)
+            assert not [tenure for tenure in inside if tenure.valid_until > sim.now + CLOCKS_S], "two at once"
+            assert before < (hold.token or 0) <= sim.store.applied_index
+            assert not tenures or (tenures[-1].token or 0) < (hold.token or 0)
+            tenures.append(hold)
             inside.append(hold)
-            world.sleep(world.random.choice([0.0, 0.0, 0.01, 0.3, 1.5 * LEASE_S]))
+            sim.sleep(sim.random.choice([0.0, 0.0, 0.01, 0.3, 1.5 * LEASE_S]))
             inside.remove(hold)
-            if world.random.random() < 0.2:
+            if sim.random.random() < 0.2:
                 return  # it has died with the lock
             try:
                 client.release(hold)
             except (Lost, Unsure):
-                assert trouble or world.now >= hold.valid_until
+                assert trouble or sim.now >= hold.valid_until
 
     for _ in range(5):
-        world.begin(work)
-    world.run()
-    assert len(holds) >= 5
+        sim.begin(work)
+    sim.run()
+    assert len(tenures) >= 5
 
 
 def test_who_waits_has_the_lock_in_the_order_in_which_it_came(monkeypatch: pytest.MonkeyPatch) -> None:
     """This is also true if some waiters died. The others get the lock soon after those entries expire."""
-    world = World(1)
-    monkeypatch.setattr(module, "time", world)
+    sim = Simulation(1)
+    monkeypatch.setattr(module, "time", sim)
     order: list[int] = []
 
     def work(number: int) -> None:
-        client = Client(world, 0.0)
+        client = Client(sim, 0.0)
         hold = client.acquire("x", LEASE_S, None)
         order.append(number)
-        world.sleep(0.02)
+        sim.sleep(0.02)
         client.release(hold)
 
     def die() -> None:
         """Joins the queue and never returns to it."""
-        Client(world, 0.0)._claim(module._QueueEntry("x", LEASE_S), [])
+        Client(sim, 0.0)._claim(module._QueueEntry("x", LEASE_S), [])
 
     for number in range(30):
-        world.begin(die if 10 <= number < 20 else lambda number=number: work(number), 0.015 * number)
-    began = world.now
-    world.run()
+        sim.begin(die if 10 <= number < 20 else lambda number=number: work(number), 0.015 * number)
+    began = sim.now
+    sim.run()
     assert order == [*range(10), *range(20, 30)]
-    assert world.now - began < 3 * LEASE_S, "each of the dead was waited for by itself"
-    assert len(world.store) == 0, "something is left of the queue"
+    assert sim.now - began < 3 * LEASE_S, "each of the dead was waited for by itself"
+    assert len(sim.store) == 0, "something is left of the queue"
 
 
 def test_a_holder_that_died_does_not_block_those_who_do_not_wait(monkeypatch: pytest.MonkeyPatch) -> None:
-    world = World(1)
-    monkeypatch.setattr(module, "time", world)
+    sim = Simulation(1)
+    monkeypatch.setattr(module, "time", sim)
 
     def work() -> None:
-        Client(world, 0.0).acquire("x", LEASE_S, 0.0)
+        Client(sim, 0.0).acquire("x", LEASE_S, 0.0)
         with pytest.raises(Busy):
-            Client(world, 0.0).acquire("x", LEASE_S, 0.0)
-        world.sleep(2 * LEASE_S)
-        Client(world, 0.0).acquire("x", LEASE_S, 0.0)
+            Client(sim, 0.0).acquire("x", LEASE_S, 0.0)
+        sim.sleep(2 * LEASE_S)
+        Client(sim, 0.0).acquire("x", LEASE_S, 0.0)
 
-    world.begin(work)
-    world.run()
+    sim.begin(work)
+    sim.run()
 
 
 def test_a_release_wakes_only_the_next_client(monkeypatch: pytest.MonkeyPatch) -> None:
-    world = World(1, (0.0,))
-    monkeypatch.setattr(module, "time", world)
-    clients = [Client(world, 0.0) for _ in range(20)]
+    sim = Simulation(1, (0.0,))
+    monkeypatch.setattr(module, "time", sim)
+    clients = [Client(sim, 0.0) for _ in range(20)]
 
     def work(client: Client) -> None:
         hold = client.acquire("x", LEASE_S, None)
-        assert hold.valid_until - world.now >= 0.8 * LEASE_S
-        world.sleep(0.015)
+        assert hold.valid_until - sim.now >= 0.8 * LEASE_S
+        sim.sleep(0.015)
         client.release(hold)
 
     for client in clients:
-        world.begin(lambda client=client: work(client))
-    began = world.now
-    world.run()
+        sim.begin(lambda client=client: work(client))
+    began = sim.now
+    sim.run()
     assert sorted(client.attempts for client in clients) == [1] + [2] * 19
-    assert world.now - began == pytest.approx(20 * 0.015), "the lock was idle between two holders"
+    assert sim.now - began == pytest.approx(20 * 0.015), "the lock was idle between two holders"
 
 
 def test_more_expired_entries_than_a_member_examines_are_removed(monkeypatch: pytest.MonkeyPatch) -> None:
-    world = World(1, (0.0,))
-    monkeypatch.setattr(module, "time", world)
+    sim = Simulation(1, (0.0,))
+    monkeypatch.setattr(module, "time", sim)
 
     def work() -> None:
-        client = Client(world, 0.0)
+        client = Client(sim, 0.0)
         for _ in range(2 * lock_waiters.MAX_EXPIRED + 1):
             client._claim(module._QueueEntry("x", LEASE_S), [])
         client.release(client.acquire("x", LEASE_S, 10 * LEASE_S))
 
-    world.begin(work)
-    began = world.now
-    world.run()
-    assert world.now - began < 2 * LEASE_S
-    assert len(world.store) == 0
+    sim.begin(work)
+    began = sim.now
+    sim.run()
+    assert sim.now - began < 2 * LEASE_S
+    assert len(sim.store) == 0
 
 
 @pytest.mark.parametrize("timeout", [b"0", b"-1", b"soon", b"10001"])

@@ -95,7 +95,7 @@ def test_no_node_is_blamed_for_the_networks_latency():
     assert_mentions(message, "latency", absent=["n0 sent", "n1 sent"])
 
 
-def test_a_retry_that_comes_too_late_is_told_with_the_message_that_was_dropped():
+def test_a_retry_that_comes_too_late_is_reported_with_the_message_that_was_dropped():
     class RetriesLate(Hoards):
         def on_add(self, message):
             super().on_add(message)
@@ -108,7 +108,7 @@ def test_a_retry_that_comes_too_late_is_told_with_the_message_that_was_dropped()
 
 
 def test_a_node_that_got_a_value_in_time_is_blamed_even_if_it_was_killed_before():
-    class Deaf(GSet):
+    class IgnoringMerges(GSet):
         def on_merge(self, message):
             self.send(message["src"], {"type": "noise"})  # The kill hits the node that talks most.
 
@@ -118,7 +118,7 @@ def test_a_node_that_got_a_value_in_time_is_blamed_even_if_it_was_killed_before(
             else:
                 self.send("n0", {"type": "noise"})
 
-    record = recorded(Deaf, short("g-set", 2, nemesis=("kill",), concurrency="1"))
+    record = recorded(IgnoringMerges, short("g-set", 2, nemesis=("kill",), concurrency="1"))
     assert record.injections[0].node == "n1"
     message = judge(record).decisive.message
     assert_mentions(message, "n1 got", "n0", "value 0", "final read")
@@ -143,8 +143,8 @@ def test_a_reply_without_in_reply_to_fails_the_protocol_quickly_and_is_shown():
     assert decided(judgement) == ("Fail", "protocol")
     assert_mentions(judgement.decisive.message, "in_reply_to", "msg_id, 1")
     assert record.end_ns < 1.1 * SECOND
-    shown = build_scene(record, judgement.decisive).messages
-    assert [json.loads(message.body)["type"] for message in shown] == ["echo", "echo_ok"]
+    scene_messages = build_scene(record, judgement.decisive).messages
+    assert [json.loads(message.body)["type"] for message in scene_messages] == ["echo", "echo_ok"]
 
 
 @pytest.mark.parametrize("extra_first", [True, False])
@@ -403,7 +403,7 @@ def test_a_heartbeat_is_not_taken_for_a_call_in_vain(answered):
 
 @pytest.mark.parametrize("store", ["seq-kv", "lin-kv"])
 @pytest.mark.parametrize("seed", range(3))
-def test_a_lost_update_is_told_with_the_read_and_both_writes(store, seed):
+def test_a_lost_update_is_reported_with_the_read_and_both_writes(store, seed):
     class Overwrites(Node):
         def on_add(self, message):
             value = yield from read(store, "sum", 0)

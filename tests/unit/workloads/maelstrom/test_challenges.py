@@ -29,7 +29,7 @@ OTHER_SOLUTIONS = [
     for name, subject in SUBJECTS.items()
     for node in subject.also_correct
 ]
-MOST_OPERATIONS = 300
+MAX_OPERATIONS = 300
 """The limit on the operations of a shortened run."""
 
 
@@ -56,7 +56,7 @@ def test_every_challenge_and_workload_has_a_correct_node_and_two_broken_ones():
 @pytest.mark.parametrize(("name", "node", "expected"), [*CASES, *OTHER_SOLUTIONS])
 def test_a_shortened_run_tells_correct_from_broken(name, node, expected):
     runs = [
-        replace(options, time_limit=min(options.time_limit, max(1.5, MOST_OPERATIONS / options.rate)))
+        replace(options, time_limit=min(options.time_limit, max(1.5, MAX_OPERATIONS / options.rate)))
         for options in runs_of(name)
     ]
     verdict, why = verdict_of(name, node, runs)

@@ -134,7 +134,7 @@ def test_g_set_adds_some_elements_again():
     assert len(set(added)) < len(added)
 
 
-def test_a_value_lost_in_a_cut_is_told_with_just_its_messages():
+def test_a_value_lost_in_a_cut_is_reported_with_just_its_messages():
     record = recorded(Flood, CUT)
     lost = judge(record).decisive
     add, read = lost.operations
@@ -178,7 +178,7 @@ def test_a_msg_id_is_not_taken_for_the_value():
     assert "into the partition" in judged(Pings, CUT).decisive.message
 
 
-def test_the_scene_has_the_senders_log_of_that_moment():
+def test_the_scene_has_the_senders_log_of_that_time():
     class Logs(GivesUp):
         def started(self):
             super().started()

@@ -71,8 +71,8 @@ async def test_a_peer_whose_first_address_is_dead_is_reached_at_its_next(
     dead = free_port()
 
     async def two(_host: str, port: int, **_: Any) -> list[Any]:
-        places = [("127.0.0.1", dead), ("127.0.0.1", port)]
-        return [(socket.AF_INET, socket.SOCK_STREAM, 6, "", place) for place in places]
+        addresses = [("127.0.0.1", dead), ("127.0.0.1", port)]
+        return [(socket.AF_INET, socket.SOCK_STREAM, 6, "", address) for address in addresses]
 
     monkeypatch.setattr(asyncio.get_running_loop(), "getaddrinfo", two)
     try:
@@ -92,8 +92,8 @@ async def test_a_peer_that_cannot_be_reached_is_not_looked_up_for_each_attempt(
 
     async def moves(_host: str, port: int, **_: Any) -> list[Any]:
         lookups.append(port)
-        place = ("127.0.0.1", dead if lookups.count(port) == 1 else port)
-        return [(socket.AF_INET, socket.SOCK_STREAM, 6, "", place)]
+        address = ("127.0.0.1", dead if lookups.count(port) == 1 else port)
+        return [(socket.AF_INET, socket.SOCK_STREAM, 6, "", address)]
 
     monkeypatch.setattr(asyncio.get_running_loop(), "getaddrinfo", moves)
     monkeypatch.setattr(link.PeerLink, "_log_failure", lambda self, _error: attempts.append(self.peer))

@@ -17,14 +17,14 @@ from tests.support.polling import until
 from tests.unit.workloads.load.stores import free_ports
 
 
-def shown(text: bytes) -> dict[str, float]:
+def read_samples(text: bytes) -> dict[str, float]:
     families = text_string_to_metric_families(text.decode())
-    return {
-        sample.name.removeprefix("faultlab_")
-        + "".join(f" {value}" for value in sample.labels.values()): sample.value
-        for family in families
-        for sample in family.samples
-    }
+    values: dict[str, float] = {}
+    for family in families:
+        for sample in family.samples:
+            labels = "".join(f" {value}" for value in sample.labels.values())
+            values[sample.name.removeprefix("faultlab_") + labels] = sample.value
+    return values
 
 
 def test_buckets_hold_all_that_took_no_longer_and_parts_are_added_up() -> None:
@@ -33,7 +33,7 @@ def test_buckets_hold_all_that_took_no_longer_and_parts_are_added_up() -> None:
         one.observe(seconds)
     other.observe(0.0002)
 
-    found = shown(render({}, {}, {}, {"job_seconds": ("Jobs.", "", {"": [one, other]})}))
+    found = read_samples(render({}, {}, {}, {"job_seconds": ("Jobs.", "", {"": [one, other]})}))
 
     assert found["job_seconds_bucket 0.0001"] == 1
     assert found["job_seconds_bucket 0.00025"] == 3
@@ -62,7 +62,7 @@ async def test_of_a_client_that_writes_and_reads_by_turns_both_are_timed(tmp_pat
             for number in range(17):
                 await client.set("key", number)
                 await client.get("key")
-            found = shown(await member.metrics())
+            found = read_samples(await member.metrics())
     finally:
         await member.stop()
     assert found["client_request_seconds_count write"] == 1

@@ -65,7 +65,7 @@ def test_processes_find_the_same_as_one_alone() -> None:
 
 
 @needs_linux
-def test_processes_of_a_campaign_are_deaf_to_ctrl_c_from_their_first_moment(tmp_path: Path) -> None:
+def test_processes_of_a_campaign_ignore_ctrl_c_from_the_start(tmp_path: Path) -> None:
     """A terminal sends it to all of them, also while they still import; the parent ends them."""
     # After Ctrl-C the workers finish the seeds that they were given, and those of Paxos are short.
     command = [Path(sys.executable).with_name("faultlab"), "sim", "paxos", "--seeds", "5000", "--jobs", "2"]
@@ -78,8 +78,8 @@ def test_processes_of_a_campaign_are_deaf_to_ctrl_c_from_their_first_moment(tmp_
             os.killpg(parent.pid, signal.SIGINT)
         errors = parent.communicate(timeout=60)[1].decode()
 
-    deaf_to = [int(mask, 16) for mask in re.findall(r"Sig(?:Blk|Ign):\s*(\w+)", status)]
-    assert any(mask & 1 << signal.SIGINT - 1 for mask in deaf_to)
+    masks = [int(mask, 16) for mask in re.findall(r"Sig(?:Blk|Ign):\s*(\w+)", status)]
+    assert any(mask & 1 << signal.SIGINT - 1 for mask in masks)
     assert "Traceback" not in errors
 
 

@@ -58,7 +58,7 @@ def test_bad_settings_and_rules_are_refused_before_a_seed_runs(rule, setting, me
         configure(SIMULATION, rule, [setting])
 
 
-def test_a_crash_at_a_moment_comes_after_the_sync_and_before_the_messages():
+def test_a_crash_at_a_failpoint_comes_after_the_sync_and_before_the_messages():
     restarts, trace = [], []
 
     class Restarts(Observer):

@@ -39,14 +39,15 @@ def allows(model: str, history: Sequence[Txn], *, transactional: bool, versions:
     """
     outcomes = [{"ok": [True], "fail": [False], "info": [False, True]}[txn.outcome] for txn in history]
     for chosen in product(*outcomes):
-        effective = [
-            # An unanswered transaction's reads say nothing. A cas that took effect found what it expected.
-            txn._replace(steps=[step for step in txn.steps if step[0] != "r"])
-            if transactional and txn.outcome == "info"
-            else txn
-            for txn, kept in zip(history, chosen, strict=True)
-            if kept
-        ]
+        effective: list[Txn] = []
+        for txn, kept in zip(history, chosen, strict=True):
+            if not kept:
+                continue
+            if transactional and txn.outcome == "info":
+                # An unanswered transaction's reads say nothing. A cas that took effect found its old value.
+                effective.append(txn._replace(steps=[step for step in txn.steps if step[0] != "r"]))
+            else:
+                effective.append(txn)
         if any(
             _allows(model, attribution, transactional, versions) for attribution in _attributions(effective)
         ):
@@ -67,16 +68,13 @@ def _attributions(txns: list[Txn]) -> Iterator[list[Txn]]:
                 reads.append(step)
             else:
                 writes.setdefault((key, value), []).append(step[2])
-    choices = [
-        [
-            writers
-            for writers in product(*(writes.get((key, element), []) for element in value))
-            if len({*writers}) == len(writers)
-        ]
-        if key.isupper()
-        else [(number,) for number in writes.get((key, value), [])] + [()] * (value is None)
-        for _, key, value in reads
-    ]
+    choices = []
+    for _, key, value in reads:
+        if key.isupper():
+            candidates = product(*(writes.get((key, element), []) for element in value))
+            choices.append([writers for writers in candidates if len({*writers}) == len(writers)])
+        else:
+            choices.append([(number,) for number in writes.get((key, value), [])] + [()] * (value is None))
     for chosen in product(*choices):
         for step, values in zip(reads, chosen, strict=True):
             step[2] = list(values)

@@ -54,14 +54,14 @@ def damaged(seed: int, kind: str) -> list[Operation]:
     """Up to three fields get an odd value, or that of another operation."""
     rng, operations = Random(seed), linearizable(seed, kind, 4 + seed % 12)
     for _ in range(rng.randint(0, 3)):
-        place = rng.randrange(len(operations))
+        position = rng.randrange(len(operations))
         if rng.random() < 0.5:
             field = rng.choice(list(CHANGES))
             value = rng.choice(CHANGES[field])
         else:
             field = rng.choice(["result", "result", "value", "process"])
             value = getattr(rng.choice(operations), field)
-        operations[place] = replace(operations[place], **{field: value})
+        operations[position] = replace(operations[position], **{field: value})
     return operations
 
 

@@ -98,11 +98,12 @@ def _read_uncommitted(operations: Sequence[Operation], level: str) -> bool:
             )
             seen |= {writer[key, element].index for element in lists[key][-1]}
     committed = [op for op in operations if op.outcome == "ok" or op.index in seen]
-    return any(
-        not any(_precedes(second, first, level) for first, second in combinations(order, 2))
-        and all(_shows(order, key, reads) for key, reads in lists.items())
-        for order in permutations(committed)
-    )
+    for order in permutations(committed):
+        if any(_precedes(second, first, level) for first, second in combinations(order, 2)):
+            continue
+        if all(_shows(order, key, reads) for key, reads in lists.items()):
+            return True
+    return False
 
 
 def _shows(order: Sequence[Operation], key: str, reads: list[list[Any]]) -> bool:
@@ -112,7 +113,9 @@ def _shows(order: Sequence[Operation], key: str, reads: list[list[Any]]) -> bool
         return longest == final[: len(longest)]
     # Reads that disagree are forbidden only from read committed on. They still order the transactions in
     # them, unless they contradict each other.
-    owner = {value: place for place, op in enumerate(order) for f, name, value in _steps(op) if f != "r"}
+    owner = {
+        value: position for position, op in enumerate(order) for f, name, value in _steps(op) if f != "r"
+    }
     before = {pair for read in reads for pair in combinations(read, 2)}
     for _ in final:
         before |= {(a, d) for a, b in before for c, d in before if b == c}

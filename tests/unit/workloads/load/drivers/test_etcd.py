@@ -63,7 +63,7 @@ def gateway(answer: Answer) -> Iterator[Gateway]:
                 self.send_header("Content-Length", str(len(content)))
             else:  # As etcd 3.4 does.
                 self.send_header("Transfer-Encoding", "chunked")
-                chunks = (b"%x\r\n%b\r\n" % (len(part), part) for part in (content[:1], content[1:]))
+                chunks = (b"%x\r\n%b\r\n" % (len(chunk), chunk) for chunk in (content[:1], content[1:]))
                 content = b"".join(chunks) + b"0\r\nGrpc-Trailer-Content-Type: application/grpc\r\n\r\n"
             self.end_headers()
             self.wfile.write(content)

@@ -16,7 +16,7 @@ from tests.unit.workloads.load.own_client.runs import TIMEOUT_S, client_file, me
 pytestmark = pytest.mark.slow
 
 
-def _said(file, workload: str, limit_s: float = TIMEOUT_S) -> tuple[bool, str]:
+def _run_trial(file, workload: str, limit_s: float = TIMEOUT_S) -> tuple[bool, str]:
     lines: list[str] = []
     with members() as addresses:
         works = try_locally(file, workload, addresses, limit_s, lines.append)
@@ -38,9 +38,9 @@ def _said(file, workload: str, limit_s: float = TIMEOUT_S) -> tuple[bool, str]:
     ],
 )
 def test_a_mistake_that_no_store_explains_is_named_at_once(tmp_path, workload, body, named):
-    works, said = _said(client_file(tmp_path, body), workload)
+    works, message = _run_trial(client_file(tmp_path, body), workload)
     assert not works
-    assert_mentions(said, *named)
+    assert_mentions(message, *named)
 
 
 @pytest.mark.parametrize(
@@ -65,9 +65,9 @@ def test_a_mistake_that_no_store_explains_is_named_at_once(tmp_path, workload, b
 def test_an_answer_that_stays_wrong_is_named_at_the_deadline(tmp_path, monkeypatch, workload, body, named):
     monkeypatch.setattr(trial, "PAUSE_S", 10 * TIMEOUT_S)  # So the first attempt is the last.
     monkeypatch.setattr(trial, "INITIAL_MAX_LAG_S", 0.01)
-    works, said = _said(client_file(tmp_path, body), workload)
+    works, message = _run_trial(client_file(tmp_path, body), workload)
     assert not works
-    assert_mentions(said, *named)
+    assert_mentions(message, *named)
 
 
 def test_setup_is_repeated_at_other_members_until_it_succeeds(tmp_path):
@@ -80,7 +80,7 @@ def test_setup_is_repeated_at_other_members_until_it_succeeds(tmp_path):
         assert REGISTERS["table"]
         VALUES.append(value)
     """
-    assert _said(client_file(tmp_path, body), "set") == (True, "The client works.")
+    assert _run_trial(client_file(tmp_path, body), "set") == (True, "The client works.")
 
 
 def test_what_a_base_class_only_declares_counts_as_absent(tmp_path):
@@ -91,7 +91,7 @@ def test_what_a_base_class_only_declares_counts_as_absent(tmp_path):
         "    def open(self, member, members): ...\n"
         "    def get(self, key): ...\n"
     )
-    assert "has no method put" in _said(file, "register")[1]
+    assert "has no method put" in _run_trial(file, "register")[1]
     file.write_text(file.read_text() + "    def put(self, key, value): ...\n")
     lines: list[str] = []
     assert try_locally(file, "register", (), 1, lines.append)

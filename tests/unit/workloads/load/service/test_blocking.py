@@ -21,9 +21,9 @@ MS, S = 10**6, 10**9
 CALL, OTHER = CodeLocation("locustfile.py", 11, "grpc"), CodeLocation("shop.py", 7, "")
 
 
-def step(place: CodeLocation | None, **fields: Any) -> Sample:
+def step(location: CodeLocation | None, **fields: Any) -> Sample:
     """Returns a sample in which, by default, the thread slept for the whole sampling interval."""
-    return Sample(0, SAMPLE_NS, 0, 0, was_stopped=False, location=place)._replace(**fields)
+    return Sample(0, SAMPLE_NS, 0, 0, was_stopped=False, location=location)._replace(**fields)
 
 
 def delay(
@@ -52,7 +52,7 @@ def test_a_wait_for_a_core_is_no_lines_doing_although_the_kernel_reports_it_afte
     assert blocker_of([step(CALL)] * 40, queued_ns=2 * S) is None
 
 
-def test_a_line_that_blocked_is_told_from_one_at_which_the_thread_starved() -> None:
+def test_a_line_that_blocked_is_distinguished_from_one_at_which_the_thread_starved() -> None:
     found = blocker_of([step(CALL)] * 20 + [step(OTHER)] * 60, queued_ns=3 * S + SAMPLE_NS)
     assert found is not None
     assert (found.line, found.blocked_ns) == (CALL.line, S)

@@ -40,7 +40,7 @@ ORDINARY_NAMES = """
 """
 
 
-def test_names_of_secrets_are_told_from_ordinary_ones() -> None:
+def test_names_of_secrets_are_distinguished_from_ordinary_ones() -> None:
     assert [name for name in SECRET_NAMES.split() if not is_secret_name(name)] == []
     assert [name for name in SECRET_NAMES.split() if "s3cret" in mask_text(f"{name}=s3cret")] == []
     assert [name for name in ORDINARY_NAMES.split() if is_secret_name(name)] == []
@@ -281,7 +281,7 @@ def test_a_structured_file_loses_its_secrets_and_nothing_else(name: str, text: s
     assert mask_file(Masker(), name, masked) == masked
 
 
-def test_a_plain_word_or_short_number_of_a_file_is_masked_only_in_its_place() -> None:
+def test_a_plain_word_or_short_number_of_a_file_is_masked_only_in_its_context() -> None:
     finder = SecretFinder()
     table = mask_file(finder, "users.csv", b"user,password\na,customer\nb,123456\nc,s3cret\n")
     assert table.count(PLACEHOLDER.encode()) == 3

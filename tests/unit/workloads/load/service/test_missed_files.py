@@ -148,7 +148,7 @@ def misses_in_pod(project: Path, sent: Locustfile) -> list[Miss]:
         ("with suppress(ImportError): __import__(computed('spudeeps'))", "speedups.py"),
     ],
 )
-def test_a_swallowed_miss_is_noted_and_its_include_cures_it(project: Path, code: str, include: str) -> None:
+def test_a_swallowed_miss_is_noted_and_its_include_fixes_it(project: Path, code: str, include: str) -> None:
     (miss,) = misses_of(project, code)
     assert (miss.file, miss.line, miss.include) == ("locustfile.py", 5, (include,))
     assert misses_of(project, code, include=miss.include) == []
@@ -212,7 +212,7 @@ def outside(project: Path) -> Path:
     ],
 )
 @pytest.mark.usefixtures("outside")
-def test_a_miss_outside_the_project_is_noted_and_its_include_cures_it(project: Path, code: str) -> None:
+def test_a_miss_outside_the_project_is_noted_and_its_include_fixes_it(project: Path, code: str) -> None:
     code = code.replace("HOME", project.parent.name)
     (miss,) = misses_of(project, code, "load/shop.py")
     assert (miss.reason, miss.include) == (Reason.OUTSIDE, ("../beside/1.json",))

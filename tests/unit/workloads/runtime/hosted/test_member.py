@@ -31,8 +31,8 @@ ROLES = ("proposer", "proposer", "acceptor", "acceptor", "acceptor", "learner")
 def config_in(directory: Path) -> GroupConfig:
     ports = iter(free_ports(3 * len(ROLES)))
     members = tuple(
-        GroupMember(f"m{place}", "127.0.0.1", next(ports), next(ports), next(ports), role=role)
-        for place, role in enumerate(ROLES)
+        GroupMember(f"m{position}", "127.0.0.1", next(ports), next(ports), next(ports), role=role)
+        for position, role in enumerate(ROLES)
     )
     return GroupConfig("demo", members, str(directory))
 

@@ -38,13 +38,13 @@ class Lock:
         self.until = time.monotonic() + lease_s
         return Hold(name, "secret", self.until)
 
-    def extend(self, hold: Hold, lease_s: float) -> Hold:
+    def extend(self, tenure: Hold, lease_s: float) -> Hold:
         if not self.answers:
             raise Unsure("no answer")
         self.until = time.monotonic() + lease_s
-        return hold._replace(valid_until=self.until)
+        return tenure._replace(valid_until=self.until)
 
-    def release(self, _hold: Hold) -> None:
+    def release(self, _tenure: Hold) -> None:
         self.stopping.set()
 
     def close(self) -> None:

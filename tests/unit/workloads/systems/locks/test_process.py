@@ -83,13 +83,13 @@ def test_clients_share_a_lock_and_write_down_every_hold(tmp_path: Path) -> None:
             assert process.wait(30) == 0
         with Servers([("127.0.0.1", client)], MAX_WAIT_S) as guarded:
             counts = json.loads(guarded.send("COUNTS")[0])["redis"]
-    holds = [event for event in history if event.f == "release" and event.type == "ok"]
+    tenures = [event for event in history if event.f == "release" and event.type == "ok"]
     (kept,) = [event.value for event in history if event.f == "contents" and event.type == "ok"]
     written = [event.value[0] for event in history if event.f == "guarded" and event.type == "ok"]
     assert kept["open"] == kept["fenced"]
     assert kept["open"] == {"value": written[-1], "writes": len(written), "ledger": written[-500:]}
-    assert len(holds) >= 20
-    assert len({event.process for event in holds}) == 3
+    assert len(tenures) >= 20
+    assert len({event.process for event in tenures}) == 3
     inside = 0
     for event in history:
         inside += (event.f, event.type) == ("acquire", "ok")
@@ -100,7 +100,7 @@ def test_clients_share_a_lock_and_write_down_every_hold(tmp_path: Path) -> None:
     assert waits, "two of three always wait"
     # Redis has no queue: who waits asks again every 10 to 100 ms.
     assert all(1 <= op.result <= (op.end - op.start) / 10e6 for op in waits)
-    assert (counts["holds"], counts["overlaps"], counts["staleAccepted"]) == (len(holds), 0, 0)
+    assert (counts["holds"], counts["overlaps"], counts["staleAccepted"]) == (len(tenures), 0, 0)
 
 
 def test_clients_that_wait_for_their_turn_are_ready_and_leave_the_lock_alone(tmp_path: Path) -> None:

@@ -10,9 +10,9 @@ LOCKS = [TimeSlots((1, 10, 50), 2.0, turn, 4) for turn in range(4)]
 def test_one_lock_after_the_other_has_every_step_once() -> None:
     crowds = [[lock.at(1_800_000_000.5 + 2 * step)[0] for lock in LOCKS] for step in range(12)]
     assert all(sorted(at_once)[:3] == [0, 0, 0] for at_once in crowds)
-    assert sorted((place, crowd) for at_once in crowds for place, crowd in enumerate(at_once) if crowd) == [
-        (place, crowd) for place in range(4) for crowd in (1, 10, 50)
-    ]
+    assert sorted(
+        (position, crowd) for at_once in crowds for position, crowd in enumerate(at_once) if crowd
+    ) == [(position, crowd) for position in range(4) for crowd in (1, 10, 50)]
 
 
 def test_nobody_asks_any_more_right_before_the_next_step() -> None:

@@ -95,14 +95,14 @@ def test_the_later_of_two_concurrent_writes_wins_and_the_report_names_both():
     store.ask("b", "SET x early")
     store.ask("a", "SET x late")
     assert store.everywhere("GET x") == b"late"
-    told = build_report_section(store.run())
-    assert told.headline == (Mentioning("1 won", "1 lost"),)
-    assert told.story == (Mentioning("2 writes", "conflicted"), *told.headline)
-    assert [(row[0], *row[2:]) for row in told.tables[1].rows] == [
+    section = build_report_section(store.run())
+    assert section.headline == (Mentioning("1 won", "1 lost"),)
+    assert section.story == (Mentioning("2 writes", "conflicted"), *section.headline)
+    assert [(row[0], *row[2:]) for row in section.tables[1].rows] == [
         ("#1", "b", "x", 'write "early"', "lost to #2 of a"),
         ("#2", "a", "x", 'write "late"', "won against what b wrote"),
     ]
-    assert ["<details>" in render_tables([table]) for table in told.tables] == [False, True]
+    assert ["<details>" in render_tables([table]) for table in section.tables] == [False, True]
     _, proof, damage = check_no_conflicts(store.run()).violation
     assert [op.index for op in proof] == [1, 2]
     assert_mentions(damage.clause, "2 writes", "conflicted")

@@ -1,4 +1,4 @@
-"""The failover agents' invariants, with models of their servers under seeded crashes, cuts and clock drift."""
+"""The failover agents' invariants, with modelled servers under seeded crashes, cuts and clock drift."""
 
 import os
 import random
@@ -35,7 +35,7 @@ class Pod:
 
     name: str
     speed: float
-    keeper: FailoverAgent | None = None
+    agent: FailoverAgent | None = None
     kept: DurableState = field(default_factory=DurableState)
     log: list[int] | None = None
     history: tuple[Epoch, ...] = ()
@@ -43,7 +43,7 @@ class Pod:
     attached: bool = False
     lease_until: float = 0.0
     server_from: float = 0.0
-    keeper_from: float = 0.0
+    agent_from: float = 0.0
     order: Create | Clone | None = None
 
     def restart_server(self, at: float) -> None:
@@ -51,7 +51,7 @@ class Pod:
         self.server_from = at
 
 
-class World:
+class Simulation:
     def __init__(self, seed: int, members: int = 3, **settings: object) -> None:
         self.rng = random.Random(seed)
         self.settings = FailoverAgentSettings(**settings)
@@ -70,11 +70,11 @@ class World:
             due = [delivery for delivery in self.flying if delivery[0] <= self.now]
             self.flying = [delivery for delivery in self.flying if delivery[0] > self.now]
             for _, pod, report in due:
-                if pod.keeper and (report.member, pod.name) not in self.cuts:
-                    pod.keeper.hear(report, self.now * pod.speed)
+                if pod.agent and (report.member, pod.name) not in self.cuts:
+                    pod.agent.hear(report, self.now * pod.speed)
             for pod in self.rng.sample(list(self.pods.values()), len(self.pods)):
                 self._run_server(pod)
-                self._run_keeper(pod)
+                self._run_agent(pod)
             if self.settings.by_majority and len(self.primaries) > 1:
                 raise Violated("two primaries")
 
@@ -96,7 +96,7 @@ class World:
         if what in ("server", "pod"):
             pod.restart_server(self.now + rng.uniform(0, 5))
         if what in ("keeper", "pod"):
-            pod.keeper, pod.keeper_from = None, self.now + rng.uniform(0, 5)
+            pod.agent, pod.agent_from = None, self.now + rng.uniform(0, 5)
 
     def _streams(self, pod: Pod) -> Pod | None:
         if not pod.attached:
@@ -133,27 +133,27 @@ class World:
         self.records += 1
         pod.log.append(self.records)
 
-    def _run_keeper(self, pod: Pod) -> None:
+    def _run_agent(self, pod: Pod) -> None:
         now = self.now * pod.speed
-        if self.now < pod.keeper_from:
+        if self.now < pod.agent_from:
             return
-        keeper = pod.keeper = pod.keeper or FailoverAgent(
+        agent = pod.agent = pod.agent or FailoverAgent(
             pod.name, list(self.pods), self.settings, pod.kept, now
         )
         server = None
         if pod.log is not None and not pod.order and self.now >= pod.server_from:
             settled = not pod.primary and not pod.attached
             server = Server(pod.history, len(pod.log), pod.primary, pod.attached, settled=settled)
-        action = keeper.step(now, server, empty=pod.log is None)
-        pod.kept, pod.lease_until = keeper.durable, keeper.lease_until
+        action = agent.step(now, server, empty=pod.log is None)
+        pod.kept, pod.lease_until = agent.durable, agent.lease_until
         self._perform(pod, action)
-        if keeper.fence and self.rng.random() < 0.5:
-            for member in keeper.fence.members:
+        if agent.fence and self.rng.random() < 0.5:
+            for member in agent.fence.members:
                 self.seen[f"fenced {member}"] += 1
                 self.pods[member].restart_server(self.now + 2)
-                self.pods[member].keeper, self.pods[member].keeper_from = None, self.now + 2
-            keeper.confirm_fence(keeper.fence)
-        report = keeper.report(now)
+                self.pods[member].agent, self.pods[member].agent_from = None, self.now + 2
+            agent.confirm_fence(agent.fence)
+        report = agent.report(now)
         for other in self.pods.values():
             if other is not pod and self.rng.random() < 0.95:
                 self.flying.append((self.now + self.rng.expovariate(8), other, report))
@@ -175,11 +175,11 @@ class World:
                 self._write(pod)
 
 
-def started(members: int = 3, **settings: object) -> World:
-    world = World(1, members, **settings)
-    world.run(15)
-    assert world.primaries == ["m0"]
-    return world
+def started(members: int = 3, **settings: object) -> Simulation:
+    sim = Simulation(1, members, **settings)
+    sim.run(15)
+    assert sim.primaries == ["m0"]
+    return sim
 
 
 @pytest.mark.slow
@@ -199,14 +199,14 @@ def test_the_invariants_hold_under_faults_and_one_leader_follows_the_last_heal(m
     seen: Counter[str] = Counter()
     for seed in SEEDS:
         print("seed", seed)
-        world = World(seed, members, mode=mode, acks=acks)
-        world.run(80, faults=True)
-        world.isolate()
-        world.run(30)
-        (leader,) = world.primaries
-        assert {pod.keeper.leader for pod in world.pods.values()} == {leader}
-        assert all(pod.primary or pod.attached for pod in world.pods.values())
-        seen += world.seen
+        sim = Simulation(seed, members, mode=mode, acks=acks)
+        sim.run(80, faults=True)
+        sim.isolate()
+        sim.run(30)
+        (leader,) = sim.primaries
+        assert {pod.agent.leader for pod in sim.pods.values()} == {leader}
+        assert all(pod.primary or pod.attached for pod in sim.pods.values())
+        seen += sim.seen
     assert seen["promoted"] > 2 * len(SEEDS)
     assert bool(seen["replaced"]) == (mode != "none")
 
@@ -223,7 +223,7 @@ def test_the_invariants_hold_under_faults_and_one_leader_follows_the_last_heal(m
 def test_the_seeds_find_a_broken_rule(monkeypatch, owner, name, broken, violation):
     def search() -> None:
         for seed in range(200):
-            World(seed, 5, mode="quorum", acks=1).run(80, faults=True)
+            Simulation(seed, 5, mode="quorum", acks=1).run(80, faults=True)
 
     monkeypatch.setattr(owner, name, broken)
     with pytest.raises(Violated, match=violation):
@@ -231,46 +231,46 @@ def test_the_seeds_find_a_broken_rule(monkeypatch, owner, name, broken, violatio
 
 
 def test_a_timeout_leaves_two_leaders_until_the_old_one_restarts():
-    world = started(mode="timeout")
-    world.isolate("m0")
-    world.run(6)
-    world.isolate()
-    world.run(10)
-    assert world.primaries == ["m0", "m1"]
-    assert world.pods["m2"].keeper.leader == "m1"
-    world.pods["m0"].restart_server(world.now)
-    world.run(10)
-    assert (world.primaries, world.seen["replaced"] > 0) == (["m1"], True)
+    sim = started(mode="timeout")
+    sim.isolate("m0")
+    sim.run(6)
+    sim.isolate()
+    sim.run(10)
+    assert sim.primaries == ["m0", "m1"]
+    assert sim.pods["m2"].agent.leader == "m1"
+    sim.pods["m0"].restart_server(sim.now)
+    sim.run(10)
+    assert (sim.primaries, sim.seen["replaced"] > 0) == (["m1"], True)
 
 
 def test_without_failover_nobody_replaces_the_leader_and_it_resumes_after_a_restart():
-    world = started(mode="none")
-    world.pods["m0"].restart_server(world.now + 20)
-    world.run(19)
-    assert not world.primaries
-    world.run(3)
-    assert world.primaries == ["m0"]
+    sim = started(mode="none")
+    sim.pods["m0"].restart_server(sim.now + 20)
+    sim.run(19)
+    assert not sim.primaries
+    sim.run(3)
+    assert sim.primaries == ["m0"]
 
 
 def test_only_the_old_leader_is_fenced_and_a_cut_off_replica_disturbs_nobody():
-    world = started(5, mode="fenced", acks=2)
-    world.isolate("m4")
-    world.run(10)
-    world.isolate()
-    world.run(5)
-    assert world.seen == {"promoted": 1, "replaced": 0}
-    world.isolate("m0", "m4")
-    world.run(10)
-    assert {what for what in world.seen if what.startswith("fenced")} == {"fenced m0"}
+    sim = started(5, mode="fenced", acks=2)
+    sim.isolate("m4")
+    sim.run(10)
+    sim.isolate()
+    sim.run(5)
+    assert sim.seen == {"promoted": 1, "replaced": 0}
+    sim.isolate("m0", "m4")
+    sim.run(10)
+    assert {what for what in sim.seen if what.startswith("fenced")} == {"fenced m0"}
 
 
 def test_a_winner_is_not_promoted_until_the_fencing_is_confirmed(monkeypatch):
-    world = started(mode="fenced", acks=1)
+    sim = started(mode="fenced", acks=1)
     monkeypatch.setattr(FailoverAgent, "confirm_fence", lambda *_: None)
-    world.isolate("m0")
-    world.run(20)
-    assert world.seen["fenced m0"]
-    assert not world.primaries
+    sim.isolate("m0")
+    sim.run(20)
+    assert sim.seen["fenced m0"]
+    assert not sim.primaries
 
 
 def test_an_election_asks_enough_members_to_meet_every_commit():

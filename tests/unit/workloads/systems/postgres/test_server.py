@@ -56,7 +56,7 @@ async def once(server: LocalServer, condition: Callable[[Server], bool]) -> Serv
     )
 
 
-async def test_a_primary_whose_keeper_falls_silent_restarts_as_a_standby(server: LocalServer) -> None:
+async def test_a_primary_whose_failover_agent_falls_silent_restarts_as_a_standby(server: LocalServer) -> None:
     assert server.empty
     await server.perform(Create())
     fresh = await once(server, lambda seen: seen.settled)

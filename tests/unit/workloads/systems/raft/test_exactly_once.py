@@ -54,10 +54,10 @@ def losing_answers(port: int, every: int) -> Iterator[int]:
                         member.sendall(hiredis.pack_command(tuple(command)))
                         reply = b""
                         while replies.gets() is False:
-                            reply += (part := member.recv(65536))
-                            if not part:
+                            reply += (chunk := member.recv(65536))
+                            if not chunk:
                                 return
-                            replies.feed(part)
+                            replies.feed(chunk)
                         if command[0] in (b"REQ", b"INCR", b"RPUSH", b"SET", b"CAS"):
                             with lock:
                                 writes["all"] += 1

@@ -16,7 +16,7 @@ def summaries(shop, member=None):
     return [facts for name, facts in shop.facts if isinstance(facts, Work) and member in (None, name)]
 
 
-def picture(shop, member):
+def snapshot(shop, member):
     return shop.members[member].status_fields["picture"]
 
 
@@ -73,18 +73,18 @@ def test_participants_show_their_doubt_its_rows_and_who_gave_up():
     shop.ask("ORDER ann o1 lamp 2", 1200)
     shop.ask("ORDER bob o2 lamp 1", 200)
     doubt = {"order": "o1", "coordinator": "coordinator-0", "seconds": 1}
-    assert picture(shop, "inventory-0") == {"inDoubt": ({**doubt, "row": "stock: lamp"},), "gaveUp": 1}
-    assert picture(shop, "payments-0") == {"inDoubt": ({**doubt, "row": "account: ann"},)}
+    assert snapshot(shop, "inventory-0") == {"inDoubt": ({**doubt, "row": "stock: lamp"},), "gaveUp": 1}
+    assert snapshot(shop, "payments-0") == {"inDoubt": ({**doubt, "row": "account: ann"},)}
     votes = {"orders": "yes", "inventory": "locked", "payments": "yes", "shipping": "yes"}
-    assert picture(shop, "coordinator-1") == {"order": "o2", "votes": votes, "committed": False}
+    assert snapshot(shop, "coordinator-1") == {"order": "o2", "votes": votes, "committed": False}
 
     shop.start("shipping-0")
     shop.run(1000)
-    assert [transaction["order"] for transaction in picture(shop, "shipping-0")["inDoubt"]] == ["o1"]
+    assert [transaction["order"] for transaction in snapshot(shop, "shipping-0")["inDoubt"]] == ["o1"]
 
     shop.start("coordinator-0")
     shop.run(500)
-    assert [picture(shop, f"{service}-0") for service in ("inventory", "shipping")] == [{}, {}]
+    assert [snapshot(shop, f"{service}-0") for service in ("inventory", "shipping")] == [{}, {}]
 
 
 def test_only_an_order_that_needs_a_locked_row_is_shown_as_waiting():
@@ -96,7 +96,7 @@ def test_only_an_order_that_needs_a_locked_row_is_shown_as_waiting():
     for number in range(6):
         shop.ask(f"ORDER bob lamps{number} lamp 1")
     shop.run(200)
-    assert [transaction["order"] for transaction in picture(shop, "inventory-0")["waiting"]] == [
+    assert [transaction["order"] for transaction in snapshot(shop, "inventory-0")["waiting"]] == [
         f"lamps{n}" for n in range(4)
     ]
 

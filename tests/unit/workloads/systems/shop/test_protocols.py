@@ -1,4 +1,4 @@
-"""The shop's protocols, step by step: what each does with an order, and with a crash at its worst failpoint."""
+"""The shop's protocols, step by step: how each handles an order, and a crash at its worst failpoint."""
 
 import json
 

@@ -284,11 +284,11 @@ class Cluster:
 
     def propose(self, host: Host, *payloads: bytes) -> tuple[int, int] | None:
         try:
-            place = host.raft.propose(list(payloads))
+            position = host.raft.propose(list(payloads))
         except (NotLeader, Busy):
             return None
         host.work()
-        return place
+        return position
 
     def change(self, host: Host, voters: Iterable[str], learners: Iterable[str] = ()) -> bool:
         """Asks for other members; whether the change began."""

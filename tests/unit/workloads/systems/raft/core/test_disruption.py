@@ -144,9 +144,9 @@ def test_without_pre_vote_a_member_that_comes_back_with_a_later_term_is_taken_in
     cluster.heal()
     cluster.run_until(lambda: len({host.raft.leader for host in cluster.hosts.values()} - {None}) == 1)
     new = cluster.elect()
-    place = cluster.propose(new, b"x")
-    assert place is not None
-    cluster.run_until(lambda: all(host.raft.commit >= place[0] for host in cluster.hosts.values()))
+    position = cluster.propose(new, b"x")
+    assert position is not None
+    cluster.run_until(lambda: all(host.raft.commit >= position[0] for host in cluster.hosts.values()))
     assert not cluster.violations
 
 

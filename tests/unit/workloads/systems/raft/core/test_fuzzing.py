@@ -96,10 +96,10 @@ def strategy(kind: type[msgspec.Struct]) -> st.SearchStrategy[Any]:
     return st.one_of(built, built.map(as_announced)) if kind is InstallSnapshot else built
 
 
-def as_announced(part: InstallSnapshot) -> InstallSnapshot:
+def as_announced(chunk: InstallSnapshot) -> InstallSnapshot:
     """The first part of a snapshot, and all of it."""
-    whole = msgspec.structs.replace(part.meta, size=len(part.data), checksum=crc32c(part.data))
-    return msgspec.structs.replace(part, meta=whole, offset=0)
+    whole = msgspec.structs.replace(chunk.meta, size=len(chunk.data), checksum=crc32c(chunk.data))
+    return msgspec.structs.replace(chunk, meta=whole, offset=0)
 
 
 messages = st.one_of([strategy(kind) for kind in get_args(Message)])

@@ -151,9 +151,9 @@ def test_4_3_a_change_survives_or_is_undone_whole_when_the_leader_crashes_in_it(
 
     cluster.run_until(over)
     successor = cluster.elect()
-    place = cluster.propose(successor, b"after")
-    assert place is not None
-    cluster.run_until(lambda: successor.raft.commit >= place[0])
+    position = cluster.propose(successor, b"after")
+    assert position is not None
+    cluster.run_until(lambda: successor.raft.commit >= position[0])
     assert set(successor.raft.configuration.voters) in ({"m0", "m1", "m2"}, {"m0", "x0", "x1"})
     leader.start()
     cluster.run(2000)

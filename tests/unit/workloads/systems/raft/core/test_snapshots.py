@@ -38,7 +38,7 @@ DATA = b"0123456789"
 META = SnapshotMeta(5, 2, Configuration(("a", "b", "c", "d")), 10, crc32c(DATA))
 
 
-def part(offset: int, data: bytes, meta: SnapshotMeta = META, term: int = 3) -> InstallSnapshot:
+def chunk(offset: int, data: bytes, meta: SnapshotMeta = META, term: int = 3) -> InstallSnapshot:
     return InstallSnapshot("b", "a", term, meta, offset, data)
 
 
@@ -154,12 +154,12 @@ def test_a_snapshot_of_a_later_term_than_the_hard_state_brings_that_term_and_no_
 def test_5_3_a_complete_snapshot_replaces_a_log_that_contradicts_it() -> None:
     raft = make(voters=VOTERS, log=(1, 1, 1, 1, 1, 1, 1), commit=2)
     sync(raft)
-    raft.step(part(0, b"0123456"))
+    raft.step(chunk(0, b"0123456"))
     ready = sync(raft)
     assert [(c.offset, c.data) for c in ready.received] == [(0, b"0123456")]
     assert ready.must_sync
     assert (ready.snapshot, answers(ready)) == (None, [(7, False)])
-    raft.step(part(7, b"789"))
+    raft.step(chunk(7, b"789"))
     ready = sync(raft)
     assert [c.offset for c in ready.received] == [7]
     assert ready.snapshot == META
@@ -171,7 +171,7 @@ def test_5_3_a_complete_snapshot_replaces_a_log_that_contradicts_it() -> None:
 
 def test_5_3_entries_behind_an_installed_snapshot_are_taken_and_applied_behind_it() -> None:
     raft = make(voters=VOTERS)
-    raft.step(part(0, b"0123456789"))
+    raft.step(chunk(0, b"0123456789"))
     raft.step(append(3, (5, 2), (3, 3), commit=6))
     ready = sync(raft)
     assert ready.snapshot == META
@@ -181,14 +181,14 @@ def test_5_3_entries_behind_an_installed_snapshot_are_taken_and_applied_behind_i
 
 def test_5_3_install_keeps_log_leaves_entries_that_contradict_the_leader() -> None:
     raft = make(voters=VOTERS, log=(1, 1, 1, 1, 1, 1, 1), commit=2, break_rule="installKeepsLog")
-    raft.step(part(0, b"0123456789"))
+    raft.step(chunk(0, b"0123456789"))
     assert raft.last_index == 7
 
 
 def test_5_3_a_log_that_holds_the_snapshots_last_entry_is_kept_and_nothing_is_written() -> None:
     raft = make(voters=VOTERS, log=(1, 1, 2, 2, 2, 2), commit=1)
     sync(raft)
-    raft.step(part(0, b"0123456789"))
+    raft.step(chunk(0, b"0123456789"))
     ready = sync(raft)
     assert (ready.snapshot, ready.received) == (None, [])
     assert AppendResponse("a", "b", 3, 5, False, 0, 0) in ready.after_persist
@@ -198,16 +198,16 @@ def test_5_3_a_log_that_holds_the_snapshots_last_entry_is_kept_and_nothing_is_wr
 
 def test_5_3_a_snapshot_older_than_what_is_committed_is_answered_with_that_it_is_there() -> None:
     raft = make(voters=VOTERS, log=(1, 1, 2, 2, 2, 2), commit=6)
-    raft.step(part(3, b"3"))
+    raft.step(chunk(3, b"3"))
     assert AppendResponse("a", "b", 3, 5, False, 0, 0) in sync(raft).after_persist
     assert raft.last_index == 6
 
 
 def test_5_3_repeated_parts_are_not_written_again_and_gaps_are_reported() -> None:
     raft = make(voters=VOTERS)
-    raft.step(part(0, b"012"))
-    raft.step(part(0, b"012"))
-    raft.step(part(6, b"678"))
+    raft.step(chunk(0, b"012"))
+    raft.step(chunk(0, b"012"))
+    raft.step(chunk(6, b"678"))
     ready = sync(raft)
     assert [c.offset for c in ready.received] == [0]
     assert answers(ready) == [(3, False), (3, True), (3, True)]
@@ -215,7 +215,7 @@ def test_5_3_repeated_parts_are_not_written_again_and_gaps_are_reported() -> Non
 
 def test_5_3_another_leader_with_the_same_snapshot_goes_on_where_the_one_before_was() -> None:
     raft = make(voters=VOTERS)
-    raft.step(part(0, b"0123456"))
+    raft.step(chunk(0, b"0123456"))
     sync(raft)
     again = SnapshotMeta(5, 2, META.configuration, 10, META.checksum)
     raft.step(InstallSnapshot("c", "a", 4, again, 0, b"012"))
@@ -227,30 +227,30 @@ def test_5_3_another_leader_with_the_same_snapshot_goes_on_where_the_one_before_
 @pytest.mark.parametrize(("index", "checksum"), [(6, META.checksum), (5, 78), (4, META.checksum)])
 def test_5_3_another_snapshot_of_a_later_leader_begins_anew(index: int, checksum: int) -> None:
     raft = make(voters=VOTERS)
-    raft.step(part(0, b"0123456"))
+    raft.step(chunk(0, b"0123456"))
     sync(raft)
     other = SnapshotMeta(index, 2, META.configuration, 10, checksum)
-    raft.step(part(7, b"789", other, term=4))
+    raft.step(chunk(7, b"789", other, term=4))
     assert answers(sync(raft)) == [(0, True)]
 
 
 def test_5_3_a_late_part_of_the_same_leaders_older_snapshot_is_ignored() -> None:
     raft = make(voters=VOTERS)
-    raft.step(part(0, b"0123456"))
+    raft.step(chunk(0, b"0123456"))
     sync(raft)
-    raft.step(part(0, b"012", SnapshotMeta(4, 2, META.configuration, 10, 1)))
+    raft.step(chunk(0, b"012", SnapshotMeta(4, 2, META.configuration, 10, 1)))
     assert not sent(sync(raft))
-    raft.step(part(7, b"789"))
+    raft.step(chunk(7, b"789"))
     assert sync(raft).snapshot == META
 
 
 @pytest.mark.parametrize(
     "message",
     [
-        part(-1, b"0"),
-        part(8, b"8901"),
-        part(0, b"0", SnapshotMeta(0, 0, META.configuration, 10, 1)),
-        part(0, b"0", SnapshotMeta(5, 4, META.configuration, 10, 1)),
+        chunk(-1, b"0"),
+        chunk(8, b"8901"),
+        chunk(0, b"0", SnapshotMeta(0, 0, META.configuration, 10, 1)),
+        chunk(0, b"0", SnapshotMeta(5, 4, META.configuration, 10, 1)),
     ],
 )
 def test_a_part_that_no_correct_leader_sends_is_refused(message: InstallSnapshot) -> None:
@@ -265,9 +265,9 @@ FLIPPED = b"0123456788"
 def test_a_snapshot_that_is_not_what_was_announced_replaces_nothing_and_is_asked_for_again() -> None:
     raft = make(voters=VOTERS, log=(1, 1, 1, 1, 1, 1, 1), commit=2)
     sync(raft)
-    raft.step(part(0, FLIPPED[:7]))
+    raft.step(chunk(0, FLIPPED[:7]))
     sync(raft)
-    raft.step(part(7, FLIPPED[7:]))
+    raft.step(chunk(7, FLIPPED[7:]))
     ready = sync(raft)
     assert (ready.received, ready.snapshot) == ([], None)
     assert answers(ready) == [(0, True)]
@@ -275,7 +275,7 @@ def test_a_snapshot_that_is_not_what_was_announced_replaces_nothing_and_is_asked
     (event,) = [event for event in ready.events if event.type == "SnapshotRefused"]
     assert (event.leader, event.index) == ("b", 5)
     assert (raft.commit, raft.last_index, raft.snapshots_refused) == (2, 7, 1)
-    raft.step(part(0, DATA))
+    raft.step(chunk(0, DATA))
     ready = sync(raft)
     assert [(c.offset, c.data) for c in ready.received] == [(0, DATA)]
     assert (ready.snapshot, raft.commit) == (META, 5)
@@ -285,7 +285,7 @@ def test_a_snapshot_that_is_always_damaged_is_tried_ever_more_rarely() -> None:
     raft = make(voters=VOTERS)
     tries = []
     for number in range(3000):
-        raft.step(part(0, FLIPPED))
+        raft.step(chunk(0, FLIPPED))
         if [event for event in sync(raft).events if event.type == "SnapshotRefused"]:
             tries.append(number)
     assert tries == [0, 1, 18, 83, 340, 1365, 2390]
@@ -296,11 +296,11 @@ def test_a_snapshot_that_is_always_damaged_is_tried_ever_more_rarely() -> None:
 def test_another_leader_or_another_snapshot_is_tried_at_once_after_damaged_ones(other: str) -> None:
     raft = make(voters=VOTERS)
     for _ in range(5):
-        raft.step(part(0, FLIPPED))
+        raft.step(chunk(0, FLIPPED))
     if other == "leader":
         raft.step(InstallSnapshot("c", "a", 4, META, 0, DATA))
     else:
-        raft.step(part(0, DATA, SnapshotMeta(6, 2, META.configuration, 10, META.checksum)))
+        raft.step(chunk(0, DATA, SnapshotMeta(6, 2, META.configuration, 10, META.checksum)))
     ready = sync(raft)
     assert ready.snapshot is not None
     assert ready.received[-1].data == DATA
@@ -309,7 +309,7 @@ def test_another_leader_or_another_snapshot_is_tried_at_once_after_damaged_ones(
 def test_5_3_a_snapshot_counts_as_contact_with_the_leader() -> None:
     raft = make(voters=VOTERS)
     for _ in range(60):
-        raft.step(part(0, b"0"))
+        raft.step(chunk(0, b"0"))
         raft.tick()
     assert (raft.role, raft.leader) == ("follower", "b")
 

@@ -77,12 +77,12 @@ class Wire:
     def send_urgent(self, channel: int, payload: bytes) -> None:
         if not {self._sender, self._to} & self._trio.down:
             node = self._trio.nodes[self._to]
-            parts = self._trio.parts
-            if parts is not None and channel == RAFT_CHANNEL and _has_part(payload):
-                parts.append(partial(node.received, self._sender, channel, payload))
+            chunks = self._trio.chunks
+            if chunks is not None and channel == RAFT_CHANNEL and _has_chunk(payload):
+                chunks.append(partial(node.received, self._sender, channel, payload))
                 return
-            if channel == RAFT_CHANNEL and self._trio.on_part is not None:
-                payload = self._changed(payload, self._trio.on_part)
+            if channel == RAFT_CHANNEL and self._trio.on_chunk is not None:
+                payload = self._changed(payload, self._trio.on_chunk)
             self._trio.loop.call_soon(node.received, self._sender, channel, payload)
 
     send_bulk = send_urgent
@@ -96,7 +96,7 @@ class Wire:
         return True
 
 
-def _has_part(payload: bytes) -> bool:
+def _has_chunk(payload: bytes) -> bool:
     return any(isinstance(message, InstallSnapshot) for message in decode(payload))
 
 
@@ -134,9 +134,9 @@ class Trio:
         self.down: set[str] = set()
         self.broken: list[tuple[str, DamagedLog]] = []
         """Who has ended because of its disk."""
-        self.on_part: Callable[[InstallSnapshot], InstallSnapshot] | None = None
+        self.on_chunk: Callable[[InstallSnapshot], InstallSnapshot] | None = None
         """What the network makes of parts of snapshots."""
-        self.parts: deque[Callable[[], None]] | None = None
+        self.chunks: deque[Callable[[], None]] | None = None
         """Where there is one, parts of snapshots wait in it until a test delivers them."""
         self.disks = {name: Disk(self.loop) for name in NAMES}
         self.nodes: dict[str, RaftNode] = {}

@@ -189,16 +189,16 @@ def behind(trio: Trio) -> tuple[RaftNode, RaftNode]:
     return leader, away
 
 
-def first_part_sent(trio: Trio, away: RaftNode) -> deque[Callable[[], None]]:
+def first_chunk_sent(trio: Trio, away: RaftNode) -> deque[Callable[[], None]]:
     """`away` is there again and has the first part of a snapshot; what waits to be delivered to it."""
-    parts: deque[Callable[[], None]] = deque()
-    trio.parts = parts
+    chunks: deque[Callable[[], None]] = deque()
+    trio.chunks = chunks
     trio.down.remove(away.member_id)
-    while not parts:
+    while not chunks:
         trio.run(1)
-    parts.popleft()()
+    chunks.popleft()()
     trio.turn()
-    return parts
+    return chunks
 
 
 def flip_a_bit(snapshot: Path) -> None:
@@ -245,7 +245,7 @@ def test_a_snapshot_that_is_damaged_on_the_way_is_sent_again_and_nobody_ends(
             return msgspec.structs.replace(message, data=b"\0" + message.data[1:])
         return message
 
-    trio.on_part = flip
+    trio.on_chunk = flip
     trio.down.remove(away.member_id)
     for _ in range(100):
         trio.run(100)
@@ -287,14 +287,14 @@ def test_a_slow_transfer_makes_no_write_busy_and_the_follower_comes_back_in_the_
 ) -> None:
     trio = make_trio(snapshot_log_bytes=1_000_000)
     leader, away = behind(trio)
-    first_part_sent(trio, away)
+    first_chunk_sent(trio, away)
     assert leader.core.is_restoring_follower
     longest = 0
     for n in range(200):
         assert trio.write(leader, f"k{n % 7}", b"v" * 50_000).results == ["+OK"]
         longest = max(longest, leader.core.last_index - leader.core.first_index)
     assert longest * 50_000 < 4_500_000
-    trio.parts = None
+    trio.chunks = None
     trio.run(200)
     assert away.store.fingerprint() == leader.store.fingerprint()
 
@@ -304,13 +304,13 @@ def test_a_transfer_under_way_is_finished_though_another_snapshot_is_taken(
 ) -> None:
     trio = make_trio(snapshot_log_bytes=1_000_000)
     leader, away = behind(trio)
-    parts = first_part_sent(trio, away)
+    chunks = first_chunk_sent(trio, away)
     taken = leader.snapshots.taken
     for n in range(60):
         assert trio.write(leader, f"k{n % 7}", b"v" * 50_000).results == ["+OK"]
     assert leader.snapshots.taken == taken + 1
-    while parts:
-        parts.popleft()()
+    while chunks:
+        chunks.popleft()()
         trio.turn()
     trio.run(10)
     assert away.snapshots.installed == 1
@@ -347,15 +347,15 @@ def test_nothing_stays_of_a_snapshot_that_a_leaders_overtook(
 ) -> None:
     trio = make_trio(snapshot_log_bytes=1_000_000)
     _, away = behind(trio)
-    parts = first_part_sent(trio, away)
+    chunks = first_chunk_sent(trio, away)
     disk = trio.disks[away.member_id]
     disk.stalled = True
     away.snapshots.take()
     for _ in range(jobs):
         trio.turn()
         disk.run_next()
-    while parts:  # before the node hears that the last job is done
-        parts.popleft()()
+    while chunks:  # before the node hears that the last job is done
+        chunks.popleft()()
     disk.stalled = False
     disk.resume()
     trio.run(10)

@@ -14,7 +14,7 @@ from faultlab.systems.raft.simulation.run import RaftRun, SimulationOutcome, dra
 pytestmark = pytest.mark.slow
 
 
-def test_the_core_is_well_to_the_end_while_others_are_in_trouble_of_all_kinds() -> None:
+def test_the_core_stays_healthy_while_others_have_faults_of_all_kinds() -> None:
     kinds: Counter[str] = Counter()
     for seed in range(1, 21):
         drawn, plan = draw_options_and_plan(seed)
@@ -23,20 +23,20 @@ def test_the_core_is_well_to_the_end_while_others_are_in_trouble_of_all_kinds() 
         events: list[TraceEvent] = []
         run = RaftRun(seed, options, plan, None, events.append)
         assert run.run().ok
-        core, world = run.recovery.core, run.sim
+        core, sim = run.recovery.core, run.sim
         troubled = {event.member: event.text for event in events if event.kind == "trouble"}
-        assert {*core, *troubled} == set(world.machines)
+        assert {*core, *troubled} == set(sim.machines)
         assert not troubled.keys() & set(core)
         kinds.update(troubled.values())
         for name in core:
-            machine = world.machines[name]
+            machine = sim.machines[name]
             assert not machine.down_reasons
             assert not machine.paused
             assert not machine.files.full
             assert (machine.slowed, machine.clock.rate) == (1.0, 1.0)
             for other in core:
                 if other != name:
-                    link = world.network.get_channel(name, other)
+                    link = sim.network.get_channel(name, other)
                     assert (link.cuts, link.loss, link.slowed, link.clogged_until) == (0, 0.0, 1.0, 0)
 
     assert set(kinds) == set(KINDS)
@@ -66,7 +66,7 @@ def _end(
 
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("of_leader", [False, True])
-def test_a_core_makes_progress_beside_any_trouble_with_both_guards(
+def test_a_core_makes_progress_beside_any_lasting_fault_with_both_guards(
     kind: LastingFaultKind, of_leader: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     outcome = _end(monkeypatch, kind, of_leader=of_leader)
@@ -106,9 +106,9 @@ def test_what_only_the_guards_can_bear_is_left_out_where_they_are_off() -> None:
         leader = run.sim.find_leader()
         assert leader is not None
         follower = next(name for name in ("m0", "m1", "m2") if name != leader.machine.name)
-        trouble = LastingFaults(run.sim, run.sim.streams.stream("core"))
-        assert not options or not trouble.is_tolerable("deaf", leader.machine.name)
-        return {kind for kind in KINDS if trouble.is_tolerable(kind, follower)}
+        faults = LastingFaults(run.sim, run.sim.streams.stream("core"))
+        assert not options or not faults.is_tolerable("deaf", leader.machine.name)
+        return {kind for kind in KINDS if faults.is_tolerable(kind, follower)}
 
     assert bearable() == set(KINDS)
     assert bearable(check_quorum=False) == set(KINDS) - {"partly cut"}

@@ -18,7 +18,7 @@ from faultlab.systems.raft.storage.groups import MAGIC, SECTOR_BYTES
 from faultlab.systems.raft.storage.store import Recovered, Storage, StorageSettings, open_storage
 
 KINDS = ("cut", "torn", "zeroed", "flipped", "reordered", "duplicated")
-PLACES = ("beyond", "before", "last", "sealed", "segment start", "snapshot")
+LOCATIONS = ("beyond", "before", "last", "sealed", "segment start", "snapshot")
 SEEDS_EACH = 28
 """The seeds for each of 6 kinds and 6 locations, which makes 1008 cases."""
 
@@ -118,10 +118,10 @@ class History:
         self.storage.add_entries(entries)
         self.storage.add_hard_state(self.state)
         self.storage.start_sync(Now(), _done)
-        place = self.storage._writer._position
+        position = self.storage._writer._position
         path = self.storage._writer._segments[-1].path
         start = self.groups[-1].end if self.groups and self.groups[-1].path == path else self._first(path)
-        self.groups.append(Group(path, start, place.offset, list(self.log), self.state))
+        self.groups.append(Group(path, start, position.offset, list(self.log), self.state))
         return self.groups[-1]
 
     def take_snapshot(self) -> None:

@@ -5,11 +5,11 @@ import pytest
 from faultlab.systems.raft.core.messages import Entry, HardState
 from faultlab.systems.raft.storage.errors import DamagedLog
 
-from tests.unit.workloads.systems.raft.storage.damage import KINDS, PLACES, SEEDS_EACH, Case, make_case
+from tests.unit.workloads.systems.raft.storage.damage import KINDS, LOCATIONS, SEEDS_EACH, Case, make_case
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("where", PLACES)
+@pytest.mark.parametrize("where", LOCATIONS)
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_damaged_log_is_refused_or_cut_off_by_where_the_damage_lies(kind: str, where: str) -> None:
     """Acknowledged groups are lost in one case only: the disk zeroed or cut the log's end after a sync."""

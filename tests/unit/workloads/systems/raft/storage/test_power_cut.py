@@ -144,15 +144,15 @@ class Member:
         assert self.storage is not None
         self.term += 1
         index = len(self.log) + self.rng.randint(1, 5)
-        parts = [self.rng.randbytes(500) for _ in range(3)]
+        chunks = [self.rng.randbytes(500) for _ in range(3)]
         writer = open_storage(
             CutFiles(random.Random(1)), DATA, "demo", "other", settings=StorageSettings(4096)
         )[0].open_snapshot_writer()
-        for part in parts:
-            writer.write(part)
+        for chunk in chunks:
+            writer.write(chunk)
         meta = writer.finish(SnapshotMeta(index, self.term, BOOTSTRAP))
-        for number, part in enumerate(parts):
-            self.storage.incoming.write(meta, 500 * number, part)
+        for number, chunk in enumerate(chunks):
+            self.storage.incoming.write(meta, 500 * number, chunk)
         filler = [Entry(i, self.term, b"in the snapshot") for i in range(1, index + 1)]
         self.log, self.snapshot = filler, index
         self.state = state = HardState(self.term, None, index)

@@ -68,10 +68,10 @@ def run(first: int, last: int, term: int = 1, size: int = 100) -> list[Entry]:
     return [Entry(index, term, bytes([index % 256]) * size) for index in range(first, last + 1)]
 
 
-def snapshot(storage: Storage, index: int, keep_after: int, parts: int = 3) -> SnapshotMeta:
+def snapshot(storage: Storage, index: int, keep_after: int, chunks: int = 3) -> SnapshotMeta:
     writer = storage.open_snapshot_writer()
-    for part in range(parts):
-        writer.write(f"{index}/{part} ".encode() * 1000)
+    for chunk in range(chunks):
+        writer.write(f"{index}/{chunk} ".encode() * 1000)
     meta = writer.finish(SnapshotMeta(index, 1, BOOTSTRAP))
     storage.compact(meta, keep_after, Now(), lambda: None)
     return meta
@@ -197,8 +197,8 @@ def test_a_chunk_ends_where_the_snapshot_does(place: tuple[FileSystem, Path]) ->
     write(storage, run(1, 5))
     meta = snapshot(storage, 5, 5)
     got = b""
-    while part := storage.read_snapshot_chunk(meta, len(got), 1000):
-        got += part
+    while chunk := storage.read_snapshot_chunk(meta, len(got), 1000):
+        got += chunk
     assert len(got) == meta.size
     assert got == b"".join(storage.read_snapshot(meta))
     storage.close()

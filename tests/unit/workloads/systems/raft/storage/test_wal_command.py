@@ -20,7 +20,7 @@ from faultlab.systems.raft.storage.store import Storage, StorageSettings, open_s
 from faultlab_cli.errors import CliError
 from faultlab_cli.wal import EXIT_NO_LOG, app
 
-from tests.unit.workloads.systems.raft.storage.damage import KINDS, MEMBER_DIR, PLACES, Now, make_case
+from tests.unit.workloads.systems.raft.storage.damage import KINDS, LOCATIONS, MEMBER_DIR, Now, make_case
 
 pytestmark = pytest.mark.slow
 
@@ -48,7 +48,7 @@ def write(data_dir: Path, count: int = 40) -> Storage:
     return storage
 
 
-@pytest.mark.parametrize("where", PLACES)
+@pytest.mark.parametrize("where", LOCATIONS)
 @pytest.mark.parametrize("kind", KINDS)
 def test_the_verdict_is_what_the_next_start_does(
     kind: str, where: str, monkeypatch: pytest.MonkeyPatch
@@ -77,8 +77,8 @@ def test_inspect_shows_what_there_is(tmp_path: Path) -> None:
     added = Configuration(voters=("demo-0", "demo-1", "demo-2"), learners=("demo-3#41",))
     storage.add_entries([Entry(41, 3, encode_configuration(added), EntryKind.CONFIGURATION)])
     storage.close()
-    shown = call("inspect", tmp_path)
-    assert shown.exit_code == 0
+    output = call("inspect", tmp_path)
+    assert output.exit_code == 0
     for expected in (
         "ok",
         "demo-0 of cluster demo",
@@ -90,7 +90,7 @@ def test_inspect_shows_what_there_is(tmp_path: Path) -> None:
         "000000000010-000001.snap",
         "0000000002.wal",
     ):
-        assert expected in shown.output
+        assert expected in output.output
     assert len(json.loads(call("inspect", "--json", "-g", 3, tmp_path).output)[0]["lastGroups"]) == 3
 
 

@@ -46,7 +46,7 @@ def store():
     return Controller(config, maps, groups.ask, EventEmitter()), groups
 
 
-def test_no_group_has_a_part_in_a_move_before_it_has_its_first_places(store):
+def test_no_group_takes_part_in_a_move_before_it_has_its_first_tokens(store):
     controller, groups = store
     controller.advance()
     assert groups.asked() == dict.fromkeys((1, 2, 3), Step.FOUND)

@@ -25,17 +25,17 @@ class FindsAHotNode:
         return [Decision(spot, "move", TransferLeadership(2, "c"), "c takes over")]
 
 
-def test_the_facts_of_a_hot_spot_and_its_cure_name_node_and_shard():
+def test_the_facts_of_a_hot_spot_and_its_mitigation_name_node_and_shard():
     nodes = tuple(NodeSettings(PeerAddress(name, name)) for name in "abc")
     current = replace(make_initial_map(Partitioning(), 3, 3, nodes), mitigation=Mitigation("observe"))
     emitter, loads = EventEmitter("a", SystemClock(), "first"), LoadSamples()
     loads.add(1.0, NodeSample("b", 30.0, 0.0, ()))
     Rebalancer(SimpleNamespace(), loads, emitter, lambda *_: FindsAHotNode()).advance(1.0, current)
 
-    (picture,), (spot,), (cure,) = (
+    (snapshot,), (spot,), (mitigation,) = (
         [facts for _, facts in with_facts(emitter.events, kind)]
         for kind in (LoadSample, HotSpotNotice, MitigationNotice)
     )
-    assert picture.nodes == {"b": 30.0}
+    assert snapshot.nodes == {"b": 30.0}
     assert (spot.node, spot.shard) == ("b", None)
-    assert cure == MitigationNotice("move", description="c takes over", shard=2, node="b")
+    assert mitigation == MitigationNotice("move", description="c takes over", shard=2, node="b")

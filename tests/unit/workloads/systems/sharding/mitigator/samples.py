@@ -32,7 +32,7 @@ def samples(a_map, loads):
     ]
 
 
-def picture(loads, **changes):
+def load_snapshot(loads, **changes):
     """Returns a load snapshot with `loads`, and with all other shards as in EVEN."""
     a_map = shard_map(**changes)
     return LoadSnapshot(a_map, samples(a_map, EVEN | loads))

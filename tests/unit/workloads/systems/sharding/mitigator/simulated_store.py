@@ -138,7 +138,7 @@ class SimulatedStore:
         self.map = shard_map
         self.maps.append((self.now_s, shard_map))
         self.find = shard_map.make_shard_finder()
-        self.places = {}
+        self.tokens = {}
         self.rules = {rule.key: rule for rule in shard_map.rules if not isinstance(rule, Scattered)}
         self.scattered = [rule for rule in shard_map.rules if isinstance(rule, Scattered)]
 
@@ -175,9 +175,9 @@ class SimulatedStore:
 
     def token_of(self, name):
         """The shard of a key, and where it lies."""
-        if name not in self.places:
-            self.places[name] = self.find(name), self.map.space.token_of(name)
-        return self.places[name]
+        if name not in self.tokens:
+            self.tokens[name] = self.find(name), self.map.space.token_of(name)
+        return self.tokens[name]
 
     def at_leader(self, key, name, reads):
         """Or one of the followers that read as well."""
@@ -194,8 +194,8 @@ class SimulatedStore:
             return
         self.tokens[node] -= 1
         self.served[second][node] += 1
-        shard, place = self.token_of(name)
-        self.meters[node].count(shard, key, place, reads, 20)
+        shard, token = self.token_of(name)
+        self.meters[node].count(shard, key, token, reads, 20)
 
     def evaluate(self):
         """The mitigator decides, and the map follows."""
@@ -204,12 +204,10 @@ class SimulatedStore:
                 self.under_way.remove((done_s, action, move))
                 moves = tuple(other for other in self.map.moves if other != move)
                 self.use(replace(carry_out(action, self.map), moves=moves))
-        samples = [
-            meter.sample(
-                self.now_s, {id: 1_000 for id, shard in self.map.shards.items() if shard.nodes[0] == name}
-            )
-            for name, meter in self.meters.items()
-        ]
+        samples = []
+        for name, meter in self.meters.items():
+            led_shards = {id: 1_000 for id, shard in self.map.shards.items() if shard.nodes[0] == name}
+            samples.append(meter.sample(self.now_s, led_shards))
         for decision in self.mitigator.evaluate(self.now_s, self.map, samples):
             self.decisions.append((self.now_s, decision))
             if decision.action is not None and self.settings.mode == "act":
@@ -231,10 +229,10 @@ class SimulatedStore:
     def max_to_mean(self, seconds=5):
         """Returns the highest node load over the mean in the last `seconds`, relative to capacities."""
         now = int(self.now_s)
-        loads = {
-            name: sum(self.came[second][name] for second in range(now - seconds, now)) / (node.capacity or 1)
-            for name, node in self.map.nodes.items()
-        }
+        loads = {}
+        for name, node in self.map.nodes.items():
+            arrived = sum(self.came[second][name] for second in range(now - seconds, now))
+            loads[name] = arrived / (node.capacity or 1)
         capacity = sum(node.capacity or 1 for node in self.map.nodes.values())
         total = sum(loads[name] * (node.capacity or 1) for name, node in self.map.nodes.items())
         return max(loads.values()) / (total / capacity)

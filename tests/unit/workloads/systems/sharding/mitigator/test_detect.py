@@ -4,11 +4,19 @@ from msgspec.structs import replace
 from faultlab.systems.sharding.mitigator.detect import find_hot_spots
 from faultlab.systems.sharding.mitigator.load_snapshot import LoadSnapshot
 
-from tests.unit.workloads.systems.sharding.mitigator.samples import EVEN, NODES, picture, samples, shard_map
+from tests.unit.workloads.systems.sharding.mitigator.samples import (
+    EVEN,
+    NODES,
+    load_snapshot,
+    samples,
+    shard_map,
+)
 
 
 def spots(loads, **changes):
-    return [(spot.kind, spot.label, spot.node) for spot in find_hot_spots(picture(loads, **changes), 1.25)]
+    return [
+        (spot.kind, spot.label, spot.node) for spot in find_hot_spots(load_snapshot(loads, **changes), 1.25)
+    ]
 
 
 def test_an_even_load_has_no_hot_spot():

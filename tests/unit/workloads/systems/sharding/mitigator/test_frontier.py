@@ -6,10 +6,10 @@ from faultlab.systems.sharding.mitigator.frontier import MAX_SERIES, Frontier
 def share_ahead(slices):
     """Returns the share of the writes after the first slice that lay beyond the frontier."""
     frontier, ahead, writes = Frontier(), 0, 0
-    for number, places in enumerate(slices):
-        beyond = sum(frontier.record_write(place) is not None for place in places)
+    for number, tokens in enumerate(slices):
+        beyond = sum(frontier.record_write(token) is not None for token in tokens)
         if number:
-            ahead, writes = ahead + beyond, writes + len(places)
+            ahead, writes = ahead + beyond, writes + len(tokens)
         frontier.end_slice()
     return ahead / writes
 
@@ -17,8 +17,8 @@ def share_ahead(slices):
 def test_new_keys_in_order_go_beyond_even_if_requests_overtake_each_other():
     chance = Random(1)
     numbers = sorted(range(1_000), key=lambda number: number + chance.uniform(0, 20))
-    places = [b"order:%06d" % number for number in numbers]
-    assert share_ahead([places[at : at + 100] for at in range(0, 1_000, 100)]) > 0.9
+    tokens = [b"order:%06d" % number for number in numbers]
+    assert share_ahead([tokens[at : at + 100] for at in range(0, 1_000, 100)]) > 0.9
 
 
 def test_a_series_has_an_end_of_its_own_in_the_middle_of_a_shard():
@@ -50,8 +50,8 @@ def test_what_is_remembered_is_bounded():
 
 def test_several_series_are_distinguished():
     frontier = Frontier()
-    for place in (b"a:1", b"b:1", b"c:x"):
-        frontier.record_write(place)
+    for token in (b"a:1", b"b:1", b"c:x"):
+        frontier.record_write(token)
     frontier.end_slice()
-    places = (b"a:2", b"b:2", b"c:y", b"b:0", b"b:x")
-    assert [frontier.record_write(place) for place in places] == [b"a:", b"b:", b"", None, None]
+    tokens = (b"a:2", b"b:2", b"c:y", b"b:0", b"b:x")
+    assert [frontier.record_write(token) for token in tokens] == [b"a:", b"b:", b"", None, None]

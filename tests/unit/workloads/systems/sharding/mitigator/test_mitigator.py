@@ -47,7 +47,7 @@ def in_order():
     return lambda _now_s, _chance: (b"order:%08d" % next(numbers), False)
 
 
-def cures(store):
+def mitigations(store):
     return [decision.mitigation for _, decision in store.decisions]
 
 
@@ -61,7 +61,7 @@ def test_zipf_comes_to_an_even_load_within_30_seconds(starts):
     assert store.found_s() <= 3
     assert store.max_to_mean() <= 1.25
     assert store.share_served() > 0.99
-    assert {*cures(store)} == {"move"}
+    assert {*mitigations(store)} == {"move"}
 
 
 def test_reads_of_a_celebrity_are_answered_by_all():
@@ -70,21 +70,21 @@ def test_reads_of_a_celebrity_are_answered_by_all():
     store = SimulatedStore(make_map(CAPACITIES), celebrity(0.7), rate=1_100).run(ONSET_S + 12)
     assert ONSET_S < store.found_s() <= ONSET_S + 3
     assert store.share_served() >= 0.95
-    assert cures(store) == ["cache"]
+    assert mitigations(store) == ["cache"]
     what = store.decisions[0][1].explanation
     assert "times the mean; " in what
     assert_mentions(what, "reads of user:000007", "any node", "cache", "500 ms")
 
 
-def test_writes_of_a_counter_go_to_several_places_where_that_is_allowed():
+def test_writes_of_a_counter_go_to_several_sub_shards_where_that_is_allowed():
     draw = celebrity(0.6, key=b"hits", reads=False)
     allowed = replace(ACT, allow=("move", "subShard"), sub_shardable_keys=("hit",))
     store = SimulatedStore(make_map(CAPACITIES), draw, rate=1_000, settings=allowed).run(30)
-    assert cures(store)[0] == "subShard"
+    assert mitigations(store)[0] == "subShard"
     assert store.max_to_mean() <= 1.25
     assert store.share_served() > 0.95
     forbidden = SimulatedStore(make_map(CAPACITIES), draw, rate=1_000).run(20)
-    assert {*cures(forbidden)} == {"move", None}
+    assert {*mitigations(forbidden)} == {"move", None}
     assert_mentions(forbidden.decisions[-1][1].explanation, "key hits", "`subShard`", "but")
 
 
@@ -92,7 +92,7 @@ def test_new_keys_in_order_are_scattered():
     settings = replace(ACT, allow=("move", "split", "scatter"))
     store = SimulatedStore(make_map(CAPACITIES, starts=OVER_LETTERS), in_order(), rate=800, settings=settings)
     assert store.run(6).max_to_mean(3) > 3.9
-    assert cures(store) == ["scatter"]
+    assert mitigations(store) == ["scatter"]
     store.run(39)
     assert store.max_to_mean() <= 1.5
     assert store.share_served() > 0.99
@@ -109,7 +109,7 @@ def test_a_hot_range_is_split_and_not_again_before_that_is_done():
         make_map(CAPACITIES, starts=OVER_USERS), draw, rate=800, settings=settings, copying_s=10
     )
     store.run(11)
-    assert cures(store) == ["split"]
+    assert mitigations(store) == ["split"]
     assert store.max_to_mean() > 1.6
     store.run(24)
     assert store.max_to_mean() <= 1.25
@@ -164,7 +164,7 @@ def test_all_goes_back_to_normal_when_the_heat_has_gone():
 def test_what_still_helps_stays():
     store = SimulatedStore(make_map(dict.fromkeys(CAPACITIES, 100.0)), celebrity(0.7), rate=150)
     store.run(REVERSAL_WINDOW_S + 70)
-    assert cures(store) == ["cache"]
+    assert mitigations(store) == ["cache"]
     assert store.max_to_mean() < 1.25
 
 
@@ -177,7 +177,7 @@ def test_what_was_split_is_merged_and_followers_read_no_longer_when_the_heat_has
     capacities = dict.fromkeys(CAPACITIES, 100.0)
     settings = replace(ACT, allow=("split", "readReplicas"))
     store = SimulatedStore(make_map(capacities, starts=OVER_USERS), draw, rate=300, settings=settings).run(40)
-    assert {"split"} <= {*cures(store)}
+    assert {"split"} <= {*mitigations(store)}
     assert len(store.map.shards) > 16
     store.rate = 40
     store.run(REVERSAL_WINDOW_S + 60)
@@ -205,10 +205,10 @@ def test_observe_mode_reports_the_same_decisions_and_repeats_them():
     assert store.decisions == act.decisions
     assert store.map.version == 1
     store.run(70)
-    assert cures(store) == ["cache", "cache"]
+    assert mitigations(store) == ["cache", "cache"]
 
 
-def test_a_cure_that_does_not_help_is_left_alone_for_longer_each_time():
+def test_a_mitigation_that_does_not_help_is_left_alone_for_longer_each_time():
     class Stubborn(SimulatedStore):
         """A store whose rules change nothing, and are forgotten."""
 
@@ -239,7 +239,7 @@ def test_what_the_directory_refused_is_soon_decided_again():
                 super().begin(action)
 
     store = Busy(make_map(CAPACITIES), celebrity(0.7), rate=1_100).run(ONSET_S + 10)
-    assert cures(store) == ["cache", "cache"]
+    assert mitigations(store) == ["cache", "cache"]
     assert store.map.rules == (Cached(b"user:000007", 500),)
 
 
@@ -259,9 +259,9 @@ def test_the_budget_of_moves_is_kept():
     }
     store = SimulatedStore(replace(shard_map, shards=shards), evenly, rate=200, settings=settings)
     store.run(59)
-    assert cures(store) == ["move"] * 2
+    assert mitigations(store) == ["move"] * 2
     store.run(10)
-    assert cures(store) == ["move"] * 4
+    assert mitigations(store) == ["move"] * 4
 
 
 def test_switched_off_it_says_nothing():

@@ -31,39 +31,39 @@ def test_each_action_is_taken_back_by_its_opposite_and_no_other():
         SetRule(ONCE_MORE),
     ]
     for at, (action, before) in enumerate(actions):
-        restraint = RateLimiter()
-        restraint.record_action(action, 10, before)
-        assert [restraint.is_reversal(action, 11) for action in opposites] == [
+        limiter = RateLimiter()
+        limiter.record_action(action, 10, before)
+        assert [limiter.is_reversal(action, 11) for action in opposites] == [
             at == index for index in range(5)
         ]
-        assert not restraint.is_reversal(opposites[at], 10 + REVERSAL_WINDOW_S)
+        assert not limiter.is_reversal(opposites[at], 10 + REVERSAL_WINDOW_S)
 
 
 def test_one_reversal_is_open_in_five_minutes():
-    restraint = RateLimiter()
+    limiter = RateLimiter()
     for shard in (1, 2):
-        restraint.record_action(TransferLeadership(shard, "b"), 0, "a")
+        limiter.record_action(TransferLeadership(shard, "b"), 0, "a")
     back = [TransferLeadership(shard, "a") for shard in (1, 2)]
-    assert [restraint.is_allowed(action, 100, BUDGET) for action in back] == [True, True]
-    restraint.record_action(back[0], 100, "b")
-    assert not restraint.is_allowed(back[1], 120, BUDGET)
-    assert restraint.is_allowed(back[1], REVERSAL_WINDOW_S, BUDGET)
+    assert [limiter.is_allowed(action, 100, BUDGET) for action in back] == [True, True]
+    limiter.record_action(back[0], 100, "b")
+    assert not limiter.is_allowed(back[1], 120, BUDGET)
+    assert limiter.is_allowed(back[1], REVERSAL_WINDOW_S, BUDGET)
 
 
 def test_a_shard_stays_for_a_while():
-    restraint = RateLimiter()
-    restraint.record_action(TransferLeadership(1, "b"), 0, "a")
-    assert not restraint.is_allowed(TransferLeadership(1, "c"), COOLDOWN_S - 1, BUDGET)
-    assert restraint.is_allowed(TransferLeadership(1, "c"), COOLDOWN_S, BUDGET)
+    limiter = RateLimiter()
+    limiter.record_action(TransferLeadership(1, "b"), 0, "a")
+    assert not limiter.is_allowed(TransferLeadership(1, "c"), COOLDOWN_S - 1, BUDGET)
+    assert limiter.is_allowed(TransferLeadership(1, "c"), COOLDOWN_S, BUDGET)
 
 
 def test_what_does_not_help_is_left_alone_twice_as_long_each_time_until_it_helps():
-    restraint, pauses, now_s = RateLimiter(), [], 0.0
+    limiter, pauses, now_s = RateLimiter(), [], 0.0
     for helped in (False, False, False, True, False):
-        restraint.record_outcome("a", {"cache"}, helped, now_s)
+        limiter.record_outcome("a", {"cache"}, helped, now_s)
         began_s = now_s
-        while restraint.is_backing_off("a", "cache", now_s):
+        while limiter.is_backing_off("a", "cache", now_s):
             now_s += 1
         pauses.append(now_s - began_s)
-        assert not restraint.is_backing_off("b", "cache", began_s)
+        assert not limiter.is_backing_off("b", "cache", began_s)
     assert pauses == [60, 120, 240, 0, 60]

@@ -13,15 +13,15 @@ from faultlab.systems.sharding.mitigator.strategies import STRATEGIES
 from faultlab.systems.sharding.mitigator.strategies.contract import MAX_RULES
 from faultlab.systems.sharding.placement.shard_map import MAX_GROUPS, Cached, Scattered, Shard, SubSharded
 
-from tests.unit.workloads.systems.sharding.mitigator.samples import picture, shard_map
+from tests.unit.workloads.systems.sharding.mitigator.samples import load_snapshot, shard_map
 
 CELEBRITY = {1: {"reads": 600, "writes": 100, "hot": {b"user:7": (500, 50), b"hits": (0, 40)}}}
 NEW_KEYS = {8: {"writes": 500, "ahead": 0.9, "frontier": b"order:00998"}}
 
 
-def proposals(cure, loads, settings=None, node="demo-0", **changes):
-    view = picture(loads, **changes)
-    return list(STRATEGIES[cure](diagnose(view, node), view, settings or Mitigation()))
+def proposals(mitigation, loads, settings=None, node="demo-0", **changes):
+    view = load_snapshot(loads, **changes)
+    return list(STRATEGIES[mitigation](diagnose(view, node), view, settings or Mitigation()))
 
 
 def test_a_hot_key_is_cached_and_its_reads_go_to_all_nodes():

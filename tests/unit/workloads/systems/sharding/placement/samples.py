@@ -22,9 +22,9 @@ def nodes(count, *, settled=False):
 
 def held(placement, names):
     """How many shards each node holds, and how many it leads."""
-    holds = Counter(name for members in placement.values() for name in members)
+    replicas = Counter(name for members in placement.values() for name in members)
     leads = Counter(members[0] for members in placement.values())
-    return [holds[name] for name in names], [leads[name] for name in names]
+    return [replicas[name] for name in names], [leads[name] for name in names]
 
 
 def spread(numbers):

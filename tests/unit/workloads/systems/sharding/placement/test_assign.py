@@ -26,8 +26,8 @@ def test_replicas_are_on_different_nodes_which_hold_and_lead_as_many(shards, lay
     count, replicas = layout
     placed = assign(range(shards), nodes(count), replicas)
     assert all(len({*members}) == len(members) == replicas for members in placed.values())
-    holds, leads = held(placed, nodes(count))
-    assert spread(holds) <= 1
+    replica_counts, leads = held(placed, nodes(count))
+    assert spread(replica_counts) <= 1
     assert spread(leads) <= 1
 
 

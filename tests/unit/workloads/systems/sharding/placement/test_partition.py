@@ -27,9 +27,11 @@ from tests.unit.workloads.systems.sharding.placement.samples import KEYS, WAYS, 
 def test_every_key_has_exactly_one_shard(way, shards, keys):
     made = make_initial_map(way, shards, 1, settings(1))
     find = made.make_shard_finder()
-    places = {shard: made.ranges_of(shard) for shard in made.shards}
+    ranges_by_shard = {shard: made.ranges_of(shard) for shard in made.shards}
     for key in keys:
-        owners = [shard for shard, owned in places.items() if contains(owned, made.space.token_of(key))]
+        owners = [
+            shard for shard, owned in ranges_by_shard.items() if contains(owned, made.space.token_of(key))
+        ]
         assert owners == [find(key)]
 
 

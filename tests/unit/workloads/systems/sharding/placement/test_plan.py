@@ -30,8 +30,8 @@ LAYOUTS = st.integers(2, 8).flatmap(lambda count: st.tuples(st.just(count), st.i
 def done(store, step):
     """The map after a step of a plan."""
     match step:
-        case RangeTransfer(_, target, places):
-            return replace(store, regions=reassign_ranges(store.regions, places, target))
+        case RangeTransfer(_, target, tokens):
+            return replace(store, regions=reassign_ranges(store.regions, tokens, target))
         case TransferLeadership(shard, to):
             old = store.shards[shard]
             assert to in old.nodes
@@ -104,8 +104,8 @@ def test_nodes_that_join_get_their_share_step_by_step(shards, layout, joining, w
     moves = Counter(step.shard for step in steps if isinstance(step, MoveShard))
     assert set(moves.values()) <= {1}
     assert len(moves) <= joining * (shards * replicas // len(store.nodes) + 1)
-    holds, leads = held(get_placement(reached), reached.nodes)
-    assert spread(holds) <= 1
+    replica_counts, leads = held(get_placement(reached), reached.nodes)
+    assert spread(replica_counts) <= 1
     assert weighed or spread(leads) <= 1
     assert rebalance(mark_settled(reached)) == ()
 
@@ -167,7 +167,7 @@ def test_when_all_nodes_leave_everything_stays():
 
 @pytest.mark.parametrize("way", WAYS, ids=lambda way: way.type)
 @pytest.mark.parametrize("shards", [1, 3, 16])
-def test_a_shard_is_split_in_the_middle_of_its_places(way, shards):
+def test_a_shard_is_split_in_the_middle_of_its_tokens(way, shards):
     store = make_initial_map(way, shards, 1, settings(1))
     for shard in store.shards:
         at = find_split_token(store, shard)
@@ -181,8 +181,8 @@ def test_a_shard_is_split_in_the_middle_of_its_places(way, shards):
 
 def split(store, shard, at):
     """The map after everything from there on has become shard 99."""
-    places = [(max(start, at), end) for start, end in store.ranges_of(shard) if end is None or end > at]
-    pieces = tuple(type(store.ranges_of(shard)[0])(*piece) for piece in places)
+    tokens = [(max(start, at), end) for start, end in store.ranges_of(shard) if end is None or end > at]
+    pieces = tuple(type(store.ranges_of(shard)[0])(*piece) for piece in tokens)
     return replace(store, regions=reassign_ranges(store.regions, pieces, 99))
 
 
@@ -193,7 +193,7 @@ def test_a_sample_of_keys_is_halved_by_how_often_each_was_used():
     assert find_split_token(store, 1, [b"item:17", b"item:25", b"item:31", b"item:39"]) == b"item:3"
 
 
-def test_what_has_one_place_only_cannot_be_split():
+def test_what_has_one_token_only_cannot_be_split():
     store = make_initial_map(Partitioning(), 1, 1, settings(1))
     one = replace(
         store, regions=(Region(b"", 1), Region(b"\0\1", 2)), shards={1: Shard(1, ()), 2: Shard(2, ())}

@@ -41,7 +41,7 @@ def test_every_hash_uses_all_slots(name):
 
 @budget(200)
 @given(PIECES, PIECES, PLACE)
-def test_pieces_are_sets_of_places(one, other, place):
+def test_pieces_are_sets_of_tokens(one, other, place):
     here, there = contains(one, place), contains(other, place)
     assert contains(union(one, other), place) == (here or there)
     assert contains(intersection(one, other), place) == (here and there)
@@ -55,7 +55,7 @@ def owner(regions, place):
 
 @budget(200)
 @given(REGIONS, PIECES, PLACE)
-def test_places_pass_and_no_others(regions, places, place):
+def test_the_given_tokens_pass_and_no_others(regions, places, place):
     after = reassign_ranges(regions, places, 9)
     assert owner(after, place) == (9 if contains(places, place) else owner(regions, place))
     assert after == merge_adjacent(after)
@@ -73,7 +73,7 @@ def test_what_passes_is_what_makes_the_difference(old, new):
 
 @budget(50)
 @given(REGIONS)
-def test_the_owner_of_each_slot_is_the_one_of_its_place(regions):
+def test_the_owner_of_each_slot_is_the_one_of_its_token(regions):
     store = ShardMap(1, TokenSpace(), regions, {}, {})
     slots = range(0, SLOTS, 99)
     owners = store.list_slot_owners()

@@ -146,15 +146,11 @@ class World:
     def is_ready(self, node):
         current = node.maps.current
         groups = [] if current is None else [where.group for where in current.shards.values()]
-        return bool(groups) and all(
-            any(
-                group in other.groups
-                and other.groups[group].is_leader
-                and other.groups[group].store.ownership.founded
-                for other in self.nodes.values()
-            )
-            for group in groups
-        )
+        for group in groups:
+            replicas = (other.groups[group] for other in self.nodes.values() if group in other.groups)
+            if not any(replica.is_leader and replica.store.ownership.founded for replica in replicas):
+                return False
+        return bool(groups)
 
     def wait(self, until, for_s=5.0):
         end_s = self.loop.now_s + for_s

@@ -10,7 +10,7 @@ from faultlab.systems.sharding.store.shard_store import CLOSED
 
 from tests.unit.workloads.systems.sharding.router.shard_world import World
 
-LONGEST_S = 0.013
+MAX_PAUSE_S = 0.013
 """Four writes one after another, with their ways: what the log refuses first, then the target's own."""
 
 
@@ -27,7 +27,7 @@ def test_writes_wait_no_longer_than_the_hand_over_takes():
         world.wait(lambda now_s=now_s: world.loop.now_s > now_s + 0.002)
     world.wait(lambda: all(answer.results for _, answer in writes))
     assert sorted(answer.results[0] for _, answer in writes) == list(range(1, len(writes) + 1))
-    assert max(answer.at_s - began_s for began_s, answer in writes) < LONGEST_S
+    assert max(answer.at_s - began_s for began_s, answer in writes) < MAX_PAUSE_S
 
 
 class Slots(list):

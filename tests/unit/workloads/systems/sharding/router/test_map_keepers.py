@@ -10,7 +10,7 @@ from faultlab.systems.sharding.router.topology import compute_cluster_port
 from tests.unit.workloads.systems.sharding.router.shard_world import World
 
 
-class MapKeeper:
+class MapCachingClient:
     """A client that caches the slot map, as Redis documents it.
 
     It sends each request to the slot's last known owner, follows -MOVED from then on, and follows -ASK once.
@@ -58,7 +58,7 @@ def test_each_slot_has_one_leader_whichever_node_is_asked(world):
 
 
 def test_an_old_map_is_corrected_and_answers_are_right_meanwhile(world):
-    client = MapKeeper(world)
+    client = MapCachingClient(world)
     keys = [f"key:{number}" for number in range(40)]
     assert [client.ask("SET", key, 0) for key in keys] == ["+OK"] * 40
     slots = [TokenSpace().slot(key.encode()) for key in keys]
@@ -73,7 +73,7 @@ def test_an_old_map_is_corrected_and_answers_are_right_meanwhile(world):
         assert count < 50, "the client's map stays old"
         assert [client.ask("INCR", key) for key in keys] == [count] * 40
         if not world.nodes["n0"].maps.current.moves:
-            right = MapKeeper(world).map
+            right = MapCachingClient(world).map
     assert client.followed > 5
 
 

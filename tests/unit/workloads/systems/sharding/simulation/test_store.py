@@ -22,7 +22,7 @@ NEEDS = {
     "partsWithoutNumbers": ("lateAt", "before close", "source"),
 }
 """What has to happen to a move until the missing guard shows; nothing where any move shows it."""
-MOST_SEEDS = 20
+MAX_SEEDS = 20
 FIRST_SEED = {"reopenUnasked": 7}
 """Where the search begins, to save time: the seeds before it find nothing."""
 
@@ -46,7 +46,7 @@ def moves_with(fault, seed, rule):
 
 
 @pytest.mark.parametrize("seed", range(1, 7))
-def test_no_invariant_is_broken_while_places_move_and_everything_goes_wrong(seed):
+def test_no_invariant_is_broken_while_tokens_move_and_everything_goes_wrong(seed):
     outcome = run_seed(seed)
 
     assert outcome.ok, outcome.violation
@@ -55,7 +55,7 @@ def test_no_invariant_is_broken_while_places_move_and_everything_goes_wrong(seed
 
 @pytest.mark.parametrize("rule", RULES)
 def test_without_any_of_its_guards_an_invariant_is_soon_broken(rule):
-    for seed in range(FIRST_SEED.get(rule, 1), MOST_SEEDS + 1):
+    for seed in range(FIRST_SEED.get(rule, 1), MAX_SEEDS + 1):
         case = moves_with(NEEDS[rule], seed, rule)
         outcome = case.run()
         if not outcome.ok:

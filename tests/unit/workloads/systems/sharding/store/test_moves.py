@@ -105,8 +105,8 @@ class Pair:
             self.deliver()
 
     def owner(self, key):
-        place = self.source.store.ownership.space.token_of(key)
-        owners = [g for g in self.groups.values() if contains(g.store.ownership.owned, place)]
+        token = self.source.store.ownership.space.token_of(key)
+        owners = [g for g in self.groups.values() if contains(g.store.ownership.owned, token)]
         assert len(owners) <= 1, f"{key} is owned twice"
         return owners[0] if owners else None
 
@@ -132,7 +132,7 @@ def test_a_command_on_a_key_that_is_not_here_is_refused_and_says_where_it_went()
     assert pair.stops == [None, 2]
 
 
-def test_between_closing_and_the_targets_word_nobody_serves_the_places():
+def test_between_closing_and_the_targets_confirmation_nobody_serves_the_tokens():
     pair = Pair(1)
     pair.source.write(command("SET", "a", 1))
     pair.source.write(steps.encode_begin(7, EVERYTHING, 2))
@@ -176,10 +176,10 @@ def test_whatever_happens_on_the_way_no_write_is_lost_or_doubled(seed, space):
     pair.lossy = rng.choice((0.0, 0.1, 0.3))
     keys = [f"k{number}".encode() for number in range(rng.choice((5, 60, 300)))]
     counts = dict.fromkeys(keys, 0)
-    places = (
+    tokens = (
         EVERYTHING if rng.random() < 0.3 else UPPER if space.kind == "slots" else (Interval(b"k2", b"k7"),)
     )
-    pair.source.write(steps.encode_begin(1, places, 2))
+    pair.source.write(steps.encode_begin(1, tokens, 2))
     for at in range(2000):
         for key in rng.choices(keys, k=rng.randrange(4)):
             for group in pair.groups.values():
@@ -205,8 +205,8 @@ def test_whatever_happens_on_the_way_no_write_is_lost_or_doubled(seed, space):
         assert owner.store.read(command("GET", key)) == (b"%d" % count if count else None)
     outcome = pair.source.store.ownership.settled[1]
     assert outcome == {"took": "gave", "refused": "kept"}[pair.target.store.ownership.settled[1]]
-    moved = intersection(places, pair.target.store.ownership.owned)
-    assert moved == (places if outcome == "gave" else ())
+    moved = intersection(tokens, pair.target.store.ownership.owned)
+    assert moved == (tokens if outcome == "gave" else ())
 
 
 def test_values_of_every_kind_arrive_with_their_deadlines():
