@@ -49,7 +49,7 @@ async def measure(rounds: int, home: Path) -> list[int]:
         await browser.send("Network.setCacheDisabled", cacheDisabled=True)
         await browser.send("Network.emulateNetworkConditions", **NETWORK)
         await browser.send("Page.addScriptToEvaluateOnNewDocument", source=WATCH)
-        for name in itertools.islice(itertools.cycle(play.contents().first_path), rounds):
+        for name in itertools.islice(itertools.cycle(play.build_contents().first_path), rounds):
             # A link that differs only in its fragment would not load the page again.
             await browser.open("about:blank")
             await browser.open(f"{server.make_url('/manual/learn/index.html')}#lesson={name}")

@@ -13,7 +13,7 @@ MARK: Final = "<!-- From here on, `make generate` writes this page from the less
 def coverage() -> dict[str, list[str]]:
     """Returns the names of each heading's lessons, in the course's order."""
     lessons = []
-    for chapter in play.contents().chapters:
+    for chapter in play.build_contents().chapters:
         lessons += [catalogue.load(entry.name) for entry in chapter.lessons]
     by_heading: dict[str, list[str]] = {}
     for outline_chapter in load_outline().chapters:

@@ -48,12 +48,12 @@ def write(lesson: Lesson, run: Run) -> None:
 
     Raises CourseError if it does not fit the lesson.
     """
-    if problems := play.outcome(lesson, run).problems:
+    if problems := play.build_outcome(lesson, run).problems:
         raise CourseError(
             f"the run does not fit the lesson: {'; '.join(problems)}; its facts are {run.facts}"
         )
     text = msgspec.json.encode(msgspec.structs.replace(run, origin="recorded"))
-    recordings.path_of(lesson, run.settings).write_bytes(text.replace(b'{"atMs"', b'\n{"atMs"') + b"\n")
+    recordings.get_path(lesson, run.settings).write_bytes(text.replace(b'{"atMs"', b'\n{"atMs"') + b"\n")
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -68,7 +68,7 @@ def main(arguments: Sequence[str]) -> int:
     failed = False
     for lesson in chosen:
         for settings in recordings.list_setting_combinations(lesson):
-            name = recordings.path_of(lesson, settings).name
+            name = recordings.get_path(lesson, settings).name
             try:
                 live = options.folders is None
                 run = run_live(lesson, settings) if live else stored_run(lesson, settings, options.folders)

@@ -17,7 +17,7 @@ from tests.e2e.lab import Lab
 from tests.support.kernel import skip_if_scenario_cannot_run
 
 pytestmark = [pytest.mark.e2e, pytest.mark.soak]
-LIVE = [entry.name for chapter in play.contents().chapters for entry in chapter.lessons if entry.live]
+LIVE = [entry.name for chapter in play.build_contents().chapters for entry in chapter.lessons if entry.live]
 
 
 @pytest.fixture(autouse=True)
@@ -41,9 +41,9 @@ def test_a_lesson_is_played_live_with_each_answer(
     for values in settings:
         skip_if_scenario_cannot_run(Path(lesson.build_live_run(values).scenario))
     runs = [live.run_in_cluster(world_lab.kube(), namespace, lesson, values) for values in settings]
-    assert play.side_by_side(lesson, *runs).problems == ()
+    assert play.build_side_by_side(lesson, *runs).problems == ()
     for both in (runs, runs[::-1]):
-        outcome = play.outcome(lesson, both[0])
+        outcome = play.build_outcome(lesson, both[0])
         assert outcome.problems == (), both[0].facts
         assert 6 <= len(both[0].steps) <= 30
         for number in range(max(len(outcome.predictions), len(outcome.observations))):

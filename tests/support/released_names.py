@@ -144,10 +144,10 @@ def collect_exports():
 
 def collect_exercises():
     """Returns the functions of each student's file, and the members of what the file imports."""
-    from faultlab.course.exercises.exercise import catalogue
+    from faultlab.course.exercises.exercise import list_exercises
 
     found = {}
-    for exercise in catalogue():
+    for exercise in list_exercises():
         namespace = {}
         exec(exercise.stub, namespace)
         names = []

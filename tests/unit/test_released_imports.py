@@ -11,7 +11,7 @@ import msgspec
 import pytest
 
 from faultlab.byzantine import messages as byzantine
-from faultlab.course.exercises.exercise import catalogue, definitions
+from faultlab.course.exercises.exercise import list_exercises, load_definitions
 from faultlab.course.exercises.student import Student
 from faultlab.paxos.protocol import DurableState, Prepare
 from faultlab.paxos.system import SYSTEM
@@ -76,11 +76,11 @@ def test_an_earlier_path_gives_the_module_itself_and_no_copy(earlier, now):
     assert import_module(now).__spec__.name == now
 
 
-@pytest.mark.parametrize("name", definitions())
+@pytest.mark.parametrize("name", load_definitions())
 def test_an_answer_with_the_imports_of_a_released_exercise_file_still_loads(name):
-    (solution,) = (each.solution for each in catalogue() if each.name == name)
+    (solution,) = (each.solution for each in list_exercises() if each.name == name)
     released = solution.replace("faultlab.systems.", "faultlab.").replace("TransactionResult", "Outcome")
-    with Student(released, definitions()[name].functions).installed():
+    with Student(released, load_definitions()[name].functions).installed():
         pass
 
 

@@ -29,9 +29,9 @@ def write(out: Path) -> None:
     """Raises CourseError for a broken lesson, and CalledProcessError if the player does not build."""
     subprocess.run(["npm", "run", "--silent", "site", "--", "--outDir", out], cwd=ROOT / "web", check=True)
     shutil.copytree(HERE / "learn", out, dirs_exist_ok=True)
-    (out / "contents.json").write_bytes(msgspec.json.encode(play.contents()))
-    (out / "exercises.json").write_bytes(msgspec.json.encode(exercises.catalogue()))
-    (out / "sandbox.json").write_bytes(msgspec.json.encode(sandbox.contents()))
+    (out / "contents.json").write_bytes(msgspec.json.encode(play.build_contents()))
+    (out / "exercises.json").write_bytes(msgspec.json.encode(exercises.list_exercises()))
+    (out / "sandbox.json").write_bytes(msgspec.json.encode(sandbox.build_contents()))
     (out / "lessons").mkdir()
     for name in catalogue.list_lesson_names():
         (out / "lessons" / f"{name}.json").write_bytes(
@@ -56,12 +56,12 @@ def build_variants(lesson: Lesson) -> list[dict[str, Any]]:
         played, comparisons = None, []
         if lesson.simulated is None:
             run = recordings.load(lesson, settings)
-            played = {"run": run, "outcome": play.outcome(lesson, run)}
+            played = {"run": run, "outcome": play.build_outcome(lesson, run)}
             for other in (settings | {names[0]: value} for value in offered[0] if value != values[0]):
-                compared = play.side_by_side(lesson, run, recordings.load(lesson, other))
+                compared = play.build_side_by_side(lesson, run, recordings.load(lesson, other))
                 comparisons.append({"settings": other, "sideBySide": compared})
         found.append(
-            {"opening": play.opening(lesson, settings), "played": played, "comparisons": comparisons}
+            {"opening": play.build_opening(lesson, settings), "played": played, "comparisons": comparisons}
         )
     return found
 

@@ -12,9 +12,9 @@ from faultlab_cli.errors import CliError
 
 
 def _complete(incomplete: str) -> list[str]:
-    from faultlab.course.exercises import catalogue
+    from faultlab.course.exercises import list_exercises
 
-    return [exercise.name for exercise in catalogue() if exercise.name.startswith(incomplete)]
+    return [exercise.name for exercise in list_exercises() if exercise.name.startswith(incomplete)]
 
 
 def exercise(
@@ -37,14 +37,14 @@ def exercise(
 
     Checks your file again whenever you save it. Without an exercise, lists them.
     """
-    from faultlab.course.exercises import catalogue
+    from faultlab.course.exercises import list_exercises
     from faultlab_cli.learn import exercising, listing, progress
 
-    exercises = {exercise.name: exercise for exercise in catalogue()}
+    exercises = {exercise.name: exercise for exercise in list_exercises()}
     if name is None:
         if file or once or hint or solution:
             raise CliError("these options apply to one exercise: name it; `faultlab exercise` lists them")
-        listing.print_exercises(catalogue(), progress.read_done("exercises"))
+        listing.print_exercises(list_exercises(), progress.read_done("exercises"))
         return
     if name not in exercises:
         similar = difflib.get_close_matches(name, exercises, n=2)

@@ -89,17 +89,18 @@ def _reset() -> None:
 
 def _list_course(output: Output) -> None:
     from faultlab.course import play
-    from faultlab.course.exercises import catalogue
+    from faultlab.course.exercises import list_exercises
     from faultlab_cli.learn import listing, progress
 
-    contents, done, solved = play.contents(), progress.read_done("lessons"), progress.read_done("exercises")
+    contents = play.build_contents()
+    done, solved = progress.read_done("lessons"), progress.read_done("exercises")
     if output is Output.table:
-        listing.print_course(contents, done, catalogue(), solved)
+        listing.print_course(contents, done, list_exercises(), solved)
         return
     document = {
         "firstPath": contents.first_path,
         "chapters": contents.chapters,
-        "exercises": [{"name": exercise.name, "title": exercise.title} for exercise in catalogue()],
+        "exercises": [{"name": exercise.name, "title": exercise.title} for exercise in list_exercises()],
         "done": {"lessons": sorted(done), "exercises": sorted(solved)},
     }
     print_document(document, output)
@@ -116,11 +117,12 @@ def _search(topic: str, *, has_options: bool) -> None:
     from faultlab.course import catalogue, exercises
     from faultlab_cli.learn import listing, progress, search
 
-    if topic in [exercise.name for exercise in exercises.catalogue()]:  # The list of lessons has them too.
+    # The list of lessons has the exercises too.
+    if topic in [exercise.name for exercise in exercises.list_exercises()]:
         raise CliError(f"{topic} is an exercise: faultlab exercise {topic}")
     lessons = search.find_lessons(topic)
     if not lessons or has_options:
-        raise catalogue.unknown_lesson_error(topic)
+        raise catalogue.make_unknown_lesson_error(topic)
     listing.print_matches(
         lessons, progress.read_done("lessons"), search.find_exercises(topic), progress.read_done("exercises")
     )
@@ -175,5 +177,5 @@ def _take_lesson(name: str, overrides: dict[str, str], seed: int | None, *, live
         return
     progress.mark_done("lessons", name)
     lesson_flow.offer_variations(lesson, dialogue)
-    if next_name := listing.next_lesson(play.contents(), progress.read_done("lessons"), after=name):
+    if next_name := listing.next_lesson(play.build_contents(), progress.read_done("lessons"), after=name):
         dialogue.suggest_command(f"Next: {catalogue.load(next_name).title}", f"faultlab learn {next_name}")

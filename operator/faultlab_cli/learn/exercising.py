@@ -8,7 +8,7 @@ from typing import Final
 
 from rich.text import Text
 
-from faultlab.course.exercises import Exercise, catalogue
+from faultlab.course.exercises import Exercise, list_exercises
 from faultlab.course.exercises.checking import Result
 from faultlab_cli.errors import CliError
 from faultlab_cli.learn import progress, submission
@@ -156,7 +156,7 @@ class ExerciseSession:
         self._dialogue.suggest_command(
             "To compare it with the lab's own code:", f"faultlab exercise {name} --solution"
         )
-        names, done = [exercise.name for exercise in catalogue()], progress.read_done("exercises")
+        names, done = [exercise.name for exercise in list_exercises()], progress.read_done("exercises")
         if remaining := [
             later_name for later_name in names[names.index(name) + 1 :] if later_name not in done
         ]:

@@ -28,7 +28,7 @@ def take_lesson(
     lesson: Lesson, settings: Mapping[str, Value], make_run: RunFactory, dialogue: Dialogue
 ) -> None:
     """Leads the student through the lesson. Raises StudentQuit if the student leaves before the end."""
-    opening = play.opening(lesson, settings)
+    opening = play.build_opening(lesson, settings)
     _show_situation(dialogue, opening)
 
     dialogue.print_heading("2. Your prediction")
@@ -41,7 +41,7 @@ def take_lesson(
     _describe_origin(dialogue, opening, run)
     step_through(run, dialogue)
 
-    outcome = play.outcome(lesson, run)
+    outcome = play.build_outcome(lesson, run)
     _ask_what_happened(dialogue, outcome, run)
 
     dialogue.print_heading("5. Why")
@@ -51,7 +51,7 @@ def take_lesson(
 
     dialogue.print_heading("6. Change one thing")
     other_run = make_run(_choose_other_settings(dialogue, opening))
-    _compare_runs(dialogue, play.side_by_side(lesson, run, other_run), run, other_run)
+    _compare_runs(dialogue, play.build_side_by_side(lesson, run, other_run), run, other_run)
 
     dialogue.print_heading("7. In an interview")
     dialogue.print_paragraphs(" ".join(outcome.interview))
@@ -73,7 +73,7 @@ def offer_variations(lesson: Lesson, dialogue: Dialogue) -> None:
     options = Table.grid(padding=(0, 2))
     options.add_column(overflow="fold")
     options.add_column(overflow="fold")
-    for control in play.opening(lesson).controls:
+    for control in play.build_opening(lesson).controls:
         values = "|".join(option.spelled for option in control.options)
         options.add_row(f"  --set {control.name}={values}", control.title)
     if lesson.simulated is not None:

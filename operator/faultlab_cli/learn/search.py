@@ -11,7 +11,7 @@ MIN_PREFIX_LENGTH = 4
 def find_lessons(topic: str) -> list[ListEntry]:
     """Returns the lessons whose name, title, chapter, situation or system mention the topic."""
     matches: list[ListEntry] = []
-    for chapter in play.contents().chapters:
+    for chapter in play.build_contents().chapters:
         for entry in chapter.lessons:
             lesson = catalogue.decode(catalogue.FOLDER / f"{entry.name}.toml")
             texts = [entry.name, entry.title, chapter.title, *lesson.covers]
@@ -26,7 +26,7 @@ def find_lessons(topic: str) -> list[ListEntry]:
 def find_exercises(topic: str) -> list[ListEntry]:
     return [
         exercise
-        for exercise in exercises.catalogue()
+        for exercise in exercises.list_exercises()
         if _mentions(f"{exercise.name} {exercise.title}", topic)
     ]
 

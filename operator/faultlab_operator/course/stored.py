@@ -13,7 +13,7 @@ import msgspec
 from faultlab.contract.facts.common import StatusSample
 from faultlab.contract.run import RunEvent, VerdictDocument
 from faultlab.course.errors import CourseError
-from faultlab.course.facts.clients import client_facts, consistency_facts, write_rate
+from faultlab.course.facts.clients import compute_client_facts, compute_consistency_facts, compute_write_rate
 from faultlab.course.run import Run, Step, Value
 from faultlab_operator.course.client_panels import ClientPanels
 from faultlab_operator.course.cues import LEAD_IN_NS, pick_cues
@@ -72,7 +72,7 @@ def read_lesson_run(directory: Path) -> Run:
         settings={},
         facts=facts,
         steps=tuple(_build_steps(run, record, teaching, step_builder)),
-        series=(write_rate(operations),) if record.has_load else (),
+        series=(compute_write_rate(operations),) if record.has_load else (),
         programs=verdict.programs,
     )
 
@@ -125,9 +125,9 @@ def _iter_injected_faults(record: RunRecord) -> Iterator[InjectedFault]:
 
 
 def _compute_client_facts(run: FinishedRun) -> dict[str, Value]:
-    facts = client_facts(run.operations, run.fault, run.fault[0] - LEAD_IN_NS if run.fault else 0)
+    facts = compute_client_facts(run.operations, run.fault, run.fault[0] - LEAD_IN_NS if run.fault else 0)
     if has_store_history(run):
-        facts |= consistency_facts(run.operations)
+        facts |= compute_consistency_facts(run.operations)
     elif not any(operation.f in ("write", "append") for operation in run.operations):
         # Nothing was counted, which is not the same as nothing found.
         del facts["stale_reads"], facts["lost_writes"]

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 from faultlab.contract.run import FaultRecord, RunEvent, VerdictDocument
 from faultlab.contract.summary import Figure
-from faultlab.course.facts.stores import side_facts
+from faultlab.course.facts.stores import compute_side_facts
 from faultlab.course.mechanism import Panel
 from faultlab.course.run import Message, Value
 from faultlab.history.operations import Operation
@@ -123,4 +123,4 @@ def compute_partition_facts(run: FinishedRun) -> dict[str, Value]:
     cut_off = next((fault.record.cut_off for fault in run.faults if fault.record.cut_off), ())
     if run.fault is None or not cut_off:
         return {}
-    return side_facts(run.operations, (run.fault[0], run.fault[1] - HEAL_LAG_NS), cut_off)
+    return compute_side_facts(run.operations, (run.fault[0], run.fault[1] - HEAL_LAG_NS), cut_off)

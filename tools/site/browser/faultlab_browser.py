@@ -30,8 +30,10 @@ def call(target: str, values: str) -> str:
 def simulate(name: str, settings: dict[str, Value], seed: int) -> dict[str, Any]:
     lesson = catalogue.load(name)
     run = run_experiment(lesson.build_experiment(settings), seed, lesson.resolve(settings))
-    return {"run": run, "outcome": play.outcome(lesson, run)}
+    return {"run": run, "outcome": play.build_outcome(lesson, run)}
 
 
 def compare(name: str, run: dict[str, Any], other: dict[str, Any]) -> SideBySide:
-    return play.side_by_side(catalogue.load(name), msgspec.convert(run, Run), msgspec.convert(other, Run))
+    return play.build_side_by_side(
+        catalogue.load(name), msgspec.convert(run, Run), msgspec.convert(other, Run)
+    )

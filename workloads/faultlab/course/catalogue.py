@@ -24,11 +24,11 @@ def list_lesson_names() -> list[str]:
 def load(name: str) -> Lesson:
     """Loads the lesson of this name. Raises CourseError."""
     if name not in list_lesson_names():
-        raise unknown_lesson_error(name)
+        raise make_unknown_lesson_error(name)
     return read(FOLDER / f"{name}.toml")
 
 
-def unknown_lesson_error(name: str) -> CourseError:
+def make_unknown_lesson_error(name: str) -> CourseError:
     """Builds the error for a name that no lesson has, which suggests similar names."""
     close = difflib.get_close_matches(name, list_lesson_names(), n=3)
     hint = f"did you mean {' or '.join(close)}?" if close else "`faultlab learn` lists them"

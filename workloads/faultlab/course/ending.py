@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from faultlab.course import sandbox
 from faultlab.course.documents import Suggestion
-from faultlab.course.exercises.exercise import definitions
+from faultlab.course.exercises.exercise import load_definitions
 from faultlab.course.lesson import Ending
 from faultlab.course.sandbox.challenges import get_challenge
 
@@ -23,7 +23,7 @@ def build_suggestions(ending: Ending) -> Iterator[Suggestion]:
         yield Suggestion(
             kind="exercise",
             heading="Write the code",
-            text=f"The exercise “{definitions()[ending.exercise].title}” tests your code in a simulation.",
+            text=f"The exercise “{load_definitions()[ending.exercise].title}” tests your code in a simulation.",
             target=ending.exercise,
             command=f"faultlab exercise {ending.exercise}",
         )
@@ -31,7 +31,7 @@ def build_suggestions(ending: Ending) -> Iterator[Suggestion]:
         yield Suggestion(
             kind="sandbox",
             heading="Cause the faults yourself",
-            text=" ".join(ending.sandbox_task.split()) or _default_sandbox_task(ending.sandbox),
+            text=" ".join(ending.sandbox_task.split()) or _make_default_sandbox_task(ending.sandbox),
             target=sandbox.link(ending.sandbox),
         )
     if ending.scenario:
@@ -51,7 +51,7 @@ def build_suggestions(ending: Ending) -> Iterator[Suggestion]:
         )
 
 
-def _default_sandbox_task(start: sandbox.Start) -> str:
+def _make_default_sandbox_task(start: sandbox.Start) -> str:
     if start.challenge:
         return f"Try the challenge “{get_challenge(start.challenge, start.system).title}”."
     return "In the sandbox, you decide which servers crash and which messages arrive."

@@ -33,7 +33,7 @@ _NO_ANSWER_FITS: Final = (
 _LIVE_HINT: Final = "Go to the last step, which shows what the lab measured."
 
 
-def contents() -> Contents:
+def build_contents() -> Contents:
     """Returns the table of contents, with the chapters in the guide's order."""
     lessons = [catalogue.decode(catalogue.FOLDER / f"{name}.toml") for name in catalogue.list_lesson_names()]
     lessons.sort(key=lambda lesson: lesson.order)
@@ -48,7 +48,7 @@ def contents() -> Contents:
     )
 
 
-def opening(lesson: Lesson, settings: Mapping[str, Value] | None = None) -> Opening:
+def build_opening(lesson: Lesson, settings: Mapping[str, Value] | None = None) -> Opening:
     """Returns what a player shows before any run. Raises CourseError for a setting that is not offered."""
     reader = _TextRenderer()
     reader.add_values(lesson, settings or {}, {})
@@ -97,7 +97,7 @@ def format_command(lesson: Lesson, settings: Mapping[str, Value] | None = None) 
     return shlex.join(words)
 
 
-def outcome(lesson: Lesson, run: Run) -> LessonOutcome:
+def build_outcome(lesson: Lesson, run: Run) -> LessonOutcome:
     """Returns which answers this run makes right, and the explanation for each."""
     reader = _TextRenderer()
     reader.add_values(lesson, run.settings, run.facts)
@@ -119,7 +119,7 @@ def outcome(lesson: Lesson, run: Run) -> LessonOutcome:
     )
 
 
-def side_by_side(lesson: Lesson, run: Run, other: Run) -> SideBySide:
+def build_side_by_side(lesson: Lesson, run: Run, other: Run) -> SideBySide:
     """Compares two runs that differ in the lesson's first setting."""
     setting = lesson.settings[0]
     indexes = [

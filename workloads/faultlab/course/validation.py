@@ -8,7 +8,7 @@ from typing import Final
 
 from faultlab.course import conditions, facts, sandbox, texts
 from faultlab.course.errors import CourseError
-from faultlab.course.exercises.exercise import definitions
+from faultlab.course.exercises.exercise import load_definitions
 from faultlab.course.lesson import Conditional, Ending, Lesson, Passage, Picture
 from faultlab.course.outline import load_outline
 from faultlab.course.run import format_setting_value
@@ -90,7 +90,7 @@ def _check_ending(ending: Ending) -> Iterator[str]:
     if ending.answer and not ending.task.strip():
         yield "ending.answer: it needs `ending.task`, the question that it answers"
     if ending.exercise:
-        yield from _report_unknown("ending.exercise", [ending.exercise], definitions(), "exercise")
+        yield from _report_unknown("ending.exercise", [ending.exercise], load_definitions(), "exercise")
     if ending.sandbox:
         try:
             sandbox.check(ending.sandbox)

@@ -92,7 +92,7 @@ class CourseHandlers:
         self._child_lock = asyncio.Lock()
         """Allows one child process at a time, since anybody who reaches the page may request a simulation."""
         self._waiting = 0
-        self._contents = functools.cache(play.contents)
+        self._contents = functools.cache(play.build_contents)
         """Cached, because reading every lesson blocks the operator's loop for a fifth of a second."""
         self._built: OrderedDict[tuple[str, ...], Run] = OrderedDict()
         self._started: OrderedDict[str, Key] = OrderedDict()
@@ -112,7 +112,7 @@ class CourseHandlers:
         return _json_response(await asyncio.to_thread(self._contents))
 
     async def get_opening(self, request: web.Request) -> web.Response:
-        return _json_response(play.opening(*await _parse_lesson_request(request)))
+        return _json_response(play.build_opening(*await _parse_lesson_request(request)))
 
     async def get_run(self, request: web.Request) -> web.Response:
         lesson, settings = await _parse_lesson_request(request)
@@ -124,7 +124,7 @@ class CourseHandlers:
         else:
             pairs = [f"{name}={format_setting_value(value)}" for name, value in settings.items()]
             run = await self._build_in_child("faultlab.course.experiments", lesson.name, seed, *pairs)
-        return _json_response(Played(run, play.outcome(lesson, run)))
+        return _json_response(Played(run, play.build_outcome(lesson, run)))
 
     async def start_live_run(self, request: web.Request) -> web.Response:
         self._actions.require_token(request)
@@ -150,7 +150,7 @@ class CourseHandlers:
             raise CourseError(f"that is not a run of {lesson.name} with these settings")
         run = await self._build_in_child("faultlab_operator.course.stored", str(stored.path))
         run = adapt_to_lesson(run, lesson, settings)
-        return _json_response(Played(run, play.outcome(lesson, run)))
+        return _json_response(Played(run, play.build_outcome(lesson, run)))
 
     async def compare_runs(self, request: web.Request) -> web.Response:
         lesson, _ = await _parse_lesson_request(request)
@@ -164,7 +164,7 @@ class CourseHandlers:
             for measured in (pair.run, pair.other)
         )
         try:
-            return _json_response(play.side_by_side(lesson, run, other))
+            return _json_response(play.build_side_by_side(lesson, run, other))
         except (TypeError, ArithmeticError) as error:
             raise web.HTTPBadRequest(text="a fact of these runs is not of its declared type\n") from error
 

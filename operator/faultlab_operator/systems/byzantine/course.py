@@ -4,14 +4,14 @@ from collections.abc import Iterator
 
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.byzantine import Decision
-from faultlab.course.facts.consensus import agreement_facts, decision_facts
+from faultlab.course.facts.consensus import compute_agreement_facts, compute_decision_facts
 from faultlab.course.run import Value
 from faultlab_operator.systems.course import Cue, FinishedRun, Teaching
 
 
 def _compute_facts(run: FinishedRun) -> dict[str, Value]:
     by_member = [(event.subject or "", event) for event in run.events]
-    return decision_facts(run.operations) | agreement_facts(by_member)
+    return compute_decision_facts(run.operations) | compute_agreement_facts(by_member)
 
 
 def _iter_cues(run: FinishedRun) -> Iterator[Cue]:

@@ -2,14 +2,18 @@
 
 from faultlab.contract.facts import facts_of
 from faultlab.contract.facts.stores import Repairs
-from faultlab.course.facts.stores import copy_facts, repair_facts
+from faultlab.course.facts.stores import compute_copy_facts, compute_repair_facts
 from faultlab.course.run import Value
 from faultlab_operator.systems.course import FinishedRun, Teaching, compute_partition_facts
 
 
 def _compute_facts(run: FinishedRun) -> dict[str, Value]:
     reports = [report for event in run.events if (report := facts_of(event, Repairs))]
-    return copy_facts(run.operations, run.fault) | repair_facts(reports) | compute_partition_facts(run)
+    return (
+        compute_copy_facts(run.operations, run.fault)
+        | compute_repair_facts(reports)
+        | compute_partition_facts(run)
+    )
 
 
 TEACHING = Teaching(facts=_compute_facts)

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from faultlab.course.facts.consensus import decision_facts
+from faultlab.course.facts.consensus import compute_decision_facts
 from faultlab.course.run import Message
 from faultlab_operator.systems.course import CLIENTS, Cue, FinishedRun, Teaching
 
@@ -23,4 +23,6 @@ def _iter_cues(run: FinishedRun) -> Iterator[Cue]:
         yield Cue(op.completed or op.start, text, (arrow,))
 
 
-TEACHING = Teaching(facts=lambda run: decision_facts(run.operations), moments=_iter_cues, term="ballot")
+TEACHING = Teaching(
+    facts=lambda run: compute_decision_facts(run.operations), moments=_iter_cues, term="ballot"
+)

@@ -2,8 +2,12 @@
 
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.common import StatusSample
-from faultlab.course.facts.consensus import counter_facts, election_facts, foreign_facts
-from faultlab.course.facts.stores import clock_facts
+from faultlab.course.facts.consensus import (
+    compute_counter_facts,
+    compute_election_facts,
+    compute_foreign_facts,
+)
+from faultlab.course.facts.stores import compute_clock_facts
 from faultlab.course.run import Value
 from faultlab_operator.systems.course import FinishedRun, Teaching, compute_partition_facts
 
@@ -11,13 +15,17 @@ from faultlab_operator.systems.course import FinishedRun, Teaching, compute_part
 def _compute_facts(run: FinishedRun) -> dict[str, Value]:
     start_ns = run.fault[0] if run.fault else 0
     since_fault = [event for event in run.events if (event.time_ns or 0) >= start_ns]
-    facts = election_facts(since_fault) | counter_facts(run.operations) | foreign_facts(run.operations)
+    facts = (
+        compute_election_facts(since_fault)
+        | compute_counter_facts(run.operations)
+        | compute_foreign_facts(run.operations)
+    )
     # Only a leader reports the lag, and only in a run that expects something of it.
     samples = [sample.counters for _, sample in with_facts(since_fault, StatusSample)]
     if lags := [counters["lag"] for counters in samples if "lag" in counters]:
         facts["follower_lag"] = int(max(lags))
     if stamps := [event.clocks for event in run.events if event.clocks and event.weight != "checkpoint"]:
-        facts |= clock_facts(stamps)
+        facts |= compute_clock_facts(stamps)
     return facts | compute_partition_facts(run)
 
 

@@ -5,7 +5,7 @@ from typing import Final
 
 from faultlab.contract.facts import facts_of, with_facts
 from faultlab.contract.facts.sharding import LoadSample
-from faultlab.course.facts.stores import load_facts, request_facts
+from faultlab.course.facts.stores import compute_load_facts, compute_request_facts
 from faultlab.course.run import Value
 from faultlab_operator.systems.course import FinishedRun, Teaching
 
@@ -26,7 +26,7 @@ def _compute_facts(run: FinishedRun) -> dict[str, Value]:
                 snapshots.append(snapshot)
     # The final read is the lab's own, and also asks nodes that have left.
     requests = [operation for operation in run.operations if operation.start <= load_end_ns] or run.operations
-    facts = request_facts(requests) | load_facts(snapshots[-_LAST_SNAPSHOTS:])
+    facts = compute_request_facts(requests) | compute_load_facts(snapshots[-_LAST_SNAPSHOTS:])
     facts["directory_elections"] = sum(earlier != later for earlier, later in pairwise(directory_leaders))
     for fact, figure in _FIGURE_BY_FACT.items():
         if (share := run.get_figure(figure)) is not None:

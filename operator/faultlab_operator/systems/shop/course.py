@@ -25,12 +25,12 @@ _LONG_READ_NS: Final = NS_PER_S
 
 
 def _compute_facts(run: FinishedRun) -> dict[str, Value]:
-    facts = shop_facts.request_facts(run.operations, run.fault) | course_broker.compute_facts(run)
-    facts |= shop_facts.report_facts(_collect_reports(run)) | shop_facts.replay_facts(
+    facts = shop_facts.compute_request_facts(run.operations, run.fault) | course_broker.compute_facts(run)
+    facts |= shop_facts.compute_report_facts(_collect_reports(run)) | shop_facts.compute_replay_facts(
         _collect_model_states(run)
     )
     if audits := _collect_audits(run):
-        facts |= shop_facts.book_facts(audits, run.operations, run.fault)
+        facts |= shop_facts.compute_book_facts(audits, run.operations, run.fault)
     return facts
 
 

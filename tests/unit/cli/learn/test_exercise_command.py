@@ -7,13 +7,13 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner, Result
 
-from faultlab.course.exercises import catalogue
+from faultlab.course.exercises import list_exercises
 from faultlab.course.exercises.checking import check
 from faultlab_cli.errors import CliError
 from faultlab_cli.learn import exercising, progress, submission
 from faultlab_cli.main import app
 
-LAMPORT = catalogue()[0]
+LAMPORT = list_exercises()[0]
 FILE = Path("lamport-clock.py")
 HEAD = "def lamport_on_receive(own, received):\n"
 
@@ -117,7 +117,7 @@ def test_it_runs_again_on_saving_and_gives_one_hint_at_a_time(
 
 
 def test_list_hints_and_solution_create_no_file() -> None:
-    assert all(listed.name in exercise().output for listed in catalogue())
+    assert all(listed.name in exercise().output for listed in list_exercises())
     hints = words(exercise("lamport-clock", "--hint", "2").output)
     assert [hint in hints for hint in LAMPORT.hints] == [True, True, False]
     assert LAMPORT.solution in exercise("lamport-clock", "--solution").output

@@ -190,7 +190,7 @@ def test_the_next_lesson_is_on_the_path_that_the_student_is_on() -> None:
     assert listing.next_lesson(contents, {"e"}, after="e") == "b"
     assert listing.next_lesson(contents, {"e", "b"}, after="b") == "a"
     assert listing.next_lesson(contents, {"c"}, after="c") == "d"
-    assert listing.next_lesson(play.contents(), {"example"}) is None
+    assert listing.next_lesson(play.build_contents(), {"example"}) is None
 
 
 def test_the_list_and_a_first_question_import_no_operator_and_no_server() -> None:

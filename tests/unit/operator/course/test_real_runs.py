@@ -30,7 +30,7 @@ from tests.unit.operator.course.stored_example import LESSON, NEW, at, write_run
 
 RECORDED = [
     entry.name
-    for chapter in play.contents().chapters
+    for chapter in play.build_contents().chapters
     for entry in chapter.lessons
     if entry.source == "recorded"
 ]
@@ -181,7 +181,7 @@ def test_a_real_run_of_a_simulated_lesson_says_how_it_differs_and_ends_with_what
     assert "The store here is etcd" in shown.steps[0].text
     assert shown.steps[1:-1] == run.steps[1:]
     assert shown.steps[-1].text.endswith(f"missed an acknowledged write: {run.facts['stale_reads']}.")
-    (wrong,) = (reply for reply in play.outcome(lesson, shown).observations if not reply.right)
+    (wrong,) = (reply for reply in play.build_outcome(lesson, shown).observations if not reply.right)
     assert "last step" in wrong.paragraphs[-1]
     assert adapt_to_lesson(run, catalogue.load(LESSON), {}).steps == run.steps
 
@@ -236,7 +236,7 @@ def test_an_inconclusive_run_is_not_recorded(tool: ModuleType, tmp_path: Path) -
 def test_there_is_a_recording_for_each_offered_setting_and_no_other() -> None:
     lessons = map(catalogue.load, RECORDED)
     wanted = {
-        recordings.path_of(lesson, each)
+        recordings.get_path(lesson, each)
         for lesson in lessons
         for each in recordings.list_setting_combinations(lesson)
     }
@@ -247,10 +247,10 @@ def test_there_is_a_recording_for_each_offered_setting_and_no_other() -> None:
 def test_a_recording_is_small_fits_its_lesson_and_names_no_path(name: str) -> None:
     lesson = catalogue.load(name)
     for settings in recordings.list_setting_combinations(lesson):
-        text, run = recordings.path_of(lesson, settings).read_text(), recordings.load(lesson, settings)
+        text, run = recordings.get_path(lesson, settings).read_text(), recordings.load(lesson, settings)
         assert len(text) < MAX_RECORDING_BYTES
         assert not re.search(r"[\s\"]/\w+/", text)
         assert run == adapt_to_lesson(run, lesson, settings), (
             "the lesson's scenario has changed: record it again"
         )
-        assert play.outcome(lesson, run).problems == ()
+        assert play.build_outcome(lesson, run).problems == ()

@@ -51,13 +51,13 @@ def native_run(name: str, settings: dict[str, Value] | None = None, seed: int | 
 async def take(student: Student, name: str, run: Run, answer: int) -> None:
     """From the prediction to the end. The browser must show what Python computes here."""
     assert await student.watches() == [step.text for step in run.steps]
-    expected = "".join(play.outcome(catalogue.load(name), run).predictions[answer].paragraphs)
+    expected = "".join(play.build_outcome(catalogue.load(name), run).predictions[answer].paragraphs)
     assert await student.finishes() == expected.replace("`", "").replace("**", "")
 
 
 async def test_a_teachers_link_is_taken_to_its_end_on_a_phone(site: Site, chromium: Browser) -> None:
     student, lesson = Student(chromium), catalogue.load(LESSON)
-    control = play.opening(lesson).controls[0]
+    control = play.build_opening(lesson).controls[0]
     settings: dict[str, Value] = {control.name: control.options[1].spelled}
     link = f"{site.address}#lesson={LESSON}&{control.name}={settings[control.name]}&seed=7"
     await wide(chromium, 390)
@@ -66,7 +66,7 @@ async def test_a_teachers_link_is_taken_to_its_end_on_a_phone(site: Site, chromi
     site.withheld = {"pyodide.asm.wasm"}
     site.python_flows.clear()
     await chromium.open(link)
-    assert await student.sees("legend") == play.opening(lesson, settings).question
+    assert await student.sees("legend") == play.build_opening(lesson, settings).question
     site.python_flows.set()
     await student.answers(2, 1)
     assert "The simulator did not load" in await student.sees(".problem[role=alert]")
@@ -99,7 +99,7 @@ async def test_a_teachers_link_is_taken_to_its_end_on_a_phone(site: Site, chromi
 
 
 async def test_the_first_path_is_taken_from_the_list(site: Site, chromium: Browser) -> None:
-    student, path = Student(chromium), play.contents().first_path
+    student, path = Student(chromium), play.build_contents().first_path
     await chromium.send("Page.addScriptToEvaluateOnNewDocument", source=COUNT_CALLS)
     await chromium.open(site.address)
     await student.presses(".path .primary")
@@ -150,7 +150,7 @@ async def test_opened_as_a_file_it_names_the_command_that_serves_it(chromium: Br
 
 @pytest.mark.soak
 async def test_an_exercise_is_solved_after_code_that_never_returns(site: Site, chromium: Browser) -> None:
-    student, exercise = Student(chromium), exercises.catalogue()[0]
+    student, exercise = Student(chromium), exercises.list_exercises()[0]
 
     async def run(code: str) -> None:
         await student.sees(".exercise")

@@ -10,7 +10,7 @@ from faultlab.contract.facts.common import Campaign, StatusSample
 from faultlab.contract.facts.sharding import LoadSample
 from faultlab.contract.facts.shop import InDoubt, OffsetJump, Resolution
 from faultlab.contract.run import RunEvent
-from faultlab.course.facts.clients import client_facts
+from faultlab.course.facts.clients import compute_client_facts
 from faultlab.course.run import Value
 from faultlab.history.events import Event
 from faultlab.history.operations import Operation, pair_events
@@ -140,7 +140,7 @@ def test_the_time_in_which_clients_connect_is_no_gap() -> None:
     second = 1_000_000_000
     spans = [(0, 3), (4, 4), (5, 5)]
     writes = [Operation(a, 0, "write", "k", a, None, "ok", a * second, b * second) for a, b in spans]
-    assert [client_facts(writes, None, since)["write_gap_s"] for since in (0, 4 * second)] == [3, 1]
+    assert [compute_client_facts(writes, None, since)["write_gap_s"] for since in (0, 4 * second)] == [3, 1]
 
 
 def test_only_the_events_that_the_projector_missed_count() -> None:

@@ -38,7 +38,7 @@ def every_combination(lesson: Lesson) -> list[dict[str, Value]]:
 
 def check_outcome(lesson: Lesson, run: Run) -> None:
     about = f"{run.settings}, seed {run.seed}: {run.facts}"
-    outcome = play.outcome(lesson, run)
+    outcome = play.build_outcome(lesson, run)
     assert outcome.problems == (), about
     for replies in (outcome.observations, outcome.predictions):
         assert sum(reply.right for reply in replies) == 1, about
@@ -62,7 +62,7 @@ def check_outcome(lesson: Lesson, run: Run) -> None:
 
 
 def check_comparison(lesson: Lesson, run: Run, other: Run) -> None:
-    compared = play.side_by_side(lesson, run, other)
+    compared = play.build_side_by_side(lesson, run, other)
     about = f"{run.settings} and {other.settings}, seed {run.seed}: {compared.rows}"
     assert compared.problems == (), about
     assert compared.paragraphs, about
@@ -117,20 +117,20 @@ def test_a_lesson_is_played_to_its_end_with_each_answer_and_both_settings(
     for run in runs:
         check_outcome(lesson, run)
     check_comparison(lesson, *runs)
-    assert any(row.differs for row in play.side_by_side(lesson, *runs).rows), "step 6 changes no fact"
+    assert any(row.differs for row in play.build_side_by_side(lesson, *runs).rows), "step 6 changes no fact"
 
     # The steps do not depend on the answers or on the order of the runs, so they are drawn once.
     short = [msgspec.structs.replace(run, steps=(), series=()) for run in runs]
     text = on_a_terminal(lesson, runs, "a\na\n", monkeypatch)
-    check_replies(text, play.outcome(lesson, runs[0]), 0, 0)
-    for suggestion in play.opening(lesson).ending:
+    check_replies(text, play.build_outcome(lesson, runs[0]), 0, 0)
+    for suggestion in play.build_opening(lesson).ending:
         assert suggestion.text in text
         assert suggestion.target in text
     text = on_a_terminal(lesson, short[::-1], "2\n2\n", monkeypatch)
-    check_replies(text, play.outcome(lesson, runs[1]), 1, 1)
+    check_replies(text, play.build_outcome(lesson, runs[1]), 1, 1)
 
     for both in (short, short[::-1]):
-        outcome = play.outcome(lesson, both[0])
+        outcome = play.build_outcome(lesson, both[0])
         for index in range(max(len(outcome.predictions), len(outcome.observations))):
             predicted, observed = index % len(outcome.predictions), index % len(outcome.observations)
             transcript = Transcript([predicted, observed])
@@ -147,7 +147,7 @@ def admission() -> Admission:
 def test_every_offered_setting_has_a_situation_and_a_valid_scenario(name: str, admission: Admission) -> None:
     lesson = catalogue.load(name)
     # A setting with fewer paragraphs than the others lacks the one that describes it.
-    lengths = {len(play.opening(lesson, settings).situation) for settings in every_combination(lesson)}
+    lengths = {len(play.build_opening(lesson, settings).situation) for settings in every_combination(lesson)}
     assert len(lengths) == 1
     assert 0 not in lengths
     if lesson.live is None:

@@ -11,7 +11,7 @@ TOOL = runpy.run_path(str(ROOT / "tools" / "course_page.py"))
 
 
 def test_there_are_forty_lessons_and_no_chapter_is_empty() -> None:
-    chapters = play.contents().chapters
+    chapters = play.build_contents().chapters
     assert sum(len(chapter.lessons) for chapter in chapters) == len(catalogue.list_lesson_names()) >= 40
     assert [chapter.name for chapter in chapters if not chapter.lessons] == []
 

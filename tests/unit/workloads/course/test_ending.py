@@ -115,7 +115,9 @@ def test_a_wrong_ending_is_refused(tmp_path: Path, old: str, new: str, message: 
 
 def test_a_challenge_is_suggested_by_its_title(tmp_path: Path) -> None:
     ending = '\n[ending]\nsandbox = { system = "raft", challenge = "figure-8" }'
-    (suggestion,) = play.opening(catalogue.read(written(tmp_path, LAST_LINE, LAST_LINE + ending))).ending
+    (suggestion,) = play.build_opening(
+        catalogue.read(written(tmp_path, LAST_LINE, LAST_LINE + ending))
+    ).ending
     assert "Figure 8" in suggestion.text
     assert suggestion.target == "#sandbox=raft&challenge=figure-8"
 
@@ -140,7 +142,7 @@ def test_every_lesson_ends_with_an_exercise_a_sandbox_state_or_a_task() -> None:
 @pytest.mark.slow
 def test_every_suggested_sandbox_opens_with_something_left_to_do() -> None:
     for name in catalogue.list_lesson_names():
-        for suggestion in play.opening(catalogue.load(name)).ending:
+        for suggestion in play.build_opening(catalogue.load(name)).ending:
             if suggestion.kind == "sandbox":
                 view = commands.show(suggestion.target)
                 assert view.verdict.result == "valid", name

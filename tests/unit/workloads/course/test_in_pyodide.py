@@ -76,7 +76,7 @@ def test_both_runs_of_every_lesson_have_the_same_hash() -> None:
 @needs_site
 @pytest.mark.soak
 def test_the_solution_of_every_exercise_passes() -> None:
-    requests = [{"name": each.name, "code": each.solution} for each in exercises.catalogue()]
+    requests = [{"name": each.name, "code": each.solution} for each in exercises.list_exercises()]
     results = in_pyodide("faultlab.course.exercises.checking:check", requests)
     assert [result for result in results if result["outcome"] != "passed"] == []
 

@@ -139,20 +139,20 @@ def test_a_setting_changes_the_experiment_and_the_scenario(tmp_path: Path) -> No
 
 
 def test_the_opening_follows_the_settings(tmp_path: Path) -> None:
-    opening = play.opening(example(tmp_path), {"wait": "2"})
+    opening = play.build_opening(example(tmp_path), {"wait": "2"})
     assert opening.situation == ("The copies are far.", "Late.")
     assert opening.members[1].caption == "far"
     assert opening.command == "faultlab learn example --set wait=2 --live"
 
 
 def test_a_value_may_have_a_picture_of_its_own(tmp_path: Path) -> None:
-    opening = play.opening(example(tmp_path), {"wait": 3})
+    opening = play.build_opening(example(tmp_path), {"wait": 3})
     assert ([member.name for member in opening.members], opening.cut) == (["z"], ())
 
 
 def test_the_run_decides_which_answer_is_right(tmp_path: Path) -> None:
     lesson = example(tmp_path)
-    outcomes = [play.outcome(lesson, run_with({"wait": 1}, lost_writes=lost)) for lost in (0, 1, 4)]
+    outcomes = [play.build_outcome(lesson, run_with({"wait": 1}, lost_writes=lost)) for lost in (0, 1, 4)]
     assert [[reply.right for reply in each.predictions].index(True) for each in outcomes] == [0, 1, 2]
     assert [reply.paragraphs for reply in outcomes[1].predictions[:2]] == [
         (
@@ -167,7 +167,7 @@ def test_the_run_decides_which_answer_is_right(tmp_path: Path) -> None:
 
 
 def test_a_run_that_fits_no_answer_gets_its_numbers_and_no_reasons(tmp_path: Path) -> None:
-    outcome = play.outcome(example(tmp_path), run_with({"wait": 1}, lost_writes=77))
+    outcome = play.build_outcome(example(tmp_path), run_with({"wait": 1}, lost_writes=77))
     find_mention(outcome.problems, "0 answers", "right")
     for reply in outcome.predictions:
         text = " ".join(reply.paragraphs)
@@ -179,16 +179,16 @@ def test_a_run_that_fits_no_answer_gets_its_numbers_and_no_reasons(tmp_path: Pat
 
 def test_a_missing_fact_is_reported_and_never_guessed(tmp_path: Path) -> None:
     lesson, lacking = example(tmp_path), run_with({"wait": 1}, stale_reads=0)
-    outcome = play.outcome(lesson, lacking)
+    outcome = play.build_outcome(lesson, lacking)
     find_mention(outcome.problems, "no fact", "lost_writes")
     assert not any(reply.right for reply in outcome.predictions + outcome.observations)
-    compared = play.side_by_side(lesson, lacking, run_with({"wait": 2}))
+    compared = play.build_side_by_side(lesson, lacking, run_with({"wait": 2}))
     assert (compared.rows[0].first, compared.paragraphs) == ("not measured", ())
 
 
 def test_columns_follow_the_order_of_the_values(tmp_path: Path) -> None:
     near, gone = run_with({"wait": 1}), run_with({"wait": 3})
     for runs, swapped in (((near, gone), False), ((gone, near), True)):
-        compared = play.side_by_side(example(tmp_path), *runs)
+        compared = play.build_side_by_side(example(tmp_path), *runs)
         assert (compared.swapped, compared.paragraphs) == (swapped, ("near: 0, gone: 2.",))
         assert [row.differs for row in compared.rows] == [True, False]

@@ -5,6 +5,6 @@ harnesses in which they run. `checking.check` judges an answer. It is not import
 exercises loads no protocol.
 """
 
-from .exercise import Exercise, catalogue
+from .exercise import Exercise, list_exercises
 
-__all__ = ["Exercise", "catalogue"]
+__all__ = ["Exercise", "list_exercises"]

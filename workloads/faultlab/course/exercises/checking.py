@@ -11,7 +11,7 @@ import msgspec
 from faultlab.course.run import Run
 from faultlab.sim.shrink import shrink_list
 
-from .exercise import definitions
+from .exercise import load_definitions
 from .harnesses.harness import Disaster, Harness, Move
 from .student import CodeError, Student
 
@@ -51,7 +51,7 @@ def check(name: str, code: str) -> Result:
 
     It replaces functions of the protocols while it runs, so nothing else may use them in this process then.
     """
-    definition = definitions()[name]
+    definition = load_definitions()[name]
     harness_types = [_load_harness_type(class_path) for class_path in definition.worlds]
     student = None
     try:

@@ -62,7 +62,7 @@ class Exercise(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
 
 
 @cache
-def definitions() -> dict[str, Definition]:
+def load_definitions() -> dict[str, Definition]:
     """Returns the exercises' files by name, in the order of the course."""
     by_name = {
         path.stem: msgspec.convert(tomllib.loads(path.read_text(encoding="utf-8")), Definition)
@@ -72,9 +72,9 @@ def definitions() -> dict[str, Definition]:
 
 
 @cache
-def catalogue() -> tuple[Exercise, ...]:
+def list_exercises() -> tuple[Exercise, ...]:
     """Returns all exercises, in the order of the course."""
-    return tuple(_build_exercise(name, definition) for name, definition in definitions().items())
+    return tuple(_build_exercise(name, definition) for name, definition in load_definitions().items())
 
 
 def _build_exercise(name: str, definition: Definition) -> Exercise:

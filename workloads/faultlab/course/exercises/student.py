@@ -84,8 +84,8 @@ class Student:
             "__returns__": self._note_return,
             "exit": sys.exit,  # The usual ones also close standard input.
             "quit": sys.exit,
-            "input": _no_keyboard,
-            "breakpoint": _no_keyboard,
+            "input": _refuse_input,
+            "breakpoint": _refuse_input,
         }
         self._coroutine = None
         self._begin_call()
@@ -122,7 +122,7 @@ class Student:
         except (TypeError, ValueError):
             fits = False
         if not fits:
-            raise CodeError(f"The protocol calls your function as {expected_header}.", _first_line(own))
+            raise CodeError(f"The protocol calls your function as {expected_header}.", _get_first_line(own))
 
     def _make_replacement(self, real: Callable[..., Any]) -> Callable[..., Any]:
         """Returns a replacement for `real` that calls the student's function and checks its result's type."""
@@ -136,14 +136,14 @@ class Student:
             return _explain_error(error, f"`{name}`", ", ".join(readable))
 
         def check_result(result: Any) -> Any:
-            line = self._return_line or _first_line(self._namespace[name])
+            line = self._return_line or _get_first_line(self._namespace[name])
             if not accepts(result):
                 mistake = (
                     f"returned `{_short_repr.repr(result)}`"
                     if self._return_line
                     else "ended without `return`"
                 )
-                raise CodeError(f"`{name}` {mistake}, but it must return {_type_name(expected)}.", line)
+                raise CodeError(f"`{name}` {mistake}, but it must return {_format_type(expected)}.", line)
             self._last_result = name, result, line
             return result
 
@@ -205,7 +205,7 @@ class _OutputBuffer(io.TextIOBase):
     def take(self) -> str:
         lines = "".join(self._chunks).splitlines()[-MAX_OUTPUT_LINES:]
         self._chunks.clear()
-        return "\n".join(_printable(line) for line in lines)
+        return "\n".join(_make_printable(line) for line in lines)
 
 
 class _Instrumenter(ast.NodeTransformer):
@@ -241,7 +241,7 @@ def _compile(code: str) -> Any:
         raise CodeError(f"Python cannot read your code: {_describe(error)}.") from None
 
 
-def _no_keyboard(*_: object) -> NoReturn:
+def _refuse_input(*_: object) -> NoReturn:
     raise CodeError("Nobody can type while the simulation runs. Use `print` to look at values.")
 
 
@@ -270,35 +270,36 @@ def _explain_error(error: BaseException, subject: str, arguments: str = "") -> C
 
 
 def _describe(error: BaseException) -> str:
-    text = _printable(str(error)).rstrip(".")
+    text = _make_printable(str(error)).rstrip(".")
     return f"{type(error).__name__}: {text}" if text else type(error).__name__
 
 
-def _printable(text: str) -> str:
+def _make_printable(text: str) -> str:
     return "".join(
         character if character.isprintable() else " " for character in text[:_MAX_MESSAGE_CHARACTERS]
     )
 
 
-def _first_line(function: Any) -> int | None:
+def _get_first_line(function: Any) -> int | None:
     code = getattr(function, "__code__", None)
     return code.co_firstlineno if code is not None and code.co_filename == FILE else None
 
 
-def _alternatives(expected: Any) -> tuple[type, ...]:
+def _list_alternatives(expected: Any) -> tuple[type, ...]:
     return typing.get_args(expected) if isinstance(expected, UnionType) else (expected,)
 
 
-def _type_name(expected: Any) -> str:
+def _format_type(expected: Any) -> str:
     names = {bool: "True or False", type(None): "None", int: "an int", bytes: "bytes"}
     return " or ".join(
-        names.get(alternative, f"a valid `{alternative.__name__}`") for alternative in _alternatives(expected)
+        names.get(alternative, f"a valid `{alternative.__name__}`")
+        for alternative in _list_alternatives(expected)
     )
 
 
 def _make_type_check(expected: Any) -> Callable[[Any], bool]:
     """Returns a test for values of a type. It looks into a struct's fields, which Python does not check."""
-    alternatives = _alternatives(expected)
+    alternatives = _list_alternatives(expected)
     decoder = msgspec.msgpack.Decoder(expected)
 
     def accepts(value: Any) -> bool:

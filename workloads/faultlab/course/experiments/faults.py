@@ -28,7 +28,7 @@ class FaultTarget(NamedTuple):
     members: Sequence[str]
     others: Sequence[str]
 
-    def channels(self) -> list[Channel]:
+    def list_channels(self) -> list[Channel]:
         """Returns the links that the fault affects."""
         affected: list[Channel] = []
         for member in self.members:
@@ -55,7 +55,7 @@ class FaultTarget(NamedTuple):
             )
         return f"from {near} to {far}" if self.fault.direction == "send" else f"from {far} to {near}"
 
-    def with_verb(self, singular: str, plural: str) -> str:
+    def format_clause(self, singular: str, plural: str) -> str:
         """Returns the members' names with the verb that fits their number."""
         return f"{self.format_members()} {singular if len(self.members) == 1 else plural}"
 
@@ -64,27 +64,27 @@ def _change_links(target: FaultTarget, field: str, by: float) -> Callable[[], No
     """Adds `by` to a field of each affected link, and returns the function that undoes it."""
 
     def change(amount: float) -> None:
-        for channel in target.channels():
+        for channel in target.list_channels():
             setattr(channel, field, getattr(channel, field) + amount)
 
     change(by)
     return lambda: change(-by)
 
 
-def _partition(target: FaultTarget) -> ActiveFault:
+def _cut_links(target: FaultTarget) -> ActiveFault:
     undo = _change_links(target, "cuts", 1)
     text = f"The network stops carrying messages {target.describe_links()}."
     return ActiveFault(text, undo, f"Messages get through again {target.describe_links()}.")
 
 
-def _loss(target: FaultTarget) -> ActiveFault:
+def _lose_messages(target: FaultTarget) -> ActiveFault:
     text = f"The network starts to lose {target.fault.amount:.0%} of the messages {target.describe_links()}."
     return ActiveFault(
         text, _change_links(target, "loss", target.fault.amount), "The network stops losing messages."
     )
 
 
-def _delay(target: FaultTarget) -> ActiveFault:
+def _delay_messages(target: FaultTarget) -> ActiveFault:
     text = f"Messages {target.describe_links()} now take about {target.fault.amount:g} ms longer."
     undo = _change_links(target, "delay_ns", ms_to_ns(target.fault.amount))
     return ActiveFault(text, undo, "The network is fast again.")
@@ -102,8 +102,8 @@ class _Bottleneck:
         return (self._free_ns,)
 
 
-def _bandwidth(target: FaultTarget) -> ActiveFault:
-    limits = [(channel, _Bottleneck(target.fault.amount)) for channel in target.channels()]
+def _limit_bandwidth(target: FaultTarget) -> ActiveFault:
+    limits = [(channel, _Bottleneck(target.fault.amount)) for channel in target.list_channels()]
     for channel, limit in limits:
         channel.faults.append(limit)
 
@@ -124,8 +124,12 @@ def _stop(target: FaultTarget) -> ActiveFault:
         for member in target.members:
             target.simulation.start(member)
 
-    clause = target.with_verb("loses power", "lose power") if power else target.with_verb("crashes", "crash")
-    return ActiveFault(f"{clause}.", restart, f"{target.with_verb('starts', 'start')} again.")
+    clause = (
+        target.format_clause("loses power", "lose power")
+        if power
+        else target.format_clause("crashes", "crash")
+    )
+    return ActiveFault(f"{clause}.", restart, f"{target.format_clause('starts', 'start')} again.")
 
 
 def _pause(target: FaultTarget) -> ActiveFault:
@@ -138,7 +142,9 @@ def _pause(target: FaultTarget) -> ActiveFault:
             machine.resume()
 
     return ActiveFault(
-        f"{target.with_verb('freezes', 'freeze')}.", resume, f"{target.with_verb('runs', 'run')} again."
+        f"{target.format_clause('freezes', 'freeze')}.",
+        resume,
+        f"{target.format_clause('runs', 'run')} again.",
     )
 
 
@@ -166,10 +172,10 @@ def _jump(target: FaultTarget) -> ActiveFault:
 
 
 LINK_FAULTS: dict[str, Callable[[FaultTarget], ActiveFault]] = {
-    "partition": _partition,
-    "loss": _loss,
-    "delay": _delay,
-    "bandwidth": _bandwidth,
+    "partition": _cut_links,
+    "loss": _lose_messages,
+    "delay": _delay_messages,
+    "bandwidth": _limit_bandwidth,
 }
 MACHINE_FAULTS: dict[str, Callable[[FaultTarget], ActiveFault]] = {
     "crash": _stop,

@@ -10,7 +10,7 @@ from typing import Any, ClassVar
 from msgspec.structs import replace
 
 from faultlab.contract.member import MemberEvent
-from faultlab.course.facts.clients import client_facts
+from faultlab.course.facts.clients import compute_client_facts
 from faultlab.course.run import Member, Message, Run, Step, Tone, Value
 from faultlab.history.operations import Operation, pair_events
 from faultlab.runtime.resp.encoder import Result
@@ -137,14 +137,14 @@ class Stage(Engine):
         """Begins a fault."""
         return (LINK_FAULTS | MACHINE_FAULTS)[target.fault.kind](target)
 
-    def at_failpoint(self, member: str, failpoint: str, strike: Callable[[], None]) -> None:
+    def arm_failpoint(self, member: str, failpoint: str, strike: Callable[[], None]) -> None:
         """Calls `strike` when a member next reaches a failpoint of its protocol."""
         del member, strike
         raise ExperimentError(f"{self.experiment.system} has no moment {failpoint!r}")
 
     def compute_facts(self, operations: Sequence[Operation]) -> dict[str, Value]:
         """Returns the run's facts, given the clients' history."""
-        return client_facts(operations, self.fault_ns)
+        return compute_client_facts(operations, self.fault_ns)
 
     # Helpers for subclasses.
 
@@ -173,7 +173,7 @@ class Stage(Engine):
         experiment, simulation = self.experiment, self.simulation
         for link in experiment.network.links.values():
             slow = Fault(kind="delay", at_ms=0, members=link.members, others=link.others)
-            for channel in self._resolve_target(slow).channels():
+            for channel in self._resolve_target(slow).list_channels():
                 channel.delay_ns = ms_to_ns(link.delay_ms)
         self.start()
         simulation.loop.at(ms_to_ns(experiment.show_from_ms), lambda: self.story.add(self.describe_opening()))
@@ -221,7 +221,7 @@ class Stage(Engine):
         """Begins a fault now, or when its first member reaches the fault's failpoint."""
         target = self._resolve_target(fault)
         if fault.moment:
-            self.at_failpoint(target.members[0], fault.moment, lambda: self._begin(target))
+            self.arm_failpoint(target.members[0], fault.moment, lambda: self._begin(target))
         else:
             self._begin(target)
 

@@ -49,7 +49,7 @@ _MODELS = {
 _SERIES_POINTS = 40
 
 
-def client_facts(
+def compute_client_facts(
     operations: Sequence[Operation], fault: tuple[int, int] | None, gaps_from_ns: int = 0
 ) -> dict[str, Value]:
     """Counts and times the operations. `fault` is its start and end in the history's nanoseconds.
@@ -62,9 +62,9 @@ def client_facts(
     ended = [operation for operation in operations if operation.completed is not None]
     for kind, is_write in (("write", True), ("read", False)):
         own = [operation for operation in ended if operation.is_write == is_write]
-        facts |= _counts_and_latencies(kind, own, fault)
+        facts |= _compute_counts_and_latencies(kind, own, fault)
         facts[f"{kind}_gap_s"] = _ns_to_seconds(
-            _longest_gap_ns([op for op in own if op.start >= gaps_from_ns])
+            _find_longest_gap_ns([op for op in own if op.start >= gaps_from_ns])
         )
     by_key: dict[str | None, list[Operation]] = defaultdict(list)
     for operation in operations:
@@ -74,26 +74,26 @@ def client_facts(
     return facts
 
 
-def _counts_and_latencies(
+def _compute_counts_and_latencies(
     kind: str, operations: Sequence[Operation], fault: tuple[int, int] | None
 ) -> dict[str, Value]:
     """Returns the facts about operations of one kind, "read" or "write", that have all ended."""
     before, during = operations, []
     if fault is not None:
-        before = [operation for operation in operations if _completed_ns(operation) < fault[0]]
-        during = [op for op in operations if fault[0] <= op.start and _completed_ns(op) <= fault[1]]
+        before = [operation for operation in operations if _get_completed_ns(operation) < fault[0]]
+        during = [op for op in operations if fault[0] <= op.start and _get_completed_ns(op) <= fault[1]]
     facts: dict[str, Value] = {}
     for suffix, subset in (("", operations), ("_in_fault", during)):
         answered = sum(map(_was_answered, subset))
         facts[f"{kind}s_ok{suffix}"] = answered
         facts[f"{kind}s_failed{suffix}"] = len(subset) - answered
     for suffix, subset in (("", before), ("_in_fault", during)):
-        if latencies := [_completed_ns(op) - op.start for op in subset if _was_answered(op)]:
+        if latencies := [_get_completed_ns(op) - op.start for op in subset if _was_answered(op)]:
             facts[f"{kind}_ms{suffix}"] = round(median(latencies) / 1e6, 1)
     return facts
 
 
-def consistency_facts(operations: Sequence[Operation]) -> dict[str, Value]:
+def compute_consistency_facts(operations: Sequence[Operation]) -> dict[str, Value]:
     """Asks the checker which models the history satisfies. One that it cannot decide is absent."""
     verdicts = {"linearizable": check(_restore_events(operations), "mixed").result}
     for fact, model in _MODELS.items():
@@ -101,14 +101,14 @@ def consistency_facts(operations: Sequence[Operation]) -> dict[str, Value]:
     return {fact: verdict == "valid" for fact, verdict in verdicts.items() if verdict != "unknown"}
 
 
-def write_rate(operations: Sequence[Operation]) -> Series:
+def compute_write_rate(operations: Sequence[Operation]) -> Series:
     """Returns the acknowledged writes a second, in the history's time."""
     end_ns = max((operation.completed or operation.start for operation in operations), default=0) + 1
     width_ns = end_ns / _SERIES_POINTS
     counts = [0] * _SERIES_POINTS
     for operation in operations:
         if operation.is_write and operation.outcome == "ok":
-            counts[int(_completed_ns(operation) / width_ns)] += 1
+            counts[int(_get_completed_ns(operation) / width_ns)] += 1
     points = [
         (round((bucket + 0.5) * width_ns / 1e6, 1), round(count * 1e9 / width_ns, 1))
         for bucket, count in enumerate(counts)
@@ -120,7 +120,7 @@ def _ns_to_seconds(nanoseconds: int) -> float:
     return round(nanoseconds / 1e9, 2)
 
 
-def _completed_ns(operation: Operation) -> int:
+def _get_completed_ns(operation: Operation) -> int:
     assert operation.completed is not None
     return operation.completed
 
@@ -130,12 +130,12 @@ def _was_answered(operation: Operation) -> bool:
     return operation.outcome == "ok" or operation.error == CAS_MISMATCH
 
 
-def _longest_gap_ns(operations: Sequence[Operation]) -> int:
+def _find_longest_gap_ns(operations: Sequence[Operation]) -> int:
     """Returns the longest time without a success, from the first request to the end of the last."""
     if not operations:
         return 0
-    successes = [_completed_ns(operation) for operation in operations if _was_answered(operation)]
-    ends = [min(operation.start for operation in operations), max(map(_completed_ns, operations))]
+    successes = [_get_completed_ns(operation) for operation in operations if _was_answered(operation)]
+    ends = [min(operation.start for operation in operations), max(map(_get_completed_ns, operations))]
     return max(later - earlier for earlier, later in pairwise(sorted(successes + ends)))
 
 
@@ -145,14 +145,14 @@ def _get_written_value(operation: Operation) -> Any:
 
 def _get_acknowledged_writes(operations: Sequence[Operation]) -> list[Operation]:
     writes = [op for op in operations if op.outcome == "ok" and op.f in ("write", "cas", "delete", "append")]
-    return sorted(writes, key=_completed_ns)
+    return sorted(writes, key=_get_completed_ns)
 
 
 def _get_successful_reads(operations: Sequence[Operation]) -> list[Operation]:
     return [operation for operation in operations if operation.outcome == "ok" and not operation.is_write]
 
 
-def _write_ends(operations: Sequence[Operation]) -> dict[Any, float]:
+def _find_write_ends(operations: Sequence[Operation]) -> dict[Any, float]:
     """Returns the latest time at which each value of a register may have been written.
 
     The initial value None has the time -1, and a write without an end has infinity.
@@ -174,8 +174,8 @@ def _parse_elements(result: Any) -> set[Any]:
 
 def _count_stale_reads(operations: Sequence[Operation]) -> int:
     """Counts the reads of one key that missed a write which was acknowledged before they began."""
-    writes, ends = _get_acknowledged_writes(operations), _write_ends(operations)
-    acknowledged_at = [_completed_ns(write) for write in writes]
+    writes, ends = _get_acknowledged_writes(operations), _find_write_ends(operations)
+    acknowledged_at = [_get_completed_ns(write) for write in writes]
     latest_start = list(accumulate((write.start for write in writes), max))
     stale = 0
     for read in _get_successful_reads(operations):
@@ -195,12 +195,12 @@ def _count_lost_writes(operations: Sequence[Operation]) -> int:
     """
     writes = _get_acknowledged_writes(operations)
     last = max(_get_successful_reads(operations), key=lambda read: read.start, default=None)
-    if not writes or last is None or last.start <= _completed_ns(writes[-1]):
+    if not writes or last is None or last.start <= _get_completed_ns(writes[-1]):
         return 0
     if writes[0].f == "append":
         surviving = _parse_elements(last.result)
         return sum(freeze(write.value) not in surviving for write in writes)
-    survivor_end = _write_ends(operations).get(freeze(last.result), float("inf"))
+    survivor_end = _find_write_ends(operations).get(freeze(last.result), float("inf"))
     return sum(write.start > survivor_end for write in writes)
 
 
@@ -212,7 +212,7 @@ def _restore_events(operations: Sequence[Operation]) -> list[Event]:
             (op.index, Event(op.process, "invoke", op.f, op.key, op.value, op.start, model=op.model))
         )
         if op.completion is not None:
-            end = _completed_ns(op) if op.end is None else op.end
+            end = _get_completed_ns(op) if op.end is None else op.end
             numbered.append(
                 (op.completion, Event(op.process, op.outcome, op.f, op.key, op.result, end, error=op.error))
             )

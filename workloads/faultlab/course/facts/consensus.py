@@ -31,20 +31,20 @@ FACTS: Final = (
 )
 
 
-def election_facts(events: Sequence[MemberEvent | RunEvent]) -> dict[str, Value]:
+def compute_election_facts(events: Sequence[MemberEvent | RunEvent]) -> dict[str, Value]:
     """Counts the terms that were won, and those that were not. A pre-vote begins no term."""
     won = {event.term for event in events if event.type == "LeaderElected"}
     begun = {event.term for event, campaign in with_facts(events, Campaign) if campaign.kind != "preVote"}
     return {"leaders_elected": len(won), "split_votes": len(begun - won)}
 
 
-def decision_facts(operations: Sequence[Operation]) -> dict[str, Value]:
+def compute_decision_facts(operations: Sequence[Operation]) -> dict[str, Value]:
     """Counts the values that the clients of a single decision were given."""
     values = {str(op.result) for op in operations if op.outcome == "ok" and op.result is not None}
     return {"values_chosen": len(values)}
 
 
-def agreement_facts(events: Iterable[tuple[str, HasFacts]]) -> dict[str, Value]:
+def compute_agreement_facts(events: Iterable[tuple[str, HasFacts]]) -> dict[str, Value]:
     """Compares the decisions of the members that never lied. Each event comes with its member."""
     liars: set[str] = set()
     decided: dict[str, object] = {}
@@ -57,7 +57,7 @@ def agreement_facts(events: Iterable[tuple[str, HasFacts]]) -> dict[str, Value]:
     return {"honest_values": len(set(honest)), "honest_deciders": len(honest)}
 
 
-def counter_facts(operations: Sequence[Operation]) -> dict[str, Value]:
+def compute_counter_facts(operations: Sequence[Operation]) -> dict[str, Value]:
     """Compares the highest value of each counter with the increments that can have taken effect."""
     increments = Counter(op.key for op in operations if op.f == "incr" and op.outcome != "fail")
     highest: Counter[str | None] = Counter()
@@ -67,7 +67,7 @@ def counter_facts(operations: Sequence[Operation]) -> dict[str, Value]:
     return {"extra_increments": (highest - increments).total()}
 
 
-def foreign_facts(operations: Sequence[Operation]) -> dict[str, Value]:
+def compute_foreign_facts(operations: Sequence[Operation]) -> dict[str, Value]:
     """Counts the reads of registers that returned a value which is in no write of this history."""
     written = {(op.key, str(op.value[1] if op.f == "cas" else op.value)) for op in operations if op.is_write}
     computed = {op.key for op in operations if op.f in ("incr", "append")}

@@ -53,7 +53,7 @@ class ModelState(NamedTuple):
     model: object
 
 
-def request_facts(operations: Sequence[Operation], fault: tuple[int, int] | None) -> dict[str, Value]:
+def compute_request_facts(operations: Sequence[Operation], fault: tuple[int, int] | None) -> dict[str, Value]:
     """Returns the facts about what customers saw. The operations are those of the workload `customer`."""
     orders, reads = find_placements(operations), find_customer_reads(operations)
     half_done: set[str] = set()
@@ -63,7 +63,7 @@ def request_facts(operations: Sequence[Operation], fault: tuple[int, int] | None
         "orders_blocked": sum(LOCKED in (operation.error or "") for operation in operations),
         "half_done_seen": len(half_done),
         "own_orders_missed": sum(bool(find_missing_own_orders(read, orders)) for read in reads),
-        "slowest_order_read_ms": max(map(_duration_ms, reads), default=0),
+        "slowest_order_read_ms": max(map(_measure_duration_ms, reads), default=0),
     }
     if fault is None:
         return facts
@@ -72,13 +72,13 @@ def request_facts(operations: Sequence[Operation], fault: tuple[int, int] | None
     during = [order for order in answered if fault[0] <= order.start < fault[1]]
     facts["orders_confirmed_in_fault"] = sum(order.result == "confirmed" for order in during)
     if before:
-        facts["order_answer_ms"] = median(map(_duration_ms, before))
+        facts["order_answer_ms"] = median(map(_measure_duration_ms, before))
     if during:
-        facts["order_answer_ms_in_fault"] = median(map(_duration_ms, during))
+        facts["order_answer_ms_in_fault"] = median(map(_measure_duration_ms, during))
     return facts
 
 
-def book_facts(
+def compute_book_facts(
     audits: Sequence[Audit], operations: Sequence[Operation], fault: tuple[int, int] | None
 ) -> dict[str, Value]:
     """Returns the facts about what the four databases contain once the shop is idle."""
@@ -102,14 +102,14 @@ def book_facts(
     }
     if fault is None:
         return facts
-    if times_ms := _times_until_ms({"confirmed"}, audits, operations, fault):
+    if times_ms := _measure_times_until_ms({"confirmed"}, audits, operations, fault):
         facts["order_confirm_ms_in_fault"] = median(times_ms)
-    if times_ms := _times_until_ms({"confirmed", "rejected"}, audits, operations, fault):
+    if times_ms := _measure_times_until_ms({"confirmed", "rejected"}, audits, operations, fault):
         facts["order_outcome_ms_in_fault"] = median(times_ms)
     return facts
 
 
-def report_facts(reports: Sequence[Report]) -> dict[str, Value]:
+def compute_report_facts(reports: Sequence[Report]) -> dict[str, Value]:
     """Returns the facts about the members' events. `reports` must be in order of time."""
     facts: dict[str, Value] = {
         "duplicates_ignored": sum(report.type == "DuplicateIgnored" for report in reports),
@@ -137,7 +137,7 @@ def report_facts(reports: Sequence[Report]) -> dict[str, Value]:
     return facts
 
 
-def replay_facts(states: Iterable[ModelState]) -> dict[str, Value]:
+def compute_replay_facts(states: Iterable[ModelState]) -> dict[str, Value]:
     """Compares each state of a rebuilt read model with the one that an earlier process had there."""
     originals: dict[int, ModelState] = {}
     compared = differing = 0
@@ -178,11 +178,11 @@ def find_missing_own_orders(read: Operation, orders: dict[str, Operation]) -> li
     return [order for order, end in ends.items() if end is not None and end <= read.start]
 
 
-def _duration_ms(operation: Operation) -> float:
+def _measure_duration_ms(operation: Operation) -> float:
     return ((operation.end or operation.start) - operation.start) / 1e6
 
 
-def _times_until_ms(
+def _measure_times_until_ms(
     states: set[str], audits: Sequence[Audit], operations: Sequence[Operation], fault: tuple[int, int]
 ) -> list[float]:
     """Returns how long each order that was placed during the fault took to reach one of these states.
@@ -197,7 +197,7 @@ def _times_until_ms(
         if operation.f != "order" or operation.outcome != "ok" or not fault[0] <= operation.start < fault[1]:
             continue
         if operation.result in states:
-            times_ms.append(_duration_ms(operation))
+            times_ms.append(_measure_duration_ms(operation))
         elif row := rows.get(operation.value["order"]):
             times_ms.append((row.changed_us - row.placed_us) / 1000)
     return times_ms

@@ -51,15 +51,15 @@ _MAX_STAMPS: Final = 600
 """Every pair of events is compared, so of a long run only the latest count."""
 
 
-def _percent(amount: float, total: float) -> float:
+def _compute_percent(amount: float, total: float) -> float:
     return round(100 * amount / total, 1)
 
 
-def _percent_served(operations: Sequence[Operation]) -> float:
-    return _percent(sum(operation.outcome == "ok" for operation in operations), len(operations))
+def _compute_percent_served(operations: Sequence[Operation]) -> float:
+    return _compute_percent(sum(operation.outcome == "ok" for operation in operations), len(operations))
 
 
-def side_facts(
+def compute_side_facts(
     operations: Sequence[Operation], fault: tuple[int, int], cut_off: Collection[str]
 ) -> dict[str, Value]:
     """Compares the sides of a partition by the requests that began and ended in it."""
@@ -68,19 +68,22 @@ def side_facts(
         if operation.completed is not None and fault[0] <= operation.start <= operation.completed <= fault[1]:
             side = "minority_served" if operation.last_member in cut_off else "majority_served"
             sides[side].append(operation)
-    return {side: _percent_served(requests) for side, requests in sides.items()}
+    return {side: _compute_percent_served(requests) for side, requests in sides.items()}
 
 
-def request_facts(operations: Sequence[Operation]) -> dict[str, Value]:
+def compute_request_facts(operations: Sequence[Operation]) -> dict[str, Value]:
     """Returns the share of requests that were served in the whole run, and the slowest success."""
     ended = [operation for operation in operations if operation.completed is not None]
     took_ns = [op.end - op.start for op in ended if op.outcome == "ok" and op.end is not None]
     if not took_ns:
         return {"requests_served": 0.0}
-    return {"requests_served": _percent_served(ended), "slowest_request_ms": round(max(took_ns) / 1e6, 1)}
+    return {
+        "requests_served": _compute_percent_served(ended),
+        "slowest_request_ms": round(max(took_ns) / 1e6, 1),
+    }
 
 
-def copy_facts(operations: Sequence[Operation], fault: tuple[int, int] | None) -> dict[str, Value]:
+def compute_copy_facts(operations: Sequence[Operation], fault: tuple[int, int] | None) -> dict[str, Value]:
     """Returns the facts that reads showed about a store's copies.
 
     Whether the copies agree is known only if all were read at the end.
@@ -139,7 +142,7 @@ def _count_regressing_reads(reads: Iterable[Operation]) -> int:
     return count
 
 
-def repair_facts(reports: Iterable[Repairs]) -> dict[str, Value]:
+def compute_repair_facts(reports: Iterable[Repairs]) -> dict[str, Value]:
     """Adds up what the members of a leaderless store have reported."""
     total: Counter[str] = Counter()
     for report in reports:
@@ -150,7 +153,7 @@ def repair_facts(reports: Iterable[Repairs]) -> dict[str, Value]:
     }
 
 
-def clock_facts(stamps: Sequence[Stamp]) -> dict[str, Value]:
+def compute_clock_facts(stamps: Sequence[Stamp]) -> dict[str, Value]:
     """Compares wall clocks and Lamport times with the true order, which the vectors give."""
     stamps = stamps[-_MAX_STAMPS:]
     by_wall_clock: set[int] = set()
@@ -179,7 +182,7 @@ def clock_facts(stamps: Sequence[Stamp]) -> dict[str, Value]:
     }
 
 
-def load_facts(snapshots: Iterable[LoadSample]) -> dict[str, Value]:
+def compute_load_facts(snapshots: Iterable[LoadSample]) -> dict[str, Value]:
     """Compares the busiest node with an even load, over all these snapshots together."""
     loads: dict[str, float] = defaultdict(float)
     for snapshot in snapshots:
@@ -188,15 +191,20 @@ def load_facts(snapshots: Iterable[LoadSample]) -> dict[str, Value]:
     total = sum(loads.values())
     if not total:
         return {}
-    return {"busiest_share": _percent(max(loads.values()), total), "even_share": _percent(1, len(loads))}
+    return {
+        "busiest_share": _compute_percent(max(loads.values()), total),
+        "even_share": _compute_percent(1, len(loads)),
+    }
 
 
-def movement_facts(slots: Sequence[int], before: Sequence[str], after: Sequence[str]) -> dict[str, Value]:
+def compute_movement_facts(
+    slots: Sequence[int], before: Sequence[str], after: Sequence[str]
+) -> dict[str, Value]:
     """Counts the keys that changed nodes. `slots` has each key's slot, and the others each slot's node."""
     old_count, new_count = len(set(before)), len(set(after))
     moved = sum(before[slot] != after[slot] for slot in slots)
     by_modulo = sum(slot % old_count != slot % new_count for slot in slots)
     return {
-        "keys_moved": _percent(moved, len(slots)),
-        "keys_moved_by_modulo": _percent(by_modulo, len(slots)),
+        "keys_moved": _compute_percent(moved, len(slots)),
+        "keys_moved_by_modulo": _compute_percent(by_modulo, len(slots)),
     }

@@ -28,7 +28,7 @@ def list_setting_combinations(lesson: Lesson) -> list[dict[str, Value]]:
     return combinations
 
 
-def path_of(lesson: Lesson, settings: Mapping[str, Value] | None = None) -> Path:
+def get_path(lesson: Lesson, settings: Mapping[str, Value] | None = None) -> Path:
     """Returns a recording's path, `LESSON.VALUE.json`.
 
     Raises CourseError for a setting that is not offered.
@@ -40,7 +40,7 @@ def path_of(lesson: Lesson, settings: Mapping[str, Value] | None = None) -> Path
 
 def load(lesson: Lesson, settings: Mapping[str, Value] | None = None) -> Run:
     """Loads the recorded run for these settings. Raises CourseError if there is none."""
-    path = path_of(lesson, settings)
+    path = get_path(lesson, settings)
     try:
         return msgspec.json.decode(path.read_bytes(), type=Run)
     except (OSError, msgspec.DecodeError) as error:

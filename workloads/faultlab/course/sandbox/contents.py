@@ -6,7 +6,7 @@ from .links import Start, link
 from .systems import SYSTEMS
 
 
-def contents() -> list[SystemEntry]:
+def build_contents() -> list[SystemEntry]:
     """Returns each system with its challenges."""
     entries: list[SystemEntry] = []
     for system in SYSTEMS.values():

@@ -79,15 +79,15 @@ def _check_quorums(settings: Settings) -> None:
         raise CourseError("a sloppy quorum needs hinted handoff")
 
 
-def _member_names(role: str, count: Value) -> tuple[str, ...]:
+def _name_members(role: str, count: Value) -> tuple[str, ...]:
     return tuple(f"{role}-{number}" for number in range(int(count)))
 
 
-def _count_setting(name: str, title: str, default: int, *counts: int) -> Setting:
+def _make_count_setting(name: str, title: str, default: int, *counts: int) -> Setting:
     return Setting(name, title, default, {count: str(count) for count in counts})
 
 
-def _switch_setting(name: str, title: str, *, default: bool) -> Setting:
+def _make_switch_setting(name: str, title: str, *, default: bool) -> Setting:
     return Setting(name, title, default, {True: "on", False: "off"})
 
 
@@ -111,13 +111,13 @@ _RAFT = System(
                 "staleReads": "read check: the leader reads alone",
             },
         ),
-        _switch_setting("pre_vote", "PreVote", default=True),
-        _switch_setting("check_quorum", "CheckQuorum", default=True),
+        _make_switch_setting("pre_vote", "PreVote", default=True),
+        _make_switch_setting("check_quorum", "CheckQuorum", default=True),
         Setting("reads", "Reads", "linearizable", {"linearizable": "ReadIndex", "stale": "local"}),
         Setting("election_timeout_ms", "Election timeout", 300, {300: "0.3 to 0.6 s", 3000: "3 to 6 s"}),
-        _count_setting("members", "Members", 5, 3, 5),
+        _make_count_setting("members", "Members", 5, 3, 5),
     ),
-    lambda settings: _member_names("node", int(settings["members"]) + SPARES),
+    lambda settings: _name_members("node", int(settings["members"]) + SPARES),
     ("clock",),
     "There is no clock to set, because Raft's safety does not depend on the time of day.",
 )
@@ -127,9 +127,9 @@ _QUORUM = System(
     "There is no leader. Any member sends a request to the N copies, and answers once W have stored the"
     " write or R have replied to the read.",
     (
-        _count_setting("n", "Copies, N", 3, 1, 2, 3, 4, 5),
-        _count_setting("w", "Write quorum, W", 2, 1, 2, 3, 4, 5),
-        _count_setting("r", "Read quorum, R", 2, 1, 2, 3, 4, 5),
+        _make_count_setting("n", "Copies, N", 3, 1, 2, 3, 4, 5),
+        _make_count_setting("w", "Write quorum, W", 2, 1, 2, 3, 4, 5),
+        _make_count_setting("r", "Read quorum, R", 2, 1, 2, 3, 4, 5),
         Setting(
             "versions",
             "Order of writes",
@@ -142,12 +142,12 @@ _QUORUM = System(
             "blocking",
             {"blocking": "before the answer", "background": "after the answer", "none": "off"},
         ),
-        _switch_setting("sloppy", "Sloppy quorum", default=False),
-        _switch_setting("hints", "Hinted handoff", default=True),
-        _switch_setting("anti_entropy", "Anti-entropy", default=False),
-        _count_setting("members", "Members", 3, 3, 5),
+        _make_switch_setting("sloppy", "Sloppy quorum", default=False),
+        _make_switch_setting("hints", "Hinted handoff", default=True),
+        _make_switch_setting("anti_entropy", "Anti-entropy", default=False),
+        _make_count_setting("members", "Members", 3, 3, 5),
     ),
-    lambda settings: _member_names("node", settings["members"]),
+    lambda settings: _name_members("node", settings["members"]),
     ("timeout", "add", "remove"),
     "This store has no election timers. Its members are fixed, so choose their number in the settings.",
 )
@@ -167,11 +167,11 @@ _PAXOS = System(
                 "forgetPromise": "promise: accept lower ballots too",
             },
         ),
-        _count_setting("acceptors", "Acceptors", 3, 3, 5),
+        _make_count_setting("acceptors", "Acceptors", 3, 3, 5),
     ),
     lambda settings: (
-        *_member_names("proposer", PROPOSERS),
-        *_member_names("acceptor", settings["acceptors"]),
+        *_name_members("proposer", PROPOSERS),
+        *_name_members("acceptor", settings["acceptors"]),
     ),
     ("add", "remove", "clock"),
     "Only proposers take requests and have a timer. Paxos uses no time of day. Its members are fixed, so"

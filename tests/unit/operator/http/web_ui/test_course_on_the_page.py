@@ -49,7 +49,7 @@ class StagedRuns:
         run = msgspec.structs.replace(
             run_experiment(lesson.build_experiment(settings), 1, settings), origin="live"
         )
-        return web.Response(body=msgspec.json.encode(Played(run, play.outcome(lesson, run))))
+        return web.Response(body=msgspec.json.encode(Played(run, play.build_outcome(lesson, run))))
 
 
 @pytest_asyncio.fixture

@@ -80,8 +80,8 @@ def as_json(document: object) -> Any:
 
 
 async def test_the_contents_and_an_opening_are_the_engines(page: aiohttp.ClientSession) -> None:
-    assert await got(page, "/v1/course") == as_json(play.contents())
-    opening = play.opening(catalogue.load(LESSON), {"replication": "quorum"})
+    assert await got(page, "/v1/course") == as_json(play.build_contents())
+    opening = play.build_opening(catalogue.load(LESSON), {"replication": "quorum"})
     assert await got(page, f"{PATH}?set=replication=quorum") == as_json(opening)
 
 
@@ -96,7 +96,7 @@ async def test_bad_input_gets_a_sentence(page: aiohttp.ClientSession) -> None:
 async def test_a_lesson_on_real_servers_has_its_recording(page: aiohttp.ClientSession) -> None:
     lesson = catalogue.load(LESSON)
     run = recordings.load(lesson, {"replication": "quorum"})
-    expected = {"run": run, "outcome": play.outcome(lesson, run)}
+    expected = {"run": run, "outcome": play.build_outcome(lesson, run)}
     assert await got(page, f"{PATH}/run?set=replication=quorum") == as_json(expected)
 
 
@@ -187,7 +187,7 @@ async def test_two_runs_are_compared_by_their_facts(page: aiohttp.ClientSession)
     runs = [recordings.load(lesson, each) for each in recordings.list_setting_combinations(lesson)]
     run, other = ({"settings": each.settings, "facts": each.facts} for each in runs)
     answer = await page.post(f"{PATH}/comparison", json={"run": run, "other": other})
-    assert await answer.json() == as_json(play.side_by_side(lesson, *runs))
+    assert await answer.json() == as_json(play.build_side_by_side(lesson, *runs))
     for body, status in (({"run": run}, 400), ({"run": "x" * MAX_PAIR_BYTES}, 413)):
         assert (await page.post(f"{PATH}/comparison", json=body)).status == status
     mistyped = {"run": run, "other": {**other, "facts": {"write_gap_s": "long"}}}

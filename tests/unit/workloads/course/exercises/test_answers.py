@@ -4,12 +4,12 @@ import textwrap
 
 import pytest
 
-from faultlab.course.exercises import catalogue
+from faultlab.course.exercises import list_exercises
 from faultlab.course.exercises.checking import check
 
 pytestmark = pytest.mark.slow
 
-EXERCISES = {exercise.name: exercise for exercise in catalogue()}
+EXERCISES = {exercise.name: exercise for exercise in list_exercises()}
 KEY = "return f'{order.id}:{action}'"
 ONCE = "return await self.commit(order, once(key), *effects)"
 FREE = "voted_for in (None, request.sender)"

@@ -2,7 +2,7 @@
 
 import pytest
 
-from faultlab.course.exercises import catalogue
+from faultlab.course.exercises import list_exercises
 from faultlab.course.exercises.checking import check
 from faultlab.course.exercises.student import MAX_OUTPUT_LINES
 from faultlab.runtime import logical_clocks
@@ -97,6 +97,6 @@ def test_the_disaster_has_only_the_steps_that_it_needs() -> None:
 
 
 def test_a_stub_gives_nothing_away() -> None:
-    for exercise in catalogue():
+    for exercise in list_exercises():
         assert len(exercise.hints) >= 2
         assert exercise.solution.splitlines()[-1] not in exercise.stub.splitlines()

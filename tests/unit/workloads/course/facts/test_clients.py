@@ -4,8 +4,8 @@ from typing import Any
 
 import pytest
 
-from faultlab.course.facts.clients import client_facts, consistency_facts, write_rate
-from faultlab.course.facts.consensus import counter_facts, foreign_facts
+from faultlab.course.facts.clients import compute_client_facts, compute_consistency_facts, compute_write_rate
+from faultlab.course.facts.consensus import compute_counter_facts, compute_foreign_facts
 from faultlab.history.events import Event
 from faultlab.history.operations import CAS_MISMATCH, Operation, pair_events
 
@@ -32,7 +32,7 @@ def test_operations_are_counted_and_timed_before_and_during_the_fault() -> None:
         ("write", "d", 2100, 2110, "fail"),
         ("write", "still open", 2200, None),
     )
-    facts = client_facts(operations, (1000 * MS, 2000 * MS))
+    facts = compute_client_facts(operations, (1000 * MS, 2000 * MS))
     assert (facts["writes_ok"], facts["writes_failed"]) == (3, 2)
     assert (facts["writes_ok_in_fault"], facts["writes_failed_in_fault"]) == (2, 1)
     assert (facts["write_ms"], facts["write_ms_in_fault"]) == (10, 40)
@@ -42,7 +42,7 @@ def test_operations_are_counted_and_timed_before_and_during_the_fault() -> None:
 
 def test_writes_that_never_succeed_again_leave_a_gap_to_the_end() -> None:
     operations = history(("write", "a", 0, 10), ("write", "b", 2900, 3010, "info"))
-    assert client_facts(operations, None)["write_gap_s"] == 3
+    assert compute_client_facts(operations, None)["write_gap_s"] == 3
 
 
 @pytest.mark.parametrize(
@@ -61,7 +61,7 @@ def test_writes_that_never_succeed_again_leave_a_gap_to_the_end() -> None:
     ],
 )
 def test_only_an_acknowledged_write_can_be_missed_or_lost(rows: list[Any], stale: int, lost: int) -> None:
-    facts = client_facts(history(*rows), None)
+    facts = compute_client_facts(history(*rows), None)
     assert (facts["stale_reads"], facts["lost_writes"]) == (stale, lost)
 
 
@@ -69,22 +69,27 @@ def test_only_an_acknowledged_write_can_be_missed_or_lost(rows: list[Any], stale
 def test_a_stale_read_of_another_client_is_sequential_but_not_linearizable(
     read: str, linearizable: bool
 ) -> None:
-    facts = consistency_facts(history(("write", "a", 0, 1), ("write", "b", 2, 3), ("read", read, 4, 5)))
+    facts = compute_consistency_facts(
+        history(("write", "a", 0, 1), ("write", "b", 2, 3), ("read", read, 4, 5))
+    )
     assert (facts["linearizable"], facts["sequential"]) == (linearizable, True)
 
 
 def test_an_increment_with_an_unknown_outcome_may_count_once() -> None:
     rows = [("incr", None, 0, 1, "info"), ("incr", 2, 2, 3)]
-    assert counter_facts(history(*rows)) == {"extra_increments": 0}
-    assert counter_facts(history(*rows, ("read", "3", 4, 5))) == {"extra_increments": 1}
-    assert foreign_facts(history(*rows, ("read", "3", 4, 5))) == {"foreign_reads": 0}
+    assert compute_counter_facts(history(*rows)) == {"extra_increments": 0}
+    assert compute_counter_facts(history(*rows, ("read", "3", 4, 5))) == {"extra_increments": 1}
+    assert compute_foreign_facts(history(*rows, ("read", "3", 4, 5))) == {"foreign_reads": 0}
 
 
 def test_a_value_that_nobody_wrote_is_foreign() -> None:
     operations = history(("write", "a", 0, 1), ("read", "a", 2, 3), ("read", "junk", 4, 5))
-    assert foreign_facts(operations) == {"foreign_reads": 1}
+    assert compute_foreign_facts(operations) == {"foreign_reads": 1}
 
 
 def test_the_rate_of_writes_is_zero_in_a_gap() -> None:
-    rates = [rate for _, rate in write_rate(history(("write", "a", 0, 1), ("write", "b", 3999, 4000))).points]
+    rates = [
+        rate
+        for _, rate in compute_write_rate(history(("write", "a", 0, 1), ("write", "b", 3999, 4000))).points
+    ]
     assert (rates[0], set(rates[1:-1]), rates[-1]) == (10, {0}, 10)

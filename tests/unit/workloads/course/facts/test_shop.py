@@ -5,7 +5,13 @@ import pytest
 from faultlab.contract.facts.shop import InDoubt, Resolution
 from faultlab.course import catalogue
 from faultlab.course.experiments import run_experiment
-from faultlab.course.facts.shop import ModelState, Report, replay_facts, report_facts, request_facts
+from faultlab.course.facts.shop import (
+    ModelState,
+    Report,
+    compute_replay_facts,
+    compute_report_facts,
+    compute_request_facts,
+)
 from faultlab.history.operations import Operation
 
 S = 1_000_000_000
@@ -67,14 +73,14 @@ def doubt(order, began_s, *endings):
     ],
 )
 def test_the_longest_doubt_counts(reports, length_s, outcome):
-    facts = report_facts(reports)
+    facts = compute_report_facts(reports)
     assert (facts.get("in_doubt_s"), facts.get("doubt_outcome")) == (length_s, outcome)
 
 
 def test_only_another_process_rebuilds_a_state():
     states = [ModelState("old", 1, "a"), ModelState("old", 2, "b")]
     states += [ModelState("new", 1, "a"), ModelState("new", 2, "x"), ModelState("new", 3, "c")]
-    assert replay_facts(states) == {"earlier_states_compared": 2, "earlier_states_differing": 1}
+    assert compute_replay_facts(states) == {"earlier_states_compared": 2, "earlier_states_differing": 1}
 
 
 def test_a_read_misses_an_order_only_if_that_was_accepted_before_it_began():
@@ -83,5 +89,5 @@ def test_a_read_misses_an_order_only_if_that_was_accepted_before_it_began():
 
     placed = Operation(1, 0, "order", "ann", {"order": "o1"}, "pending", "ok", 0, 2 * S)
     operations = [placed, read(1 * S, ["o1"]), read(3 * S, ["o1"]), read(0, None)]
-    facts = request_facts(operations, None)
+    facts = compute_request_facts(operations, None)
     assert (facts["own_orders_missed"], facts["slowest_order_read_ms"]) == (1, 8000)

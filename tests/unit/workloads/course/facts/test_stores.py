@@ -21,7 +21,10 @@ def test_the_sides_count_only_requests_within_the_partition() -> None:
         read(16, 17, "fail", last_member="other"),
         read(19, 21, last_member="alone"),
     ]
-    assert stores.side_facts(operations, (10, 20), ["alone"]) == {"minority_served": 0, "majority_served": 50}
+    assert stores.compute_side_facts(operations, (10, 20), ["alone"]) == {
+        "minority_served": 0,
+        "majority_served": 50,
+    }
 
 
 def test_a_read_goes_back_only_behind_a_read_of_its_key_that_had_ended() -> None:
@@ -31,18 +34,18 @@ def test_a_read_goes_back_only_behind_a_read_of_its_key_that_had_ended() -> None
         read(9, 10, version=1),
     )
     operations = [read(1, 5, version=2), overlapping, other_key, later]
-    assert stores.copy_facts(operations, None)["reads_went_back"] == 1
+    assert stores.compute_copy_facts(operations, None)["reads_went_back"] == 1
 
 
 def test_copies_that_nobody_compared_neither_agree_nor_differ() -> None:
-    assert "copies_agree" not in stores.copy_facts([read(1, 2)], None)
+    assert "copies_agree" not in stores.compute_copy_facts([read(1, 2)], None)
 
 
 def test_clocks_are_compared_with_the_order_that_vectors_give() -> None:
     cause = Stamp("a", 1, {"a": 1}, "2026-01-01T00:00:09Z")
     effect = Stamp("b@1", 3, {"a": 2, "b@1": 1}, "2026-01-01T00:00:05Z")
     elsewhere = Stamp("b@2", 1, {"b@2": 1}, "2026-01-01T00:00:01Z")
-    assert stores.clock_facts([effect, elsewhere, cause]) == {
+    assert stores.compute_clock_facts([effect, elsewhere, cause]) == {
         "clock_events": 3,
         "wall_clock_inversions": 1,
         "lamport_inversions": 0,
@@ -55,30 +58,30 @@ def test_clocks_are_compared_with_the_order_that_vectors_give() -> None:
 
 def test_a_broken_lamport_clock_is_noticed() -> None:
     stamps = [Stamp("a", 4, {"a": 1}), Stamp("b", 4, {"a": 2, "b": 1})]
-    assert stores.clock_facts(stamps)["lamport_inversions"] == 1
+    assert stores.compute_clock_facts(stamps)["lamport_inversions"] == 1
 
 
 def test_the_busiest_node_is_found_over_all_pictures() -> None:
     pictures = [LoadSample({"a": 6, "b": 0}, {}, {}), LoadSample({"a": 0, "b": 2}, {}, {})]
-    assert stores.load_facts(pictures) == {"busiest_share": 75, "even_share": 50}
-    assert stores.load_facts([LoadSample({"a": 0}, {}, {})]) == {}
+    assert stores.compute_load_facts(pictures) == {"busiest_share": 75, "even_share": 50}
+    assert stores.compute_load_facts([LoadSample({"a": 0}, {}, {})]) == {}
 
 
 def test_moved_keys_are_compared_with_modulo() -> None:
-    facts = stores.movement_facts([0, 1, 2, 3], list("aabb"), list("aabc"))
+    facts = stores.compute_movement_facts([0, 1, 2, 3], list("aabb"), list("aabc"))
     assert facts == {"keys_moved": 25, "keys_moved_by_modulo": 50}
 
 
 def test_repairs_add_up() -> None:
     reports = [Repairs({"hints": 2}), Repairs({"hints": 1, "keys": 4})]
-    assert stores.repair_facts(reports) == {"hints_delivered": 3, "copies_repaired": 4}
+    assert stores.compute_repair_facts(reports) == {"hints_delivered": 3, "copies_repaired": 4}
 
 
 def test_a_counter_loses_the_acknowledged_increments_that_its_last_read_lacks() -> None:
     increments = [Operation(n, n, "incr", "x", None, 1, "ok", n, n + 1) for n in range(3)]
     unanswered = Operation(3, 3, "incr", "x", None, None, "info", 3, None)
     last = Operation(9, 9, "read", "x", None, "1", "ok", 9, 10)
-    assert stores.copy_facts([*increments, unanswered, last], None)["lost_writes"] == 2
+    assert stores.compute_copy_facts([*increments, unanswered, last], None)["lost_writes"] == 2
 
 
 def test_a_sibling_is_lost_only_if_nobody_replaced_it() -> None:
@@ -88,4 +91,4 @@ def test_a_sibling_is_lost_only_if_nobody_replaced_it() -> None:
 
     last = Operation(9, 9, "read", "x", None, ["b"], "ok", 9, 10, model="siblings")
     history = [update(1, "a"), update(3, "b", "a"), update(5, "c"), last]
-    assert stores.copy_facts(history, None)["lost_writes"] == 1
+    assert stores.compute_copy_facts(history, None)["lost_writes"] == 1

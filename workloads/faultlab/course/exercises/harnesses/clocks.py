@@ -66,7 +66,7 @@ class _ClockHarness(Harness):
         self.check(event)
         self.end_step(f"{member} {action}. That is event {event.name}, with {self.format_time(event.stamp)}.")
 
-    def members(self) -> list[Member]:
+    def describe_members(self) -> list[Member]:
         return [
             Member(name=name, role="process", caption=self.format_time(self.clocks[name].now()))
             for name in _NAMES

@@ -72,7 +72,7 @@ class Harness:
         Code that refuses everything fails here.
         """
 
-    def members(self) -> list[Member]:
+    def describe_members(self) -> list[Member]:
         """Returns the members' current state for the diagram."""
         raise NotImplementedError
 
@@ -90,7 +90,7 @@ class Harness:
         steps = self._steps or []
         members = [
             replace(member, tone="bad") if member.name in disaster.culprits else member
-            for member in self.members()
+            for member in self.describe_members()
         ]
         return (*steps, Step(at_ms=0, text=disaster.description, members=tuple(members)))
 
@@ -113,7 +113,7 @@ class Harness:
         if self._steps is not None:
             text = " ".join([text, *self._consequences])
             self._steps.append(
-                Step(at_ms=0, text=text, members=tuple(self.members()), messages=tuple(self._arrows))
+                Step(at_ms=0, text=text, members=tuple(self.describe_members()), messages=tuple(self._arrows))
             )
         self._arrows, self._consequences = [], []
         if self._disaster is not None:
@@ -131,31 +131,31 @@ class NetworkHarness(Harness):
         """Gives a message to its recipient, and puts the messages that it sends into `in_flight`."""
         raise NotImplementedError
 
-    def label(self, message: Any) -> str:
+    def format_label(self, message: Any) -> str:
         """Describes a message in a few words."""
         raise NotImplementedError
 
-    def waiting(self, sender: str, to: str) -> list[Any]:
+    def list_waiting(self, sender: str, to: str) -> list[Any]:
         """Returns the messages on one link, oldest first."""
         return [message for message in self.in_flight if message.sender == sender and message.to == to]
 
     def deliver(self, message: Any) -> None:
         self.in_flight = [other for other in self.in_flight if other is not message]
         if self.is_drawing:
-            self.add_arrow(message.sender, message.to, self.label(message))
+            self.add_arrow(message.sender, message.to, self.format_label(message))
         self.handle(message)
 
     def exchange(self, message: Any) -> None:
         """Delivers a message and its direct replies, as one step."""
-        earlier = len(self.waiting(message.to, message.sender))
+        earlier = len(self.list_waiting(message.to, message.sender))
         self.deliver(message)
-        replies = self.waiting(message.to, message.sender)[earlier:]
+        replies = self.list_waiting(message.to, message.sender)[earlier:]
         for reply in replies:
             self.deliver(reply)
         text = ""
         if self.is_drawing:
-            text = f"{message.to} gets “{self.label(message)}” from {message.sender}"
-            reply_labels = [f"“{self.label(reply)}”" for reply in replies]
+            text = f"{message.to} gets “{self.format_label(message)}” from {message.sender}"
+            reply_labels = [f"“{self.format_label(reply)}”" for reply in replies]
             text += f", and answers {join_names(reply_labels)}." if replies else "."
         self.end_step(text)
 
@@ -171,6 +171,6 @@ class NetworkHarness(Harness):
                     self.deliver(message)
             text = ""
             if self.is_drawing:
-                labels = dict.fromkeys(f"“{self.label(message)}”" for message in wave)
+                labels = dict.fromkeys(f"“{self.format_label(message)}”" for message in wave)
                 text = f"Messages arrive: {join_names(labels)}."
             self.end_step(text)

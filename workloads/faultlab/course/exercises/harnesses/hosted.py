@@ -50,7 +50,7 @@ class HostedHarness(NetworkHarness):
         )
         self.running[name] = self._system.roles[self._roles[name]](context, self.states[name])
 
-    def new_client(self) -> str:
+    def make_client(self) -> str:
         """Returns the address for the answer to one request."""
         self._requests += 1
         return f"{CLIENT}/{self._requests}"

@@ -79,7 +79,7 @@ class ThreeAcceptors(HostedHarness):
             return
         kind = Prepare if move.kind == "prepare" else Accept
         if waiting := [
-            message for message in self.waiting(move.member, move.other) if isinstance(message, kind)
+            message for message in self.list_waiting(move.member, move.other) if isinstance(message, kind)
         ]:
             self.exchange(waiting[-1])
 
@@ -117,7 +117,7 @@ class ThreeAcceptors(HostedHarness):
             )
             self.report_violation(_LIVENESS, description, answer.sender)
 
-    def label(self, message: Message) -> str:
+    def format_label(self, message: Message) -> str:
         match message:
             case Prepare(ballot=ballot):
                 return f"prepare {_format_ballot(ballot)}"
@@ -131,7 +131,7 @@ class ThreeAcceptors(HostedHarness):
                 return "accepted"
         return "refused"
 
-    def members(self) -> list[Member]:
+    def describe_members(self) -> list[Member]:
         members = [
             Member(name=name, role="proposer", caption=f"wants {value}", tone="main")
             for name, value in _VALUES.items()
@@ -151,7 +151,7 @@ class ThreeAcceptors(HostedHarness):
         before = self.states[proposer].ballot
         if proposer not in self._unanswered:
             self._unanswered.add(proposer)
-            self.request(self.new_client(), proposer, "PROPOSE", _VALUES[proposer])
+            self.request(self.make_client(), proposer, "PROPOSE", _VALUES[proposer])
         for _ in range(_MAX_TIMEOUT_TICKS):
             if self.states[proposer].ballot != before:
                 break

@@ -54,7 +54,7 @@ class _RaftHarness(NetworkHarness):
             self._campaign(name, overtakes=bool(move.number))
         elif move.kind == "vote":
             if requests := [
-                message for message in self.waiting(name, move.other) if isinstance(message, VoteRequest)
+                message for message in self.list_waiting(name, move.other) if isinstance(message, VoteRequest)
             ]:
                 self.exchange(requests[-1])
         elif move.kind == "write" and core.role == "leader":
@@ -90,7 +90,7 @@ class _RaftHarness(NetworkHarness):
         self._cores[message.to].step(message)
         self._flush(message.to)
 
-    def label(self, message: Message) -> str:
+    def format_label(self, message: Message) -> str:
         match message:
             case VoteRequest(term=term):
                 return f"vote for me in term {term}?"
@@ -102,7 +102,7 @@ class _RaftHarness(NetworkHarness):
                 return "stored"
         return "refused"
 
-    def members(self) -> list[Member]:
+    def describe_members(self) -> list[Member]:
         members: list[Member] = []
         for name, core in self._cores.items():
             terms = [str(entry.term) for entry in self._logs[name]]
@@ -158,7 +158,9 @@ class _RaftHarness(NetworkHarness):
         """Exchanges appends and replies in one step, until the follower has stored `entries` appends."""
         stored, answer = 0, None
         for _ in range(_MAX_EXCHANGES):
-            appends = [message for message in self.waiting(leader, follower) if isinstance(message, Append)]
+            appends = [
+                message for message in self.list_waiting(leader, follower) if isinstance(message, Append)
+            ]
             if stored == entries or not appends:
                 break
             self.in_flight.remove(appends[0])
@@ -169,7 +171,7 @@ class _RaftHarness(NetworkHarness):
         if answer is None:
             return
         self.add_arrow(leader, follower, "append")
-        self.add_arrow(follower, leader, self.label(answer))
+        self.add_arrow(follower, leader, self.format_label(answer))
         if isinstance(answer, AppendResponse) and not answer.rejected:
             self.end_step(f"{leader} replicates its log up to entry {answer.index} to {follower}.")
         else:

@@ -98,9 +98,9 @@ class TwoPhaseCommit(_ShopHarness):
             (item, units), self._ordered = self._ORDERS[move.number], True
             self.add_arrow(CLIENT, "orders", "order")
             self.add_arrow("orders", "coordinator", "begin")
-            self.request(self.new_client(), "orders", "ORDER", "ann", "o1", item, str(units))
+            self.request(self.make_client(), "orders", "ORDER", "ann", "o1", item, str(units))
             self.end_step(f"Ann orders {format_count(units, item) if units > 1 else f'a {item}'}.")
-        elif lost := self.waiting("coordinator", move.member):
+        elif lost := self.list_waiting("coordinator", move.member):
             self.in_flight.remove(lost[0])
             self.add_arrow("coordinator", move.member, "prepare", lost=True)
             self.end_step(f"The coordinator's “prepare” to {move.member} is lost.")
@@ -136,21 +136,21 @@ class TwoPhaseCommit(_ShopHarness):
         if isinstance(message, Vote):
             self._votes[message.sender] = message.refusal is None
         elif isinstance(message, Decision) and not self._decision:
-            self._decision = self.label(message)
+            self._decision = self.format_label(message)
             self.add_consequence(f"The coordinator decides to {self._decision}.")
         super().send(message)
 
     def on_answer(self, answer: Answer) -> None:
         self._client_result = answer.result
 
-    def label(self, message: Message) -> str:
+    def format_label(self, message: Message) -> str:
         if isinstance(message, Vote):
             return "yes" if message.refusal is None else "no"
         if isinstance(message, Decision):
             return "commit" if message.refusal is None else "abort"
         return "prepare"
 
-    def members(self) -> list[Member]:
+    def describe_members(self) -> list[Member]:
         members = [Member(name="coordinator", role="coordinator", caption=self._decision, tone="main")]
         for service in SERVICES:
             vote = {None: "", True: "voted yes", False: "voted no"}[self._votes.get(service)]
@@ -211,7 +211,7 @@ class IdempotentConsumer(_ShopHarness):
             self.forget()
             self.start("payments")
             self._consume(f"{action} {order}", f"The service restarts, and gets “{action} {order}” again.")
-        if not self._ledger()[order, self._EFFECTS[action]]:
+        if not self._read_ledger()[order, self._EFFECTS[action]]:
             description = (
                 f"The service is done with “{action} {order}”, but {order} was never {self._EFFECTS[action]}."
             )
@@ -234,8 +234,8 @@ class IdempotentConsumer(_ShopHarness):
                 return None
         return result
 
-    def members(self) -> list[Member]:
-        ledger = self._ledger()
+    def describe_members(self) -> list[Member]:
+        ledger = self._read_ledger()
         count = Counter(effect for _, effect in ledger.elements())
         return [
             Member(name="broker", role="broker"),
@@ -246,7 +246,7 @@ class IdempotentConsumer(_ShopHarness):
         ]
 
     def _check_account(self) -> None:
-        effects = [effect for _, effect in self._ledger().elements()]
+        effects = [effect for _, effect in self._read_ledger().elements()]
         due = PRICES["lamp"] * (effects.count("charged") - effects.count("refunded"))
         ((paid,),) = self.query("payments", "SELECT 0 - coalesce(sum(balance), 0) FROM accounts")
         if paid != due:
@@ -258,13 +258,13 @@ class IdempotentConsumer(_ShopHarness):
         self.add_consequence(f"The service crashes {when}.")
 
     def _consume(self, message: str, text: str) -> None:
-        before = self._ledger()
+        before = self._read_ledger()
         self.add_arrow("broker", "payments", message)
         for _ in range(self._POLL_TICKS):
             if not self._is_down:
                 self.tick("payments")
                 self.drain_pending()
-        after = self._ledger()
+        after = self._read_ledger()
         for order, effect in after - before:
             self.add_arrow("payments", "database", f"{order} {effect}")
             text += f" The service commits that {order} is {effect}."
@@ -276,5 +276,5 @@ class IdempotentConsumer(_ShopHarness):
                 )
         self.end_step(text)
 
-    def _ledger(self) -> Counter[tuple[Any, ...]]:
+    def _read_ledger(self) -> Counter[tuple[Any, ...]]:
         return Counter(self.query("payments", "SELECT id, effect FROM ledger"))

@@ -43,7 +43,7 @@ class _ReplicaHarness(HostedHarness):
         record: Record = self.running[name].read(_KEY.encode())
         return record
 
-    def label(self, message: Message) -> str:
+    def format_label(self, message: Message) -> str:
         match message:
             case leaderless.Put(record=record):
                 return f"store {_format_record(record)}"
@@ -53,7 +53,7 @@ class _ReplicaHarness(HostedHarness):
                 return "read"
         return "stored"
 
-    def members(self) -> list[Member]:
+    def describe_members(self) -> list[Member]:
         replicas = [
             Member(name=name, role="replica", caption=_format_record(self.copy(name))[:16]) for name in _NAMES
         ]
@@ -87,12 +87,12 @@ class QuorumReads(_ReplicaHarness):
 
     def play(self, move: Move) -> None:
         if move.kind == "deliver":
-            if waiting := self.waiting(move.member, move.other):
+            if waiting := self.list_waiting(move.member, move.other):
                 self.exchange(waiting[-1])
         elif move.kind == "GET":
             self._read(move.member)
         else:
-            client, self.clock_us = self.new_client(), self.clock_us + 1
+            client, self.clock_us = self.make_client(), self.clock_us + 1
             value = [_VALUES[self.clock_us - 1]] if move.kind == "SET" else []
             self._writes[client], self._written[self.clock_us] = (
                 self.clock_us,
@@ -108,7 +108,7 @@ class QuorumReads(_ReplicaHarness):
         self._reads.clear()
         for coordinator, other in (("A", "B"), ("C", "A")):
             self._read(coordinator)
-            self.exchange(self.waiting(coordinator, other)[-1])
+            self.exchange(self.list_waiting(coordinator, other)[-1])
             if self._reads:
                 description = f"{coordinator} has its own reply and {other}'s, but the client gets no answer."
                 raise Disaster(_AVAILABLE, description, coordinator)
@@ -131,7 +131,7 @@ class QuorumReads(_ReplicaHarness):
             self.report_violation(_FRESH_READS, description, coordinator)
 
     def _read(self, coordinator: str) -> None:
-        client = self.new_client()
+        client = self.make_client()
         self._reads[client] = coordinator, self._acknowledged
         self.add_arrow(CLIENT, coordinator, "read x")
         self.request(client, coordinator, "GET", _KEY)
@@ -165,11 +165,11 @@ class Convergence(_ReplicaHarness):
             self.clock_us, value = self._clocks[move.member], _VALUES[len(self._writes)]
             self._writes.append((self.clock_us, value.encode()))
             self.add_arrow(CLIENT, move.member, f"set x to {value}")
-            self.request(self.new_client(), move.member, "SET", _KEY, value)
+            self.request(self.make_client(), move.member, "SET", _KEY, value)
             self.end_step(
                 f"The client sets x to {value} at {move.member}, whose clock shows {self.clock_us}."
             )
-        elif waiting := self.waiting(move.member, move.other):
+        elif waiting := self.list_waiting(move.member, move.other):
             self.exchange(waiting[-1])
 
     def send(self, message: Message) -> None:
@@ -227,11 +227,11 @@ class CausalDelivery(HostedHarness):
         if move.kind == "post":
             post, causes = len(self._causes) + 1, set(self._visible[move.member])
             self._causes[post], self.clock_us = causes, move.number
-            self.request(self.new_client(), move.member, "SET", str(post), "text")
+            self.request(self.make_client(), move.member, "SET", str(post), "text")
             reading = f"reads {_format_posts(causes)} and " if causes else ""
             self.end_step(f"Somebody at {move.member} {reading}writes post {post}.")
         elif waiting := [
-            message for message in self.waiting(move.member, move.other) if isinstance(message, Batch)
+            message for message in self.list_waiting(move.member, move.other) if isinstance(message, Batch)
         ]:
             self.exchange(waiting[-1 if move.number else 0])
 
@@ -256,14 +256,14 @@ class CausalDelivery(HostedHarness):
                 self.report_violation(_CAUSALITY, description, name)
         self._visible[name] = visible
 
-    def label(self, message: Any) -> str:
+    def format_label(self, message: Any) -> str:
         return (
             _format_posts({int(write.key) for write in message.writes})
             if isinstance(message, Batch)
             else "applied"
         )
 
-    def members(self) -> list[Member]:
+    def describe_members(self) -> list[Member]:
         return [
             Member(
                 name=name, role="site", caption=f"shows {' '.join(map(str, sorted(visible))) or 'nothing'}"

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from faultlab.contract.facts.stores import Repairs
-from faultlab.course.facts.stores import repair_facts
+from faultlab.course.facts.stores import compute_repair_facts
 from faultlab.course.mechanism import Panel
 from faultlab.course.run import Member, Value
 from faultlab.runtime.hosted.protocol import MemberContext, Message, Protocol, Ready
@@ -133,4 +133,4 @@ class LeaderlessAdapter(HostedAdapter):
 
     def compute_facts(self) -> dict[str, Value]:
         observer = self.simulation.observer
-        return repair_facts(observer.repairs) if isinstance(observer, RepairObserver) else {}
+        return compute_repair_facts(observer.repairs) if isinstance(observer, RepairObserver) else {}

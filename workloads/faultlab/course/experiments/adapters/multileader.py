@@ -10,7 +10,7 @@ from faultlab.sim.hosted.run import Simulated
 from faultlab.sim.trace import Trace
 from faultlab.systems.multileader.messages import Batch
 
-from ..mechanisms.multileader import build_multileader_panels, value_at
+from ..mechanisms.multileader import build_multileader_panels, format_value_at
 from ..mechanisms.values import format_caption, format_values
 from .adapter import MessageContent
 from .hosted import HostedAdapter
@@ -28,7 +28,7 @@ class MultiLeaderAdapter(HostedAdapter):
         self._keys = keys
 
     def describe_member(self, name: str) -> Member:
-        values = {key: value_at(self.simulation.protocols[name], key) for key in self._keys}
+        values = {key: format_value_at(self.simulation.protocols[name], key) for key in self._keys}
         return Member(name=name, role="leader", caption=format_caption(values))
 
     def build_panels(self) -> tuple[Panel, ...]:

@@ -20,7 +20,7 @@ from faultlab.systems.raft.simulation.cluster import RaftSimulation
 from faultlab.systems.raft.simulation.options import Options
 
 from ..experiment import ExperimentError
-from ..mechanisms.raft import ROLE_TONES, build_raft_panels, role_of
+from ..mechanisms.raft import ROLE_TONES, build_raft_panels, get_role
 from .adapter import Adapter, MessageContent
 
 UNREACHED_BYTES = 1 << 30
@@ -100,7 +100,7 @@ class RaftAdapter(Adapter):
     def describe_member(self, name: str) -> Member:
         process = self.simulation.machines[name].process
         assert process is not None
-        node, role = process.node, role_of(process.node)
+        node, role = process.node, get_role(process.node)
         can_grow = self.simulation.options.spares > 0
         if can_grow and role == "follower" and not node.core.configuration.has_vote(process.id):
             role = "learner"

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from faultlab.contract.facts.sharding import LoadSample
 from faultlab.contract.sharding import Mitigation, MitigatorMode, Partitioning, PartitioningType
-from faultlab.course.facts.stores import load_facts, movement_facts
+from faultlab.course.facts.stores import compute_load_facts, compute_movement_facts
 from faultlab.course.mechanism import Panel
 from faultlab.course.run import Member, Value
 from faultlab.runtime.resp.handler import Slot
@@ -28,7 +28,7 @@ from faultlab.systems.sharding.simulation.run import describe_unfinished_work
 from faultlab.text import format_count
 
 from ..experiment import ExperimentError
-from ..mechanisms.shards import build_shard_panels, nodes_by_slot
+from ..mechanisms.shards import build_shard_panels, list_nodes_by_slot
 from .adapter import Adapter
 
 _UNREACHED_BYTES = 1 << 24
@@ -217,8 +217,8 @@ class ShardsAdapter(Adapter):
         first, last = self._initial_map, self._map
         facts: dict[str, Value] = {"directory_elections": self._elections}
         if self._load is not None:
-            facts |= load_facts([self._load])
+            facts |= compute_load_facts([self._load])
         if self._size != len(first.nodes) and self._keys and first.space.kind == "slots":
             slots = [first.space.slot(key) for key in self._keys]
-            facts |= movement_facts(slots, nodes_by_slot(first), nodes_by_slot(last))
+            facts |= compute_movement_facts(slots, list_nodes_by_slot(first), list_nodes_by_slot(last))
         return facts

@@ -32,7 +32,7 @@ def build_multileader_panels(simulation: HostedSimulation, keys: Sequence[str]) 
     return copies, under_way
 
 
-def value_at(site: Site, key: str) -> str:
+def format_value_at(site: Site, key: str) -> str:
     """Returns what a client would read at this site."""
     item = _get_item(site, key)
     if site.settings.conflicts == "keepBoth":
@@ -46,7 +46,7 @@ def _get_item(site: Site, key: str) -> Item:
 
 
 def _build_copy_cell(site: Site, key: str) -> Cell:
-    item, text = _get_item(site, key), value_at(site, key)
+    item, text = _get_item(site, key), format_value_at(site, key)
     if counts := item.registers.get("counter"):
         shares = [
             f"{format_values([count.versions[-1].value])} from {name.decode()}"

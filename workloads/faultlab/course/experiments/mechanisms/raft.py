@@ -61,7 +61,7 @@ def build_raft_panels(
         note=note,
         logs=align_logs([_build_log(process, describe) for process in processes]),
     )
-    has_election = any(role_of(process.node) in _CANDIDATES and not process.ended for process in processes)
+    has_election = any(get_role(process.node) in _CANDIDATES and not process.ended for process in processes)
     counts: list[Quorum] = []
     for process in processes:
         counts += _build_quorums(process)
@@ -73,7 +73,7 @@ def build_raft_panels(
     return members, logs, quorums
 
 
-def role_of(node: RaftNode) -> str:
+def get_role(node: RaftNode) -> str:
     """Returns a member's role as the lessons call it."""
     return "pre-candidate" if node.core.role == "preCandidate" else node.core.role
 
@@ -83,7 +83,7 @@ def _build_member_row(process: Process[RaftNode], simulation: RaftSimulation) ->
     voted_for = "nobody" if core.vote is None else name_of(core.vote)
     if process.ended:
         return make_row(name, Cell(text="down", tone="bad"), str(core.term), voted_for, "")
-    role = role_of(process.node)
+    role = get_role(process.node)
     detail = "paused" if process.machine.paused else ""
     rate = process.machine.clock.rate
     speed = f"its clock runs at {rate:.0%} of the true speed" if abs(rate - 1) >= _VISIBLE_DRIFT else ""

@@ -48,7 +48,7 @@ def build_shard_panels(
     return (shards,) if is_one_each and load is None and kind != "directory" else (shards, nodes)
 
 
-def nodes_by_slot(shard_map: ShardMap) -> list[str]:
+def list_nodes_by_slot(shard_map: ShardMap) -> list[str]:
     """Returns the node that is to lead each slot."""
     return [shard_map.shards[shard].nodes[0] for shard in shard_map.list_slot_owners()]
 
@@ -64,7 +64,7 @@ def _get_shard_keys(simulation: ShardsSimulation, shard_map: ShardMap, shard: Sh
 
 
 def _build_ring(initial_map: ShardMap, current_map: ShardMap, keys: Sequence[bytes]) -> Ring:
-    before, after = nodes_by_slot(initial_map), nodes_by_slot(current_map)
+    before, after = list_nodes_by_slot(initial_map), list_nodes_by_slot(current_map)
     arcs, start = [], 0
     for (old, new), run in groupby(zip(before, after, strict=True)):
         end = start + len(list(run))

@@ -84,25 +84,25 @@ class ShopTracker:
         if self._simulation.settings.transactions == "twoPhaseCommit":
             return self._build_locks_table(), self._build_decisions_table(), self._build_votes_panel()
         panels: list[Panel] = [self._build_read_models_table(models) if models else self._build_steps_table()]
-        if readers := self._readers(list(models)):
+        if readers := self._list_readers(list(models)):
             is_log = self._simulation.settings.messages == "log"
             panels.append(self._build_logs(readers) if is_log else self._build_queues_table(readers))
         return tuple(panels)
 
     # The databases.
 
-    def _database(self, service: str) -> FakePostgres:
+    def _get_database(self, service: str) -> FakePostgres:
         fake = self._simulation.get_final_states()[f"{service}-db-0"].fake
         assert isinstance(fake, FakePostgres)
         return fake
 
     def _select(self, service: str, query: str, order: str = "") -> list[Sequence[Any]]:
-        database = self._database(service)
+        database = self._get_database(service)
         if not database.installed:
             return []
         return list(database.execute("audit", Transaction((Sql(query),), {"id": order})).rows)
 
-    def _effects(self, service: str, order: str) -> list[str]:
+    def _list_effects(self, service: str, order: str) -> list[str]:
         """Returns what a service has committed for an order, the oldest first."""
         query = "SELECT effect FROM ledger WHERE id = :id ORDER BY at"
         if service == "orders":
@@ -129,11 +129,11 @@ class ShopTracker:
 
     def _build_transaction_cell(self, service: str, order: str) -> Cell:
         """Returns the state of an order's transaction in one service's database."""
-        for name, (_, held) in self._database(service).prepared.items():
+        for name, (_, held) in self._get_database(service).prepared.items():
             if order_of(name) == order:
                 locks = [f"{key} in {table}" for table, key in sorted(held) if table not in _BOOKKEEPING]
                 return Cell(text="prepared", detail=f"locks {', '.join(locks)}" if locks else "", tone="warn")
-        if effects := self._effects(service, order):
+        if effects := self._list_effects(service, order):
             return Cell(text="committed", detail=", then ".join(effects), tone="good")
         votes = next((own for name, own in reversed(self._votes.items()) if order_of(name) == order), {})
         voter = f"{service}-0"
@@ -146,7 +146,7 @@ class ShopTracker:
 
     def _build_awaited_cell(self, order: str) -> Cell:
         for service in SERVICES:
-            for name in self._database(service).prepared:
+            for name in self._get_database(service).prepared:
                 if order_of(name) == order:
                     coordinator = two_phase_commit.coordinator_of(name)
                     if self._is_down(coordinator):
@@ -214,7 +214,7 @@ class ShopTracker:
         )
 
     def _build_step_cell(self, service: str, order: str) -> Cell:
-        effects = Counter(self._effects(service, order))
+        effects = Counter(self._list_effects(service, order))
         if refusal := self._refused.get((f"{service}-0", order)):
             return Cell(text=refusal, tone="bad")
         text = ", then ".join(
@@ -228,13 +228,13 @@ class ShopTracker:
 
     def _build_outbox_cell(self, service: str) -> Cell:
         rows = self._select(service, "SELECT envelope, sent FROM outbox ORDER BY number")[-_MAX_MESSAGES:]
-        messages = [self._label(msgspec.json.decode(envelope, type=Envelope)) for envelope, _ in rows]
+        messages = [self._format_label(msgspec.json.decode(envelope, type=Envelope)) for envelope, _ in rows]
         if all(sent for _, sent in rows):
             return Cell(text=", ".join(messages) or "-", detail="sent" if rows else "")
         return Cell(text=", ".join(messages), detail="not yet sent", tone="warn")
 
     def _build_read_models_table(self, models: Mapping[str, Mapping[str, str]]) -> Table:
-        truth = {order: "".join(self._effects("orders", order)) for order in self._orders}
+        truth = {order: "".join(self._list_effects("orders", order)) for order in self._orders}
         rows = [make_row("orders-0", *(state or "-" for state in truth.values()), "")]
         for name, model in models.items():
             cells = []
@@ -258,7 +258,7 @@ class ShopTracker:
         assert isinstance(fake, FakeRabbitMQ)
         return fake
 
-    def _readers(self, projectors: Sequence[str]) -> list[str]:
+    def _list_readers(self, projectors: Sequence[str]) -> list[str]:
         """Returns the members whose messages are shown: the projectors, or else all that consume."""
         if "broker-0" not in self._simulation.protocols:
             return []
@@ -269,7 +269,7 @@ class ShopTracker:
             if self._simulation.roles[name] in subscribers
         ]
 
-    def _label(self, envelope: Envelope) -> str:
+    def _format_label(self, envelope: Envelope) -> str:
         kind = envelope.kind.removeprefix("order.")
         return kind if self._orders == [envelope.order.id] else f"{envelope.order.id} {kind}"
 
@@ -282,7 +282,12 @@ class ShopTracker:
             else:
                 offset = self._simulation.get_final_states()[reader].durable.offset
             entries = tuple(
-                Entry(first=position, last=position, text=self._label(envelope), settled=position < offset)
+                Entry(
+                    first=position,
+                    last=position,
+                    text=self._format_label(envelope),
+                    settled=position < offset,
+                )
                 for position, envelope in enumerate(self._broker.stored(role))
             )
             logs.append(Log(name=reader, entries=entries, position=f"offset {offset}"))
@@ -320,7 +325,7 @@ class ShopTracker:
         )
 
     def _format_messages(self, envelopes: Sequence[Envelope]) -> str:
-        labels = [self._label(envelope) for envelope in envelopes[-_MAX_MESSAGES:]]
+        labels = [self._format_label(envelope) for envelope in envelopes[-_MAX_MESSAGES:]]
         omitted = "…, " if len(envelopes) > _MAX_MESSAGES else ""
         return (omitted + ", ".join(labels)) or "-"
 

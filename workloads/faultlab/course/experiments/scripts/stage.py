@@ -6,8 +6,13 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from faultlab.course.facts.clients import client_facts, consistency_facts
-from faultlab.course.facts.stores import clock_facts, copy_facts, request_facts, side_facts
+from faultlab.course.facts.clients import compute_client_facts, compute_consistency_facts
+from faultlab.course.facts.stores import (
+    compute_clock_facts,
+    compute_copy_facts,
+    compute_request_facts,
+    compute_side_facts,
+)
 from faultlab.course.mechanism import Panel
 from faultlab.course.run import Member, Message, Run, Step, Value
 from faultlab.course.texts import format_duration
@@ -107,15 +112,15 @@ class ScriptStage(Engine):
         fault = None
         if self._fault_began_ns is not None:
             fault = self._fault_began_ns, self._fault_ended_ns or self._loop.now
-        facts = client_facts(operations, fault) | request_facts(operations)
+        facts = compute_client_facts(operations, fault) | compute_request_facts(operations)
         # Copies can agree over slow links, but not before a cut has ended.
-        facts |= copy_facts(operations, fault if self._cut_off else None)
+        facts |= compute_copy_facts(operations, fault if self._cut_off else None)
         if fault is not None and self._cut_off:
-            facts |= side_facts(operations, fault, self._cut_off)
+            facts |= compute_side_facts(operations, fault, self._cut_off)
         if self._experiment.watch and all(operation.f in ("read", "write") for operation in operations):
-            facts |= consistency_facts(operations)
+            facts |= compute_consistency_facts(operations)
         if self._experiment.clocks != "none":
-            facts |= clock_facts([write.stamp for write in self._writes])
+            facts |= compute_clock_facts([write.stamp for write in self._writes])
         return facts | self._facts | self.adapter.compute_facts()
 
     def _perform_action(self, action: s.Line) -> None:

@@ -9,7 +9,7 @@ from faultlab.contract.byzantine import is_convincing
 from faultlab.contract.facts import facts_of
 from faultlab.contract.facts.byzantine import Decision, ProvenLie
 from faultlab.contract.member import MemberEvent
-from faultlab.course.facts.consensus import agreement_facts, decision_facts
+from faultlab.course.facts.consensus import compute_agreement_facts, compute_decision_facts
 from faultlab.course.run import Message, Value
 from faultlab.history.operations import Operation
 from faultlab.runtime.resp.encoder import Result
@@ -75,8 +75,8 @@ class ByzantineStage(HostedStage):
             super().show_answer(call)
 
     def compute_facts(self, operations: Sequence[Operation]) -> dict[str, Value]:
-        agreement = agreement_facts((event.member, event) for event in self._events)
-        return super().compute_facts(operations) | decision_facts(operations) | agreement
+        agreement = compute_agreement_facts((event.member, event) for event in self._events)
+        return super().compute_facts(operations) | compute_decision_facts(operations) | agreement
 
 
 run = ByzantineStage.run

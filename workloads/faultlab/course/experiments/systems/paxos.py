@@ -13,7 +13,7 @@ from typing import Annotated, Any
 import msgspec
 
 from faultlab.contract.member import MemberEvent
-from faultlab.course.facts.consensus import decision_facts
+from faultlab.course.facts.consensus import compute_decision_facts
 from faultlab.course.run import Message, Value
 from faultlab.history.operations import Operation
 from faultlab.sim.hardware.transport import SimLink, Transport
@@ -148,7 +148,7 @@ class PaxosStage(HostedStage):
             self.story.add(f"{event.member} learns that {chosen} is chosen.")
 
     def compute_facts(self, operations: Sequence[Operation]) -> dict[str, Value]:
-        facts = super().compute_facts(operations) | decision_facts(operations)
+        facts = super().compute_facts(operations) | compute_decision_facts(operations)
         facts["ballots"] = len(self._ballots)
         facts["messages_lost"] = self._lost
         began_ns = min((operation.start for operation in operations), default=0)

@@ -19,8 +19,12 @@ from msgspec import Meta
 from faultlab.contract.facts import facts_of
 from faultlab.contract.facts.common import Campaign
 from faultlab.contract.member import MemberEvent, ReadMode
-from faultlab.course.facts.clients import client_facts, write_rate
-from faultlab.course.facts.consensus import counter_facts, election_facts, foreign_facts
+from faultlab.course.facts.clients import compute_client_facts, compute_write_rate
+from faultlab.course.facts.consensus import (
+    compute_counter_facts,
+    compute_election_facts,
+    compute_foreign_facts,
+)
 from faultlab.course.run import Message, Series, Value
 from faultlab.history.events import Event
 from faultlab.history.operations import Operation, pair_events
@@ -316,9 +320,11 @@ class RaftStage(Stage):
 
     def compute_facts(self, operations: Sequence[Operation]) -> dict[str, Value]:
         known = [operation for operation in operations if operation.session not in self._settings.strangers]
-        facts = super().compute_facts(known) | counter_facts(known) | foreign_facts(known)
-        facts["lost_writes"] = client_facts([*known, *self._make_final_reads(known)], None)["lost_writes"]
-        facts |= election_facts(self._since_fault)
+        facts = super().compute_facts(known) | compute_counter_facts(known) | compute_foreign_facts(known)
+        facts["lost_writes"] = compute_client_facts([*known, *self._make_final_reads(known)], None)[
+            "lost_writes"
+        ]
+        facts |= compute_election_facts(self._since_fault)
         facts["last_leader"] = "nobody" if self.simulation.find_leader() is None else self.resolve("leader")
         facts["follower_lag"] = self._lag
         if facts["writes_ok"]:
@@ -330,7 +336,7 @@ class RaftStage(Stage):
 
     def compute_series(self, operations: Sequence[Operation]) -> tuple[Series, ...]:
         repeats = any(client.repeat for client in self.experiment.clients.values())
-        return (write_rate(operations),) if repeats and self._shows("outcomes") else ()
+        return (compute_write_rate(operations),) if repeats and self._shows("outcomes") else ()
 
     def _make_final_reads(self, operations: Sequence[Operation]) -> list[Operation]:
         """Reads every written key from the most advanced member, so that a lost write would show."""

@@ -58,16 +58,16 @@ class _Pickler(pickle.Pickler):
 
     def reducer_override(self, value: Any) -> Any:
         kind: type = type(value)
-        reduce = _reducer_for(kind)
+        reduce = _find_reducer(kind)
         return NotImplemented if reduce is None else reduce(self, value)
 
     def share(self, value: object) -> Any:
         """Stores a value by reference, so that all copies share it."""
         self.shared.append(value)
-        return _shared, (len(self.shared) - 1,)
+        return _get_shared, (len(self.shared) - 1,)
 
     def reduce_function(self, function: FunctionType) -> Any:
-        if function is _shared:
+        if function is _get_shared:
             return NotImplemented
         if function.__closure__ is None:
             return self.share(function)
@@ -86,7 +86,7 @@ class _Pickler(pickle.Pickler):
 
     def reduce_proxy(self, proxy: object) -> Any:
         # Pickle would look for `__setstate__` on the empty object, whose `__getattr__` then never returns.
-        return _new_empty, (type(proxy),), vars(proxy), None, None, _fill_object
+        return _create_empty, (type(proxy),), vars(proxy), None, None, _fill_object
 
     def reduce_digest(self, digest: "hashlib.blake2b") -> Any:
         return _copy_digest, (_Reference(digest.copy()),)
@@ -96,7 +96,7 @@ class _Pickler(pickle.Pickler):
         data = _intern(bytes(file.data))
         durable = data if file.durable == file.data else _intern(bytes(file.durable))
         content = _Reference((data, durable, _intern(tuple(file.synced_writes))))
-        return _new_file, (content, file.pending)
+        return _create_file, (content, file.pending)
 
 
 class _Reference:
@@ -113,7 +113,7 @@ def _intern(content: Content) -> Content:
 
 
 @cache
-def _reducer_for(kind: type) -> Callable[[_Pickler, Any], Any] | None:
+def _find_reducer(kind: type) -> Callable[[_Pickler, Any], Any] | None:
     if issubclass(kind, _IMMUTABLE_TYPES) or (
         issubclass(kind, msgspec.Struct) and kind.__struct_config__.frozen
     ):
@@ -137,12 +137,12 @@ class _Unpickler(pickle.Unpickler):
         self._shared = shared
 
     def find_class(self, module: str, name: str) -> Any:
-        if (module, name) == (__name__, _shared.__name__):
+        if (module, name) == (__name__, _get_shared.__name__):
             return self._shared.__getitem__
         return super().find_class(module, name)
 
 
-def _shared(number: int) -> object:
+def _get_shared(number: int) -> object:
     """A placeholder in the pickle, which `_Unpickler` replaces by a look-up among the shared objects."""
     raise NotImplementedError
 
@@ -151,7 +151,7 @@ def _fill_cell(cell: CellType, content: tuple[object]) -> None:
     (cell.cell_contents,) = content
 
 
-def _new_empty(kind: type) -> object:
+def _create_empty(kind: type) -> object:
     return object.__new__(kind)
 
 
@@ -159,7 +159,7 @@ def _fill_object(empty: object, attributes: dict[str, Any]) -> None:
     vars(empty).update(attributes)
 
 
-def _new_file(content: tuple[bytes, bytes, tuple[Any, ...]], pending: list[Any]) -> Inode:
+def _create_file(content: tuple[bytes, bytes, tuple[Any, ...]], pending: list[Any]) -> Inode:
     data, durable, synced_writes = content
     file = Inode()
     file.data, file.durable = bytearray(data), bytearray(durable)

@@ -106,7 +106,7 @@ class History:
             return "No request has succeeded yet."
         return "A single copy could have given every answer so far."
 
-    def requests(self, origin_ns: int) -> tuple[Request, ...]:
+    def list_requests(self, origin_ns: int) -> tuple[Request, ...]:
         """Returns the latest calls and those that the checker blames, with times from `origin_ns` on."""
         return tuple(
             Request(

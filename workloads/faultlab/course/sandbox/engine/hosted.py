@@ -44,7 +44,7 @@ class HostedPlayground(Playground):
         return super().on_success(call, answer, term)
 
     def _get_client_number(self, call: Call) -> int:
-        return self.names().index(call.member)
+        return self.list_names().index(call.member)
 
 
 def _encode_words(call: Call) -> list[bytes]:

@@ -65,7 +65,7 @@ class HeldTransport(Transport):
         """Makes a frame arrive DELAY_MS later, so that others may overtake it."""
         frame.due_ns += DELAY_MS * MS
 
-    def flights(self) -> tuple[Flight, ...]:
+    def list_flights(self) -> tuple[Flight, ...]:
         """Returns the frames in flight.
 
         In a flood, as after a long pause, routine ones are left out first.
@@ -144,14 +144,14 @@ class Links:
     def reconnect(self, name: str) -> None:
         """Mends a member's links, except those to members that have been isolated themselves."""
         self._isolated.discard(name)
-        for other in self.mendable(name):
+        for other in self.list_mendable(name):
             self.mend(name, other)
 
     def is_isolated(self, name: str) -> bool:
         """Returns whether `isolate` has cut a member's links, and none has been mended since."""
         return name in self._isolated
 
-    def mendable(self, name: str) -> list[str]:
+    def list_mendable(self, name: str) -> list[str]:
         """Returns the members to which `reconnect` would mend the link."""
         return [other for other in self._names if other not in self._isolated and self.is_cut(name, other)]
 

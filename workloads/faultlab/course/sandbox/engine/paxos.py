@@ -57,7 +57,7 @@ class PaxosPlayground(HostedPlayground):
     def make_read_call(self, name: str) -> Call:
         return Call(name, "read the chosen value", ["CHOSEN"], "read")
 
-    def left_column(self) -> tuple[str, ...]:
+    def get_left_column(self) -> tuple[str, ...]:
         return self.simulation.options.group["proposer"]
 
     def on_event(self, event: TraceEvent) -> None:

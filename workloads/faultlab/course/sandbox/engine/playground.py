@@ -104,15 +104,15 @@ class Playground:
         """Returns the state as a lesson shows it."""
         return self.adapter.build_panels()
 
-    def names(self) -> list[str]:
+    def list_names(self) -> list[str]:
         """Returns the members to show."""
         return list(self.simulation.machines)
 
-    def left_column(self) -> tuple[str, ...]:
+    def get_left_column(self) -> tuple[str, ...]:
         """Returns one of two sides, if messages only go from one side to the other."""
         return ()
 
-    def timers(self) -> dict[str, float]:
+    def read_timers(self) -> dict[str, float]:
         """Returns what is left of each running timer, from 1 to 0."""
         return {}
 
@@ -163,7 +163,7 @@ class Playground:
     def find_obstacle(self, action: Action) -> str:
         """Returns why an action can have no effect now, or an empty string if it can."""
         for name in action.members:
-            if name not in self.names():
+            if name not in self.list_names():
                 return f"{name} is not a member"
         match action:
             case Action("drop" | "delay", (source, target), position):
@@ -176,7 +176,7 @@ class Playground:
             case Action("isolate", (name,)) if self.links.is_isolated(name):
                 return f"{name} is isolated already"
             case Action("reconnect", (name,)) if not (
-                self.links.is_isolated(name) or self.links.mendable(name)
+                self.links.is_isolated(name) or self.links.list_mendable(name)
             ):
                 return f"{name} is connected"
             case Action(
@@ -367,7 +367,7 @@ class Playground:
         if self.history.result == "invalid" != before:
             self.add_note("The history is no longer linearizable.", "bad")
 
-    def verdict(self) -> Verdict:
+    def build_verdict(self) -> Verdict:
         """Returns what the checkers say of the run so far."""
         names = dict.fromkeys([*self.invariants, *self.broken])
         checks = tuple(

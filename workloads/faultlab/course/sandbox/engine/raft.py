@@ -101,9 +101,9 @@ class RaftPlayground(Playground):
             case Action("remove", (name,)) if len(desired_members) == 1:
                 return f"{name} is the last member"
             case Action("timeout", (name,)) if not super().find_obstacle(action):
-                if self._core(name).role == "leader":
+                if self._get_core(name).role == "leader":
                     return "a leader has no election timer"
-                if name not in map(name_of, self._core(name).configuration.voters):
+                if name not in map(name_of, self._get_core(name).configuration.voters):
                     return f"{name} has no vote"
         return super().find_obstacle(action)
 
@@ -132,7 +132,7 @@ class RaftPlayground(Playground):
 
     def on_success(self, call: Call, result: Result, term: int | None) -> Any:
         if call.f == "write":
-            current_term = self._core(call.member).term
+            current_term = self._get_core(call.member).term
             command = prepare_command(call.words)
             assert isinstance(command, bytes)
             self._acknowledged.append((command, current_term))
@@ -142,7 +142,7 @@ class RaftPlayground(Playground):
 
     # What a student sees.
 
-    def names(self) -> list[str]:
+    def list_names(self) -> list[str]:
         in_use = {
             *self._supervisor.desired_voters,
             *map(name_of, self.simulation.observer.configuration.members),
@@ -157,7 +157,7 @@ class RaftPlayground(Playground):
             return Member(name=name, role="to be added")
         return super().show_member(name)
 
-    def timers(self) -> dict[str, float]:
+    def read_timers(self) -> dict[str, float]:
         timers: dict[str, float] = {}
         for process in self.simulation.list_processes():
             if process.node.core.role != "leader":
@@ -167,7 +167,7 @@ class RaftPlayground(Playground):
 
     def build_panels(self) -> tuple[Panel, ...]:
         # The diagram beside the panels has the terms and timers too, so the logs come first.
-        panels = self.adapter.build_panels(self.names())
+        panels = self.adapter.build_panels(self.list_names())
         logs = [_fold_earlier_columns(panel) for panel in panels if isinstance(panel, Logs)]
         return (*logs, *(panel for panel in panels if not isinstance(panel, Logs)))
 
@@ -188,7 +188,7 @@ class RaftPlayground(Playground):
         elif event.kind == "commit" and self._roles.get(name) == "leader":
             self.add_note(f"{name} commits its log up to entry {event.index}.")
         elif event.kind == "configuration" and self._roles.get(name) == "leader":
-            self.add_note(_describe_configuration(name, event.index, self._core(name)))
+            self.add_note(_describe_configuration(name, event.index, self._get_core(name)))
         elif event.kind == "crashed":
             self._roles.pop(name, None)
             self._campaigns.pop(name, None)
@@ -201,8 +201,8 @@ class RaftPlayground(Playground):
 
     def on_send(self, name: str) -> None:
         # A candidate that tries again keeps its role, so no event reports its new term.
-        if self._roles.get(name) == "candidate" and self._core(name).role == "candidate":
-            self._on_campaign(name, self._core(name).term)
+        if self._roles.get(name) == "candidate" and self._get_core(name).role == "candidate":
+            self._on_campaign(name, self._get_core(name).term)
 
     def _on_campaign(self, name: str, term: int) -> None:
         if self._campaigns.get(name) != term:
@@ -213,7 +213,7 @@ class RaftPlayground(Playground):
         before, self._roles[name] = self._roles.get(name), role
         if role == "leader":
             self._always_connected[name] = {
-                other for other in self.names() if not self.links.is_cut(name, other)
+                other for other in self.list_names() if not self.links.is_cut(name, other)
             }
             self.add_note(f"{name} has a majority of the votes, and is the leader of term {term}.", "main")
         elif role == "candidate":
@@ -221,7 +221,7 @@ class RaftPlayground(Playground):
         elif role == "preCandidate":
             self.add_note(f"{name} sends PreVote, to ask whether it could win term {term + 1}.")
         elif before == "leader":
-            if len(self._always_connected.pop(name)) >= majority(len(self.names())):
+            if len(self._always_connected.pop(name)) >= majority(len(self.list_names())):
                 self.outcomes.add("healthy leader deposed")
             self.add_note(f"{name} steps down, and is a follower in term {term}.", "warn")
         else:
@@ -254,7 +254,7 @@ class RaftPlayground(Playground):
         if any(term < leader.term and command not in stored for command, term in self._acknowledged):
             self.outcomes.add("leader lacks a write")
 
-    def _core(self, name: str) -> Raft:
+    def _get_core(self, name: str) -> Raft:
         process = self.simulation.find_latest_process(name)
         assert process is not None
         return process.node.core

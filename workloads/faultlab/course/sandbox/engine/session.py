@@ -36,7 +36,7 @@ class Session:
         self.setup = resolve_setup(start)
         self.tape = Tape(self.setup.parse(*start.actions))
         self.position = 0
-        self.playground = _new_playground(self.setup)
+        self.playground = _create_playground(self.setup)
         self._notes: list[Note] = []
         """The notes of the whole tape, as far as `_reached`."""
         self._reached = self._work = 0
@@ -52,7 +52,7 @@ class Session:
         at = None if self.position == self.tape.end else self.position
         return replace(self._start, actions=tuple(self.tape.texts), at=at)
 
-    def notes(self, limit: int) -> tuple[Note, ...]:
+    def list_notes(self, limit: int) -> tuple[Note, ...]:
         """Returns the latest notes up to the current position."""
         count = bisect_right(self._notes, self.position, key=_POSITION)
         return tuple(self._notes[max(0, count - limit) : count])
@@ -66,7 +66,7 @@ class Session:
         if action.verb == "wait":
             ticks_left = -((self.playground.now_ms - MAX_TIME_MS) // TICK_MS)
             action = Action("wait", number=min(action.number or 0, ticks_left * TICK_MS))
-        tape = self.tape.until(self.position)
+        tape = self.tape.copy_until(self.position)
         tape.append(action)
         try:
             check_limits(tape.actions)
@@ -79,7 +79,7 @@ class Session:
     def forget_future(self) -> None:
         """Ends the tape at the current position. From then on, the actions are the student's own."""
         self._start = replace(self._start, replay=False)
-        self.tape = self.tape.until(self.position)
+        self.tape = self.tape.copy_until(self.position)
         del self._notes[bisect_right(self._notes, self.position, key=_POSITION) :]
         self._checkpoints = {at: saved for at, saved in self._checkpoints.items() if at <= self.position}
         self._reached = self.position
@@ -107,7 +107,7 @@ class Session:
             self.act(Action("wait", number=ticks * TICK_MS))
             return
         goal, limit = self.position, min(self.tape.end, self.position + ticks)
-        while goal < limit and self.tape.action_after(goal) is TICK:
+        while goal < limit and self.tape.get_action_after(goal) is TICK:
             goal += 1
         self.seek(max(goal, self.position + 1))
 
@@ -127,7 +127,7 @@ class Session:
         self.playground.simulation.close()
 
     def _advance(self) -> None:
-        action, loop = self.tape.action_after(self.position), self.playground.simulation.loop
+        action, loop = self.tape.get_action_after(self.position), self.playground.simulation.loop
         steps_before = loop.steps
         self.playground.apply(action)
         self.position += 1
@@ -150,7 +150,7 @@ class Session:
         self.playground.outcomes.clear()
 
 
-def _new_playground(setup: Setup) -> Playground:
+def _create_playground(setup: Setup) -> Playground:
     """Imports only the system that is needed, because imports take seconds in a browser."""
     if setup.system.name == "raft":
         from .raft import RaftPlayground

@@ -36,12 +36,12 @@ class Tape:
         self.texts.append(str(action))
         self._ends.append(end)
 
-    def action_after(self, position: int) -> Action:
+    def get_action_after(self, position: int) -> Action:
         """Returns the action that leads from a position before the end to the next one."""
         action = self.actions[bisect_right(self._ends, position)]
         return TICK if action.verb == "wait" else action
 
-    def until(self, position: int) -> "Tape":
+    def copy_until(self, position: int) -> "Tape":
         """Returns a copy that ends at this position."""
         whole, tape = bisect_right(self._ends, position), Tape()
         tape.actions, tape.texts, tape._ends = self.actions[:whole], self.texts[:whole], self._ends[:whole]

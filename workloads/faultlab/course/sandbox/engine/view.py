@@ -31,32 +31,34 @@ def build_view(session: Session) -> View:
         position=session.position,
         end=session.tape.end,
         waits_next=session.position == session.tape.end
-        or session.tape.action_after(session.position) is TICK,
+        or session.tape.get_action_after(session.position) is TICK,
         now_ms=playground.now_ms,
-        members=tuple(map(playground.show_member, playground.names())),
-        offers={name: _possible_verbs(playground, name, verbs) for name in playground.simulation.machines},
+        members=tuple(map(playground.show_member, playground.list_names())),
+        offers={
+            name: _list_possible_verbs(playground, name, verbs) for name in playground.simulation.machines
+        },
         verbs=setup.verbs,
-        left_column=playground.left_column(),
-        timers=playground.timers(),
+        left_column=playground.get_left_column(),
+        timers=playground.read_timers(),
         wires=_build_wires(playground),
-        flights=playground.transport.flights(),
+        flights=playground.transport.list_flights(),
         state=playground.build_panels(),
-        notes=session.notes(_MAX_NOTES),
-        requests=playground.history.requests(playground.origin_ns),
-        verdict=playground.verdict(),
+        notes=session.list_notes(_MAX_NOTES),
+        requests=playground.history.list_requests(playground.origin_ns),
+        verdict=playground.build_verdict(),
     )
 
 
-def _possible_verbs(playground: Playground, name: str, verbs: list[str]) -> tuple[str, ...]:
+def _list_possible_verbs(playground: Playground, name: str, verbs: list[str]) -> tuple[str, ...]:
     """Returns the verbs that would have an effect on a machine now."""
     return tuple(verb for verb in verbs if not playground.find_obstacle(Action(verb, (name,))))
 
 
 def _build_wires(playground: Playground) -> tuple[Wire, ...]:
-    left = playground.left_column()
+    left = playground.get_left_column()
     return tuple(
         Wire(one=first, other=second, cut=playground.links.is_cut(first, second))
-        for first, second in combinations(playground.names(), 2)
+        for first, second in combinations(playground.list_names(), 2)
         if not left or (first in left) != (second in left)
     )
 

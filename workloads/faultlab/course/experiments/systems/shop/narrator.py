@@ -99,7 +99,7 @@ class Narrator:
             recipients = sentences.format_services(sent.target for sent in arrows)
             return f"{message.sender} tells {recipients} to {verb} {order}."
 
-        self._story.add_to_round((verb, order), _with_label(arrow, verb), describe)
+        self._story.add_to_round((verb, order), _label_arrow(arrow, verb), describe)
 
     def _on_vote(self, order: str, vote: Vote, arrow: Message) -> None:
         """Adds a vote to a step. Votes that arrive together share a step, and a late one gets its own."""
@@ -108,7 +108,7 @@ class Narrator:
         refusals = self._refusals.setdefault(round_, {})
         if vote.refusal is not None:
             refusals[vote.sender] = vote.refusal
-        labelled = _with_label(arrow, "yes" if vote.refusal is None else "no")
+        labelled = _label_arrow(arrow, "yes" if vote.refusal is None else "no")
         self._story.add_to_round(
             round_, labelled, lambda arrows: sentences.describe_votes(order, arrows, refusals)
         )
@@ -163,5 +163,5 @@ class Narrator:
             self._story.add(text, arrows)
 
 
-def _with_label(arrow: Message, label: str) -> Message:
+def _label_arrow(arrow: Message, label: str) -> Message:
     return Message(source=arrow.source, target=arrow.target, label=label, lost=arrow.lost)

@@ -221,9 +221,11 @@ class ShopStage(HostedStage):
 
     def compute_facts(self, operations: Sequence[Operation]) -> dict[str, Value]:
         del operations  # The general history lacks the errors, and has a read's result as text.
-        facts = shop_facts.request_facts(self._operations, self.fault_ns)
-        facts |= shop_facts.book_facts(self.adapter.read_audits(), self._operations, self.fault_ns)
-        facts |= shop_facts.report_facts(self._reports) | shop_facts.replay_facts(self._models)
+        facts = shop_facts.compute_request_facts(self._operations, self.fault_ns)
+        facts |= shop_facts.compute_book_facts(self.adapter.read_audits(), self._operations, self.fault_ns)
+        facts |= shop_facts.compute_report_facts(self._reports) | shop_facts.compute_replay_facts(
+            self._models
+        )
         if self.adapter.projectors:
             rows = list_order_rows(self.adapter.read_audits())
             models = [self.adapter.get_read_model(name) for name in self.adapter.projectors]
