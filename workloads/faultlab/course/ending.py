@@ -23,7 +23,8 @@ def build_suggestions(ending: Ending) -> Iterator[Suggestion]:
         yield Suggestion(
             kind="exercise",
             heading="Write the code",
-            text=f"The exercise “{load_definitions()[ending.exercise].title}” tests your code in a simulation.",
+            text=f"The exercise “{load_definitions()[ending.exercise].title}”"
+            " tests your code in a simulation.",
             target=ending.exercise,
             command=f"faultlab exercise {ending.exercise}",
         )

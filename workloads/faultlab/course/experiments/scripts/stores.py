@@ -4,13 +4,13 @@ The `settings` of the leaderless and the multi-leader store are those of their p
 imports its own system, because imports take seconds in a browser.
 """
 
+from collections.abc import Iterable
+
 import msgspec
 
 from faultlab.contract.member import ReadMode
 from faultlab.sim.hardware.network import NetworkOptions
-from faultlab.sim.hosted.observer import Observer
 from faultlab.sim.hosted.options import Options
-from faultlab.sim.hosted.run import Simulated
 from faultlab.sim.loop import MS
 from faultlab.sim.trace import Trace
 
@@ -73,27 +73,30 @@ def _build_shards(experiment: Experiment, seed: int, trace: Trace) -> Adapter:
 
 
 def _build_leaderless(experiment: Experiment, seed: int, trace: Trace) -> Adapter:
+    from faultlab.sim.hosted.run import Simulated
     from faultlab.systems.leaderless.system import SYSTEM
 
     from ..adapters.leaderless import LeaderlessAdapter, RepairObserver
 
     simulated = Simulated(SYSTEM, RepairObserver, marks={}, roles={})
-    options = _build_hosted_options(experiment, simulated)
+    options = _build_hosted_options(experiment, SYSTEM.roles)
     sets_clocks = any(isinstance(action, SetClock) for action in experiment.script)
     return LeaderlessAdapter(simulated, options, seed, trace, keys=experiment.watch, shows_clocks=sets_clocks)
 
 
 def _build_multileader(experiment: Experiment, seed: int, trace: Trace) -> Adapter:
+    from faultlab.sim.hosted.observer import Observer
+    from faultlab.sim.hosted.run import Simulated
     from faultlab.systems.multileader.system import SYSTEM
 
     from ..adapters.multileader import MultiLeaderAdapter
 
     simulated = Simulated(SYSTEM, Observer, marks={}, roles={})
-    options = _build_hosted_options(experiment, simulated)
+    options = _build_hosted_options(experiment, SYSTEM.roles)
     return MultiLeaderAdapter(simulated, options, seed, trace, keys=experiment.watch)
 
 
-def _build_hosted_options(experiment: Experiment, simulated: Simulated) -> Options:
-    roles = dict.fromkeys(simulated.system.roles, experiment.members)
+def _build_hosted_options(experiment: Experiment, roles: Iterable[str]) -> Options:
+    counts = dict.fromkeys(roles, experiment.members)
     # Disks take no time, so the step that shows a message also shows what it has changed.
-    return Options(roles=roles, network=_NETWORK, disk_ns=1, settings=experiment.settings)
+    return Options(roles=counts, network=_NETWORK, disk_ns=1, settings=experiment.settings)
