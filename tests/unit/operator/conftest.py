@@ -13,7 +13,7 @@ async def members() -> AsyncIterator[list[FakeMember]]:
     """Three members, which are a cluster's voters."""
     async with started(3) as made:
         for member in made:
-            member.configuration = configured(0, [each.name for each in made])
+            member.configuration = configured(0, [voter.name for voter in made])
         yield made
 
 

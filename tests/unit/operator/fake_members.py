@@ -25,7 +25,7 @@ def configured(index: int, voters: Sequence[str], **groups: Sequence[str]) -> Co
     """A configuration by the members' ids."""
 
     def members(ids: Sequence[str]) -> tuple[MemberIdentity, ...]:
-        return tuple(MemberIdentity(each.partition("#")[0], each) for each in ids)
+        return tuple(MemberIdentity(member_id.partition("#")[0], member_id) for member_id in ids)
 
     return ConfigurationStatus(
         index, members(voters), members(groups.get("outgoing", ())), members(groups.get("learners", ()))

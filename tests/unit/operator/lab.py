@@ -127,7 +127,7 @@ class Lab:
 
     def condition(self, kind: str, name: str, condition: str) -> dict[str, Any]:
         conditions = ((self.get(kind, name) or {}).get("status") or {}).get("conditions") or []
-        return next((item for item in conditions if item["type"] == condition), {})
+        return next((candidate for candidate in conditions if candidate["type"] == condition), {})
 
     def events(self, name: str) -> list[tuple[str, str]]:
         return [

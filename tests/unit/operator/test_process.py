@@ -47,7 +47,7 @@ class Process:
 
     def ready_reason(self) -> str | None:
         conditions = ((self.find("RaftCluster", "demo") or {}).get("status") or {}).get("conditions") or []
-        return next((item["reason"] for item in conditions if item["type"] == "Ready"), None)
+        return next((condition["reason"] for condition in conditions if condition["type"] == "Ready"), None)
 
     def cpu_s(self) -> float:
         fields = Path(f"/proc/{self.process.pid}/stat").read_text().rpartition(")")[2].split()

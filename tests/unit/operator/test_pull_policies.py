@@ -19,7 +19,7 @@ SETTINGS = {
     "Never": Settings.from_environment({}),
     "Always": Settings.from_environment({"FAULTLAB_IMAGE": OWN, "FAULTLAB_IMAGE_PULL_POLICY": "Always"}),
 }
-"""By the policy that the lab's image must get."""
+"""The operator's settings, keyed by the pull policy that the lab's image must get."""
 
 
 @pytest.mark.parametrize(
@@ -45,11 +45,13 @@ def test_a_configured_policy_holds_for_the_labs_image_alone(
 
 
 def containers(lab: Lab) -> list[dict[str, Any]]:
-    """Those that the operator has asked for. The pods of StatefulSets are stand-ins."""
-    pods = [each["spec"]["template"] for each in lab.registry.list("statefulsets.apps", NAMESPACE)]
+    """Returns the containers that the operator has requested. The pods of StatefulSets are placeholders."""
+    pods = [
+        stateful_set["spec"]["template"] for stateful_set in lab.registry.list("statefulsets.apps", NAMESPACE)
+    ]
     pods += lab.registry.list("pods", NAMESPACE)
-    found = [each for pod in pods for each in pod["spec"]["containers"]]
-    return [each for each in found if each["image"] != "none"]
+    found = [container for pod in pods for container in pod["spec"]["containers"]]
+    return [container for container in found if container["image"] != "none"]
 
 
 @pytest.mark.slow
@@ -66,10 +68,12 @@ async def test_every_system_gets_the_policy_and_its_servers_are_still_pulled(
         await until(lambda: all(lab.get("Pod", name) for name in names), within_s=90)
         found = containers(lab)
 
-    assert {each["imagePullPolicy"] for each in found if each["image"] == settings.image} == {policy}
-    servers = [each for each in found if each["image"] != settings.image]
-    assert {each["imagePullPolicy"] for each in servers} == {"IfNotPresent"}
-    programs = {each["image"].rpartition("/")[2].partition(":")[0] for each in servers}
+    assert {container["imagePullPolicy"] for container in found if container["image"] == settings.image} == {
+        policy
+    }
+    servers = [container for container in found if container["image"] != settings.image]
+    assert {server["imagePullPolicy"] for server in servers} == {"IfNotPresent"}
+    programs = {server["image"].rpartition("/")[2].partition(":")[0] for server in servers}
     assert programs == {"redis", "etcd", "postgres", "rabbitmq"}
 
 

@@ -86,7 +86,7 @@ def view(
 
 
 def views(*made: MemberView) -> dict[str, MemberView]:
-    return {one.name: one for one in made}
+    return {view.name: view for view in made}
 
 
 def test_members_that_agree_are_summed_up() -> None:

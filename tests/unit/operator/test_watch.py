@@ -20,7 +20,7 @@ def test_an_older_version_does_not_replace_a_newer_one() -> None:
     assert cache.get("RaftCluster", "ns", "demo") == obj("RaftCluster", "demo", 10, spec=1)
 
 
-def test_a_successor_of_the_same_name_replaces_and_survives_the_late_news_of_the_old_ones_end() -> None:
+def test_a_successor_of_the_same_name_replaces_and_survives_the_late_deletion_event_of_the_old_one() -> None:
     cache = Cache()
     cache.put(obj("RaftCluster", "demo", 10, uid="old"))
     cache.put(obj("RaftCluster", "demo", 5, uid="new"))

@@ -19,7 +19,7 @@ from tests.support.yaml_files import read_all_yaml, read_yaml
 HERE = Path(__file__).parent
 GOOD = read_yaml(HERE / "good_specs.yaml")
 BAD = read_yaml(HERE / "bad_specs.yaml")
-BAD_PARTS = read_yaml(HERE / "bad_parts.yaml")
+BAD_COMPONENTS = read_yaml(HERE / "bad_parts.yaml")
 MANIFESTS = [
     file
     for folder in ("chaos/faults", "chaos/scenarios", "tests/e2e/broken", "tests/e2e/scenarios")
@@ -28,7 +28,7 @@ MANIFESTS = [
 
 
 def whole(resource: dict[str, Any]) -> dict[str, Any]:
-    """With API version and namespace, and apart from the table."""
+    """Returns a copy of the resource with an API version and a namespace."""
     resource = json.loads(json.dumps(resource))
     return {
         "apiVersion": API_VERSION,
@@ -44,8 +44,8 @@ def test_good_spec_is_taken_and_understood_by_the_models(api: Any, case: dict[st
     assert answer.accepted, answer.message
     api.delete(case["resource"]["kind"], case["resource"]["metadata"]["name"])
     understood = KINDS[case["resource"]["kind"]].parse(answer.obj)
-    parts = build_all_manifests(understood, seed=1) if isinstance(understood, Scenario) else []
-    assert [tried.message for part in parts if not (tried := api.validate(part)).accepted] == []
+    manifests = build_all_manifests(understood, seed=1) if isinstance(understood, Scenario) else []
+    assert [tried.message for manifest in manifests if not (tried := api.validate(manifest)).accepted] == []
 
 
 @pytest.mark.parametrize("case", GOOD, ids=lambda case: case["name"])
@@ -64,17 +64,17 @@ def test_every_manifest_that_the_project_offers_is_taken(api: Any, file: Path) -
     for manifest in read_all_yaml(file):
         answer = api.create(whole(manifest))
         assert answer.accepted, answer.message
-        parts = (
+        children = (
             build_all_manifests(Scenario.parse(answer.obj), seed=1) if manifest["kind"] == "Scenario" else []
         )
-        assert [tried.message for part in parts if not (tried := api.validate(part)).accepted] == []
+        assert [tried.message for child in children if not (tried := api.validate(child)).accepted] == []
         api.delete(manifest["kind"], manifest["metadata"]["name"])
 
 
 def test_every_topology_has_a_manifest_to_start_from() -> None:
     faults = [read_yaml(file) for file in (ROOT / "chaos/faults").glob("*.yaml")]
-    shown = {fault["spec"]["topology"]["type"] for fault in faults if fault["kind"] == "NetworkPartition"}
-    assert shown == set(get_args(TopologyType))
+    covered = {fault["spec"]["topology"]["type"] for fault in faults if fault["kind"] == "NetworkPartition"}
+    assert covered == set(get_args(TopologyType))
 
 
 @pytest.mark.slow
@@ -85,17 +85,17 @@ def test_bad_spec_is_refused_with_a_remedy(api: Any, case: dict[str, Any]) -> No
         api.delete(case["resource"]["kind"], case["resource"]["metadata"]["name"])
     assert not answer.accepted
     message = json.loads(answer.message)["message"]
-    for part in case["says"]:
-        assert part in message
+    for phrase in case["says"]:
+        assert phrase in message
 
 
-@pytest.mark.parametrize("case", BAD_PARTS, ids=lambda case: case["name"])
+@pytest.mark.parametrize("case", BAD_COMPONENTS, ids=lambda case: case["name"])
 def test_what_is_wrong_inside_a_scenario_is_reported_when_its_parts_are_tried(
     api: Any, case: dict[str, Any]
 ) -> None:
     stored = api.create(whole(case["resource"]))
     assert stored.accepted, stored.message
-    answers = [api.validate(part) for part in build_all_manifests(Scenario.parse(stored.obj), seed=1)]
+    answers = [api.validate(manifest) for manifest in build_all_manifests(Scenario.parse(stored.obj), seed=1)]
     api.delete("Scenario", case["resource"]["metadata"]["name"])
     refused = [json.loads(answer.message)["message"] for answer in answers if not answer.accepted]
     assert len(refused) == 1

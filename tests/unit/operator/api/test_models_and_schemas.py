@@ -139,13 +139,15 @@ def test_no_key_is_a_boolean_to_yaml() -> None:
 def test_cluster_can_be_scaled_in_the_api_and_shows_its_columns() -> None:
     version = build_crd(KINDS["RaftCluster"])["spec"]["versions"][0]
     assert version["subresources"]["scale"]["specReplicasPath"] == ".spec.replicas"
-    shown = [column["name"] for column in version["additionalPrinterColumns"] if not column.get("priority")]
-    assert shown == ["Ready", "Leader", "Term", "Members", "Age"]
+    default_columns = [
+        column["name"] for column in version["additionalPrinterColumns"] if not column.get("priority")
+    ]
+    assert default_columns == ["Ready", "Leader", "Term", "Members", "Age"]
 
 
 @pytest.mark.parametrize("kind", FAULTS)
 def test_paused_is_the_only_mutable_field_of_a_fault(kind: str) -> None:
     schema = schema_of(kind)
-    rules = " ".join(each["rule"] for each in schema["x-kubernetes-validations"])
+    rules = " ".join(validation["rule"] for validation in schema["x-kubernetes-validations"])
     fields = schema["properties"]["spec"]["properties"]
     assert [name for name in fields if f"self.spec.{name} == oldSelf.spec.{name} " not in rules] == ["paused"]

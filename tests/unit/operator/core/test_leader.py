@@ -102,13 +102,13 @@ def test_never_two_hold_it_whatever_is_delayed_or_lost(data: st.DataObject) -> N
     """Two processes with clocks of different origin on one versioned record, in steps of 0.5 s; a write
     arrives up to 2 s after it was sent, or never, and its answer may be lost."""
     stored: list[LeaseRecord | None] = [None]
-    parts = [(Election("a"), 1000.0), (Election("b"), -77.0)]
-    flying: list[tuple[float, int, float, LeaseRecord]] = []
+    candidates = [(Election("a"), 1000.0), (Election("b"), -77.0)]
+    in_flight: list[tuple[float, int, float, LeaseRecord]] = []
     now = 0.0
     for _ in range(60):
         now += 0.5
-        for arrival in [each for each in flying if each[0] <= now]:
-            flying.remove(arrival)
+        for arrival in [write for write in in_flight if write[0] <= now]:
+            in_flight.remove(arrival)
             _, who, sent_at, written = arrival
             current = "" if stored[0] is None else stored[0].version
             if written.version == current:
@@ -116,16 +116,16 @@ def test_never_two_hold_it_whatever_is_delayed_or_lost(data: st.DataObject) -> N
                     written.holder, written.duration_s, WALL, str(now), 0, str(int(current or 0) + 1)
                 )
                 if data.draw(st.booleans(), label="answer arrives"):
-                    election, origin = parts[who]
+                    election, origin = candidates[who]
                     election.on_written(stored[0], sent_at + origin, now + origin)
-        for who, (election, origin) in enumerate(parts):
+        for who, (election, origin) in enumerate(candidates):
             if not data.draw(st.booleans(), label=f"{election.identity} runs"):
                 continue
             election.on_read(stored[0], now + origin)
             if election.compute_wait_s(now + origin) == 0:
                 delay = data.draw(st.sampled_from([0.0, 0.0, 0.5, 2.0]), label="delay")
-                flying.append((now + delay, who, now, election.build_claim(WALL)))
-        assert sum(election.is_held(now + origin) for election, origin in parts) <= 1
+                in_flight.append((now + delay, who, now, election.build_claim(WALL)))
+        assert sum(election.is_held(now + origin) for election, origin in candidates) <= 1
 
 
 @pytest.fixture

@@ -29,12 +29,12 @@ LOST = (4.2, 5.0)
 
 
 def at(second: float) -> str:
-    """So long after the load began."""
+    """Returns the wall time `second` seconds after the load began."""
     return f"2026-06-01T00:00:{10 + second:09.6f}Z"
 
 
 def write_run(directory: Path, **verdict: Any) -> Path:
-    """With the lesson's default settings. `verdict` replaces fields of a Pass."""
+    """Writes a run with the lesson's default settings. `verdict` replaces fields of a Pass."""
     directory.mkdir(parents=True, exist_ok=True)
     manifest = build_lesson_manifest(catalogue.load(LESSON).build_live_run(), SCENARIOS.folder)
     name, spec = manifest["metadata"]["name"], fill_defaults(manifest["spec"])
@@ -54,7 +54,7 @@ def write_run(directory: Path, **verdict: Any) -> Path:
     for second, leader in ((-3, OLD), (9, NEW)):
         events.append(_event(second, leader, "LeaderElected", "is the leader", role="leader", leader=leader))
     events.insert(-1, _event(6.1, OLD, "RoleChanged", "steps down", role="replica"))
-    (directory / EVENTS_FILE).write_bytes(b"".join(msgspec.json.encode(each) + b"\n" for each in events))
+    (directory / EVENTS_FILE).write_bytes(b"".join(msgspec.json.encode(event) + b"\n" for event in events))
     write_events(directory / HISTORY_FILE, _history())
     figures = (Figure("writesLost", "Writes lost", len(LOST)), Figure("splitBrain", "Two leaders", 0, "ms"))
     passed = VerdictDocument(

@@ -48,7 +48,7 @@ def run(stored: Path) -> Run:
 
 
 def step(run: Run, words: str) -> Step:
-    (found,) = (each for each in run.steps if words in each.text)
+    (found,) = (candidate for candidate in run.steps if words in candidate.text)
     return found
 
 
@@ -76,14 +76,14 @@ def test_the_counters_that_the_lab_sampled_are_among_the_facts(tmp_path: Path) -
     assert read_lesson_run(tmp_path).facts["follower_lag"] == 40
 
 
-def test_a_fault_is_in_the_picture_from_its_step_until_that_of_its_end(run: Run) -> None:
+def test_a_fault_is_in_the_diagram_from_its_step_until_that_of_its_end(run: Run) -> None:
     began, ended = step(run, "cuts db-0 off from db-1 and db-2"), step(run, "network is repaired")
     killed, back = step(run, "db-0 is killed"), step(run, "db-0 runs again")
     assert (began.at_ms, killed.at_ms, ended.at_ms, back.at_ms) == (4000, 6000, 14000, 15000)
-    assert not any("db-0 stops" in each.text for each in run.steps), "a dead server does nothing"
-    for each in run.steps:
-        assert len(each.cut) == (4 if began.at_ms <= each.at_ms < ended.at_ms else 0), each.text
-        assert each.members[0].state == ("down" if killed.at_ms <= each.at_ms < back.at_ms else "up")
+    assert not any("db-0 stops" in run_step.text for run_step in run.steps), "a dead server does nothing"
+    for run_step in run.steps:
+        assert len(run_step.cut) == (4 if began.at_ms <= run_step.at_ms < ended.at_ms else 0), run_step.text
+        assert run_step.members[0].state == ("down" if killed.at_ms <= run_step.at_ms < back.at_ms else "up")
 
 
 def test_a_cut_into_more_than_two_groups_names_each(tmp_path: Path) -> None:
@@ -107,15 +107,18 @@ def test_a_one_way_cut_from_a_pod_that_is_not_shown_gets_the_faults_own_words(tm
 
 def test_split_brain_compares_the_missing_writes_of_both_endings() -> None:
     lesson = catalogue.load("split-brain")
-    two, one = (recordings.load(lesson, {"failover": each}).facts for each in ("timeout", "majority"))
+    two, one = (recordings.load(lesson, {"failover": failover}).facts for failover in ("timeout", "majority"))
     assert two["writes_missing"] == two["writes_diverged"] != 0
     assert one["writes_missing"] == one["lost_writes"] != 0
 
 
 def test_a_member_changes_its_role_in_the_step_that_says_so(run: Run) -> None:
     number = run.steps.index(step(run, "db-1 is the leader"))
-    before, after = (each.members[1] for each in run.steps[number - 1 : number + 1])
-    assert [(each.role, each.tone) for each in (before, after)] == [("replica", "plain"), ("leader", "main")]
+    before, after = (run_step.members[1] for run_step in run.steps[number - 1 : number + 1])
+    assert [(member.role, member.tone) for member in (before, after)] == [
+        ("replica", "plain"),
+        ("leader", "main"),
+    ]
 
 
 def test_the_steps_say_what_the_clients_got(run: Run) -> None:
@@ -177,11 +180,11 @@ def test_the_terminal_runs_a_lesson_without_giving_the_answer_away(
 
 def test_a_real_run_of_a_simulated_lesson_says_how_it_differs_and_ends_with_what_was_asked(run: Run) -> None:
     lesson = catalogue.load("linearizability")
-    shown = adapt_to_lesson(run, lesson, {})
-    assert "The store here is etcd" in shown.steps[0].text
-    assert shown.steps[1:-1] == run.steps[1:]
-    assert shown.steps[-1].text.endswith(f"missed an acknowledged write: {run.facts['stale_reads']}.")
-    (wrong,) = (reply for reply in play.build_outcome(lesson, shown).observations if not reply.right)
+    adapted = adapt_to_lesson(run, lesson, {})
+    assert "The store here is etcd" in adapted.steps[0].text
+    assert adapted.steps[1:-1] == run.steps[1:]
+    assert adapted.steps[-1].text.endswith(f"missed an acknowledged write: {run.facts['stale_reads']}.")
+    (wrong,) = (reply for reply in play.build_outcome(lesson, adapted).observations if not reply.right)
     assert "last step" in wrong.paragraphs[-1]
     assert adapt_to_lesson(run, catalogue.load(LESSON), {}).steps == run.steps
 
@@ -189,7 +192,9 @@ def test_a_real_run_of_a_simulated_lesson_says_how_it_differs_and_ends_with_what
 def test_only_what_comes_before_a_real_run_names_the_people_of_the_simulated_one() -> None:
     for lesson in map(catalogue.load, catalogue.list_lesson_names()):
         if lesson.live:
-            replies = [(each.expected, each.if_wrong, each.if_right) for each in lesson.prediction.answers]
+            replies = [
+                (answer.expected, answer.if_wrong, answer.if_right) for answer in lesson.prediction.answers
+            ]
             after = (replies, lesson.observation.answers, lesson.explanation, lesson.comparison.texts)
             assert not re.findall(r"\b(?:Alice|Bob|Carol|Ana|Ben)\b", repr(after)), lesson.name
 
@@ -236,9 +241,9 @@ def test_an_inconclusive_run_is_not_recorded(tool: ModuleType, tmp_path: Path) -
 def test_there_is_a_recording_for_each_offered_setting_and_no_other() -> None:
     lessons = map(catalogue.load, RECORDED)
     wanted = {
-        recordings.get_path(lesson, each)
+        recordings.get_path(lesson, settings)
         for lesson in lessons
-        for each in recordings.list_setting_combinations(lesson)
+        for settings in recordings.list_setting_combinations(lesson)
     }
     assert set(recordings.FOLDER.glob("*.json")) == wanted
 

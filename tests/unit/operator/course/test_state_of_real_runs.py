@@ -57,7 +57,7 @@ def state_of(kind: str, run: FinishedRun, at_ns: int) -> list[Panel]:
 
 def cells(table: Panel) -> dict[str, list[str]]:
     assert isinstance(table, Table)
-    return {each.name: [cell.text for cell in each.cells] for each in table.rows}
+    return {row.name: [cell.text for cell in row.cells] for row in table.rows}
 
 
 def txn(start_ms: int, end_ms: int, *steps: list[Any], at: str = "db-0", aborted: bool = False) -> Operation:
@@ -72,7 +72,7 @@ def txn(start_ms: int, end_ms: int, *steps: list[Any], at: str = "db-0", aborted
 
 
 def followed(check: str, isolation: Any, *history: Operation) -> FollowedTransactions:
-    """With the real judge's verdict on the history."""
+    """Returns the transactions of the history, followed with the real judge's verdict on it."""
     pattern = ISOLATION_CHECKS[check].by.pattern
     record = SimpleNamespace(scenario_spec=read_spec({"load": {"transactions": {"pattern": pattern}}}))
     found = run_isolation_check(cast("Any", SimpleNamespace(record=record, operations=history)), None, check)
@@ -90,7 +90,9 @@ def followed(check: str, isolation: Any, *history: Operation) -> FollowedTransac
 def story(transactions: FollowedTransactions) -> list[str]:
     schedule = transactions.draw_panels(S)[0]
     assert isinstance(schedule, Schedule)
-    return [f"{each.transaction} {each.text}" for each in schedule.statements if each.text]
+    return [
+        f"{statement.transaction} {statement.text}" for statement in schedule.statements if statement.text
+    ]
 
 
 def deposit(start_ms: int, end_ms: int, *, aborted: bool = False) -> Operation:
@@ -100,8 +102,8 @@ def deposit(start_ms: int, end_ms: int, *, aborted: bool = False) -> Operation:
 
 
 def test_a_lost_update_is_shown_statement_by_statement_and_then_its_cycle() -> None:
-    shown = followed("noLostUpdate", "readCommitted", deposit(0, 60), deposit(5, 50))
-    assert story(shown) == [
+    transactions = followed("noLostUpdate", "readCommitted", deposit(0, 60), deposit(5, 50))
+    assert story(transactions) == [
         Mentioning("T1 reads", "$10"),
         Mentioning("T2 reads", "$10"),
         Mentioning("T2 sets", "$20"),
@@ -109,26 +111,30 @@ def test_a_lost_update_is_shown_statement_by_statement_and_then_its_cycle() -> N
         Mentioning("T1 sets", "$20"),
         "T1 commits",
     ]
-    states = [shown.draw_panels(moment.at_ns) for moment in shown.iter_cues()]
+    states = [transactions.draw_panels(cue.at_ns) for cue in transactions.iter_cues()]
     assert [len(cast("Schedule", state[0]).statements) for state in states] == [2, 4, 5, 6, 7, 8, 8]
     assert [len(state) for state in states] == [1] * 6 + [2]
     cycle = states[-1][1]
     assert isinstance(cycle, Cycle)
-    assert ([each.name for each in cycle.dependencies], cycle.title) == (
+    assert ([dependency.name for dependency in cycle.dependencies], cycle.title) == (
         ["T1", "T2"],
         "The cycle: P4 (lost update)",
     )
 
 
 def test_without_the_anomaly_an_aborted_transaction_is_shown_without_results_or_a_cycle() -> None:
-    shown = followed("noLostUpdate", "repeatableRead", deposit(0, 50), deposit(5, 49, aborted=True))
-    assert story(shown)[-3:] == [
+    transactions = followed("noLostUpdate", "repeatableRead", deposit(0, 50), deposit(5, 49, aborted=True))
+    assert story(transactions)[-3:] == [
         "T1 commits",
         Mentioning("T2", "balance", "plus $10"),
         f"T2 is {NOT_SERIALIZABLE}",
     ]
-    (schedule,) = shown.draw_panels(S)
-    assert not any(each.result for each in cast("Schedule", schedule).statements if each.transaction == "T2")
+    (schedule,) = transactions.draw_panels(S)
+    assert not any(
+        statement.result
+        for statement in cast("Schedule", schedule).statements
+        if statement.transaction == "T2"
+    )
 
 
 @pytest.mark.parametrize(
@@ -158,7 +164,7 @@ def test_a_transfer_commits_between_the_reads_of_an_audit(
 def test_each_reader_of_a_long_fork_says_which_commits_it_saw(
     a_at_last: list[str], sight: str, panels: int
 ) -> None:
-    shown = followed(
+    transactions = followed(
         "noLongFork",
         "repeatableRead",
         txn(0, 30, ["append", "a", "1"]),
@@ -166,12 +172,12 @@ def test_each_reader_of_a_long_fork_says_which_commits_it_saw(
         txn(10, 12, ["r", "a", ["1"]], ["r", "b", []], ["r", "c", []], at="db-1"),
         txn(21, 23, ["r", "a", a_at_last], ["r", "b", ["2"]], ["r", "c", []]),
     )
-    assert [line for line in story(shown) if "reads" in line] == [
+    assert [line for line in story(transactions) if "reads" in line] == [
         Mentioning("T3", "a and b", "db-1", "sees T1", "misses T2"),
         Mentioning("T4", "a and b", "db-0", sight),
     ]
-    assert len(shown.draw_panels(S)) == panels
-    lines = story(shown)
+    assert len(transactions.draw_panels(S)) == panels
+    lines = story(transactions)
     assert lines.index("T1 asks to commit") < lines.index("T2 asks to commit")
     assert lines.index("T2 gets the OK for its commit") < lines.index("T1 gets the OK for its commit")
 
@@ -224,8 +230,8 @@ def test_the_sql_is_what_the_load_sends(
     answer = workload.perform(cast("Any", channel), invocation, 1)
 
     recorded = operation(0, 1, "txn", invocation.value, answer.value, "db-0")
-    shown = [each.statement.sql for each in iter_statements(recorded, "T1", settings, ())]
-    assert shown == sent[sent.index("BEGIN ISOLATION LEVEL SERIALIZABLE") :]
+    sql = [timed.statement.sql for timed in iter_statements(recorded, "T1", settings, ())]
+    assert sql == sent[sent.index("BEGIN ISOLATION LEVEL SERIALIZABLE") :]
 
 
 def failover() -> FinishedRun:
@@ -235,8 +241,8 @@ def failover() -> FinishedRun:
     new = {"writes": 150, "epoch": "2/b", "parent": "1/a"}
     reports += [(6, "b", new | {"writesAtPromotion": 100}), (6, "c", new | {"writes": 160}), (9, "a", new)]
     events = [
-        event(round(at * S), name, "ReplicaState", ReplicaState(picture=picture))
-        for at, name, picture in reports
+        event(round(at * S), name, "ReplicaState", ReplicaState(picture=snapshot))
+        for at, name, snapshot in reports
     ]
     history = [
         operation(1 * S, 1 * S + MS, "append", "early", None, "a"),
@@ -251,7 +257,7 @@ def logs_at(second: float) -> dict[str, list[tuple[int, int, int | None, bool]]]
     logs = state_of("ReplicatedStore", failover(), round(second * S))[0]
     assert isinstance(logs, Logs)
     return {
-        log.name: [(each.first, each.last, each.term, each.settled) for each in log.entries]
+        log.name: [(entry.first, entry.last, entry.term, entry.settled) for entry in log.entries]
         for log in logs.logs
     }
 
@@ -415,7 +421,7 @@ def test_an_unfinished_order_is_drawn_where_it_was_placed_once_the_books_are_rea
 
     def lanes(at_ns: int) -> dict[str, list[tuple[float, float]]]:
         drawn = course_broker.draw_orders_timeline(run, [audit], at_ns).lanes
-        return {lane.name: [(each.start, each.end) for each in lane.spans] for lane in drawn}
+        return {lane.name: [(span.start, span.end) for span in lane.spans] for lane in drawn}
 
     assert lanes(4 * S) == {"accepted": [(1, 1), (3, 3)], "broker is down": [(2, 4)]}
     assert lanes(6 * S)["never finished"] == [(3, 3)]

@@ -83,22 +83,23 @@ class FakeAgents:
         await self._asked(node)
         now = loop_time()
         self.puts.append((node, now))
-        self.held[node] = {each.id: (now + each.lease_ms / 1000, each) for each in wanted.injections}
+        self.held[node] = {
+            injection.id: (now + injection.lease_ms / 1000, injection) for injection in wanted.injections
+        }
         return await self.active(node)
 
     async def active(self, node: str) -> InjectionsStatus:
         await self._asked(node)
         now = loop_time()
-        return InjectionsStatus(
-            tuple(
-                InjectionState(
-                    id_, "faultlab-operator", deaf.pod, True, lease_remaining_ms=int((until - now) * 1000)
-                )
-                for id_, (until, injection) in self.held.get(node, {}).items()
-                if until > now
-                for deaf in injection.deaf
-            )
-        )
+        states: list[InjectionState] = []
+        for id_, (until, injection) in self.held.get(node, {}).items():
+            if until > now:
+                remaining_ms = int((until - now) * 1000)
+                states += [
+                    InjectionState(id_, "faultlab-operator", rule.pod, True, lease_remaining_ms=remaining_ms)
+                    for rule in injection.deaf
+                ]
+        return InjectionsStatus(tuple(states))
 
     async def capabilities(self, node: str) -> Capabilities:
         await self._asked(node)
@@ -133,20 +134,23 @@ class FakeAgents:
         return CollectedProbes({name: tuple(self.mail.pop(name)) for name in wanted.socket_ids})
 
     def cut_on(self, node: str) -> bool:
-        """Whether anything still stands in the node's kernel."""
+        """Returns whether any injection is still active in the node's kernel."""
         return any(until > loop_time() for until, _ in self.held.get(node, {}).values())
 
     def is_cut(self, source: str, target: str, *, ipv6: bool = False) -> bool:
-        """Whether the target does not hear the source now, in one family."""
+        """Returns whether the target now drops the source's packets of one address family."""
         now = loop_time()
         address = self.ipv6.get(source, self.addresses[source]) if ipv6 else self.addresses[source]
-        return not self.ineffective and any(
-            deaf.pod.name == target and address in (*deaf.sources, *deaf.ipv6_sources)
-            for faults in self.held.values()
-            for until, injection in faults.values()
-            if until > now
-            for deaf in injection.deaf
-        )
+        if self.ineffective:
+            return False
+        for faults in self.held.values():
+            for until, injection in faults.values():
+                if until > now and any(
+                    rule.pod.name == target and address in (*rule.sources, *rule.ipv6_sources)
+                    for rule in injection.deaf
+                ):
+                    return True
+        return False
 
     async def _asked(self, node: str) -> None:
         await asyncio.sleep(0)
@@ -164,7 +168,7 @@ class FakeMembers:
         return self.views
 
     async def refresh(self, _system: Key) -> None:
-        """They are always fresh."""
+        """Does nothing, because the views are always fresh."""
 
     def lead(self, leader: str | None, members: tuple[str, ...], term: int = 3) -> None:
         self.views = {
@@ -225,7 +229,7 @@ class Lab:
                 "status": {
                     "phase": "Running",
                     "podIP": address,
-                    "podIPs": [{"ip": each} for each in (address, ipv6) if each],
+                    "podIPs": [{"ip": ip} for ip in (address, ipv6) if ip],
                     "containerStatuses": [{"containerID": f"embedded://{name}-{uid}"}],
                 },
             }
@@ -262,10 +266,16 @@ class Lab:
         return obj.get("status") or {}
 
     def conditions(self, key: Key) -> dict[str, str]:
-        return {each["type"]: each["status"] for each in self.status(key).get("conditions", ())}
+        return {
+            condition["type"]: condition["status"] for condition in self.status(key).get("conditions", ())
+        }
 
     def message(self, key: Key, condition: str) -> str:
-        return next(each["message"] for each in self.status(key)["conditions"] if each["type"] == condition)
+        return next(
+            candidate["message"]
+            for candidate in self.status(key)["conditions"]
+            if candidate["type"] == condition
+        )
 
 
 MEMBERS = tuple(f"demo-{index}" for index in range(5))

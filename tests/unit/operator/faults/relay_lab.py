@@ -25,13 +25,13 @@ CONTAINER = {"name": "", "ports": [{"name": "http", "containerPort": 8080}]}
 
 @dataclass
 class RelayAgents(FakeAgents):
-    """Of one node."""
+    """The fake agent of a single node, which runs relays."""
 
     figures: dict[str, Any] = field(default_factory=dict)
     """The fields of every relay's report."""
     starting: bool = False
     injections: dict[str, tuple[Any, ...]] = field(default_factory=dict)
-    """By owner."""
+    """The injections of each owner."""
     states: dict[tuple[str, str, str], InjectionState] = field(default_factory=dict)
     ended: list[InjectionState] = field(default_factory=list)
     series: "itertools.count[int]" = field(default_factory=itertools.count)
@@ -64,7 +64,7 @@ class RelayAgents(FakeAgents):
         await self._asked(node)
         names = ("http", "endConnections")
         return Capabilities(
-            "", "", tuple(Capability(each, each not in self.unable, f"no {each}") for each in names)
+            "", "", tuple(Capability(name, name not in self.unable, f"no {name}") for name in names)
         )
 
     def restart(self) -> None:

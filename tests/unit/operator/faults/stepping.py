@@ -39,11 +39,13 @@ class ProcessAgents(FakeAgents):
     async def active(self, node: str) -> InjectionsStatus:
         await self._asked(node)
         states = []
-        for _, each in self.held.get(node, {}).values():
-            for pod in (*each.held, *each.killed):
+        for _, injection in self.held.get(node, {}).values():
+            for pod in (*injection.held, *injection.killed):
                 marked = self.marked.get(pod.name, 0)
-                applied = bool(marked) or not each.mark
-                states.append(InjectionState(each.id, OWNER, pod, applied, "", 3000, marked_unix_ns=marked))
+                applied = bool(marked) or not injection.mark
+                states.append(
+                    InjectionState(injection.id, OWNER, pod, applied, "", 3000, marked_unix_ns=marked)
+                )
         return InjectionsStatus(tuple(states))
 
     async def capabilities(self, node: str) -> Capabilities:

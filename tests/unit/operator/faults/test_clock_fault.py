@@ -1,4 +1,4 @@
-"""Whose clocks a ClockFault shifts, what the agents are told, and what proves it."""
+"""Whose clocks a ClockFault shifts, what is sent to the agents, and what proves the fault."""
 
 from typing import Any
 
@@ -64,14 +64,14 @@ def test_two_faults_shift_two_members_and_never_the_same() -> None:
 
 
 class Agents:
-    """They say this of the leader's clocks."""
+    """Fake agents that report the given problems with the leader's clocks. An empty text means no problem."""
 
     def __init__(self, *answers: str) -> None:
-        self._said = answers
+        self._answers = answers
 
     async def states(self, fault: str, _pods: object) -> dict[str, InjectionState]:
         pod = SCOPE.pods["demo-1"].ref
-        states = [InjectionState(fault, "o", pod, not answers, answers) for answers in self._said]
+        states = [InjectionState(fault, "o", pod, not problem, problem) for problem in self._answers]
         return {state.pod.name: state for state in states}
 
 

@@ -99,7 +99,7 @@ async def test_each_round_resolves_its_role_again_after_the_gap(lab: SteppedLab)
     await lab.step(key, 0.2)
     status = await lab.step(key)
     assert (status["round"], status["state"], status["targets"]) == (2, "Active", ["demo-4"])
-    assert [each["does"] for each in status["rounds"]] == ["pauses demo-2"]
+    assert [fault_round["does"] for fault_round in status["rounds"]] == ["pauses demo-2"]
     for seconds in (1, 60):
         assert (await lab.step(key, seconds))["state"] == "Healed"
 

@@ -27,8 +27,8 @@ Object = dict[str, Any]
 
 def container(name: str, *ports: int | tuple[int, str], **more: Any) -> Object:
     declared = [
-        {"containerPort": each} if isinstance(each, int) else {"containerPort": each[0], "name": each[1]}
-        for each in ports
+        {"containerPort": port} if isinstance(port, int) else {"containerPort": port[0], "name": port[1]}
+        for port in ports
     ]
     return {"name": name, "ports": declared, **more}
 
@@ -36,10 +36,10 @@ def container(name: str, *ports: int | tuple[int, str], **more: Any) -> Object:
 def pod(
     *containers: Object, default: str = "", init: tuple[Object, ...] = (), name: str = "cache-0"
 ) -> Object:
-    """With its status as a kubelet writes it: sorted by name."""
+    """Returns a pod whose container statuses are sorted by name, as a kubelet writes them."""
 
     def statuses(some: tuple[Object, ...]) -> list[Object]:
-        names = sorted(each["name"] for each in some)
+        names = sorted(declared["name"] for declared in some)
         return [{"name": n, "containerID": f"containerd://{n}", "state": {"running": {}}} for n in names]
 
     metadata = {"name": name, "namespace": NAMESPACE, "uid": name, "labels": {"app": "cache"}}
@@ -137,9 +137,9 @@ def test_a_container_without_a_status_is_not_replaced_by_another() -> None:
 
 def lab_with(*objects: Object, **system: Any) -> Lab:
     lab = make_lab()
-    for each in objects:
-        lab.kube.put(each)
-    members = [{"name": each["metadata"]["name"]} for each in objects if each["kind"] == "Pod"]
+    for obj in objects:
+        lab.kube.put(obj)
+    members = [{"name": obj["metadata"]["name"]} for obj in objects if obj["kind"] == "Pod"]
     metadata, spec = {"name": "cache", "namespace": NAMESPACE}, system or {"speaks": "redis"}
     lab.kube.put(
         {"kind": "ExistingSystem", "metadata": metadata, "spec": spec, "status": {"members": members}}
@@ -322,7 +322,7 @@ async def test_a_pause_behind_the_entrance(spec: Object, node: Node, holds: bool
 async def test_the_agent_learns_whether_a_successor_may_be_running(spec: Object, may_run: bool) -> None:
     lab, node = lab_with(pod(LOGS, BARE)), Node()
     await proof(lab, await chosen(lab, "ProcessFault", action="kill", **spec), node)
-    assert [(each.ports, each.successor_may_run) for each in node.asked] == [((6379,), may_run)]
+    assert [(request.ports, request.successor_may_run) for request in node.asked] == [((6379,), may_run)]
 
 
 def test_a_fault_on_links_enters_a_pod_through_any_container_that_runs() -> None:

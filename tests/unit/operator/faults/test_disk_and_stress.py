@@ -124,7 +124,7 @@ async def test_damage_is_listed_once_and_survives_a_restart_of_the_agent() -> No
     assert (case.injection.volumes, case.injection.flipped) == ({"demo-0": ("/data",)}, {"demo-0": 1})
     last = {"series": 2, "counters": {"flippedBits": 1}, "damage": (Damage("/data/a.wal", 9, 7),)}
     assert (await case.prove(active=False, ended=True, **last)).holds
-    assert [(each.offset, each.bit) for each in case.fault.status.damage] == [(5, 0), (9, 7)]
+    assert [(damage.offset, damage.bit) for damage in case.fault.status.damage] == [(5, 0), (9, 7)]
     assert case.fault.status.measured == "demo-0: 2 bits flipped"
 
 
@@ -152,7 +152,7 @@ async def test_a_power_failure_reports_its_bytes_and_names_each_unfollowed_file_
         files = tuple(UnfollowedFile(f"/data/{number}", "mapped") for number in range(first, first + 6))
         await case.prove(series=series, counters=counters, unfollowed=files)
     status, named = case.fault.status, [f"/data/{number}" for number in range(8)]
-    assert (status.dropped_bytes, [each.path for each in status.unfollowed]) == (140, named)
+    assert (status.dropped_bytes, [file.path for file in status.unfollowed]) == (140, named)
     assert_mentions(status.measured, "cannot follow", "/data/0", "other files")
     left_alone = tuple(FileLeftAlone(path, "mapped") for path in named)
     assert observe_fault(case.fault).record.power_failures == (
@@ -175,4 +175,4 @@ async def test_a_power_failure_followed_none_if_no_crash_could_lose_anything(
 ) -> None:
     case = Case({"action": {"loseUnsynced": True}})
     await case.prove(counters=counters)
-    assert [each.followed_none for each in case.fault.power_failures] == [followed_none]
+    assert [failure.followed_none for failure in case.fault.power_failures] == [followed_none]

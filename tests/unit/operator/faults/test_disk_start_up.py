@@ -37,9 +37,9 @@ class TracingAgents(FakeAgents):
     async def active(self, node: str) -> InjectionsStatus:
         await self._asked(node)
         states = [
-            InjectionState(each.id, OWNER, pod, not self.problem, self.problem, 3000)
-            for _, each in self.held.get(node, {}).values()
-            for pod in each.pods
+            InjectionState(injection.id, OWNER, pod, not self.problem, self.problem, 3000)
+            for _, injection in self.held.get(node, {}).values()
+            for pod in injection.pods
         ]
         return InjectionsStatus(tuple(states))
 

@@ -31,7 +31,7 @@ OBJECTS: dict[str, Any] = {
 
 
 class NameServer:
-    """Stands in for the agents."""
+    """Fake agents that only resolve names."""
 
     def __init__(self, **names: list[str]) -> None:
         self.names = names

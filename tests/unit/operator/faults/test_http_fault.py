@@ -53,7 +53,7 @@ async def test_the_rule_has_all_that_the_spec_says() -> None:
     assert rule.match == HttpMatch("POST", "/charge*", {"X-Tenant": "a"}, callers, probes=True)
     assert rule.effects == HttpEffects(2000, 100, False, 503, 14, "later", None, {"Retry-After": "1"})
     assert (rule.stage, rule.percent, injection.ends_connections) == ("response", 0.5, False)
-    assert [(each.pod.name, each.port) for each in injection.pods] == [
+    assert [(relayed.pod.name, relayed.port) for relayed in injection.pods] == [
         ("payments-a", 8080),
         ("payments-b", 8080),
     ]
@@ -122,8 +122,8 @@ def test_secrets_in_headers_and_bodies_are_masked() -> None:
         "body": '{"error": "busy", "password": "g7h8i9j0k1"}',
         "patch": '{"api_key": "l2m3n4o5p6"}',
     }
-    shown = json.dumps(mask_manifest({"kind": "HttpFault", "spec": spec}))
-    assert [each for each in ("a1b2c3", "g7h8i9", "l2m3n4", "busy", '"1"') if each in shown] == [
+    masked = json.dumps(mask_manifest({"kind": "HttpFault", "spec": spec}))
+    assert [text for text in ("a1b2c3", "g7h8i9", "l2m3n4", "busy", '"1"') if text in masked] == [
         "busy",
         '"1"',
     ]
@@ -188,7 +188,9 @@ async def test_a_caller_that_comes_later_is_affected_too(loop_clock: Any) -> Non
     key = await applied(lab, callers={"labels": {"app": "web"}})
 
     def callers() -> Any:
-        return [each.rule.match.callers for each in lab.agents.injections.get("faultlab-operator", ())]
+        return [
+            injection.rule.match.callers for injection in lab.agents.injections.get("faultlab-operator", ())
+        ]
 
     async with driven(lab, key):
         await until(callers)

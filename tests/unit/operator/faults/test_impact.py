@@ -59,7 +59,7 @@ async def test_a_fault_that_follows_the_leader_begins_later_on_the_next_one(lab:
     first = (await lab.step(key))["beganAt"]
     lab.members.lead("demo-4", tuple(lab.members.views), term=4)
     await lab.step(key, after_s=1)
-    onsets = {each["name"]: each["beganAt"] for each in (await lab.step(key))["onsets"]}
+    onsets = {onset["name"]: onset["beganAt"] for onset in (await lab.step(key))["onsets"]}
     assert onsets == {"demo-2": first, "demo-4": format_time(lab.clock.now())}
     assert [pod for pod, _ in lab.kube.pod_events] == ["demo-2", "demo-4"]
 

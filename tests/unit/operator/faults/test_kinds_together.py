@@ -28,7 +28,7 @@ class _Status(FaultStatus):
 
 
 class Nap(FaultResource):
-    """The leader sleeps. Agents are told something that they know, and that cuts nothing."""
+    """A fault in which the leader sleeps. The agents get an injection of a known kind that cuts nothing."""
 
     kind_name: ClassVar[str] = "Nap"
     spec: FaultSpec
@@ -45,7 +45,7 @@ def _injections(nap: Nap, pods: Mapping[str, PodLocation]) -> dict[str, Any]:
 
 async def _prove(agents: Any, nap: Nap, scope: Scope, stands: bool) -> Proof:
     active = (await agents.active(scope.pods[nap.status.target].node)).injections
-    return Proof(any(each.id == nap.id for each in active) == stands, "it was looked at")
+    return Proof(any(state.id == nap.id for state in active) == stands, "it was looked at")
 
 
 NAP = FaultKind(

@@ -1,4 +1,7 @@
-"""What a node's agent is told, and until when something may stand there, with a clock of the test's own."""
+"""What is sent to a node's agent, and until when an injection may be active there.
+
+The tests control the clock.
+"""
 
 import asyncio
 
@@ -150,7 +153,7 @@ class TwoAgents:
 
     def sent(self, node: str) -> list[str]:
         """The faults that the agent was told of last."""
-        return [each.id for each in self.of[node].sent[-1].injections]
+        return [injection.id for injection in self.of[node].sent[-1].injections]
 
 
 @pytest.mark.slow

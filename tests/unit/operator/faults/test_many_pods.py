@@ -86,9 +86,9 @@ async def test_a_delay_between_halves_is_injected_and_probed_in_every_pod() -> N
     fault = await chosen(lab, "NetworkFault", between=SIDES, delay={"time": "10ms"})
     pods = find_scope(fault, lab.cache).pods
     injections: Any = FAULTS["NetworkFault"].injections(fault, pods)
-    shaped = [each for injection in injections.values() for each in injection.pods]
-    assert [len(each.peers) for each in shaped] == [125] * 250
-    assert {each.pod.name[:3] for each in shaped if each.services} == {"api"}
+    shaped = [shaped_pod for injection in injections.values() for shaped_pod in injection.pods]
+    assert [len(shaped_pod.peers) for shaped_pod in shaped] == [125] * 250
+    assert {shaped_pod.pod.name[:3] for shaped_pod in shaped if shaped_pod.services} == {"api"}
     paths = network_proof._sample_paths(fault.status.sources, pods)
     assert len(paths) == 250
     assert {path.source.ref.name for path in paths} == {path.target.ref.name for path in paths} == set(pods)

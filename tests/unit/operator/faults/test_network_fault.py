@@ -114,6 +114,6 @@ def test_figures_say_what_was_achieved(
 def test_the_record_says_whether_any_traffic_matched(seen: tuple[int, ...], matched: bool | None) -> None:
     fault = chosen(of=B, loss={"percent": "1"})
     fault.status.counts = [
-        make_effect_count(f"n{n}", "epoch", "loss", Counter(each)) for n, each in enumerate(seen)
+        make_effect_count(f"n{n}", "epoch", "loss", Counter(packets)) for n, packets in enumerate(seen)
     ]
     assert observe_fault(fault).record.matched_traffic is matched

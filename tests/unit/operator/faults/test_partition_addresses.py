@@ -47,8 +47,8 @@ async def test_pods_of_the_same_names_in_another_namespace_are_left_alone(lab: L
     key = await lab.partition(topology=MINORITY, selector=BY_LABEL)
     async with driven(lab, key):
         await until(lambda: lab.status(key).get("observedAt"))
-        injections = [each for faults in lab.agents.held.values() for _, each in faults.values()]
-        assert {deaf.pod.namespace for each in injections for deaf in each.deaf} == {NAMESPACE}
+        injections = [injection for faults in lab.agents.held.values() for _, injection in faults.values()]
+        assert {rule.pod.namespace for injection in injections for rule in injection.deaf} == {NAMESPACE}
     assert lab.status(key)["namespace"] == NAMESPACE
 
 
@@ -97,8 +97,8 @@ async def test_an_address_that_went_to_a_pod_of_another_system_is_not_cut_any_mo
         assert gone is not None
 
         def sources() -> set[str]:
-            held = [each for faults in lab.agents.held.values() for _, each in faults.values()]
-            return {source for each in held for deaf in each.deaf for source in deaf.sources}
+            held = [injection for faults in lab.agents.held.values() for _, injection in faults.values()]
+            return {source for injection in held for rule in injection.deaf for source in rule.sources}
 
         assert address in sources()
         lab.cache.drop(gone)
@@ -141,9 +141,12 @@ async def test_pods_are_cut_and_probed_in_every_family_that_they_have(lab: Lab, 
         assert lab.agents.is_cut(inside, outside)
         assert lab.agents.is_cut(inside, outside, ipv6=True)
         sent = [
-            deaf for faults in lab.agents.held.values() for _, each in faults.values() for deaf in each.deaf
+            rule
+            for faults in lab.agents.held.values()
+            for _, injection in faults.values()
+            for rule in injection.deaf
         ]
-        assert not [source for deaf in sent for source in deaf.sources if ":" in source], (
+        assert not [source for rule in sent for source in rule.sources if ":" in source], (
             "old agents refuse it"
         )
         await until(lambda: lab.status(key).get("healVerifiedAt"))

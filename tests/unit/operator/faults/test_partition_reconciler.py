@@ -160,10 +160,10 @@ async def test_a_restarted_pod_is_put_under_the_fault_again(lab: Lab) -> None:
             lambda: lab.agents.is_cut(inside, outside) and lab.agents.is_cut(outside, inside), within_s=2.0
         )
         pods = {
-            deaf.pod.container_id
+            rule.pod.container_id
             for faults in lab.agents.held.values()
             for _, injection in faults.values()
-            for deaf in injection.deaf
+            for rule in injection.deaf
         }
         assert f"embedded://{inside}-2" in pods
         await until(lambda: lab.conditions(key)["EffectObserved"] == "True")

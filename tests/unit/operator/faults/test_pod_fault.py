@@ -147,7 +147,7 @@ async def test_a_budgets_refusal_proves_an_eviction(lab: WorkloadLab) -> None:
     await lab.step(key, 2)
     assert lab.conditions(key) == HEALED
     record = lab.parsed(key).status.replacement
-    assert [(each.name, each.budget) for each in record.refused] == [("db-0", "keep-db")]
+    assert [(refusal.name, refusal.budget) for refusal in record.refused] == [("db-0", "keep-db")]
     assert not lab.requests, "it is not tried after its time"
     assert not record.removed
 
@@ -352,8 +352,8 @@ async def test_a_partition_follows_a_whole_rollout(lab: WorkloadLab) -> None:
     for old, new in (("web-b", "web-c"), ("web-a", "web-d")):
         lab.run(new, owner("ReplicaSet", "web-2"))
         lab.terminate(old)
-        for each in (cut, key, cut):
-            await lab.step(each)
+        for fault_key in (cut, key, cut):
+            await lab.step(fault_key)
         assert lab.agents.is_cut(new, "db-0")
     assert "Interrupted" not in lab.conditions(cut)
 
@@ -378,7 +378,7 @@ async def test_a_replaced_container_is_no_restart_under_another_fault(lab: Workl
     assert lab.agents.is_cut("web-a", "db-0")
 
 
-async def hold(lab: WorkloadLab, fault: Key, seconds: float) -> str:
+async def step_and_get_interruption(lab: WorkloadLab, fault: Key, seconds: float) -> str:
     """Returns why the fault was interrupted, if it was. A test has the 3 s of one lease."""
     await lab.step(fault, seconds)
     interrupted = lab.parsed(fault).status.condition("Interrupted")
@@ -393,8 +393,8 @@ async def test_a_rollouts_extra_pod_may_not_serve_for_long_beside_a_fault_on_its
     key = await lab.begin("restart", "web-a")
     lab.run("web-c", owner("ReplicaSet", "web-2"))
     await lab.step(key)
-    assert not await hold(lab, cut, 1.5)
-    assert mentions(await hold(lab, cut, 1), "web-c", "unaffected", "2 s") is escapes
+    assert not await step_and_get_interruption(lab, cut, 1.5)
+    assert mentions(await step_and_get_interruption(lab, cut, 1), "web-c", "unaffected", "2 s") is escapes
 
 
 @pytest.mark.parametrize("exits", [True, False])
@@ -405,12 +405,12 @@ async def test_a_terminating_pod_may_not_run_for_long_after_the_fault_has_left_i
     key = await lab.begin("delete", "web-a")
     lab.run("web-c")
     await lab.step(key)
-    assert not await hold(lab, cut, 1.5)
+    assert not await step_and_get_interruption(lab, cut, 1.5)
     assert not lab.agents.is_cut("web-a", "db-0")
     if exits:
         lab.vanish("web-a")
-    said = await hold(lab, cut, 1)
-    assert not said if exits else said.startswith("web-a ran unaffected")
+    interruption = await step_and_get_interruption(lab, cut, 1)
+    assert not interruption if exits else interruption.startswith("web-a ran unaffected")
 
 
 async def test_a_pause_does_not_follow_and_says_so(lab: WorkloadLab) -> None:
@@ -419,4 +419,4 @@ async def test_a_pause_does_not_follow_and_says_so(lab: WorkloadLab) -> None:
     pause = lab.create("ProcessFault", "pause", action="pause", target=WEB)
     assert "injectedAt" in await lab.step(pause)
     await lab.begin("delete", "web-a")
-    assert (await hold(lab, pause, 1)).startswith("web-a left the system")
+    assert (await step_and_get_interruption(lab, pause, 1)).startswith("web-a left the system")

@@ -1,5 +1,6 @@
-"""Whom a ProcessFault stops, and what the agents are told: of a killed container and of what comes after
-it."""
+"""Which members a ProcessFault stops, and what is sent to the agents about a killed container and its
+successor.
+"""
 
 from datetime import UTC, datetime
 from typing import Any
@@ -116,7 +117,7 @@ def test_only_pauses_overlap_and_max_affected_holds() -> None:
         FAULT.choose(fault(action="pause", target={"role": "followers"}, maxAffected=1), scope(), ())
 
 
-def test_the_restart_after_a_kill_at_a_moment_counts_from_that_moment() -> None:
+def test_the_restart_after_a_kill_at_a_failpoint_counts_from_that_failpoint() -> None:
     kill = fault(action="kill", when="prepared", nth=22, restartAfter="1h")
     FAULT.choose(kill, scope(), ())
     assert_mentions(FAULT.describe(kill), "kills demo-1", "22nd", '"prepared"')
@@ -130,7 +131,7 @@ def test_the_restart_after_a_kill_at_a_moment_counts_from_that_moment() -> None:
     assert not injection_for(kill, scope()).unseen
 
 
-async def test_a_kill_at_a_moment_moves_to_the_successor_of_a_container_that_ended_before_it() -> None:
+async def test_a_kill_at_a_failpoint_moves_to_the_successor_of_a_container_that_ended_before_it() -> None:
     kill = fault(action="kill", when="prepared")
     FAULT.choose(kill, scope(), ())
     armed = injection_for(kill, scope(demo_1="second"))

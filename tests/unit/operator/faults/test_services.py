@@ -83,7 +83,7 @@ async def test_a_delay_matches_a_service_only_if_it_affects_all_its_pods(web: An
     lab = shop()
     fault = await chosen(lab, "NetworkFault", between=[web, CACHE], delay={"time": "50ms"})
     injection: Any = FAULTS["NetworkFault"].injections(fault, find_scope(fault, lab.cache).pods)["node-0"]
-    services = {each.pod.name: each.services for each in injection.pods}
+    services = {shaped_pod.pod.name: shaped_pod.services for shaped_pod in injection.pods}
     assert (services["web-a"], services["cache-x"]) == ((("10.96.0.2",),), at_cache)
 
 

@@ -74,10 +74,10 @@ class WorkloadLab(SteppedLab):
         conditions = [{"type": "Ready", "status": str(ready)}]
         self.change(name, status={"conditions": conditions, "containerStatuses": [container]})
 
-    def change(self, name: str, **parts: Mapping[str, Any]) -> None:
+    def change(self, name: str, **sections: Mapping[str, Any]) -> None:
         pod = self.cache.get("Pod", NAMESPACE, name)
         assert pod is not None
-        self.kube.put({**pod, **{key: {**pod[key], **part} for key, part in parts.items()}})
+        self.kube.put({**pod, **{key: {**pod[key], **fields} for key, fields in sections.items()}})
 
     def terminate(self, name: str, grace_s: int = 30) -> None:
         self.change(name, metadata={"deletionTimestamp": "soon", "deletionGracePeriodSeconds": grace_s})

@@ -23,7 +23,7 @@ class ExampleLab:
 
     def __init__(self) -> None:
         self.changes = json.loads(EXAMPLE.read_text())["changes"]
-        self.fault = next(one for one in self.changes if one["type"] == "fault")
+        self.fault = next(change for change in self.changes if change["type"] == "fault")
         self.until_ms = self.fault["beganMs"] - 1
         self.by_ms = int(time.time() * 1000) - self.fault["endsMs"]
         self.asked: list[str] = []
@@ -37,7 +37,7 @@ class ExampleLab:
         return [
             web.get(f"{PREFIX}/", self.file), web.get(f"{PREFIX}/assets/{{name}}", self.file),
             web.get(f"{PREFIX}/v1/lab", self.get_replay), web.get(f"{PREFIX}/v1/lab/stream", self.stream),
-            web.get(f"{PREFIX}/v1/lab/deeds", self.deeds),
+            web.get(f"{PREFIX}/v1/lab/deeds", self.list_actions),
             web.post(f"{PREFIX}/v1/lab/deeds", self.perform_action),
             web.get(f"{PREFIX}/v1/runs/{{uid}}/replay", self.get_replay),
             web.get(f"{PREFIX}/v1/runs/{{uid}}/proofs", self.get_proofs),
@@ -72,8 +72,10 @@ class ExampleLab:
         """The run `two` was a day later, and failed."""
         if request.match_info.get("uid") != "two":
             return web.json_response({"changes": self.changes})
-        changes = [_moved(each, 86_400_000) for each in self.changes]
-        ended = next(each for each in reversed(changes) if each["type"] == "run" and "verdict" in each)
+        changes = [_moved(change, 86_400_000) for change in self.changes]
+        ended = next(
+            change for change in reversed(changes) if change["type"] == "run" and "verdict" in change
+        )
         checks = [{"name": "linearizable", "result": "fail", "message": "no order"}]
         failed = {**ended, "verdict": "Fail", "checks": checks}
         return web.json_response({"changes": [*changes, failed]})
@@ -112,13 +114,13 @@ class ExampleLab:
             "headline": headline,
         }
 
-    async def deeds(self, _: web.Request) -> web.Response:
-        deeds = [
+    async def list_actions(self, _: web.Request) -> web.Response:
+        actions = [
             {"name": "pause", "title": "Pause", "on": "member"},
             {"name": "cut", "title": "Cut", "on": "edge"},
             {"name": "heal", "title": "Heal faults", "on": "lab"},
         ]
-        return web.json_response({"deeds": deeds})
+        return web.json_response({"deeds": actions})
 
     async def perform_action(self, request: web.Request) -> web.Response:
         if request.headers.get("X-Faultlab-Token") != "secret":
@@ -129,11 +131,13 @@ class ExampleLab:
 
 def _moved(value: Any, by: int) -> Any:
     if isinstance(value, dict):
-        return {k: v + by if k.endswith("Ms") and _is_moment(v) else _moved(v, by) for k, v in value.items()}
-    return [_moved(each, by) for each in value] if isinstance(value, list) else value
+        return {
+            k: v + by if k.endswith("Ms") and _is_timestamp(v) else _moved(v, by) for k, v in value.items()
+        }
+    return [_moved(element, by) for element in value] if isinstance(value, list) else value
 
 
-def _is_moment(value: Any) -> bool:
+def _is_timestamp(value: Any) -> bool:
     return isinstance(value, int) and value > 10**12
 
 

@@ -1,4 +1,4 @@
-"""Measures in a browser whether the labels of the systems' pictures can be read."""
+"""Measures in a browser whether the labels of the systems' diagrams can be read."""
 
 FLAWS = """(() => {
   const flaws = [];

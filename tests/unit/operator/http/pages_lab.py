@@ -35,7 +35,7 @@ class FakeHub:
         self.fast_poll_requests: list[tuple[object, ...]] = []
         self.sent: list[LabUpdate] = []
         """What the load was told of the lab."""
-        self.takes_news = True
+        self.accepts_events = True
 
     def lead(self, member: str, *, term: int) -> None:
         """The member says that it leads."""
@@ -65,10 +65,10 @@ class FakeHub:
     def is_reachable(self, _namespace: str, _name: str) -> bool:
         return self._load is not None
 
-    async def send_lab_events(self, _namespace: str, _name: str, news: LabUpdate) -> None:
-        if not self.takes_news:
+    async def send_lab_events(self, _namespace: str, _name: str, update: LabUpdate) -> None:
+        if not self.accepts_events:
             raise MemberUnreachable("the load answered 404")
-        self.sent.append(news)
+        self.sent.append(update)
 
     def listen(self, listener: Callable[..., None]) -> None:
         self._listeners.append(listener)

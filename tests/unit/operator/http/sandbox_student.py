@@ -50,7 +50,10 @@ class SandboxStudent(Student):
             await self._browser.until(f"{POSITION} !== {before}", TIMEOUT_S)
 
     async def does(self, action: str) -> None:
-        """Clicks what an action of a link stands for. A wait lasts at least as long as it says."""
+        """Makes the clicks for one action of a sandbox link.
+
+        A wait lasts at least as long as the action says.
+        """
         verb, *words = action.split()
         if verb == "step":
             await self.moves_by_clicking(".step")

@@ -32,7 +32,7 @@ class Site:
 
 @asynccontextmanager
 async def serving_site() -> AsyncIterator[Site]:
-    """With the operator's headers, and under a path as on GitHub Pages."""
+    """Serves the site with the operator's headers, and under a path, as GitHub Pages does."""
     site = Site()
     site.python_flows.set()
 

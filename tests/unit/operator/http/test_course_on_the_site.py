@@ -49,7 +49,7 @@ def native_run(name: str, settings: dict[str, Value] | None = None, seed: int | 
 
 
 async def take(student: Student, name: str, run: Run, answer: int) -> None:
-    """From the prediction to the end. The browser must show what Python computes here."""
+    """Takes a lesson from the prediction to the end. The browser must show what Python computes here."""
     assert await student.watches() == [step.text for step in run.steps]
     expected = "".join(play.build_outcome(catalogue.load(name), run).predictions[answer].paragraphs)
     assert await student.finishes() == expected.replace("`", "").replace("**", "")
@@ -87,7 +87,7 @@ async def test_a_teachers_link_is_taken_to_its_end_on_a_phone(site: Site, chromi
     await chromium.run("window.confirm = () => true")
     await student.presses(".reset button")
     await student.waits_for("!document.querySelector('.done')")
-    assert [each for each in chromium.complaints if "pyodide.asm.wasm" not in each] == []
+    assert [complaint for complaint in chromium.complaints if "pyodide.asm.wasm" not in complaint] == []
 
     for wrong, message in {
         "lesson=<b>x</b>": "There is no lesson “<b>x</b>”.",

@@ -142,23 +142,23 @@ async def test_locusts_own_page_works_under_its_prefix(
     await chromium.until("/CLEANUP|STOPP(ED|ING)/.test(document.body.innerText)")
     await chromium.until("fetch('stats/requests').then(r => r.json()).then(r => r.state === 'stopped')")
     await _press(chromium, "Faults")
-    await _tell(f"{base}/lab/demo-load/faultlab/lab")
+    await _send_lab_events(f"{base}/lab/demo-load/faultlab/lab")
     tab = "document.querySelector('iframe').contentDocument"
     await chromium.until(f"{tab}?.body?.innerText?.includes('m-0 was elected')")
     assert await chromium.run(f"{tab}.querySelector('nav a').href") == "http://lab.test/"
     await chromium.until(
         f"/m-0 [0-9]+ a second/.test({tab}.querySelector('canvas[aria-label*=m-0]')?.ariaLabel)"
     )
-    assert [each for each in chromium.complaints if "favicon" not in each] == []
+    assert [complaint for complaint in chromium.complaints if "favicon" not in complaint] == []
 
 
-async def _tell(url: str) -> None:
-    """As the operator tells a load what happens around it."""
+async def _send_lab_events(url: str) -> None:
+    """Sends lab events to a load, as the operator does."""
     now_ms = time.time_ns() // 1_000_000
     system = System(now_ms, "RaftCluster/lab/demo", "RaftCluster", "lab", "demo", members=(Member("m-0"),))
     elected = Mark(now_ms, "LeaderElected", "m-0 was elected", of=system.id, member="m-0")
-    news = LabUpdate((LabDocument(now_ms, systems=(system,)), elected), "http://lab.test/")
-    async with aiohttp.ClientSession() as http, http.post(url, data=msgspec.json.encode(news)) as answer:
+    update = LabUpdate((LabDocument(now_ms, systems=(system,)), elected), "http://lab.test/")
+    async with aiohttp.ClientSession() as http, http.post(url, data=msgspec.json.encode(update)) as answer:
         assert answer.status == 202
 
 

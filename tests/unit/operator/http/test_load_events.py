@@ -1,4 +1,4 @@
-"""What a load is told of the lab around it."""
+"""The events of the lab that are sent to a load."""
 
 from dataclasses import replace
 from typing import Any
@@ -51,40 +51,40 @@ def test_a_load_hears_of_its_own_system(change: Change, is_news: bool) -> None:
 
 async def test_each_load_gets_the_full_state_once_and_then_updates(lab: FakeLab) -> None:
     journal = Journal("a", "embedded", "http://lab/")
-    news = LoadEventPublisher(lab.services, journal)
+    publisher = LoadEventPublisher(lab.services, journal)
     journal.add(_system(OURS), 0)
     journal.add(_system(THEIRS), 0)
     lab.cache.put(_load_test())
-    await news.publish()
+    await publisher.publish()
     assert lab.hub.sent == []
     lab.hub.load(ok=1)
-    await news.publish()
-    await news.publish()
+    await publisher.publish()
+    await publisher.publish()
     (first,) = lab.hub.sent
     assert first.page == "http://lab/"
-    assert [type(each) for each in first.changes] == [Lab]
+    assert [type(change) for change in first.changes] == [Lab]
     assert first.changes[0].systems == (_system(OURS),)  # type: ignore[union-attr]
     journal.add(_system(OURS, "demo-1"), 0)
     journal.add(_system(THEIRS, "other-1"), 0)
-    await news.publish()
+    await publisher.publish()
     assert lab.hub.sent[1].changes == (_system(OURS, "demo-1"),)
     lab.cache.put(_load_test("2"))
-    await news.publish()
-    assert [type(each) for each in lab.hub.sent[2].changes] == [Lab], (
+    await publisher.publish()
+    assert [type(change) for change in lab.hub.sent[2].changes] == [Lab], (
         "another load of this name knows nothing"
     )
 
 
-async def test_a_load_that_takes_no_news_is_left_alone_for_a_while(lab: FakeLab) -> None:
+async def test_a_load_that_accepts_no_events_is_left_alone_for_a_while(lab: FakeLab) -> None:
     clock = ManualClock()
-    news = LoadEventPublisher(replace(lab.services, clock=clock), Journal("a", "embedded"))
+    publisher = LoadEventPublisher(replace(lab.services, clock=clock), Journal("a", "embedded"))
     lab.cache.put(_load_test())
     lab.hub.load(ok=1)
-    lab.hub.takes_news = False
-    await news.publish()
-    lab.hub.takes_news = True
-    await news.publish()
+    lab.hub.accepts_events = False
+    await publisher.publish()
+    lab.hub.accepts_events = True
+    await publisher.publish()
     assert lab.hub.sent == []
     clock.elapsed_s += RETRY_DELAY_S
-    await news.publish()
+    await publisher.publish()
     assert len(lab.hub.sent) == 1

@@ -1,4 +1,4 @@
-"""How the operator finds the Locust dashboard of a LockComparison, leads to it, and sends it news."""
+"""How the operator finds the Locust dashboard of a LockComparison, links to it, and sends it events."""
 
 from pathlib import Path
 from typing import Any
@@ -56,15 +56,15 @@ async def test_a_dashboard_gets_the_full_state_again_after_a_restart(
 ) -> None:
     journal = Journal("a", "embedded")
     journal.add(System(0, "LockComparison/lab/locks", *SYSTEM), 0)
-    news = LoadEventPublisher(lab.services, journal)
+    publisher = LoadEventPublisher(lab.services, journal)
     put_comparison(lab)
     lab.hub.load(ok=1)
-    await news.publish()
-    await news.publish()
+    await publisher.publish()
+    await publisher.publish()
     assert len(lab.hub.sent) == 1
     restarted = msgspec.structs.replace(lab.hub.get_status("", ""), started_at_monotonic_ns=1)
     monkeypatch.setattr(lab.hub, "get_status", lambda *_: restarted)
-    await news.publish()
+    await publisher.publish()
     for sent in lab.hub.sent:
         (state,) = sent.changes
         assert isinstance(state, LabState)

@@ -198,7 +198,7 @@ async def test_a_body_that_is_too_long_is_refused(
     assert pod.asked == []
 
 
-async def test_a_pod_that_is_gone_is_reported_in_words(lab: Lab, loads: aiohttp.ClientSession) -> None:
+async def test_a_pod_that_is_gone_is_reported_in_a_sentence(lab: Lab, loads: aiohttp.ClientSession) -> None:
     put_load(lab, "gone", GONE_ADDRESS)
     put_load(lab, "pending", None, phase="Pending")
     for name, expected in (("gone", "does not answer"), ("pending", "not running")):

@@ -48,7 +48,7 @@ async def test_a_browser_may_run_the_lessons_python(lab: TestClient[Any, Any], t
     for name in ("index.html", "python.wasm", "python.mjs"):
         (tmp_path / "site" / "learn" / name).touch()
     answers = [await lab.get(f"/manual/learn/{name}") for name in ("", "python.wasm", "python.mjs")]
-    assert [each.content_type for each in answers] == ["text/html", "application/wasm", "text/javascript"]
+    assert [answer.content_type for answer in answers] == ["text/html", "application/wasm", "text/javascript"]
     policy = answers[2].headers["Content-Security-Policy"]
     assert "'wasm-unsafe-eval'" in policy
     assert "'unsafe-eval'" not in policy

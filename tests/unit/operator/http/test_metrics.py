@@ -11,17 +11,18 @@ from faultlab_operator.http.metrics import FAMILIES, iter_samples
 from tests.support.polling import until
 from tests.unit.operator.http.pages_lab import Lab
 
-Shown = dict[str, list[tuple[dict[str, str], float]]]
+Metrics = dict[str, list[tuple[dict[str, str], float]]]
 
 
-async def shown(page: aiohttp.ClientSession) -> Shown:
+async def fetch_metrics(page: aiohttp.ClientSession) -> Metrics:
     answer = await page.get("/metrics")
     assert answer.status == 200
     families = text_string_to_metric_families(await answer.text())
-    samples = [sample for family in families for sample in family.samples]
-    return {
-        name: [(each.labels, each.value) for each in samples if each.name == name] for name, *_ in samples
-    }
+    metrics: Metrics = {}
+    for family in families:
+        for sample in family.samples:
+            metrics.setdefault(sample.name, []).append((sample.labels, sample.value))
+    return metrics
 
 
 async def test_systems_loads_and_verdicts_are_shown(page: aiohttp.ClientSession, lab: Lab) -> None:
@@ -30,12 +31,12 @@ async def test_systems_loads_and_verdicts_are_shown(page: aiohttp.ClientSession,
         lab.cache.put({"kind": kind, "metadata": {"namespace": "lab", "name": "demo"}, "spec": spec})
     lab.scenario("cut", "uid-1", "Done", verdict="Fail")
     lab.unready = "the leader lock is not held"
-    before = await shown(page)
+    before = await fetch_metrics(page)
     lab.unready = None
     lab.hub.lead("demo-0", term=3)
     lab.hub.load(ok=7)
 
-    after = await shown(page)
+    after = await fetch_metrics(page)
 
     assert (before["faultlab_operator_ready"], after["faultlab_operator_ready"]) == ([({}, 0)], [({}, 1)])
     system = {"namespace": "lab", "kind": "RaftCluster", "system": "demo"}
@@ -61,7 +62,7 @@ async def test_an_invariant_that_a_member_found_broken_is_counted(
     for weight in ("news", "alarm"):
         lab.hub.tell(MemberEvent(1, "demo-0", "Broken", 3, now, 1, "i", message=weight, weight=weight))  # type: ignore[arg-type]
     system = {"namespace": "lab", "kind": "RaftCluster", "system": "demo"}
-    assert (await shown(page))["faultlab_violations_total"] == [(system, 1)]
+    assert (await fetch_metrics(page))["faultlab_violations_total"] == [(system, 1)]
 
 
 def test_two_who_hold_one_lock_and_faults_that_are_active_are_shown() -> None:

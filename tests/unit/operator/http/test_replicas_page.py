@@ -30,7 +30,7 @@ async def test_replicas_show_their_keys_lag_and_hints(chromium: Browser) -> None
         {"keys": 48, "behind": 37},
         {"keys": 0},
     ]
-    logs = {f"demo-{number}": each for number, each in enumerate(counts)}
+    logs = {f"demo-{number}": count for number, count in enumerate(counts)}
     members = [{"name": name, "reachable": True, "ready": True, "role": "replica"} for name in logs]
     system = {"id": "Store/faultlab/demo", "kind": "Store", "namespace": "faultlab", "name": "demo"}
     async with serving_example() as lab:

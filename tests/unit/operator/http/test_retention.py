@@ -30,7 +30,7 @@ def kept(lab: Lab) -> list[str]:
 
 
 @asynccontextmanager
-async def keeper(lab: Lab) -> AsyncIterator[RunRetention]:
+async def running_retention(lab: Lab) -> AsyncIterator[RunRetention]:
     made = RunRetention(lab.services, lab.store)
     task = asyncio.create_task(made.run())
     yield made
@@ -65,7 +65,7 @@ def test_a_run_that_ended_late_is_younger_than_one_that_began_after_it(lab: Lab)
     assert [run.summary.uid for run in gone] == ["short"]
 
 
-async def test_a_run_under_way_is_never_removed_and_takes_no_place(tmp_path: Path) -> None:
+async def test_a_run_under_way_is_never_removed_and_does_not_count(tmp_path: Path) -> None:
     lab = make_lab(tmp_path, keep_runs=1, keep_bytes=1, keep_age_s=1e9)
     lab.keep("run", "way", minutes=-(10**6), ended_at=None, verdict=None, phase="Pending")
     lab.scenario("run", "way", "Fault")
@@ -78,7 +78,7 @@ async def test_a_run_under_way_is_never_removed_and_takes_no_place(tmp_path: Pat
 async def test_old_runs_go_at_the_start_and_their_folders_with_them(tmp_path: Path) -> None:
     lab = make_lab(tmp_path, **{**ROOMY, "keep_age_s": 60.0})
     lab.keep("run", "old")
-    async with keeper(lab):
+    async with running_retention(lab):
         await until(lambda: not any((tmp_path / "runs").iterdir()))
     assert not kept(lab)
 
@@ -89,7 +89,7 @@ async def test_age_passes_without_new_runs(tmp_path: Path, monkeypatch: pytest.M
     lab = make_lab(tmp_path, **{**ROOMY, "keep_age_s": 60.0})
     now = lab.services.clock.now()
     lab.keep("run", "one", ended_at=format_time(now - timedelta(seconds=59)))
-    async with keeper(lab):
+    async with running_retention(lab):
         assert kept(lab) == ["one"]
         await until(lambda: _is(not kept(lab)))
     assert lab.services.clock.now() - now >= timedelta(seconds=0.9)
@@ -100,7 +100,7 @@ async def test_the_end_of_a_run_makes_room_at_once(tmp_path: Path) -> None:
     lab.keep("run", "one", minutes=1)
     lab.keep("run", "two", minutes=2, ended_at=None, verdict=None, phase="Pending")
     lab.scenario("run", "two", "Check")
-    async with keeper(lab) as made:
+    async with running_retention(lab) as made:
         await made.prune()
         assert kept(lab) == ["one", "two"]
         lab.cache.drop(lab.cache.get("Scenario", "lab", "run") or {})
@@ -150,8 +150,8 @@ async def test_a_folder_without_a_readable_summary_is_still_bounded(tmp_path: Pa
     os.utime(path, (1_000_000, 1_000_000))
     for minutes, uid in enumerate(("b", "c")):
         lab.keep("run", uid, minutes=minutes)
-    keeper_ = RunRetention(lab.services, lab.store)
-    await keeper_.prune()  # it counts as ended only now, so it is the newest
+    retention = RunRetention(lab.services, lab.store)
+    await retention.prune()  # it counts as ended only now, so it is the newest
     assert "broken" in kept(lab)
     assert (path / "history.ndjson").exists()
     assert len(kept(lab)) == 1
@@ -165,7 +165,7 @@ def test_strangers_files_in_the_data_directory_are_left_alone(lab: Lab, tmp_path
     assert kept(lab) == ["one"]
 
 
-def test_a_place_that_cannot_be_made_is_reported_with_what_to_do(tmp_path: Path) -> None:
+def test_a_directory_that_cannot_be_made_is_reported_with_what_to_do(tmp_path: Path) -> None:
     (tmp_path / "runs").write_text("a file is in the way")
     with pytest.raises(StorageError, match=r"not be made.*data directory"):
         RunStore(tmp_path).open(RunSummary("lab", "run", "one", format_time(NOW)))

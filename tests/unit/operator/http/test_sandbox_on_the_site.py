@@ -21,7 +21,7 @@ VERDICT_IS_IN_VIEW = """(() => {
   const { top, bottom, right } = document.querySelector('.badges').getBoundingClientRect();
   return scrollY > 500 && top >= 0 && bottom <= innerHeight && right <= innerWidth;
 })()"""
-PICTURE_FITS = """(() => {
+DIAGRAM_FITS = """(() => {
   const picture = document.querySelector('.network');
   return picture.firstChild.viewBox.baseVal.width === picture.clientWidth;
 })()"""
@@ -52,7 +52,7 @@ async def test_a_write_is_lost_on_a_phone_and_the_link_reproduces_it(site: Site,
     await student.presses("[data-member='node-0']")
     for width in (700, 390):
         await wide(chromium, width)
-        await student.waits_for(PICTURE_FITS)
+        await student.waits_for(DIAGRAM_FITS)
     assert await chromium.run("document.activeElement.dataset.member") == "node-0"
 
     # A message is dropped with the mouse, and the rest is done by keyboard.

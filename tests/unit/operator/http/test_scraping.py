@@ -1,4 +1,4 @@
-"""What a Prometheus outside of the pods' network is told to scrape, and what it gets there."""
+"""The scrape targets that a Prometheus outside of the pods' network is given, and what it gets from them."""
 
 import asyncio
 import dataclasses
@@ -44,14 +44,14 @@ def pod(name: str, address: str, labels: dict[str, str], port: str = "admin", **
 async def page(lab: Lab) -> AsyncIterator[aiohttp.ClientSession]:
     """The pages of a lab with a member that answers, one that is gone, an agent, and two without metrics."""
     of_demo = {"app.kubernetes.io/managed-by": "faultlab", "app.kubernetes.io/instance": "demo"}
-    for each in (
+    for obj in (
         pod("demo-0", MEMBER, of_demo),
         pod("demo-1", GONE, of_demo),
         pod("demo-load", MEMBER, of_demo, "locust"),
         pod("stranger", STRANGER, {"app.kubernetes.io/managed-by": "somebody"}),
         pod("agent-x", GONE, {"app.kubernetes.io/name": "faultlab-agent"}, nodeName="n1"),
     ):
-        lab.cache.put(each)
+        lab.cache.put(obj)
 
     async def metrics(_request: web.Request) -> web.Response:
         return web.Response(
@@ -75,8 +75,8 @@ async def test_members_and_agents_are_found_at_the_address_that_was_asked(
 ) -> None:
     answer = await page.get("/v1/metrics/targets", headers={"X-Forwarded-Host": "127.0.0.1:8088"})
     found = await answer.json()
-    assert {address for each in found for address in each["targets"]} == {"127.0.0.1:8088"}
-    labels = {each["labels"].pop("instance"): each["labels"] for each in found}
+    assert {address for group in found for address in group["targets"]} == {"127.0.0.1:8088"}
+    labels = {group["labels"].pop("instance"): group["labels"] for group in found}
     assert labels["operator"] == {"__metrics_path__": "/metrics"}
     member = {"namespace": "lab", "pod": "demo-0", "system": "demo"}
     assert labels["demo-0"] == {"__metrics_path__": "/v1/metrics/lab/demo-0", **member}
@@ -107,7 +107,7 @@ async def test_prometheus_finds_all_by_the_lines_that_the_docs_give_and_a_dashbo
     found = re.search(r"^    rule_files:.*(?:\n    .*)+", docs, re.M)
     assert found
     config = yaml.safe_load(textwrap.dedent(found[0]))
-    config["rule_files"] = [str(ROOT / each) for each in config["rule_files"]]
+    config["rule_files"] = [str(ROOT / rule_file) for rule_file in config["rule_files"]]
     (scrape,) = config["scrape_configs"]
     scrape["scrape_interval"] = "1s"  # not to wait for
     (discovery,) = scrape["http_sd_configs"]
@@ -129,7 +129,7 @@ async def test_prometheus_finds_all_by_the_lines_that_the_docs_give_and_a_dashbo
                     targets = (await answer.json())["data"]["activeTargets"]
                 except (aiohttp.ClientError, KeyError):
                     return None
-                health = {each["labels"]["instance"]: each["health"] for each in targets}
+                health = {target["labels"]["instance"]: target["health"] for target in targets}
                 return None if "unknown" in health.values() else health
 
             assert await until(scraped) == {
@@ -144,9 +144,9 @@ async def test_prometheus_finds_all_by_the_lines_that_the_docs_give_and_a_dashbo
         tool = await asyncio.create_subprocess_exec(
             sys.executable, ROOT / "tools" / "dashboards.py", f"http://127.0.0.1:{port}", "raft", stdout=PIPE
         )
-        shown = (await tool.communicate())[0].decode()
-        assert re.search(r"^  Term +demo-0 +3 to +3, last +3 none$", shown, re.M), shown
-        assert re.search(r"^  Write-ahead log +nothing$", shown, re.M), shown
+        output = (await tool.communicate())[0].decode()
+        assert re.search(r"^  Term +demo-0 +3 to +3, last +3 none$", output, re.M), output
+        assert re.search(r"^  Write-ahead log +nothing$", output, re.M), output
         assert tool.returncode == 1
     finally:
         process.terminate()

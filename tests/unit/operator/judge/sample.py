@@ -157,7 +157,10 @@ def _elected(made: Sample, member: str, term: int, at_ns: int) -> None:
 
 
 def _clients(made: Sample, chance: random.Random, rate: int) -> None:
-    """Twenty clients pinned to members; an operation takes effect the moment it starts."""
+    """Adds the operations of twenty clients that are pinned to members.
+
+    An operation takes effect when it starts.
+    """
     store: dict[str, int] = {}
     process_of = list(range(20))
     next_process = 20

@@ -5,6 +5,7 @@ up 10 s after the heal; what it took meanwhile is gone. Nobody there has a term.
 """
 
 from collections.abc import Iterator
+from itertools import product
 from typing import Any
 
 from faultlab.contract.run import CutEdge, FaultRecord, PhaseRecord
@@ -36,9 +37,9 @@ SPEC: dict[str, Any] = {
 
 
 def split_brain() -> Sample:
-    """As `sample`: change what you like, then write it."""
+    """Returns a run with a split brain. As with `sample`, change what you like and then write it."""
     cut, rest = MEMBERS[:1], MEMBERS[1:]
-    edges = tuple(CutEdge(a, b) for one, other in ((cut, rest), (rest, cut)) for a in one for b in other)
+    edges = tuple(CutEdge(a, b) for a, b in (*product(cut, rest), *product(rest, cut)))
     fault = FaultRecord(
         "redis-fault-1", "NetworkPartition", at(CUT_AT), at(CUT_AT + 120 * MS), at(HEALED_AT),
         at(HEALED_AT + 80 * MS), cut, edges,
@@ -67,7 +68,7 @@ def split_brain() -> Sample:
 
 
 def _members_say(made: Sample) -> None:
-    """As the operator words what ROLE answers."""
+    """Adds the events that the operator derives from the members' replies to ROLE."""
     for member in MEMBERS:
         role = "master" if member == "redis-0" else "slave"
         made.say(

@@ -33,10 +33,10 @@ from tests.unit.operator.judge.service_run import (
 from tests.unit.operator.judge.short_run import judged, recounted
 from tests.unit.operator.judge.test_load_keeps_asking import ERRORS, raised, with_report
 
-PLACE = "locustfile.py, line 12"
+LOCATION = "locustfile.py, line 12"
 TWICE = "128 orders were charged twice"
-PASSED = Audit("charges", "locustfile.py", 9, "passed", reached=(PLACE,))
-FAILED = replace(PASSED, outcome="failed", message=TWICE, place=PLACE)
+PASSED = Audit("charges", "locustfile.py", 9, "passed", reached=(LOCATION,))
+FAILED = replace(PASSED, outcome="failed", message=TWICE, place=LOCATION)
 OUTAGE = between(BEGINS, HEALED, UNAVAILABLE)
 
 
@@ -54,7 +54,9 @@ def audited(
 def cases(verdict: Any) -> dict[str, list[tuple[str, str | None]]]:
     found = ElementTree.fromstring(junit.render_verdict(verdict)).iter("testcase")
     return {
-        case.attrib["name"]: [(each.tag, each.get("message")) for each in case if each.tag != "system-out"]
+        case.attrib["name"]: [
+            (child.tag, child.get("message")) for child in case if child.tag != "system-out"
+        ]
         for case in found
     }
 
@@ -64,11 +66,11 @@ def test_a_failed_audit_is_a_fail_with_its_message_first_and_a_case_of_its_own(t
     assert (verdict.verdict, verdict.doubts) == ("Fail", ())
     assert verdict.headline[0] == verdict.lesson.happened
     assert_mentions(verdict.lesson.happened, "not", "expected", TWICE)
-    assert verdict.reasons == (f"audit charges: {TWICE} ({PLACE})",)
+    assert verdict.reasons == (f"audit charges: {TWICE} ({LOCATION})",)
     assert cases(verdict) == {
         junit.VALIDITY_CASE: [],
         "errorRate during fault": [],
-        "audit charges": [("failure", f"{TWICE} ({PLACE})")],
+        "audit charges": [("failure", f"{TWICE} ({LOCATION})")],
         "audit stock": [],
     }
 
@@ -81,8 +83,11 @@ def test_a_failed_audit_comes_before_a_broken_bound(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("is_anomaly", [False, True])
 def test_a_passed_audit_is_named(tmp_path: Path, is_anomaly: bool) -> None:
-    shown = {"service": OUTAGE, "expect": ERRORS.replace("check: errorRate", "anomaly: errorRateTooHigh")}
-    verdict = recounted(audited(PASSED, **(shown if is_anomaly else {})), tmp_path)
+    with_anomaly = {
+        "service": OUTAGE,
+        "expect": ERRORS.replace("check: errorRate", "anomaly: errorRateTooHigh"),
+    }
+    verdict = recounted(audited(PASSED, **(with_anomaly if is_anomaly else {})), tmp_path)
     assert verdict.verdict == "Pass"
     assert_mentions(verdict.lesson.happened, "charges", "passed")
     result = Result(verdict, tmp_path)
@@ -130,8 +135,8 @@ def test_an_expected_anomaly_does_not_excuse_a_failed_audit(tmp_path: Path) -> N
         ("unfinished", "", ["not finish"]),
         ("skipped", "", ["`async def`", "generator"]),
         ("abandoned", "later", ["`later`", "join"]),
-        ("swallowed", f"{TWICE} ({PLACE})", ["retry", TWICE, PLACE]),
-        ("alwaysTrue", PLACE, ["always true", PLACE, "parentheses"]),
+        ("swallowed", f"{TWICE} ({LOCATION})", ["retry", TWICE, LOCATION]),
+        ("alwaysTrue", LOCATION, ["always true", LOCATION, "parentheses"]),
     ],
 )
 def test_an_audit_without_a_result_in_one_worker_rules_out_a_pass_but_no_fail(
@@ -208,16 +213,16 @@ def test_the_audit_of_a_broken_load_proves_nothing(tmp_path: Path) -> None:
     assert judged(audited(FAILED, errors=(raised(0, task=""),)), tmp_path).verdict == "Inconclusive"
 
 
-def test_the_messages_of_all_workers_are_told(tmp_path: Path) -> None:
+def test_the_messages_of_all_workers_are_reported(tmp_path: Path) -> None:
     other = replace(FAILED, message="97 orders were charged twice.", process=1)
     verdict = recounted(
         audited(replace(PASSED, process="master"), replace(FAILED, process=0), other), tmp_path
     )
     (reason,) = verdict.reasons
-    assert_mentions(reason, "audit charges", TWICE, "97 orders", PLACE, "2 workers", absent="twice.")
+    assert_mentions(reason, "audit charges", TWICE, "97 orders", LOCATION, "2 workers", absent="twice.")
 
 
-@pytest.mark.parametrize(("reached", "expected"), [((PLACE,), "Inconclusive"), ((), "Fail")])
+@pytest.mark.parametrize(("reached", "expected"), [((LOCATION,), "Inconclusive"), ((), "Fail")])
 def test_the_master_fails_a_run_only_by_an_assertion_of_its_own(
     tmp_path: Path, reached: tuple[str, ...], expected: str
 ) -> None:
@@ -225,7 +230,7 @@ def test_the_master_fails_a_run_only_by_an_assertion_of_its_own(
     assert judged(made, tmp_path).verdict == expected
 
 
-def test_audits_without_a_name_of_their_own_are_known_by_their_place(tmp_path: Path) -> None:
+def test_audits_without_a_name_of_their_own_are_known_by_their_location(tmp_path: Path) -> None:
     listeners = [("audit", 1), ("_", 5), ("check", 10), ("check", 20)]
     verdict = recounted(
         audited(*(replace(PASSED, name=name, line=line) for name, line in listeners)), tmp_path

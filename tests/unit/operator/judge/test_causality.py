@@ -31,7 +31,7 @@ def test_it_finds_the_events_that_are_stamped_before_a_cause_and_counts_concurre
         n for n, past in enumerate(pasts) if any(stamps[c].wall_time > stamps[n].wall_time for c in past)
     ]
     assert early
-    assert [each.effect.event.id for each in order.wall_clock_inversions] == early
+    assert [inversion.effect.event.id for inversion in order.wall_clock_inversions] == early
     assert all(cause.event.id in pasts[effect.event.id] for cause, effect in order.wall_clock_inversions)
     assert order.concurrent_pairs == order.pairs - sum(map(len, pasts))
     assert not order.lamport_inversions

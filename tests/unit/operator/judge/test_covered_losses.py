@@ -74,14 +74,14 @@ def test_what_the_reads_between_a_kill_and_the_next_write_prove(
     assert verdict.lost_writes == (result == "fail")
 
 
-def test_a_loss_at_a_failover_is_told_and_recounted_although_it_was_covered(tmp_path: Path) -> None:
+def test_a_loss_at_a_failover_is_reported_and_recounted_although_it_was_covered(tmp_path: Path) -> None:
     verdict = judged(tmp_path, f"{BEFORE}; 11 read a 1; 12 write z 1; 25 read z 1")
-    said = verdict.headline[1]
+    sentence = verdict.headline[1]
     assert verdict.verdict == "Fail"
-    assert_mentions(said, "1 acknowledged write", "covered")
+    assert_mentions(sentence, "1 acknowledged write", "covered")
     assert [write["value"] for write in verdict.checks[0].evidence["gone"]] == ["b"]
-    assert not problems(Run(tmp_path), said)
-    assert problems(Run(tmp_path), said.replace("1", "2"))
+    assert not problems(Run(tmp_path), sentence)
+    assert problems(Run(tmp_path), sentence.replace("1", "2"))
 
 
 @pytest.mark.parametrize(("read", "result"), [("22 read c 0", "pass"), ("22 write d 0", "unknown")])

@@ -121,7 +121,9 @@ def test_a_system_written_for_an_earlier_release_is_judged_as_before(tmp_path: P
     assert [check.name for check in system.checks.declared] == ["quiet", "answered", "skew"]
     expect = [{"anomaly": "noise"}, {"check": "answered"}, {"check": "skew", "atMost": "1.5"}]
     records = records_with(system, expect, tmp_path, monkeypatch)
-    assert [(each.name, each.result, each.damage and each.damage.clause) for each in records.values()] == [
+    assert [
+        (record.name, record.result, record.damage and record.damage.clause) for record in records.values()
+    ] == [
         ("anomaly noise", "pass", "quiet was violated"),
         ("answered", "pass", None),
         ("skew", "fail", "skew was violated"),

@@ -27,8 +27,13 @@ def test_every_doubt_is_found_somewhere_and_always_with_the_facts_of_its_words()
             match call:
                 case ast.Call(ast.Attribute(ast.Attribute(ast.Name("doubts"), constant), "make_reason")):
                     doubt = declared[constant]
-                    places = {place for _, place, _, _ in string.Formatter().parse(doubt.template) if place}
-                    assert {fact.arg for fact in call.keywords} == places - {"remedy"}, (file, call.lineno)
+                    placeholders = {
+                        field for _, field, _, _ in string.Formatter().parse(doubt.template) if field
+                    }
+                    assert {fact.arg for fact in call.keywords} == placeholders - {"remedy"}, (
+                        file,
+                        call.lineno,
+                    )
                     found.add(doubt.name)
     # The operator's reasons are sorted into these two.
     assert DOUBTS.keys() - found == {"aborted", "interrupted"}

@@ -129,7 +129,7 @@ def test_a_pause_before_a_write_begins_for_each_member_when_it_is_hit(tmp_path: 
     assert_mentions(second, "1.9 s", "demo-1", "before a write", "1.1 s", absent="demo-2")
 
 
-def test_a_kill_names_its_moment_and_claims_no_downtime_that_it_did_not_cause(tmp_path: Path) -> None:
+def test_a_kill_names_its_failpoint_and_claims_no_downtime_that_it_did_not_cause(tmp_path: Path) -> None:
     made = short_run(action="kill", when="prepared", nth=11, kept_down=False, onsets={"demo-1": at(S)})
     onset = judged(made, tmp_path).story[0]
     assert_mentions(onset, "1.0 s", "demo-1", "killed", "11th", "prepared", "restart", "2.0 s", absent="down")

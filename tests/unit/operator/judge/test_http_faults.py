@@ -37,7 +37,7 @@ NOTHING = HttpCounts((8080,), seen=0, matched=0, affected=0)
 def http_run(expect, calls=lambda _time, _endpoint: 1, counts=COUNTS, service=lambda *_: OK, **options):
     """`calls` gives the number of calls that a request makes, by its time and endpoint."""
     run = service_run(service, expect, **options)
-    made = [(each.time, calls(each.time, each.key)) for each in run.history if each.type == "invoke"]
+    made = [(event.time, calls(event.time, event.key)) for event in run.history if event.type == "invoke"]
     readings = tuple(
         CallReading(parse_wall_ns(at(now)), sum(count for time, count in made if time < now), 0, 3)
         for now in range(-S, ENDS + S, 500 * MS)
@@ -56,7 +56,7 @@ def retries(times, start_ns=BEGINS, end_ns=HEALED, endpoint=""):
 def with_readings(run, change):
     (calls,) = run.record.calls
     readings = tuple(
-        filter(None, (change(each, each.time_ns - parse_wall_ns(at(0))) for each in calls.readings))
+        filter(None, (change(reading, reading.time_ns - parse_wall_ns(at(0))) for reading in calls.readings))
     )
     run.record = replace(run.record, calls=(replace(calls, readings=readings),))
     return run
@@ -123,7 +123,9 @@ def test_a_relay_that_missed_calls_rules_out_a_pass_and_one_that_harmed_them_a_f
 
 
 def test_trouble_of_the_relays_outside_the_fault_counts_while_the_load_runs(tmp_path_factory):
-    run = with_readings(http_run(ERRORS), lambda each, ns: replace(each, broken=each.broken + (ns > 25 * S)))
+    run = with_readings(
+        http_run(ERRORS), lambda reading, ns: replace(reading, broken=reading.broken + (ns > 25 * S))
+    )
     assert judged(run, tmp_path_factory.mktemp("broken")).doubts == ("relayBrokeCalls",)
     run = http_run(ERRORS)
     run.record = replace(run.record, calls=(replace(run.record.calls[0], lost=("payments-1",)),))
@@ -170,8 +172,8 @@ def test_a_few_requests_can_show_a_storm_but_not_its_absence(tmp_path, times, re
 @pytest.mark.parametrize(
     ("change", "says"),
     [
-        (lambda each, ns: replace(each, gaps=int(ns > 15 * S)), "relay"),
-        (lambda each, ns: ns > 12 * S and each, "long enough"),
+        (lambda reading, ns: replace(reading, gaps=int(ns > 15 * S)), "relay"),
+        (lambda reading, ns: ns > 12 * S and reading, "long enough"),
     ],
 )
 def test_amplification_is_unknown_where_calls_went_uncounted(tmp_path, change, says):

@@ -74,9 +74,9 @@ def test_an_undecided_invariant_is_not_taken_for_one_that_was_never_tested():
         record = CheckRecord("", "unknown", 0, 0.0, check="staleWritesRefused")
         found = {
             Scope("locks", f"lock-{number}"): msgspec.structs.replace(
-                record, name=record.check, exercised=each
+                record, name=record.check, exercised=was_exercised
             )
-            for number, each in enumerate(exercised)
+            for number, was_exercised in enumerate(exercised)
         }
         return InvariantResult(record.check, found).merge_all()
 

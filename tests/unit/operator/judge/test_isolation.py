@@ -19,7 +19,7 @@ from tests.support.sentences import assert_mentions
 
 
 def txn(start: int, *steps: list[Any], aborted: bool = False) -> Operation:
-    """It lasts for 10 ns."""
+    """Returns a transaction that lasts for 10 ns."""
     f = "txn" if any(step[0] == "append" for step in steps) else "read"
     ended: Any = (None, "fail") if aborted else (list(steps), "ok")
     error = NOT_SERIALIZABLE if aborted else None
@@ -68,8 +68,8 @@ def test_an_anomaly_is_counted_and_proven(
     assert found.damage is not None
     assert (found.damage.size, found.damage.unit) == size
     assert_mentions(found.damage.clause, *facts)
-    assert {each["index"] for each in found.evidence["operations"]} == {1, 2}
-    assert {(each["before"], each["after"]) for each in found.evidence["cycle"]} == {(1, 2), (2, 1)}
+    assert {operation["index"] for operation in found.evidence["operations"]} == {1, 2}
+    assert {(edge["before"], edge["after"]) for edge in found.evidence["cycle"]} == {(1, 2), (2, 1)}
 
 
 def test_a_deposit_that_built_on_an_overwritten_one_vanishes_too() -> None:
@@ -116,13 +116,13 @@ def test_a_transaction_is_lost_if_the_final_read_lacks_any_of_its_appends(
     debits: list[str], paid: list[str], gone: list[int]
 ) -> None:
     kept = check_durability([TRANSFER, audit(20, debits, paid)])
-    assert (kept.judged, [each.index for each in kept.lost]) == (1, gone)
+    assert (kept.judged, [operation.index for operation in kept.lost]) == (1, gone)
 
 
 def test_snapshots_of_which_neither_contains_the_other_are_a_long_fork() -> None:
     writes = txn(1, ["append", "debits", "d"]), txn(2, ["append", "credits", "c"])
     forked = judged("noLongFork", *writes, audit(3, ["d"], []), audit(4, [], ["c"]))
-    cycle = [(each["before"], each["kind"], each["after"]) for each in forked.evidence["cycle"]]
+    cycle = [(edge["before"], edge["kind"], edge["after"]) for edge in forked.evidence["cycle"]]
     assert cycle == [(1, "wr", 3), (3, "rw", 2), (2, "wr", 4), (4, "rw", 1)]
     assert judged("noLongFork", *writes, audit(3, ["d"], []), audit(4, ["d"], ["c"])).result == "pass"
     assert judged("noLongFork", *writes, audit(30, ["d"], ["c"])).result == "unknown"

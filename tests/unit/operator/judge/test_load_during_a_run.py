@@ -32,7 +32,7 @@ def judged(made: Sample, directory: Path) -> VerdictDocument:
 
 
 def without(made: Sample, gone: Callable[[Event], bool]) -> Sample:
-    """As if the operations whose invocation is `gone` had never been made."""
+    """Removes from the history the operations for whose invocation `gone` is true."""
     kept, dropped = [], set()
     for event in made.history:
         if event.type == "invoke":
@@ -44,7 +44,7 @@ def without(made: Sample, gone: Callable[[Event], bool]) -> Sample:
 
 
 def change(what: Any, by: Any, at_ns: int) -> Event:
-    """As the load pod writes it."""
+    """Returns the history event of a change of the load, as the load pod writes it."""
     value = LoadChange(what, by, at_ns, "2026-01-31T12:00:14Z", f"the load was {what} by {by}")
     return Event("nemesis", "info", "load", None, msgspec.to_builtins(value), at_ns)
 
@@ -58,7 +58,7 @@ def change(what: Any, by: Any, at_ns: int) -> Event:
         (HEALED_AT + 2 * S, LOAD_ENDS, None, ["4.0", "5.9 s", "settling"]),
     ],
 )
-def test_a_load_that_falls_silent_makes_a_run_inconclusive_with_the_moment(
+def test_a_load_that_falls_silent_makes_a_run_inconclusive_and_says_when(
     tmp_path: Path, from_ns: int, until_ns: int, members: tuple[str, ...] | None, facts: list[str]
 ) -> None:
     made = without(
@@ -254,7 +254,7 @@ def test_a_machine_that_works_off_a_queue_of_its_start_is_let_finish() -> None:
 
 
 def test_a_system_at_its_own_capacity_is_no_slow_machine() -> None:
-    """It answers all: late, or that it has no capacity."""
+    """The system answers every request: late, or with the error that it has no capacity."""
     status = msgspec.structs.replace(
         machine_that_does(330, 330),
         pace=LoadPace(3.0, 330, 260.0),

@@ -50,7 +50,7 @@ def test_one_endpoint_that_hangs_fails_although_the_others_are_served(tmp_path: 
     verdict = verdict_of(tmp_path, service, f"{ERRORS}, {P99}, {AVAILABLE}, {RELATIVE_P99}", **FAST)
     assert (verdict.verdict, results(verdict)) == ("Fail", "fail fail fail fail")
     assert_mentions(verdict.reasons[0], "GET /products", "hung")
-    assert [each["endpoint"] for each in verdict.checks[0].evidence["requests"]] == ["GET /products"]
+    assert [request["endpoint"] for request in verdict.checks[0].evidence["requests"]] == ["GET /products"]
 
 
 def test_an_endpoint_that_nobody_asks_for_during_the_fault_is_no_stall(tmp_path: Path) -> None:
@@ -62,7 +62,7 @@ def test_an_endpoint_that_nobody_asks_for_during_the_fault_is_no_stall(tmp_path:
 
 
 def test_a_rare_endpoint_that_never_worked_rules_out_a_pass(tmp_path: Path) -> None:
-    """As one does for which the file has no valid login."""
+    """An example is an endpoint for which the Locust file has no valid login."""
     service = between(0, FOREVER, Answer(500 * MS, "fail", 401, "status: 401"), "GET /products")
     verdict = verdict_of(tmp_path, service, ERRORS, **FAST)
     assert (verdict.verdict, results(verdict)) == ("Inconclusive", "pass")
@@ -79,7 +79,7 @@ def test_one_late_answer_is_no_stall_where_few_ask(tmp_path: Path) -> None:
 def test_users_who_hang_while_others_are_served_count_by_their_share(
     tmp_path: Path, stuck: int, expected: str
 ) -> None:
-    """As those do who are connected to a frozen replica."""
+    """Users hang like this when they are connected to a frozen replica."""
     habits = dict.fromkeys(range(stuck), "frozen")
     made = service_run(only("frozen", hangs(BEGINS, HEALED)), ERRORS, users=30, habits=habits)
     for event in made.history:
@@ -91,7 +91,7 @@ def test_users_who_hang_while_others_are_served_count_by_their_share(
 
 def test_users_who_back_off_after_a_failure_prove_nothing(tmp_path: Path) -> None:
     made = service_run(between(BEGINS, HEALED, UNAVAILABLE, "GET /products"), ERRORS, **FAST)
-    later = [each.process for each in made.history if each.error and each.type == "fail"][1:]
+    later = [event.process for event in made.history if event.error and event.type == "fail"][1:]
     made.history = [event for event in made.history if event.process not in set(later)]
     verdict = recounted(made, tmp_path)
     assert verdict.verdict == "Inconclusive"
@@ -103,10 +103,10 @@ def test_users_who_back_off_after_a_failure_prove_nothing(tmp_path: Path) -> Non
 def test_users_who_wait_for_something_unrecorded_prove_nothing(
     tmp_path: Path, expect: str, silent_until: int
 ) -> None:
-    """As those do who read a streamed body, or whose own client retries without end."""
+    """Users wait like this when they read a streamed body, or when their own client retries without end."""
     made = service_run(lambda *_: OK, expect, wait_ms=40)
     unsent = {
-        each.process for each in made.history if each.session == 0 and BEGINS < each.time < silent_until
+        event.process for event in made.history if event.session == 0 and BEGINS < event.time < silent_until
     }
     made.history = [event for event in made.history if event.process not in unsent]
     verdict = recounted(made, tmp_path)
@@ -217,8 +217,8 @@ def with_report(made: Sample, *exceptions: ExceptionTally, completed: bool = Tru
 
 def test_a_user_who_leaves_later_does_not_excuse_its_earlier_silence(tmp_path: Path) -> None:
     made = service_run(lambda *_: OK, ERRORS)
-    own = [each for each in made.history if each.session == 0]
-    unsent = {each.process for each in own if BEGINS <= each.time < 17 * S or each.time > 19 * S}
+    own = [event for event in made.history if event.session == 0]
+    unsent = {event.process for event in own if BEGINS <= event.time < 17 * S or event.time > 19 * S}
     made.history = [event for event in made.history if event.process not in unsent]
     verdict = judged(with_report(made, running=9, stopped=1), tmp_path)
     assert verdict.verdict == "Inconclusive"
@@ -383,7 +383,7 @@ def test_users_may_stop_unless_the_last_of_a_class_does_in_the_judged_time(
 
 def test_throughput_that_fell_because_users_stopped_is_not_the_services_fault(tmp_path: Path) -> None:
     made = service_run(lambda *_: OK, f'{RECOVERED}, {{check: throughput, during: after, atLeast: "20"}}')
-    gone = {each.process for each in made.history if each.time > BEGINS and (each.session or 0) >= 5}
+    gone = {event.process for event in made.history if event.time > BEGINS and (event.session or 0) >= 5}
     made.history = [event for event in made.history if event.process not in gone]
     assert results(recounted(made, tmp_path)) == "fail fail"
     with_report(made, running=5, stopped=5, last_end_ns=BEGINS)
@@ -424,7 +424,7 @@ def test_a_file_that_ends_the_load_before_a_change_earns_no_pass(tmp_path: Path)
 
 def silenced(made: Sample, users: range, start_ns: int, end_ns: int = FOREVER) -> Sample:
     unsent = {
-        each.process for each in made.history if each.session in users and start_ns < each.time < end_ns
+        event.process for event in made.history if event.session in users and start_ns < event.time < end_ns
     }
     made.history = [event for event in made.history if event.process not in unsent]
     return made
@@ -490,7 +490,7 @@ def test_a_shape_must_not_take_all_users_of_an_endpoint_away(
 @pytest.mark.slow
 @pytest.mark.parametrize("url", ["/order/{}", "/order/{}/items", "/order?id={}", "/order/0a1b2c3d-{:04}"])
 def test_a_route_that_hangs_fails_although_each_url_has_another_id(tmp_path: Path, url: str) -> None:
-    """As when a Locust file gives no `name=`."""
+    """The URLs differ like this when a Locust file gives no `name=`."""
     timeouts = between(BEGINS, HEALED, Answer(3 * S, "info", None, "timeout: ReadTimeout"), "GET /products")
     made = service_run(timeouts, ERRORS, **FAST)
     for event in made.history:
@@ -510,7 +510,7 @@ def test_an_endpoint_is_slow_only_beside_its_own_past(tmp_path: Path, from_ns: i
     assert mentions(verdict.reasons[0], "nobody", "before") == (expected == "Inconclusive")
 
 
-def test_a_service_that_fails_until_the_load_ends_is_not_said_to_have_been_well(tmp_path: Path) -> None:
+def test_a_service_that_fails_until_the_load_ends_is_not_reported_as_healthy(tmp_path: Path) -> None:
     expect = "{check: recovered, atMost: 20s}"
     verdict = judged(service_run(between(BEGINS, FOREVER, UNAVAILABLE), expect), tmp_path)
     assert verdict.verdict == "Inconclusive"

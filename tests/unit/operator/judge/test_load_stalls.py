@@ -47,5 +47,5 @@ def test_the_advice_fits_the_call(fields: dict[str, object], facts: list[str]) -
 
 def test_each_line_is_named_once_and_the_machine_if_it_had_its_part() -> None:
     reasons = explain_stalls([stall(), stall(), stall(20, line=12, blocked_ns=4 * S)])
-    assert [each.doubt.name for each in reasons] == ["loadBlocked", "loadBlocked", "loadStoodStill"]
+    assert [reason.doubt.name for reason in reasons] == ["loadBlocked", "loadBlocked", "loadStoodStill"]
     assert "line 12" in reasons[0].text

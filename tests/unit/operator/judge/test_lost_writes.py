@@ -47,17 +47,17 @@ def history(chance: random.Random, *, forgets: float) -> list[Event]:
         end = start + chance.randint(0, 6)
         f = chance.choice(["read", *CHANGES[key]])
         gone = f != "read" and chance.random() < 0.2
-        moment = chance.uniform(start, end + (20 if gone else 0))
-        plan.append((moment, process, f, asked(chance, f, process), start, end, gone))
-    for moment, process, f, value, start, end, gone in sorted(plan, key=lambda each: each[0]):
+        effect_time = chance.uniform(start, end + (20 if gone else 0))
+        plan.append((effect_time, process, f, asked(chance, f, process), start, end, gone))
+    for effect_time, process, f, value, start, end, gone in sorted(plan, key=lambda planned: planned[0]):
         before = dict(store)
-        done, answer = (False, None) if gone and moment > 25 else apply(store, key, f, value)
+        done, answer = (False, None) if gone and effect_time > 25 else apply(store, key, f, value)
         if f != "read" and chance.random() < forgets:
             store = before
         type_ = "info" if gone else "ok" if done else "fail"
         events.append((start, 0, Event(process, "invoke", f, key, value, start)))
         events.append((end, 1, Event(process, type_, f, key, answer, end)))
-    return [event for *_, event in sorted(events, key=lambda each: each[:2])]
+    return [event for *_, event in sorted(events, key=lambda timed_event: timed_event[:2])]
 
 
 def histories(count: int, forgets: float) -> Iterator[list[Event]]:
@@ -117,7 +117,7 @@ def test_all_that_one_side_of_a_split_store_took_is_named() -> None:
     operations, lost = two_sided(random.Random(1))
     kept = check_durability(operations)
     assert {write.value for write in kept.lost} == lost
-    assert (kept.judged, kept.unread) == (sum(1 for each in operations if each.f == "append"), 0)
+    assert (kept.judged, kept.unread) == (sum(1 for operation in operations if operation.f == "append"), 0)
 
 
 def test_a_register_that_went_back_is_found_and_one_that_was_covered_is_not() -> None:

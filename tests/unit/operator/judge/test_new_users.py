@@ -140,7 +140,9 @@ def test_an_expected_anomaly_is_not_missed_because_of_old_connections(tmp_path):
     ],
     ids=["leaves", "restarts-at-once", "stays", "goes-on", "leaves-late", "another-leaves", "none-is-left"],
 )
-def test_only_the_moment_before_a_killed_pod_leaves_is_excused(tmp_path, refused_until_s, changes, expected):
+def test_only_the_short_time_before_a_killed_pod_leaves_is_excused(
+    tmp_path, refused_until_s, changes, expected
+):
     run = killing(run_of(NO_ERRORS, failing(10, refused_until_s, every=3)))
     assert outcome(with_endpoints(run, (0, 3, 0, (), WEB), *changes), tmp_path) == expected
 
@@ -189,7 +191,7 @@ def test_the_report_draws_what_was_recorded_and_nothing_else(tmp_path):
         ("during: fault", [], "unknown", ["403 Forbidden"]),
     ],
 )
-def test_ready_endpoints_are_bounded_at_every_moment(tmp_path, period, changes, result, facts):
+def test_ready_endpoints_are_bounded_at_all_times(tmp_path, period, changes, result, facts):
     run = run_of(f'{{check: readyEndpoints, atLeast: "2", {period}}}')
     check = recounted(with_endpoints(run, *changes, error="403 Forbidden"), tmp_path).checks[0]
     assert check.result == result

@@ -40,13 +40,13 @@ def _write(made: Sample, member: str, at_ns: int, value: int) -> None:
 
 
 def _read(made: Sample, member: str, at_ns: int, values: Iterable[int]) -> None:
-    shown = Intervals.from_values(values)
+    visible = Intervals.from_values(values)
     if made.record.workload == "set":
-        result = {"count": len(shown), "ranges": shown.ranges(), "repeated": []}
+        result = {"count": len(visible), "ranges": visible.ranges(), "repeated": []}
         _operation(made, member, at_ns, "read", "set", None, result)
     else:
-        _operation(made, member, at_ns, "poll", "g", {"g": 0}, {"g": [[each, each] for each in shown]})
-        _operation(made, member, at_ns + MS, "poll", "g", {"g": max(shown, default=0) + 1}, {"g": []})
+        _operation(made, member, at_ns, "poll", "g", {"g": 0}, {"g": [[value, value] for value in visible]})
+        _operation(made, member, at_ns + MS, "poll", "g", {"g": max(visible, default=0) + 1}, {"g": []})
 
 
 def _ended(made: Sample, down: Sequence[str] = ()) -> Sample:
@@ -116,8 +116,8 @@ def _judge_replica(folder: Path, workload: str, reads: dict[int, Iterable[int]])
 
 @pytest.mark.parametrize("workload", ["set", "log"])
 def test_a_replica_that_skipped_writes_and_stopped_changing_fails(tmp_path: Path, workload: str) -> None:
-    shown = [1, 2, 3, 9]  # It may merely lag with 10.
-    verdict = _judge_replica(tmp_path, workload, {21: [1], 30: shown, 45: shown})
+    visible = [1, 2, 3, 9]  # It may merely lag with 10.
+    verdict = _judge_replica(tmp_path, workload, {21: [1], 30: visible, 45: visible})
     record = check(verdict, KEPT)
     assert (verdict.verdict, verdict.lost_writes) == ("Fail", 0)
     assert record.damage.size == 5
@@ -172,11 +172,11 @@ def test_a_replica_of_registers_or_lists_fails_only_if_it_has_diverged(tmp_path,
 
     for value in ALL:
         record("a", value * S, "write", f"k{value}", str(value))
-    for second, shown in reads.items():
+    for second, visible in reads.items():
         for value in ALL:
             at_ns = second * S + 2 * value * MS
             record("a", at_ns, "read", f"k{value}", str(value))
-            record("store-1", at_ns + MS, "read", f"k{value}", str(value) if value in shown else None)
+            record("store-1", at_ns + MS, "read", f"k{value}", str(value) if value in visible else None)
     kept = check(_judged(_ended(sample), tmp_path), KEPT)
     assert kept.result == result
     assert mentions(kept.message, "store-1", "missing", 5) == (result == "fail")

@@ -87,10 +87,10 @@ def recorded() -> RecordedRun:
 def test_a_figure_passes_only_within_its_bounds(entry: str, value: float) -> None:
     bounds = (f"atLeast: '{value}', atMost: '{value}'", f"atLeast: '{value + 0.01}'", "atMost: '0'")
     found = [
-        make_checks(recorded()).check(read_expect_entry(yaml.safe_load(f"{{check: {entry}, {each}}}")))
-        for each in bounds
+        make_checks(recorded()).check(read_expect_entry(yaml.safe_load(f"{{check: {entry}, {bound}}}")))
+        for bound in bounds
     ]
-    assert [each.result for each in found] == ["pass", "fail", "fail"]
+    assert [record.result for record in found] == ["pass", "fail", "fail"]
 
 
 @pytest.mark.parametrize(
@@ -115,7 +115,10 @@ def test_a_part_of_the_history_has_no_figures() -> None:
     run = recorded()
     partial = RecordedRun(replace(run.record, history_complete=False), [], run.operations, run.events)
     entry = ExpectEntry(check="throughput", during="warmUp", at_least="1")
-    assert [make_checks(each).check(entry).result for each in (run, partial)] == ["pass", "unknown"]
+    assert [make_checks(judged_run).check(entry).result for judged_run in (run, partial)] == [
+        "pass",
+        "unknown",
+    ]
 
 
 def test_a_period_beyond_the_timeline_is_refused() -> None:

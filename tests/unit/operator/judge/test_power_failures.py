@@ -58,9 +58,11 @@ def test_a_loss_that_an_audit_found_is_not_doubted(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("check", "stands"), [("acknowledgedWritesKept", True), ("errorRate", False)])
-def test_an_expected_loss_stands_and_expected_errors_show_no_loss(check: str, stands: bool) -> None:
-    shown = CheckRecord(check, "pass", 1, 0.0, check=check, anomaly="it", damage=Damage(1, "count", "it"))
-    assert bool(find_unfollowed_write_doubts(run_with((MAPPED,)).record, [shown])) != stands
+def test_an_expected_loss_raises_no_doubt_and_expected_errors_show_no_loss(check: str, stands: bool) -> None:
+    anomaly_record = CheckRecord(
+        check, "pass", 1, 0.0, check=check, anomaly="it", damage=Damage(1, "count", "it")
+    )
+    assert bool(find_unfollowed_write_doubts(run_with((MAPPED,)).record, [anomaly_record])) != stands
 
 
 @pytest.mark.slow

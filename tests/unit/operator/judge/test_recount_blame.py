@@ -1,4 +1,4 @@
-"""The recount dates damage by itself, and objects to a lesson that blames another fault."""
+"""The recount dates damage by itself, and objects to a summary that blames another fault."""
 
 import json
 import random
@@ -36,13 +36,13 @@ def store_verdict(folder: Path, check: str, *damaged_at_s: float, also: tuple[st
         FaultRecord(name, "DiskFault", at(start), at(start), at(end), at(end), does="slows a disk")
         for name, (start, end) in WINDOWS.items()
     ]
-    made.change(faults=tuple(faults), spec={**SPEC, "expect": [{"check": each} for each in (check, *also)]})
+    made.change(faults=tuple(faults), spec={**SPEC, "expect": [{"check": name} for name in (check, *also)]})
     verdict: Json = msgspec.to_builtins(judged(made, folder))
     return verdict
 
 
 def objections(folder: Path, verdict: Json, *blamed: str) -> list[str]:
-    """To a lesson that blames these faults, and describes all."""
+    """Returns the recount's objections to a summary that blames these faults and describes all."""
     cause = "".join(f"At {start / S:.1f} s it began. " for start, _ in WINDOWS.values())
     return blame_problems(Run(folder, blamed), verdict | {"lesson": {"cause": cause}})
 
@@ -58,10 +58,10 @@ def test_only_the_fault_with_most_of_the_damage_may_be_blamed(check: str, tmp_pa
 
 def test_the_number_of_suspects_is_exact_and_each_is_described(tmp_path: Path) -> None:
     verdict = store_verdict(tmp_path, "freshReads", 3, 11)
-    lesson = verdict["lesson"]
+    summary = verdict["lesson"]
     assert discrepancies(tmp_path, verdict) == []
     for old, new, objection in (("of 2 faults", "of 3 faults", "[('2',)]"), ("At 10.0", "At 20.0", "second")):
-        changed = verdict | {"lesson": lesson | {"cause": lesson["cause"].replace(old, new)}}
+        changed = verdict | {"lesson": summary | {"cause": summary["cause"].replace(old, new)}}
         assert objection in discrepancies(tmp_path, changed)[0]
 
 
@@ -119,13 +119,15 @@ def test_an_order_can_break_after_its_last_trace(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_the_lab_and_the_recount_have_the_same_suspects_at_any_moment(seed: int) -> None:
+def test_the_lab_and_the_recount_have_the_same_suspects_at_any_time(seed: int) -> None:
     chance = random.Random(seed)
     for _ in range(500):
         starts = sorted(chance.randrange(40) * S // 4 for _ in range(chance.randint(1, 4)))
         windows = [Window(start, start + chance.randrange(12) * S // 4) for start in starts]
         time, is_lost = chance.randrange(-8, 70) * S // 4, chance.random() < 0.5
         damage = Damage(1, "count", "", (time,), may_precede_fault=is_lost)
-        blamed = assign_blame([damage], [Suspect(str(n), each, "") for n, each in enumerate(windows)]).faults
-        faults = [Fault(each.start_ns, each.end_ns, {"subject": n}) for n, each in enumerate(windows)]
+        blamed = assign_blame(
+            [damage], [Suspect(str(n), window, "") for n, window in enumerate(windows)]
+        ).faults
+        faults = [Fault(window.start_ns, window.end_ns, {"subject": n}) for n, window in enumerate(windows)]
         assert suspects(faults, time, is_lost_write=is_lost) == set(blamed), (windows, time)

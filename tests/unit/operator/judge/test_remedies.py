@@ -53,7 +53,7 @@ def test_the_command_names_the_file_and_keeps_the_users_settings_and_options() -
         sources={"fenced": ["my tests/fenced.yaml"]},
     )
     wait, fence = (
-        shlex.split(each.command)[2:] for each in find_remedies("demo", read_spec(spec), [LOST])[0]
+        shlex.split(remedy.command)[2:] for remedy in find_remedies("demo", read_spec(spec), [LOST])[0]
     )
     settings = ["--set", "title=$HOME; x", "--set", "replication=quorum"]
     assert wait == ["my tests/it's.yaml", "--only", "demo", *settings, "-n", "mine"]
@@ -62,7 +62,7 @@ def test_the_command_names_the_file_and_keeps_the_users_settings_and_options() -
 
 def test_an_alternative_that_did_not_help_does_not_recommend_itself() -> None:
     found, _ = find_remedies("demo", read_spec(invoked(alternative="Wait")), [LOST])
-    assert [each.title for each in found] == ["Fence"]
+    assert [remedy.title for remedy in found] == ["Fence"]
 
 
 def test_an_alternatives_own_damage_is_prevented_by_leaving_it_out() -> None:

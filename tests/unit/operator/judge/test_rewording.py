@@ -46,8 +46,8 @@ def reworded(event: RunEvent) -> RunEvent:
 
 def essential(value: Any) -> Any:
     if isinstance(value, dict):
-        return {key: essential(each) for key, each in value.items() if key not in INCIDENTAL}
-    return [essential(each) for each in value] if isinstance(value, list | tuple) else value
+        return {key: essential(field) for key, field in value.items() if key not in INCIDENTAL}
+    return [essential(element) for element in value] if isinstance(value, list | tuple) else value
 
 
 def verdict_of(directory: Path) -> Any:
@@ -56,20 +56,20 @@ def verdict_of(directory: Path) -> Any:
     )
 
 
-def picture_of(directory: Path) -> list[Any]:
+def build_comparable_replay(directory: Path) -> list[Any]:
     """What the page gets, without the sentences that it prints and the `Run`, which has the files' sizes."""
-    changes = [each for each in build_replay(directory).changes if not isinstance(each, Run)]
-    return [replace(each, message="") if isinstance(each, Mark) else each for each in changes]
+    changes = [change for change in build_replay(directory).changes if not isinstance(change, Run)]
+    return [replace(change, message="") if isinstance(change, Mark) else change for change in changes]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", SYSTEMS)
-def test_verdict_tables_and_picture_do_not_depend_on_the_members_words(kind: str, tmp_path: Path) -> None:
+def test_verdict_tables_and_replay_do_not_depend_on_the_members_wording(kind: str, tmp_path: Path) -> None:
     unpack(kind, tmp_path)
-    verdict, picture = verdict_of(tmp_path), picture_of(tmp_path)
+    verdict, replay = verdict_of(tmp_path), build_comparable_replay(tmp_path)
     rewrite(tmp_path, reworded)
     assert verdict_of(tmp_path) == verdict
-    assert picture_of(tmp_path) == picture
+    assert build_comparable_replay(tmp_path) == replay
     rewrite(tmp_path, lambda event: replace(event, facts=None))
     assert verdict_of(tmp_path) != verdict, "this run proves nothing: its verdict needs no facts"
 
@@ -77,7 +77,7 @@ def test_verdict_tables_and_picture_do_not_depend_on_the_members_words(kind: str
 def test_the_page_gets_the_values_by_which_it_warns_of_a_fork(tmp_path: Path) -> None:
     unpack("ByzantineGroup", tmp_path)
     rewrite(tmp_path, reworded)
-    marks = [each for each in picture_of(tmp_path) if isinstance(each, Mark)]
+    marks = [change for change in build_comparable_replay(tmp_path) if isinstance(change, Mark)]
     liars = {mark.member for mark in marks if mark.event == "Lies"}
     honest = [mark for mark in marks if mark.event == "Decided" and mark.member not in liars]
     assert len({mark.facts["value"] for mark in honest}) == 2

@@ -8,12 +8,11 @@ from faultlab_operator.judge.served_ratio import compute_served_share
 
 
 def share(*ends: tuple[str, str, str | None], missed: int = 0) -> float | None:
-    """Of operations, each with its f, type and error."""
-    events = [
-        Event(number, type_, f, "k", None, 2 * number + later, error=error if later else None)
-        for number, (f, end, error) in enumerate(ends)
-        for later, type_ in enumerate(("invoke", end))
-    ]
+    """Returns the served share of some operations, each given as (f, type, error)."""
+    events: list[Event] = []
+    for number, (f, end, error) in enumerate(ends):
+        events.append(Event(number, "invoke", f, "k", None, 2 * number))
+        events.append(Event(number, end, f, "k", None, 2 * number + 1, error=error))
     return compute_served_share(pair_events(events), missed)
 
 

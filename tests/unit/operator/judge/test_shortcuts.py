@@ -52,7 +52,7 @@ def random_window(rng: Random) -> Window:
 class ReadsAll(RequestClassifier):
     def _select_open_between(self, start_ns: int, end_ns: int) -> Iterator[Operation]:
         del start_ns
-        return (each for each in self.operations if each.start < end_ns)
+        return (operation for operation in self.operations if operation.start < end_ns)
 
 
 def test_a_period_has_the_requests_that_a_read_from_the_start_finds() -> None:
@@ -75,15 +75,15 @@ def test_a_late_period_reads_only_the_seconds_that_reach_into_it() -> None:
         for n in range(100)
     ]
     read = RequestClassifier(operations, RecordedSpec())._select_open_between(90 * S, 92 * S)
-    assert [each.index for each in read] == [7, 90, 91]
+    assert [operation.index for operation in read] == [7, 90, 91]
 
 
 @pytest.mark.slow
 def test_the_bound_on_idle_time_hides_no_silence(monkeypatch: pytest.MonkeyPatch) -> None:
     def reasons(seed: int) -> list[object]:
         rng = Random(seed)
-        parts = [CoverageWindow(str(n), random_window(rng), (frozenset("a"),)) for n in range(10)]
-        return find_idle_client_doubts(random_operations(rng), parts, Window(0, 5 * S), 50 * MS)
+        windows = [CoverageWindow(str(n), random_window(rng), (frozenset("a"),)) for n in range(10)]
+        return find_idle_client_doubts(random_operations(rng), windows, Window(0, 5 * S), 50 * MS)
 
     monkeypatch.setattr(client_coverage, "MIN_MISSED_OPERATIONS", 5)
     found = list(map(reasons, SEEDS))

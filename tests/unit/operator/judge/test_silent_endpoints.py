@@ -43,7 +43,10 @@ def sound(expect: str = BOTH) -> Sample:
 def add(
     made: Sample, key: str, user: int, times_ns: Iterable[int], answer: Answer = OK, status: int | None = None
 ) -> Sample:
-    """`{}` in the key stands for a word that differs each time. Only HTTP has a status."""
+    """Adds a request at each time.
+
+    `{}` in the key is replaced by a word that differs each time. Only HTTP has a status.
+    """
     for time_ns in times_ns:
         process = next(_processes)
         name = key.format(f"m{process}x")

@@ -49,7 +49,9 @@ def failover_run(outage_ms: int, rate: int = SPARSE, **spec: object) -> Sample:
 
 
 def add_machine(run: Sample, delay_ms: float, *, by_others: bool = True, from_s: int = 0) -> Sample:
-    """From `from_s` on, both cores are in use, and pods wait `delay_ms` for each turn on one."""
+    """Adds a machine on which, from `from_s` on, both cores are in use, and pods wait `delay_ms` for each
+    time slice.
+    """
     own, outside = (0.3, 1.7) if by_others else (1.9, 0.1)
     readings = []
     for second in range(28):

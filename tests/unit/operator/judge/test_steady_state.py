@@ -60,7 +60,7 @@ def results(verdict: VerdictDocument) -> str:
         (between(HEALED + S, FOREVER, UNAVAILABLE), "pass pass pass pass fail"),
     ],
 )
-def test_each_check_notices_its_own_trouble(tmp_path: Path, service: Service, expected: str) -> None:
+def test_each_check_notices_its_own_failure(tmp_path: Path, service: Service, expected: str) -> None:
     verdict = verdict_of(tmp_path, service, ALL)
     assert results(verdict) == expected
     assert verdict.verdict == ("Fail" if "fail" in expected else "Pass")
@@ -74,7 +74,9 @@ def test_a_fail_shows_which_requests_failed_when_and_under_which_fault(tmp_path:
     (endpoint,) = evidence["endpoints"]
     assert (endpoint["endpoint"], endpoint["problems"]) == ("GET /cart", {"status 503": evidence["count"]})
     assert 12 * S <= endpoint["fromNs"] < endpoint["toNs"] < 15 * S + 10 * MS
-    assert {(each["status"], *each["faults"]) for each in evidence["requests"]} == {(503, "shop-fault-1")}
+    assert {(request["status"], *request["faults"]) for request in evidence["requests"]} == {
+        (503, "shop-fault-1")
+    }
     assert "Only GET /cart failed." in verdict.story
 
 
@@ -126,7 +128,7 @@ def test_few_requests_fail_a_bound_that_more_successes_could_not_save(tmp_path: 
     assert results(verdict) == "fail unknown"
 
 
-def test_a_service_that_was_already_unhealthy_is_told_as_such(tmp_path: Path) -> None:
+def test_a_service_that_was_already_unhealthy_is_reported_as_such(tmp_path: Path) -> None:
     sick = between(0, FOREVER, UNAVAILABLE, "GET /cart")
     verdict = verdict_of(tmp_path, sick, f"{ERRORS}, {RECOVERED}")
     assert (verdict.verdict, results(verdict)) == ("Inconclusive", "unknown unknown")
@@ -192,7 +194,7 @@ def test_throughput_that_stays_low_is_no_recovery(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_the_noise_of_a_light_load_is_not_taken_for_trouble(tmp_path: Path, seed: int) -> None:
+def test_the_noise_of_a_light_load_is_not_taken_for_a_failure(tmp_path: Path, seed: int) -> None:
     calls = count()
 
     def noisy(time: int, _: str) -> Answer:
@@ -227,7 +229,7 @@ def test_every_heal_must_be_followed_by_a_recovery(tmp_path: Path) -> None:
     made.change(faults=(replace(fault, healed_at=at(12 * S)), second))
     (check,) = recounted(made, tmp_path).checks
     assert check.result == "fail"
-    assert {each["after"] for each in check.evidence["requests"]} == {"shop-fault-1"}
+    assert {request["after"] for request in check.evidence["requests"]} == {"shop-fault-1"}
 
 
 def test_a_short_fault_within_a_long_one_does_not_end_the_period(tmp_path: Path) -> None:
@@ -253,7 +255,7 @@ def test_a_part_of_the_history_keeps_no_bound(tmp_path: Path) -> None:
 
 
 def test_errors_that_do_not_count_as_failures_do_not_lower_the_latency(tmp_path: Path) -> None:
-    """A service that drops most connections after a moment, and is slow for the others."""
+    """The service drops most connections after a short time, and is slow for the others."""
 
     def sheds(time: int, endpoint: str) -> Answer:
         if not BEGINS <= time < HEALED:
@@ -344,9 +346,9 @@ def test_a_store_recovers_once_its_clients_get_answers_again(tmp_path: Path) -> 
 def test_a_restart_that_kubelet_delayed_is_named(tmp_path: Path, started_ns: int, late: bool) -> None:
     made = service_run(between(BEGINS, max(HEALED, started_ns), UNAVAILABLE), RECOVERED)
     made.change(faults=(replace(made.record.faults[0], action="kill"),))
-    for moment in (0, started_ns):
-        made.say("Started", moment, subject="cache-0")
-    assert any("not yet restarted cache-0" in each for each in judged(made, tmp_path).story) == late
+    for time_ns in (0, started_ns):
+        made.say("Started", time_ns, subject="cache-0")
+    assert any("not yet restarted cache-0" in sentence for sentence in judged(made, tmp_path).story) == late
 
 
 def test_changing_any_number_of_the_story_is_noticed(tmp_path: Path) -> None:

@@ -56,10 +56,10 @@ def test_a_rare_endpoints_last_failure_is_not_the_recovery(tmp_path: Path) -> No
     verdict = recounted(ask(tracked(), [21.3, 24.2, 25.5], BROKEN), tmp_path)
     assert (verdict.verdict, verdict.doubts) == ("Inconclusive", ("endpointStillFailing",))
     assert_mentions(verdict.reasons[0], TRACK, "3 times", "status 500")
-    assert not any("back to normal" in each for each in (*verdict.story, *verdict.reasons))
+    assert not any("back to normal" in sentence for sentence in (*verdict.story, *verdict.reasons))
     assert verdict.service
     assert verdict.service.recovered is False
-    (table,) = (each for each in verdict.tables if each.title == "Requests by endpoint")
+    (table,) = (candidate for candidate in verdict.tables if candidate.title == "Requests by endpoint")
     assert table.heads[3] == "failed while recovering"
     assert table.rows[0] == (TRACK, "0 of 0", "0 of 0", "3 of 3", "0 of 0")
 
@@ -88,7 +88,7 @@ def test_a_failure_beyond_the_bound_is_a_fail_that_is_not_called_normal(tmp_path
 def test_there_is_no_pass_without_a_later_success(made, tmp_path: Path) -> None:
     verdict = judged(made(), tmp_path)
     assert (verdict.verdict, verdict.doubts) == ("Inconclusive", ("endpointStillFailing",))
-    assert not any("back to normal" in each for each in (*verdict.story, *verdict.reasons))
+    assert not any("back to normal" in sentence for sentence in (*verdict.story, *verdict.reasons))
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,7 @@
-"""What a run is told as: computed from its events, never from what the protocol should have done."""
+"""The story of a run: computed from its events, never from what the protocol should have done."""
 
 import time
+from itertools import product
 from pathlib import Path
 
 import msgspec
@@ -22,10 +23,12 @@ def judged(made: Sample, directory: Path) -> VerdictDocument:
 
 
 def edges(*groups: tuple[str, ...]) -> tuple[CutEdge, ...]:
-    """Every edge between members of different groups, in both directions."""
-    return tuple(
-        CutEdge(a, b) for one in groups for other in groups if one is not other for a in one for b in other
-    )
+    """Returns every edge between members of different groups, in both directions."""
+    cut: list[CutEdge] = []
+    for sources, targets in product(groups, groups):
+        if sources is not targets:
+            cut += [CutEdge(source, target) for source, target in product(sources, targets)]
+    return tuple(cut)
 
 
 def test_a_takeover_is_reported_with_who_led_and_how_long_writes_stopped(tmp_path: Path) -> None:
@@ -178,7 +181,7 @@ def test_who_is_elected_while_the_system_is_taken_down_is_no_part_of_the_run(tmp
     assert (after.leader_after, after.terms) == (before.leader_after, before.terms)
 
 
-def test_who_leads_for_a_moment_only_is_no_part_of_the_story(tmp_path: Path) -> None:
+def test_who_leads_only_briefly_is_no_part_of_the_story(tmp_path: Path) -> None:
     made = sample()
     made.change(spec={**SPEC, "expect": [{"check": "linearizable"}]})
     made.events = [

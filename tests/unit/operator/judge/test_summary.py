@@ -82,18 +82,18 @@ def test_a_split_brain_opens_with_its_lost_writes_their_fault_and_a_command(tmp_
     alternative = {"title": "Wait for a replica", "set": ["a=b c"], "prevents": ["acknowledgedWritesLost"]}
     made.change(spec={**made.record.spec, "alternatives": [alternative]})
     verdict = judged(made, tmp_path)
-    lesson = verdict.lesson
-    assert (verdict.verdict, lesson.tone) == ("Pass", "shown")
-    assert lesson.title == made.record.spec["title"]
-    assert_mentions(lesson.happened, "intended", "1,400", "lost")
-    assert_mentions(lesson.cause, "10.0 s", "redis-0", "cut off", "redis-1", "redis-2", "10.0 s")
-    assert lesson.blamed == ("redis-fault-1",)
-    assert [each.command for each in lesson.remedies] == [
+    summary = verdict.lesson
+    assert (verdict.verdict, summary.tone) == ("Pass", "shown")
+    assert summary.title == made.record.spec["title"]
+    assert_mentions(summary.happened, "intended", "1,400", "lost")
+    assert_mentions(summary.cause, "10.0 s", "redis-0", "cut off", "redis-1", "redis-2", "10.0 s")
+    assert summary.blamed == ("redis-fault-1",)
+    assert [remedy.command for remedy in summary.remedies] == [
         "faultlab run redis-sentinel-split-brain --set 'a=b c'"
     ]
-    assert (lesson.figures[0].label, lesson.figures[0].value) == ("Writes lost", 1400)
-    assert verdict.headline == (lesson.cause, lesson.happened)
-    assert not any(each.damage.onsets_ns for each in verdict.checks if each.damage)
+    assert (summary.figures[0].label, summary.figures[0].value) == ("Writes lost", 1400)
+    assert verdict.headline == (summary.cause, summary.happened)
+    assert not any(record.damage.onsets_ns for record in verdict.checks if record.damage)
 
 
 @pytest.mark.slow
@@ -111,23 +111,23 @@ def test_who_was_served_is_no_remark_on_damage(tmp_path: Path):
     made = sample()
     find_mention(judged(made, tmp_path).lesson.remarks, "80 of 80")
     made.change(spec={**made.record.spec, "expect": [{"check": "failover", "atMost": "1ms"}]})
-    lesson = judged(made, tmp_path).lesson
-    assert lesson.tone == "broken"
-    assert_mentions(" ".join(lesson.remarks), absent="80 of 80")
+    summary = judged(made, tmp_path).lesson
+    assert summary.tone == "broken"
+    assert_mentions(" ".join(summary.remarks), absent="80 of 80")
 
 
 def test_a_run_without_damage_opens_with_what_held_and_has_only_figures_that_were_measured(tmp_path: Path):
-    lesson = judged(sample(), tmp_path).lesson
-    assert (lesson.tone, lesson.why) == ("held", "")
-    assert_mentions(lesson.happened, "expected", get_declaration("linearizable").held, absent="not")
-    assert_mentions(lesson.remarks[0], "demo-2", "demo-0", "640 ms")
-    assert lesson.remarks_in_checks == lesson.remarks[:1], "the check `failover` states the same gap"
-    figures = {figure.name: figure.value for figure in lesson.figures}
+    summary = judged(sample(), tmp_path).lesson
+    assert (summary.tone, summary.why) == ("held", "")
+    assert_mentions(summary.happened, "expected", get_declaration("linearizable").held, absent="not")
+    assert_mentions(summary.remarks[0], "demo-2", "demo-0", "640 ms")
+    assert summary.remarks_in_checks == summary.remarks[:1], "the check `failover` states the same gap"
+    figures = {figure.name: figure.value for figure in summary.figures}
     assert round(figures["longestOutage"]) == 704
     assert figures["operationsRefused"] == 92
 
 
-def test_the_cause_names_every_target_of_a_fault_that_hit_them_at_different_moments(tmp_path: Path):
+def test_the_cause_names_every_target_of_a_fault_that_hit_them_at_different_times(tmp_path: Path):
     made = short_run(action="pause", does="pauses two", onsets={"demo-3": at(S), "demo-4": at(2 * S)})
     cause = recounted(made, tmp_path).lesson.cause
     assert_mentions(cause, "1.0 s", "demo-3", "paused", "2.0 s", "2.0 s", "demo-4", "paused", "1.0 s")
@@ -148,8 +148,9 @@ def test_the_faults_of_the_timeline_are_not_among_those_that_the_nemesis_drew(tm
 def test_a_verdict_of_an_earlier_release_is_amber_too(tmp_path: Path):
     verdict = judged(split_brain(), tmp_path)
     bare = [
-        CheckRecord(each.name, each.result, each.operations, 0.0, each.message) for each in verdict.checks
+        CheckRecord(record.name, record.result, record.operations, 0.0, record.message)
+        for record in verdict.checks
     ]
-    lesson = get_summary(msgspec.structs.replace(verdict, lesson=None, checks=tuple(bare)))
-    assert lesson.tone == "shown"
-    assert_mentions(lesson.happened, "intended", WRITES_KEPT.violated)
+    summary = get_summary(msgspec.structs.replace(verdict, lesson=None, checks=tuple(bare)))
+    assert summary.tone == "shown"
+    assert_mentions(summary.happened, "intended", WRITES_KEPT.violated)

@@ -31,13 +31,13 @@ def verdict_of(tmp_path, *traffic, service=lambda *_: OK, expect=ERRORS, record=
 def test_an_idle_target_rules_out_a_pass_and_the_verdict_says_where_the_traffic_went(tmp_path):
     verdict = verdict_of(tmp_path, NOTHING)
     assert (verdict.verdict, verdict.doubts) == ("Inconclusive", ("idleTarget",))
-    for part in (
+    for phrase in (
         "web-2 carried only keep-alives",
         "web-1 (75%) and web-0 (25%)",
         "mode: busiest",
         "idleTarget",
     ):
-        assert part in verdict.reasons[0]
+        assert phrase in verdict.reasons[0]
     (table,) = build_traffic_tables(verdict)
     assert (table.rows[-1], table.folded) == (("web-2 (target)", "0% of web", "0", "0", "0", "12"), False)
 
@@ -75,7 +75,7 @@ def test_one_round_that_met_work_is_enough_but_not_another_entry(tmp_path, entry
         ({"met": "unmeasured", "problem": "no ring"}, "no ring"),
     ],
 )
-def test_what_is_not_known_is_said_and_lets_the_pass_stand(tmp_path, change, note):
+def test_what_is_not_known_is_noted_and_the_run_still_passes(tmp_path, change, note):
     verdict = verdict_of(tmp_path, replace(NOTHING, **change))
     assert verdict.verdict == "Pass"
     assert note in verdict.notes[0]
@@ -92,7 +92,7 @@ def test_a_broken_bound_still_fails_but_an_anomaly_that_stays_away_does_not(tmp_
 
 
 @pytest.mark.parametrize(("chatter", "verdict"), [(12, "Pass"), (0, "Inconclusive")])
-def test_a_health_check_that_makes_requests_fail_was_no_chatter(tmp_path, chatter, verdict):
+def test_a_health_check_that_makes_requests_fail_was_no_background_traffic(tmp_path, chatter, verdict):
     traffic = replace(NOTHING, pods=(*PODS[:3], replace(PODS[3], chatter=chatter)))
     failing, tolerant = between(BEGINS, HEALED, UNAVAILABLE, "GET /"), ERRORS.replace("0.05", "0.6")
     assert verdict_of(tmp_path, traffic, service=failing, expect=tolerant).verdict == verdict

@@ -42,8 +42,8 @@ def test_a_terminal_shows_of_a_released_run_what_that_release_showed() -> None:
     log.add(read_run_events(RELEASED), 0)
     log.flush()
     quiet = {"Started", "RoleChanged", "LeaderKnown", "Applied"}
-    shown = [event.message for event in read_run_events(RELEASED) if event.type not in quiet]
-    assert [line.partition("  ")[2] for line in out.getvalue().splitlines()] == shown
+    messages = [event.message for event in read_run_events(RELEASED) if event.type not in quiet]
+    assert [line.partition("  ")[2] for line in out.getvalue().splitlines()] == messages
 
 
 def test_a_members_own_words_and_weight_stay(tmp_path: Path) -> None:

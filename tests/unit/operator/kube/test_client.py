@@ -132,7 +132,7 @@ async def test_a_successor_is_not_given_its_predecessors_status(api: Any, cached
     assert await kube.patch_status("RaftCluster", NAMESPACE, "demo", status, uid=new["metadata"]["uid"])
 
 
-async def test_an_answer_that_comes_after_the_news_of_its_objects_end_does_not_bring_it_back(
+async def test_an_answer_that_comes_after_its_objects_deletion_event_does_not_bring_it_back(
     api: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     _, kube, cache = api
@@ -203,7 +203,7 @@ async def test_list_fills_in_kind_and_selects_by_label(api: Any) -> None:
             "configmaps", {"metadata": {"name": name, "namespace": NAMESPACE, "labels": {"app": app}}}
         )
     found = await kube.list("ConfigMap", NAMESPACE, {"app": "raft"})
-    assert [(item["kind"], item["metadata"]["name"]) for item in found] == [("ConfigMap", "a")]
+    assert [(obj["kind"], obj["metadata"]["name"]) for obj in found] == [("ConfigMap", "a")]
 
 
 async def test_like_events_are_counted_and_too_many_are_dropped(api: Any) -> None:

@@ -67,7 +67,7 @@ def _discovery(path: str) -> dict[str, Any] | None:
     if path == "/api":
         return {"versions": ["v1"]}
     if path == "/apis":
-        groups = [each.split("/") for each in by_version if "/" in each]
+        groups = [api_version.split("/") for api_version in by_version if "/" in api_version]
         served = [(group, {"version": version}) for group, version in groups]
         return {"groups": [{"name": g, "versions": [v], "preferredVersion": v} for g, v in served]}
     found = re.fullmatch("/apis?/(.+)", path)

@@ -110,7 +110,7 @@ async def test_a_restarted_leader_does_not_lead_again_before_it_is_ready(
 
 def test_a_member_that_takes_itself_for_the_leader_is_believed() -> None:
     views = {"a": "a", "b": "c", "c": "c"}
-    assert [infer_leader(each, views) for each in "abcd"] == ["a", "c", "c", None]
+    assert [infer_leader(member, views) for member in "abcd"] == ["a", "c", "c", None]
 
 
 @pytest.mark.parametrize(
@@ -141,7 +141,7 @@ def test_a_scenario_without_expect_gets_the_checks_of_its_workload(workload: str
     document = _scenario(workload)
     written = document["spec"].pop("expect")
     scenario = Scenario.parse(Admission("faultlab").admit(document))
-    assert [each.wire() for each in scenario.spec.expectations] == written
+    assert [expectation.wire() for expectation in scenario.spec.expectations] == written
     assert find_unsupported_expectations(scenario) == []
 
 

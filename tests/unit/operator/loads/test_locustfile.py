@@ -52,11 +52,11 @@ def test_the_pod_of_a_locustfile_gets_no_secret_and_no_token() -> None:
     )
     assert b"secret" not in msgspec.json.encode(pod).lower()
     assert pod["spec"]["automountServiceAccountToken"] is False
-    folders = {each["name"]: each["mountPath"] for each in pod["spec"]["containers"][0]["volumeMounts"]}
+    folders = {mount["name"]: mount["mountPath"] for mount in pod["spec"]["containers"][0]["volumeMounts"]}
     files = {
-        f"{folders[volume['name']]}/{item['path']}": config["data"][item["key"]]
+        f"{folders[volume['name']]}/{projection['path']}": config["data"][projection["key"]]
         for volume in pod["spec"]["volumes"]
-        for item in volume.get("configMap", {}).get("items", ())
+        for projection in volume.get("configMap", {}).get("items", ())
     }
     settings = msgspec.json.decode(config["data"]["config.json"], type=LoadConfig)
     assert settings.locustfile is not None
@@ -67,11 +67,13 @@ def test_the_pod_finds_the_files_where_its_configuration_says() -> None:
     own = {"files": {"load/shop.py": "code"}, "packedFiles": {"a.bin": "AAAA"}, "path": "load/shop.py"}
     load = LoadTest.parse({"metadata": {"name": "mine"}, "spec": {"system": SYSTEM, "locustfile": own}})
     config, pod = build_load_children(load, (), 1, "lab", speaks="http")
-    folders = {each["name"]: each["mountPath"] for each in pod["spec"]["containers"][0]["volumeMounts"]}
+    folders = {mount["name"]: mount["mountPath"] for mount in pod["spec"]["containers"][0]["volumeMounts"]}
     files = {
-        f"{folders[volume['name']]}/{item['path']}": msgspec.json.decode(config["data"][item["key"]])
+        f"{folders[volume['name']]}/{projection['path']}": msgspec.json.decode(
+            config["data"][projection["key"]]
+        )
         for volume in pod["spec"]["volumes"]
-        for item in volume.get("configMap", {}).get("items", ())
+        for projection in volume.get("configMap", {}).get("items", ())
     }
     settings = msgspec.json.decode(config["data"]["config.json"], type=LoadConfig).locustfile
     assert settings is not None

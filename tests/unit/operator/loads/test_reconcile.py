@@ -28,7 +28,7 @@ class FakeLoad:
         self.phase = "running"
         self.ok = 0
         self.finished = 0
-        self.told = LoadOffer(20, Arrival())
+        self.offer = LoadOffer(20, Arrival())
         self.changes: tuple[LoadChange, ...] = ()
         self.due: float | None = None
         self.users = 20
@@ -59,12 +59,12 @@ class FakeLoad:
         window = LoadWindow(400.04, 200.0, 400, 0, 0, 1.234, 9.876)
         status = LoadStatus(
             "demo", self.phase, self.ok, 2, 3, 0, self.users, window, 0, "2026-01-01T00:00:00Z", 0,  # type: ignore[arg-type]
-            told=self.told, changes=self.changes, offered_per_second=self.due, **self.plan,
+            told=self.offer, changes=self.changes, offered_per_second=self.due, **self.plan,
         )  # fmt: skip
         return web.Response(body=msgspec.json.encode(status))
 
     async def _offer(self, request: web.Request) -> web.Response:
-        self.told = msgspec.json.decode(await request.read(), type=LoadOffer)
+        self.offer = msgspec.json.decode(await request.read(), type=LoadOffer)
         return web.Response(status=202)
 
     async def _finish(self, _request: web.Request) -> web.Response:
@@ -149,7 +149,7 @@ async def test_a_load_follows_the_users_and_the_rate_of_its_spec(lab: Lab, load:
     await started(lab)
     arrival = {"mode": "constantRate", "operationsPerSecond": 50}
     lab.apply("LoadTest", "demo", {**SPEC, "users": 4, "arrival": arrival})
-    await until(lambda: load.told == LoadOffer(4, Arrival("constantRate", 50)))
+    await until(lambda: load.offer == LoadOffer(4, Arrival("constantRate", 50)))
 
 
 async def test_a_load_that_does_not_keep_up_says_so(lab: Lab, load: FakeLoad) -> None:
@@ -169,21 +169,21 @@ async def test_a_load_that_was_stopped_on_its_page_says_so_and_is_left_alone(
     lab: Lab, load: FakeLoad
 ) -> None:
     await started(lab)
-    told, expected = load.told, "the load was stopped on Locust's page, 3.0 s after its start"
+    offer, expected = load.offer, "the load was stopped on Locust's page, 3.0 s after its start"
     load.changes = (LoadChange("stopped", "page", 3, "2026-01-01T00:00:03Z", expected),)
     load.phase = "stopped"
     await until(lambda: phase(lab) == "Stopped")
     condition = lab.condition("LoadTest", "demo", "Ready")
     assert (condition["status"], condition["reason"]) == ("False", "Stopped")
     assert expected in condition["message"]
-    assert load.told is told
+    assert load.offer is offer
     again = "the load was started again with 7 users on Locust's page, 5.0 s after its start"
     load.changes = (*load.changes, LoadChange("started", "page", 5, "2026-01-01T00:00:05Z", again))
     load.phase, load.users = "running", 7
     await until(lambda: phase(lab) == "Running")
     assert lab.get("LoadTest", "demo")["status"]["users"] == 7  # type: ignore[index]
     assert lab.condition("LoadTest", "demo", "Ready")["message"] == f"7 of 20 users; running; {again}"
-    assert load.told is told
+    assert load.offer is offer
 
 
 async def test_a_loads_shape_and_its_end_are_in_the_status(lab: Lab, load: FakeLoad) -> None:

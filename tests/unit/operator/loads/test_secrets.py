@@ -111,9 +111,9 @@ async def test_no_field_reaches_a_secret_without_the_label(lab: Lab, labels: dic
         (load(), "private"),  # The login of somebody else's system.
     ]
     command = f"kubectl -n {NAMESPACE} label --overwrite secret private faultlab.dev/load=enabled"
-    for each, system_login in ways:
+    for load_test, system_login in ways:
         with pytest.raises(CannotStart, match=command) as refusal:
-            await copy_secrets(lab.services.kube, each, system_login)
+            await copy_secrets(lab.services.kube, load_test, system_login)
         assert refusal.value.reason == "SecretNotEnabled"
 
 

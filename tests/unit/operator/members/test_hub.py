@@ -192,7 +192,7 @@ async def test_a_cluster_that_is_forgotten_is_left_alone(hub: MembersHub, member
     await until(lambda: all(view.reachable for view in hub.get_views(DEMO).values()))
     hub.forget(DEMO)
     assert hub.get_views(DEMO) == {}
-    await until(lambda: all(one.is_closing() for member in members for one in member._streams))
+    await until(lambda: all(stream.is_closing() for member in members for stream in member._streams))
 
 
 async def test_events_under_way_when_a_cluster_is_forgotten_do_not_reach_its_successor(
@@ -209,7 +209,7 @@ async def test_events_under_way_when_a_cluster_is_forgotten_do_not_reach_its_suc
 
     hub.subscribe(DEMO, forget_at_once)
     follow(hub, members[:1])
-    await until(lambda: first and all(one.is_closing() for one in members[0]._streams))
+    await until(lambda: first and all(stream.is_closing() for stream in members[0]._streams))
     remembered: list[MemberEvent] = []
     hub.subscribe(DEMO, remembered.append)
     assert remembered == []

@@ -52,7 +52,10 @@ def fault_on(*pods, **fields):
 
 
 def readings_of(talks, seed):
-    """By tick and pod: the messages of each flow. Each talk has a connection of its own, with its number."""
+    """Returns the messages of each flow, by tick and pod.
+
+    Each talk has a connection of its own, which carries the talk's number.
+    """
     chance, ticks = random.Random(seed), defaultdict(lambda: defaultdict(list))
     for number, talk in enumerate(talks):
         time_s = talk.start_s + (chance.uniform(0, talk.period_s) if talk.phase_s is None else talk.phase_s)
@@ -190,7 +193,7 @@ BUSY = {
 
 
 @pytest.mark.parametrize("case", IDLE)
-def test_an_idle_pod_is_found_whatever_its_chatter(case):
+def test_an_idle_pod_is_found_whatever_its_background_traffic(case):
     assert in_all_phases(IDLE[case], fault_on("db-0")) == {"nothing"}
 
 
@@ -211,8 +214,8 @@ def test_a_pod_with_any_work_is_never_called_idle(case):
 )
 def test_a_run_does_not_wait_for_plain_work(case):
     fault = fault_on("db-0")
-    survey, waited_s = measured(BUSY[case], fault)
-    assert (survey.analyze_fault(fault, 0).met, waited_s) == ("work", 0.5)
+    analysis, waited_s = measured(BUSY[case], fault)
+    assert (analysis.analyze_fault(fault, 0).met, waited_s) == ("work", 0.5)
 
 
 def test_the_operators_polling_of_a_store_is_left_out_however_it_varies():
@@ -224,7 +227,7 @@ def test_the_operators_polling_of_a_store_is_left_out_however_it_varies():
 
 @pytest.mark.parametrize("client", ["web-0", "load"])
 def test_a_burst_at_the_start_is_not_enough_unless_the_fault_follows_at_once(client):
-    logins = [PING, *(each._replace(client=client) for each in LOGINS)]
+    logins = [PING, *(login._replace(client=client) for login in LOGINS)]
     assert in_all_phases(logins, fault_on("db-0")) == {"startUp"}
     assert met(logins, replace(fault_on("db-0"), injected_at=at(LOAD + 2))) == "work"
 
@@ -243,14 +246,18 @@ def test_a_fault_on_some_ports_meets_only_their_traffic():
 def test_an_http_fault_meets_the_traffic_of_its_port_unless_a_sidecar_passes_it_on():
     talks = [work("web-0", "db-0", 0.1), PING._replace(port=9090)]
     counts = [HttpCounts((port,), 5, 5, 5, local=local) for port, local in ((80, 0), (9090, 0), (9090, 5))]
-    assert [met(talks, fault_on("db-0", http=each)) for each in counts] == ["work", "nothing", "work"]
+    assert [met(talks, fault_on("db-0", http=http_counts)) for http_counts in counts] == [
+        "work",
+        "nothing",
+        "work",
+    ]
 
 
 def test_one_busy_target_is_enough():
     assert met([], fault_on("web-0", "web-1")) == "work"
 
 
-def test_shares_are_among_the_pods_of_one_workload_and_leave_out_chatter():
+def test_shares_are_among_the_pods_of_one_workload_and_leave_out_background_traffic():
     fault = fault_on("web-1")
     talks = [work("load", "web-1", 0.3, phase_s=0), PING]
     pods = {pod.pod: pod for pod in measured(talks, fault)[0].analyze_fault(fault, 0).pods}
@@ -302,7 +309,7 @@ def test_a_meter_that_cannot_start_says_why():
     assert (found.met, found.problem) == ("unmeasured", "no packet sockets")
 
 
-def test_the_busiest_pod_has_the_most_work_of_late_and_not_the_most_chatter():
+def test_the_busiest_pod_has_the_most_work_of_late_and_not_the_most_background_traffic():
     talks = [
         *[Talk("queue", "db-0", 0.5)] * 25,
         work("web-0", "db-1", 0.5),

@@ -87,14 +87,14 @@ def test_requests_that_a_deletion_drops_fail_and_are_blamed_on_it(tmp_path: Path
     assert_mentions(verdict.lesson.cause, "10.0 s", "web-old", "deleted", "grace period", "5s")
 
 
-def test_a_budgets_refusal_is_judged_and_told(tmp_path: Path) -> None:
+def test_a_budgets_refusal_is_judged_and_reported(tmp_path: Path) -> None:
     verdict = recounted(shop(Replacement(refused=(REFUSAL,)), "evict"), tmp_path)
     assert verdict.verdict == "Pass", verdict.reasons
     refused = "the eviction of web-old was requested, and the PodDisruptionBudget web-budget refused it"
     assert refused in verdict.headline[0]
 
 
-def test_an_eviction_that_a_budget_only_delayed_is_told_as_that(tmp_path: Path) -> None:
+def test_an_eviction_that_a_budget_only_delayed_is_reported_as_delayed(tmp_path: Path) -> None:
     verdict = recounted(shop(msgspec.structs.replace(REPLACED, refused=(REFUSAL,)), "evict"), tmp_path)
     find_mention(verdict.story, "web-budget", "delayed")
 
@@ -197,8 +197,8 @@ def test_a_busy_machine_excuses_a_slow_successor_but_no_crash(
 @pytest.mark.parametrize(("quiet_s", "what"), [(11, "began to terminate"), (16, "was gone")])
 def test_a_load_that_paused_at_the_shutdown_earns_no_pass(quiet_s: int, what: str, tmp_path: Path) -> None:
     made = shop()
-    left_out = {each.process for each in made.history if abs(each.time - quiet_s * S) < 1100 * MS}
-    made.history = [each for each in made.history if each.process not in left_out]
+    left_out = {event.process for event in made.history if abs(event.time - quiet_s * S) < 1100 * MS}
+    made.history = [event for event in made.history if event.process not in left_out]
     verdict = judged(made, tmp_path)
     assert results(verdict) == ("Inconclusive", "unknown", "pass")
     assert_mentions(verdict.reasons[0], "0 requests", "1.0 s", f"web-old {what}")

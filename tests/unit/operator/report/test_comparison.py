@@ -1,4 +1,4 @@
-"""Two runs on one page: what differs stands on top, and the same moments stand one above the other."""
+"""Two runs on one page: the differences come first, and the timelines are aligned."""
 
 import copy
 import re
@@ -68,9 +68,9 @@ def test_both_runs_have_one_axis_that_counts_from_the_fault(tmp_path: Path) -> N
     after = after._replace(verdict=msgspec.structs.replace(old, failover_ms=4321.0, verdict="Fail"))
     page = render_comparison(before, after)
     assert page.count("seconds since the fault began") == 4
-    places = re.findall(r'class="band" x="([\d.]+)"', page)
-    assert len(places) >= 2
-    assert len(set(places)) == 1
+    positions = re.findall(r'class="band" x="([\d.]+)"', page)
+    assert len(positions) >= 2
+    assert len(set(positions)) == 1
     assert "4,321 ms" in page
     assert "same settings" in page
     assert page.count('<script type="text/plain" data-title="') == 2

@@ -36,8 +36,8 @@ def values(heat: HeatMap) -> dict[str, tuple[float | None, ...]]:
     return {row.name: row.values for row in heat.rows}
 
 
-def test_a_column_a_second_has_what_was_reported_it_though_pictures_come_late() -> None:
-    heat = made(hot_store(cured=False))
+def test_there_is_a_column_for_each_second_although_samples_come_late() -> None:
+    heat = made(hot_store(mitigated=False))
     assert heat.column_ns == S
     assert heat.start_ns == pytest.approx(0, abs=S / 50)
     hot = values(heat)["store-3"]
@@ -47,17 +47,17 @@ def test_a_column_a_second_has_what_was_reported_it_though_pictures_come_late() 
 
 
 def test_what_was_not_reported_is_not_known_and_what_was_not_there_neither() -> None:
-    events = [event for event in hot_store(cured=True) if not 15 * S < (event.time_ns or 0) < 19 * S]
+    events = [event for event in hot_store(mitigated=True) if not 15 * S < (event.time_ns or 0) < 19 * S]
     rows = values(made(events))
-    assert [place for place, value in enumerate(rows["store-0"]) if value is None] == [14, 15, 16, 17]
+    assert [column for column, value in enumerate(rows["store-0"]) if value is None] == [14, 15, 16, 17]
     assert rows["shard 16"][:12] == (None,) * 12
     assert None not in rows["shard 16"][12:14]
 
 
 def test_rows_are_in_the_order_of_their_numbers_and_the_coolest_of_many_shards_share_one() -> None:
-    few = list(values(made(hot_store(cured=False, shards=12))))
+    few = list(values(made(hot_store(mitigated=False, shards=12))))
     assert few == [f"store-{node}" for node in range(4)] + [f"shard {number}" for number in range(12)]
-    many = made(hot_store(cured=False, shards=64))
+    many = made(hot_store(mitigated=False, shards=64))
     shards = [row for row in many.rows if row.group == "shards"]
     assert len(shards) == MAX_SHARDS
     assert shards[-1].name == "49 others"
@@ -65,7 +65,7 @@ def test_rows_are_in_the_order_of_their_numbers_and_the_coolest_of_many_shards_s
 
 
 def test_an_hour_is_no_wider_than_a_minute() -> None:
-    heat = made(hot_store(cured=False, shards=4, until_s=3600, hot_from_s=1800))
+    heat = made(hot_store(mitigated=False, shards=4, until_s=3600, hot_from_s=1800))
     assert heat.column_ns == 31 * S  # it took 3640 s, as each picture came a little late
     hot = values(heat)["store-3"]
     assert MAX_COLUMNS - 3 < len(hot) <= MAX_COLUMNS
@@ -74,7 +74,7 @@ def test_an_hour_is_no_wider_than_a_minute() -> None:
 
 
 def test_decisions_are_marked_where_they_were_made_and_only_the_most_significant_of_many() -> None:
-    events = hot_store(cured=True)
+    events = hot_store(mitigated=True)
     assert [(mark.time_ns // S, mark.row, mark.message[:11]) for mark in made(events).marks] == [
         (10, "shard 3", "Found shard"),
         (11, "shard 3", "Split shard"),
@@ -94,7 +94,7 @@ def test_decisions_are_marked_where_they_were_made_and_only_the_most_significant
 
 
 def test_nothing_is_shown_of_a_store_that_reported_nothing() -> None:
-    assert build_heat_map([event for event in hot_store(cured=True) if event.type != "LoadSeen"]) is None
+    assert build_heat_map([event for event in hot_store(mitigated=True) if event.type != "LoadSeen"]) is None
 
 
 @pytest.mark.slow
@@ -102,12 +102,12 @@ def test_a_report_has_the_map_with_its_decisions_and_a_comparison_has_both_in_th
     tmp_path: Path,
 ) -> None:
     both = []
-    for cured in (False, True):
+    for mitigated in (False, True):
         run = load_run(sample().write(tmp_path))
         verdict = msgspec.structs.replace(
             judge(run, run_faultlab_checker, time.monotonic() + 20),
-            heat_maps=(made(hot_store(cured=cured)),),
-            served=0.95 if cured else None,
+            heat_maps=(made(hot_store(mitigated=mitigated)),),
+            served=0.95 if mitigated else None,
         )
         both.append(comparison.JudgedRun(run, verdict))
     page = render_report(both[1].run, both[1].verdict)
@@ -148,7 +148,7 @@ def test_a_terminal_shows_the_first_group_in_blocks_and_nothing_where_it_is_too_
     lines = [line.rstrip() for line in out.getvalue().splitlines()]
     assert lines[1:4] == ["  <i>  ·▁█", "  low   ██▁", "         ▲"]
     assert "other" not in out.getvalue()
-    wide = made(hot_store(cured=True, until_s=100))
+    wide = made(hot_store(mitigated=True, until_s=100))
     columns = len(wide.rows[0].values)
     for width, rows in ((200, columns), (60, 47), (20, 0)):
         out = StringIO()
@@ -157,7 +157,7 @@ def test_a_terminal_shows_the_first_group_in_blocks_and_nothing_where_it_is_too_
         assert [len(line) - 11 for line in found] == ([rows] if rows else [])
 
 
-def test_a_cured_store_looks_calm_although_it_serves_more_and_a_shard_stays_popular() -> None:
+def test_a_mitigated_store_looks_calm_although_it_serves_more_and_a_shard_stays_popular() -> None:
     rows = [HeatRow(f"n{at}", "nodes", (12.0 if at else 100.0, 85.0)) for at in range(4)]
     heat = HeatMap("Load", "", "operations/s", 0, S, (*rows, HeatRow("shard 1", "shards", (90.0, 240.0))))
     svg = drawn(heat, TimeAxis(0.0, 2.0, (), (), left=102), heat.greatest)

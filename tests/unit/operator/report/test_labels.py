@@ -33,8 +33,8 @@ def test_a_faults_label_begins_or_ends_with_its_band_and_meets_no_other() -> Non
         boxes.append((left, left + LETTER_WIDTH * len(label), float(y)))
     assert len(boxes) == len(starts)
     assert all(left >= 0 and right <= WIDTH and y - 12 >= top for left, right, y in boxes)
-    for one, other in combinations(boxes, 2):
-        assert one[1] <= other[0] or other[1] <= one[0] or abs(one[2] - other[2]) >= 14
+    for box, other in combinations(boxes, 2):
+        assert box[1] <= other[0] or other[1] <= box[0] or abs(box[2] - other[2]) >= 14
 
 
 @pytest.mark.parametrize(
@@ -62,8 +62,12 @@ def ordered(outcome: str, error: str | None = None) -> dict[str, Any]:
 
 def test_refused_operations_get_no_bars_within_which_they_took_effect() -> None:
     accepted, refused = (
-        next(extract_proofs([CheckRecord("blocked", "fail", 1, 0.0, "it blocks", {"operations": [each]})], 0))
-        for each in (ordered("ok"), ordered("fail", "a row is locked"))
+        next(
+            extract_proofs(
+                [CheckRecord("blocked", "fail", 1, 0.0, "it blocks", {"operations": [operation]})], 0
+            )
+        )
+        for operation in (ordered("ok"), ordered("fail", "a row is locked"))
     )
     (bar,) = accepted.operations
     assert_mentions(bar.did, "placed", "69280374-o0-19", "item mug", "units 2", "c0")

@@ -27,7 +27,7 @@ from faultlab_operator.report.page import render_report
 from tests.unit.operator.judge.short_run import short_run
 
 COMMAND = "faultlab run a-scenario-with-a-long-name --set replication=quorum --set load.users=30 --set a=b"
-LESSON = Summary(
+SUMMARY = Summary(
     "A failover loses writes",
     "shown",
     "Shown, as intended: 68 writes were lost.",
@@ -43,7 +43,9 @@ LESSON = Summary(
     ),
 )
 WRITE = {"index": 1, "process": 3, "f": "write", "key": "k", "outcome": "ok", "startNs": 1, "endNs": 2}
-SHOWN = CheckRecord("lossy", "pass", 9, 0.0, "68 are gone", {"gone": [WRITE], "count": 68}, "lossy", "lost")
+ANOMALY_SHOWN = CheckRecord(
+    "lossy", "pass", 9, 0.0, "68 are gone", {"gone": [WRITE], "count": 68}, "lossy", "lost"
+)
 FAILED = CheckRecord("linearizable", "fail", 9, 0.0, "no order", {"operations": [WRITE]})
 
 View = Callable[[RecordedRun, VerdictDocument], str]
@@ -57,7 +59,9 @@ def run(tmp_path_factory: pytest.TempPathFactory) -> RecordedRun:
 @pytest.fixture(scope="module")
 def verdict(run: RecordedRun) -> VerdictDocument:
     judged = judge(run, run_faultlab_checker, time.monotonic() + 20)
-    return replace(judged, verdict="Pass", reasons=(), story=("First this.",), checks=(SHOWN,), lesson=LESSON)
+    return replace(
+        judged, verdict="Pass", reasons=(), story=("First this.",), checks=(ANOMALY_SHOWN,), lesson=SUMMARY
+    )
 
 
 def terminal(_run: RecordedRun, verdict: VerdictDocument, **options: Any) -> str:
@@ -83,18 +87,18 @@ def summary(_run: RecordedRun, verdict: VerdictDocument) -> str:
 every_view = pytest.mark.parametrize("view", [terminal, report, junit_output, summary])
 
 
-def assert_in_order(text: str, *parts: str) -> None:
-    for part in parts:
-        assert part in text, part
-        text = text.partition(part)[2]
+def assert_in_order(text: str, *phrases: str) -> None:
+    for phrase in phrases:
+        assert phrase in text, phrase
+        text = text.partition(phrase)[2]
 
 
 @every_view
-def test_the_lesson_is_shown_in_the_order_of_its_fields(
+def test_the_summary_is_shown_in_the_order_of_its_fields(
     run: RecordedRun, verdict: VerdictDocument, view: View
 ) -> None:
-    sentences = LESSON.title, LESSON.happened, LESSON.cause, *LESSON.remarks, LESSON.why
-    remedies = "What prevents it", "Wait for a quorum", COMMAND, LESSON.no_remedy
+    sentences = SUMMARY.title, SUMMARY.happened, SUMMARY.cause, *SUMMARY.remarks, SUMMARY.why
+    remedies = "What prevents it", "Wait for a quorum", COMMAND, SUMMARY.no_remedy
     assert_in_order(view(run, verdict), *sentences, *remedies, "Writes lost", "$0", "6.1 s")
 
 
@@ -102,14 +106,14 @@ def test_the_lesson_is_shown_in_the_order_of_its_fields(
 def test_the_reasons_of_a_fail_come_between_what_happened_and_its_cause(
     run: RecordedRun, verdict: VerdictDocument, view: View
 ) -> None:
-    lesson = replace(LESSON, tone="broken", remedies=(), no_remedy="")
+    lesson = replace(SUMMARY, tone="broken", remedies=(), no_remedy="")
     text = view(run, replace(verdict, verdict="Fail", reasons=("a read was stale",), lesson=lesson))
-    assert_in_order(text, LESSON.happened, "a read was stale", LESSON.cause)
+    assert_in_order(text, SUMMARY.happened, "a read was stale", SUMMARY.cause)
     assert "What prevents it" not in text
 
 
 @every_view
-def test_a_verdict_without_a_lesson_or_a_failover_is_shown_without_gaps(
+def test_a_verdict_without_a_summary_or_a_failover_is_shown_without_gaps(
     run: RecordedRun, verdict: VerdictDocument, view: View
 ) -> None:
     old = replace(
@@ -135,13 +139,17 @@ def test_an_intended_anomaly_is_amber_and_a_prevented_one_green(
     run: RecordedRun, verdict: VerdictDocument
 ) -> None:
     prevented = replace(
-        verdict, checks=(replace(SHOWN, prevented_by="a=b"),), lesson=replace(LESSON, tone="prevented")
+        verdict,
+        checks=(replace(ANOMALY_SHOWN, prevented_by="a=b"),),
+        lesson=replace(SUMMARY, tone="prevented"),
     )
     coloured = {"force_terminal": True, "color_system": "standard", "no_color": False}
     assert re.search(r"43m PASS .*\[33m  ! ", terminal(run, verdict, **coloured), re.S)
     assert re.search(r"42m PASS .*\[32m  ✔ ", terminal(run, prevented, **coloured), re.S)
-    for each, tone in ((verdict, "shown"), (prevented, "prevented")):
-        assert_in_order(render_report(run, each), f'"verdict Pass {tone}">Pass<', f'<li class="{tone}"')
+    for case_verdict, tone in ((verdict, "shown"), (prevented, "prevented")):
+        assert_in_order(
+            render_report(run, case_verdict), f'"verdict Pass {tone}">Pass<', f'<li class="{tone}"'
+        )
     assert_in_order(summary(run, verdict), "## 🟠 Pass: ", "| 🟠 **68** | \\$0 |", "| lossy | 🟠 shown |")
     assert_in_order(summary(run, prevented), "## ✅ Pass: ", "| lossy | ✅ prevented |")
     assert b'failures="0" errors="0"' in junit.render_verdict(verdict)
@@ -153,7 +161,7 @@ def test_an_intended_anomaly_is_amber_and_a_prevented_one_green(
 def test_the_tiles_are_the_first_six_figures_and_only_damage_is_coloured(
     run: RecordedRun, verdict: VerdictDocument, tone: str, colour: str
 ) -> None:
-    page = render_report(run, replace(verdict, lesson=replace(LESSON, tone=tone)))
+    page = render_report(run, replace(verdict, lesson=replace(SUMMARY, tone=tone)))
     tiles = re.findall(r'class="tile (\w*)" data-figure="(\w+)"', page)
     assert tiles == [(colour, "writesLost"), ("", "charged"), *(("", f"wait{nth}") for nth in range(4))]
     assert "Wait 4" in page.partition("Step by step")[2]
@@ -162,7 +170,7 @@ def test_the_tiles_are_the_first_six_figures_and_only_damage_is_coloured(
 def test_the_proof_below_the_tiles_is_that_of_a_failed_check_first(
     run: RecordedRun, verdict: VerdictDocument
 ) -> None:
-    for checks, first in (((SHOWN,), "lossy"), ((SHOWN, FAILED), "linearizable")):
+    for checks, first in (((ANOMALY_SHOWN,), "lossy"), ((ANOMALY_SHOWN, FAILED), "linearizable")):
         page = render_report(run, replace(verdict, checks=checks))
         assert_in_order(
             page, 'class="tiles"', f'id="proof" data-check="{first}"', "<h2>Operations per second"
@@ -170,14 +178,14 @@ def test_the_proof_below_the_tiles_is_that_of_a_failed_check_first(
         assert page.count('class="evidence"') == len(checks), "each proof is there once"
 
 
-def test_a_red_test_case_begins_with_the_lesson(verdict: VerdictDocument) -> None:
+def test_a_red_test_case_begins_with_the_summary(verdict: VerdictDocument) -> None:
     failed = replace(verdict, verdict="Fail", reasons=("linearizable: no order",), checks=(FAILED,))
     text = ElementTree.fromstring(junit.render_verdict(failed)).findtext(".//failure") or ""
-    assert text.startswith(f"Fail: {LESSON.title}\n{LESSON.happened}\n")
+    assert text.startswith(f"Fail: {SUMMARY.title}\n{SUMMARY.happened}\n")
     assert text.count("no order") == 1
 
 
-def test_no_text_of_a_lesson_becomes_markup(run: RecordedRun, verdict: VerdictDocument) -> None:
+def test_no_text_of_a_summary_becomes_markup(run: RecordedRun, verdict: VerdictDocument) -> None:
     text = '"><u>[/bold]|'
     remedies, figures = (Remedy(text, text),), (Figure(text, text, 1),)
     lesson = Summary(text, "shown", text, text, (), (text,), text, remedies, text, figures)
@@ -194,7 +202,7 @@ def test_no_text_of_a_lesson_becomes_markup(run: RecordedRun, verdict: VerdictDo
 def test_a_title_that_looks_like_a_list_leaves_its_command_a_block_of_code(
     run: RecordedRun, verdict: VerdictDocument, title: str, escaped: str
 ) -> None:
-    lesson = replace(LESSON, remedies=(Remedy(title, COMMAND),))
+    lesson = replace(SUMMARY, remedies=(Remedy(title, COMMAND),))
     assert f"\n{escaped}:\n\n    {COMMAND}\n" in summary(run, replace(verdict, lesson=lesson))
 
 

@@ -75,18 +75,20 @@ def test_the_report_counts_each_workloads_pods_and_says_what_became_of_replaced_
 def test_a_replay_has_each_pod_only_while_it_is_a_member(run: Path) -> None:
     changes: tuple[Change, ...] = build_replay(run).changes
     states = [
-        {each.name: each.reachable for each in change.members if each.name in ("web-0", "web-new")}
+        {member.name: member.reachable for member in change.members if member.name in ("web-0", "web-new")}
         for change in changes
         if isinstance(change, System)
     ]
     assert states[-4:] == [{"web-0": True}, {}, {"web-new": False}, {"web-new": True}]
     system = next(change for change in changes if isinstance(change, System))
-    assert {each.workload for each in system.members} == {"web", "api"}
+    assert {member.workload for member in system.members} == {"web", "api"}
     faults = {change.kind: change for change in changes if isinstance(change, Fault)}
     assert (faults["PodFault"].members, faults["PodFault"].makes) == (("web-0",), "deleted")
     cut = faults["NetworkPartition"]
     assert (cut.edges, len(cut.bundles)) == ((), 2)
-    assert {CutEdge(a, b) for each in cut.bundles for a in each.sources for b in each.targets} == set(CUT)
+    assert {CutEdge(a, b) for bundle in cut.bundles for a in bundle.sources for b in bundle.targets} == set(
+        CUT
+    )
 
 
 def test_successors_that_are_not_ready_are_counted() -> None:

@@ -27,7 +27,7 @@ from faultlab_operator.report.page import render_report
 from tests.support.sentences import assert_mentions
 from tests.unit.operator.judge.sample import MEMBERS, MS, S, sample
 
-MOST_BYTES = 2_000_000
+MAX_BYTES = 2_000_000
 HOUR_S = 3600
 
 
@@ -63,20 +63,20 @@ def test_the_report_plays_what_the_page_plays(tmp_path: Path) -> None:
 def test_a_verdict_that_is_given_again_does_not_lengthen_the_run(tmp_path: Path) -> None:
     run, verdict = judged(tmp_path)
     assert verdict.ended_at[:10] > run.record.started_at[:10]
-    moments = [change.at_ms for change in build_replay(tmp_path, verdict).changes]
-    assert max(moments) - min(moments) < 40_000
+    times_ms = [change.at_ms for change in build_replay(tmp_path, verdict).changes]
+    assert max(times_ms) - min(times_ms) < 40_000
 
 
 def test_a_long_replay_loses_details_first_and_then_its_end() -> None:
     changes = many(2000)
-    whole = embed_replay(changes, (), MOST_BYTES)
+    whole = embed_replay(changes, (), MAX_BYTES)
     assert whole is not None
     assert whole.until_ms is None
     assert unpacked(whole) == tuple(changes)
     short = embed_replay(changes, (), len(whole.text) * 3 // 4)
     assert short is not None
     assert short.until_ms is None
-    assert unpacked(short) == tuple(each for each in changes if isinstance(each, Tick))
+    assert unpacked(short) == tuple(change for change in changes if isinstance(change, Tick))
     cut = embed_replay(changes, (), len(whole.text) // 4)
     assert cut is not None
     assert len(cut.text) <= len(whole.text) // 4
@@ -86,7 +86,7 @@ def test_a_long_replay_loses_details_first_and_then_its_end() -> None:
 
 
 @pytest.mark.slow
-def test_an_hour_of_trouble_stays_within_two_megabytes(tmp_path: Path) -> None:
+def test_an_hour_of_faults_stays_within_two_megabytes(tmp_path: Path) -> None:
     _, verdict = judged(tmp_path)
     made = sample()
     for second in range(30, HOUR_S):
@@ -98,7 +98,7 @@ def test_an_hour_of_trouble_stays_within_two_megabytes(tmp_path: Path) -> None:
     settings = {"systems": [{"kind": "ConfigMap", "spec": {"text": "x <&> " * 200_000}}]}
     page = render_report(long, msgspec.structs.replace(verdict, settings=settings), many(HOUR_S * 8))
     assert "too long for this file" in page
-    assert MOST_BYTES // 2 < len(page.encode()) < MOST_BYTES
+    assert MAX_BYTES // 2 < len(page.encode()) < MAX_BYTES
 
 
 def test_the_manifest_and_the_command_repeat_the_run(tmp_path: Path) -> None:

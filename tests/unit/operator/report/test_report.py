@@ -181,7 +181,7 @@ def test_a_system_without_terms_is_drawn_with_its_own_names_for_roles(tmp_path: 
         made.say(type_, 0, subject=member, role=role)
     made.say("RoleChanged", CUT_AT, subject="demo-0", role="<replica>")
     lanes = build_role_lanes(made.events, MEMBERS, 0.0, 26.0)
-    assert [(each.role, each.leads) for each in lanes["demo-0"]] == [("primary", True), ("<replica>", False)]
+    assert [(span.role, span.leads) for span in lanes["demo-0"]] == [("primary", True), ("<replica>", False)]
     page = rendered(made, tmp_path)
     for expected in (">primary</span>", ">&lt;replica&gt;</span>", "demo-0 becomes leader<", ">leads</text>"):
         assert expected in page, expected

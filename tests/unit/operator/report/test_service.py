@@ -40,8 +40,8 @@ def visible(page: str) -> str:
 
 def test_the_report_shows_the_requests_and_nothing_of_a_store(failed: tuple[Path, VerdictDocument]) -> None:
     text = visible((failed[0] / "report.html").read_text())
-    for shown in ("Requests per second", "Latency", "not recovered", "By endpoint", "after shop-fault-1"):
-        assert shown in text
+    for phrase in ("Requests per second", "Latency", "not recovered", "By endpoint", "after shop-fault-1"):
+        assert phrase in text
     assert "&lt;script&gt;" in text
     assert not OF_STORES.search(text)
 
@@ -81,9 +81,11 @@ def test_the_replay_counts_as_the_verdict_does(tmp_path: Path, failures: list[st
     for pod in made.record.members["shop"]:
         made.say("Started", -3600 * S, subject=pod)
     changes = build_replay(made.write(tmp_path)).changes
-    slices = [each for tick in changes if isinstance(tick, Tick) for each in tick.loads.values()]
-    assert any(each.fail for each in slices) == fails
-    assert [each.ready for each in changes if isinstance(each, System)][-1], "pods older than the run are up"
+    slices = [load_slice for tick in changes if isinstance(tick, Tick) for load_slice in tick.loads.values()]
+    assert any(load_slice.fail for load_slice in slices) == fails
+    assert [change.ready for change in changes if isinstance(change, System)][-1], (
+        "pods older than the run are up"
+    )
 
 
 @pytest.mark.slow

@@ -1,4 +1,4 @@
-"""The lessons of several runs in one table, in the terminal and on a page."""
+"""The summaries of several runs in one table, in the terminal and on a page."""
 
 import io
 import json
@@ -23,7 +23,7 @@ from tests.unit.operator.judge.short_run import short_run
 Runs = list[tuple[str, Path]]
 LATENCY = Figure("latency", "Median read", 2, "ms")
 STALE = Figure("staleReads", "Stale reads", 597, harm=True)
-LESSONS = {
+SUMMARIES = {
     "as it is": Summary("Quorums", "shown", "Reads were stale.", figures=(STALE, LATENCY)),
     "R=2": Summary(
         "Quorums", "prevented", "None was.", figures=(replace(LATENCY, value=85), replace(STALE, value=0))
@@ -34,15 +34,15 @@ LESSONS = {
 
 @pytest.fixture(scope="module")
 def runs(tmp_path_factory: pytest.TempPathFactory) -> Runs:
-    """One run three times, with other lessons and settings."""
+    """Three copies of one run, with different summaries and settings."""
     original, home = tmp_path_factory.mktemp("run"), tmp_path_factory.mktemp("compared")
     verdict = judge_directory(short_run().write(original))
     made = []
-    for place, (label, lesson) in enumerate(LESSONS.items()):
-        folder = Path(shutil.copytree(original, home / f"run #{place}"))
-        load = {**verdict.settings["load"], "users": 10 + place}
+    for index, (label, summary) in enumerate(SUMMARIES.items()):
+        folder = Path(shutil.copytree(original, home / f"run #{index}"))
+        load = {**verdict.settings["load"], "users": 10 + index}
         settings = {**verdict.settings, "load": load, "description": label}
-        varied = replace(verdict, verdict="Pass", lesson=lesson, settings=settings)
+        varied = replace(verdict, verdict="Pass", lesson=summary, settings=settings)
         (folder / "verdict.json").write_bytes(msgspec.json.encode(varied))
         made.append((label, folder))
     return made
@@ -58,7 +58,7 @@ def printed(command: Any, *arguments: Any, width: int = 120) -> list[list[str]]:
 
 def test_the_table_has_a_column_for_each_run_and_matches_figures_by_name(runs: Runs, tmp_path: Path) -> None:
     assert printed(compare_summaries, runs, tmp_path / "page.html") == [
-        list(LESSONS),
+        list(SUMMARIES),
         ["Verdict", "PASS", "PASS", "PASS"],
         ["What happened", "Reads were stale.", "None was.", "All was well."],
         ["Stale reads", "597", "0", "-"],
@@ -86,7 +86,7 @@ def test_the_page_has_the_same_table_a_chart_of_each_run_and_links_to_their_repo
     assert "<u>" not in page
 
 
-def test_compare_leads_with_the_lessons(runs: Runs) -> None:
+def test_compare_leads_with_the_summaries(runs: Runs) -> None:
     lines = printed(compare, runs[0][1], runs[1][1])
     assert lines[0] == ["before", "after"]
     assert [line[0] for line in lines[1:5]] == ["Verdict", "What happened", "Stale reads", "Median read"]
@@ -104,10 +104,10 @@ def test_two_scenarios_are_told_apart_by_name_and_not_by_all_their_settings(
     assert "load.users" in (other / "comparison.html").read_text()
 
 
-def test_programs_get_the_lessons(runs: Runs, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_programs_get_the_summaries(runs: Runs, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     compare_summaries(runs, tmp_path / "page.html", Console(), output=Output.json)
     document = json.loads(capsys.readouterr().out)
-    assert [each["lesson"]["figures"][0]["value"] for each in document["runs"]] == [597, 85, 1200]
+    assert [run["lesson"]["figures"][0]["value"] for run in document["runs"]] == [597, 85, 1200]
     assert document["settings"] == [{"name": "load.users", "values": ["10", "11", "12"]}]
 
 
@@ -122,10 +122,10 @@ def test_what_cannot_be_compared_or_written_is_named(runs: Runs, tmp_path: Path)
 def test_no_word_is_cut_in_two_at_80_columns(runs: Runs, tmp_path: Path, count: int) -> None:
     setting, path = "synchronousCommit", "template.spec.containers.environment.variables.value"
     varied = []
-    for place in range(count):
-        folder = Path(shutil.copytree(runs[0][1], tmp_path / str(place)))
+    for index in range(count):
+        folder = Path(shutil.copytree(runs[0][1], tmp_path / str(index)))
         document = json.loads((folder / "verdict.json").read_text())
-        system = {"kind": "StatefulSet", "metadata": {"name": "demo"}, "spec": {setting: place, path: place}}
+        system = {"kind": "StatefulSet", "metadata": {"name": "demo"}, "spec": {setting: index, path: index}}
         document["settings"] = {"systems": [system]}
         document["lesson"]["happened"] = "Prevented by replication=quorum: nothing was lost."
         (folder / "verdict.json").write_text(json.dumps(document))

@@ -1,6 +1,7 @@
-"""Runs whose disk fills up under them, in a mount namespace of its own: `full_disk.py DIR MOMENT...`.
+"""Runs scenarios whose disk fills up, in a mount namespace of its own: `full_disk.py DIR PHASE...`.
 
-DIR is a small tmpfs. Prints as JSON, by moment, what each run was when its disk was full and how it ended.
+DIR is a small tmpfs. Prints as JSON, by the phase in which the disk filled up, each run's status at that time
+and at its end.
 """
 
 import asyncio
@@ -19,20 +20,20 @@ def fill(directory: Path) -> None:
             ballast.write(b"x" * 4096)
 
 
-async def run_out_of_room(directory: Path, moment: str) -> dict[str, Any]:
+async def run_out_of_room(directory: Path, phase: str) -> dict[str, Any]:
     from tests.unit.operator.scenario import surroundings as trial
 
     lab = trial.Lab(directory)
-    if moment == "start":
+    if phase == "start":
         fill(directory)
     key = await lab.scenario()
     reconciler = trial.ScenarioReconciler(lab.services, lab.store)
-    if moment == "start":
+    if phase == "start":
         for _ in range(3):
             assert await reconciler.reconcile(key) is not None
         (directory / "ballast").unlink()  # somebody made room
     else:
-        await trial.run(lab, key, reconciler, until=moment)
+        await trial.run(lab, key, reconciler, until=phase)
         fill(directory)
     before = lab.status(key)
     status = await trial.run(lab, key, reconciler)
@@ -40,13 +41,13 @@ async def run_out_of_room(directory: Path, moment: str) -> dict[str, Any]:
     return {"before": before, "after": status}
 
 
-async def main(disk: Path, moments: list[str]) -> None:
-    """One after the other, each on an empty disk."""
+async def main(disk: Path, phases: list[str]) -> None:
+    """Runs one scenario for each phase, one after the other, each on an empty disk."""
     outcomes = {}
-    for moment in moments:
-        directory = disk / moment
+    for phase in phases:
+        directory = disk / phase
         directory.mkdir()
-        outcomes[moment] = await run_out_of_room(directory, moment)
+        outcomes[phase] = await run_out_of_room(directory, phase)
         shutil.rmtree(directory)
     print(json.dumps(outcomes))
 

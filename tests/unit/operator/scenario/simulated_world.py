@@ -1,4 +1,4 @@
-"""A scenario's World in a few lines, under virtual time."""
+"""A scenario's Environment in a few lines, under virtual time."""
 
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
@@ -54,12 +54,12 @@ def spec(**changes: Any) -> ScenarioSpec:
 
 
 def nothing(_world: "SimulatedWorld") -> None:
-    """Bends nothing."""
+    """Leaves the world as it is. This is the default of `bend`."""
 
 
 @dataclass
 class SimulatedWorld:
-    """Everything takes a moment and works; tests bend it."""
+    """A world in which every action succeeds within one iteration. Tests disturb it through `bend`."""
 
     scenario: ScenarioSpec = field(default_factory=spec)
     now: datetime = EPOCH
@@ -96,8 +96,8 @@ class SimulatedWorld:
         if load.status is not None:
             elapsed = int((self.now - self._load_from).total_seconds() * 1e9)
             status = load_status(load.status.phase, elapsed)
-            told = LoadOffer(begin=self.begun or None)
-            load = replace(load, status=msgspec.structs.replace(status, told=told, ended=load.status.ended))
+            offer = LoadOffer(begin=self.begun or None)
+            load = replace(load, status=msgspec.structs.replace(status, told=offer, ended=load.status.ended))
         faults = {}
         for name, fault in self.observed.faults.items():
             ended = self.now - self.fault_at[name] > timedelta(seconds=10)

@@ -1,4 +1,4 @@
-"""A Scenario's reconciler among controllers of a few lines: what stands in for the cluster around it."""
+"""A Scenario's reconciler among controllers of a few lines, which fake the cluster around it."""
 
 import asyncio
 import time
@@ -28,7 +28,7 @@ from tests.support.polling import SLOWDOWN
 
 NAMESPACE = "lab"
 CLOCK = SystemClock()
-"""The stand-ins use the operator's clock too, which the fixture `short_waits` moves ahead."""
+"""The fakes use the operator's clock too, which the fixture `short_waits` moves ahead."""
 
 
 def _monotonic_ns() -> int:
@@ -59,7 +59,7 @@ class FakeKube(CachedKube):
 
 
 class FakeHub:
-    """Members and load at once; the load runs from when it was made until it is told to finish."""
+    """Fakes both the members and the load. The load runs from its creation until it is asked to finish."""
 
     def __init__(self) -> None:
         self.phase: Any = None
@@ -68,11 +68,11 @@ class FakeHub:
         self.lost = 0
         self.followed: dict[str, str] = {}
         self.views: dict[str, MemberView] = {}
-        self.said = [elected(1)]
+        self.events = [elected(1)]
 
     def subscribe(self, _system: Key, callback: Any) -> Any:
         self.subscribers.append(callback)
-        for event in self.said:
+        for event in self.events:
             callback(event)
         return lambda: self.subscribers.remove(callback)
 
@@ -197,10 +197,15 @@ class Lab:
             self.hub.phase, self.hub.started = "running", _monotonic_ns()
             self._say(now, {"phase": "Running"})
         if key.kind == "NetworkPartition":
-            moment = format_time(CLOCK.now())
-            times = dict.fromkeys(("injectedAt", "observedAt", "healedAt", "healVerifiedAt"), moment)
+            timestamp = format_time(CLOCK.now())
+            times = dict.fromkeys(("injectedAt", "observedAt", "healedAt", "healVerifiedAt"), timestamp)
             edges = [{"source": "demo-0", "target": "demo-1"}]
-            chosen = {"type": "Selected", "status": "True", "reason": "Chosen", "lastTransitionTime": moment}
+            chosen = {
+                "type": "Selected",
+                "status": "True",
+                "reason": "Chosen",
+                "lastTransitionTime": timestamp,
+            }
             if self.refuse_faults:
                 chosen = {"type": "Selected", "status": "False", "reason": "NoSystem", "message": "not here"}
                 times, edges = {}, []

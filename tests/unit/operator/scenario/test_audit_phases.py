@@ -96,6 +96,6 @@ def test_the_load_gets_the_time_for_audits_in_a_variable() -> None:
 def test_a_timeout_that_cannot_reach_an_audit_is_refused() -> None:
     without_file = spec(expect=[RECOVERED], auditTimeout="2m")
     crowded = scenario(env={f"V{number}": "" for number in range(64)}, auditTimeout="2m")
-    for each, advice in ((without_file, "give one with --locustfile"), (crowded, "write fewer")):
-        (error,) = find_steady_state_errors(each, of_requests=True)
+    for scenario_spec, advice in ((without_file, "give one with --locustfile"), (crowded, "write fewer")):
+        (error,) = find_steady_state_errors(scenario_spec, of_requests=True)
         assert advice in error

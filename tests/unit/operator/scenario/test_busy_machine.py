@@ -37,7 +37,7 @@ THROUGHPUT = '{check: throughput, during: after, atLeast: "20"}'
 
 
 def measured(made: Sample, load: tuple[float, ...], start_ns: int, end_ns: int) -> Sample:
-    """With a machine that has this load for some time, and is quiet otherwise."""
+    """Adds a machine that has the given load from `start_ns` to `end_ns`, and is quiet otherwise."""
     meter, now = MachineMeter(), IDLE
     for time_ns in range(0, ENDS + S, S):
         meter.add(parse_wall_ns(at(time_ns)), {"node": now})
@@ -108,7 +108,9 @@ def test_a_busy_machine_excuses_good_answers_that_are_a_little_late(
 def test_a_sound_service_passes_on_a_busy_machine_and_the_verdict_has_the_pressure(tmp_path: Path) -> None:
     verdict = verdict_of(tmp_path, lambda *_: OK, f"{P99}, {RECOVERED}", NEIGHBOUR, 0, BEGINS)
     assert verdict.verdict == "Pass"
-    figures = {each.name: (each.pressure, each.own_cores, each.outside_cores) for each in verdict.cpu}
+    figures = {
+        machine.name: (machine.pressure, machine.own_cores, machine.outside_cores) for machine in verdict.cpu
+    }
     assert figures == {"before": NEIGHBOUR, "fault": QUIET, "after": QUIET}
     assert not verdict.tables[-1].folded
 
@@ -157,7 +159,7 @@ def test_a_successors_start_up_is_the_runs_own_but_not_an_old_pods_past() -> Non
     assert totals({"a": IDLE}, {"a": later}) == (0.0, 1.0, 0.5)
 
 
-def test_the_run_queue_stands_in_where_the_kernel_reports_no_pressure() -> None:
+def test_the_run_queue_is_used_where_the_kernel_reports_no_pressure() -> None:
     old = replace(IDLE, waiting_s=None)
     assert totals({"a": old}, {"a": replace(old, runnable=3)})[0] == 0.5
 

@@ -14,7 +14,7 @@ DRAINING = {"ready": False, "serving": True, "terminating": True}
 
 def slice_of(**pods):
     """`pods` have their conditions."""
-    entries = [{"targetRef": {"name": name}, "conditions": each} for name, each in pods.items()]
+    entries = [{"targetRef": {"name": name}, "conditions": conditions} for name, conditions in pods.items()]
     return {"endpoints": entries or None}
 
 
@@ -108,7 +108,7 @@ def test_a_container_that_ended_without_a_trace_counts():
 
 def test_a_kill_by_a_fault_does_not_count_but_the_crash_after_it_does():
     found = restarts_in(pod("a"), pod("b", "a"), pod("c", "b"), killed=["a"])
-    assert [each.time_ns for each in found] == [2]
+    assert [change.time_ns for change in found] == [2]
 
 
 def test_a_pod_that_is_replaced_has_not_restarted():

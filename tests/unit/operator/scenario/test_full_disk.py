@@ -23,19 +23,19 @@ PROGRAM = f"{__package__}.full_disk"
 MOUNT = 'mount -t tmpfs -o size=256k tmpfs "$0" && exec "$@"'
 
 
-MOMENTS = ("WarmUp", "Settle", "Check")
+PHASES = ("WarmUp", "Settle", "Check")
 """At which a disk fills up; and `start`, when it is full from the beginning."""
 
 
 @pytest.fixture(scope="module")
 def outcomes(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Any]:
-    """What runs were when their disk was full, and how they ended, by the moment."""
+    """Each run's status when its disk was full and at its end, by the phase in which the disk filled up."""
     require_namespaces()
     disk = str(tmp_path_factory.mktemp("disk"))
     done = subprocess.run(
         [
             "unshare", "--user", "--map-root-user", "--mount", "sh", "-c", MOUNT, disk,
-            sys.executable, "-m", PROGRAM, disk, *MOMENTS, "start",
+            sys.executable, "-m", PROGRAM, disk, *PHASES, "start",
         ],
         cwd=ROOT,
         capture_output=True,
@@ -49,7 +49,7 @@ def outcomes(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Any]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("moment", MOMENTS)
+@pytest.mark.parametrize("moment", PHASES)
 def test_a_disk_that_fills_up_ends_the_run_inconclusive_with_the_reason(
     outcomes: dict[str, Any], moment: str
 ) -> None:
@@ -61,7 +61,7 @@ def test_a_disk_that_fills_up_ends_the_run_inconclusive_with_the_reason(
 
 def test_a_run_waits_for_room_to_begin_in_and_says_so(outcomes: dict[str, Any]) -> None:
     result = outcomes["start"]
-    conditions = {each["type"]: each for each in result["before"]["conditions"]}
+    conditions = {condition["type"]: condition for condition in result["before"]["conditions"]}
     assert_mentions(conditions["Progressing"]["message"], "not be made", "No space left")
     assert result["before"].get("phase", "Pending") == "Pending"
     assert result["after"]["phase"] == "Done"

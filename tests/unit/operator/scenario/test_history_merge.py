@@ -26,7 +26,9 @@ NOW = 100 * NS_PER_S
 def make_event(
     started_ms: int, phase: Any = "running", *, boot_ns: int = BOOT, wall_late_ns: int = 0
 ) -> LoadStatus:
-    """Of a process on a machine that was booted then, which began so long ago."""
+    """Returns the status of a load process that began `started_ms` ago, on a machine that was booted at
+    `boot_ns`.
+    """
     return LoadStatus(
         "", phase, 1, 0, 0, 0, 5, LoadWindow(1, 1, 1, 0, 0, 1.0, 2.0), NOW,
         format_wall_ns(boot_ns + NOW + wall_late_ns), NOW - started_ms * NS_PER_MS, NOW - NS_PER_S,
@@ -35,15 +37,15 @@ def make_event(
 
 def merged(tmp_path: Path, statuses: dict[str, LoadStatus]) -> list[Event]:
     """Each writer's one process did something in its first nanosecond and after half a second."""
-    parts = {name: tmp_path / name for name in statuses}
-    for path in parts.values():
+    paths = {name: tmp_path / name for name in statuses}
+    for path in paths.values():
         acquired = [
             Event(0, "invoke", "acquire", "x", None, 0),
             Event(0, "ok", "acquire", "x", 1, NS_PER_S // 2),
         ]
         write_events(path, acquired)
-    merge_histories(parts, align_histories(statuses), tmp_path / "whole")
-    assert sorted(each.name for each in tmp_path.iterdir()) == sorted([*statuses, "whole"])
+    merge_histories(paths, align_histories(statuses), tmp_path / "whole")
+    assert sorted(path.name for path in tmp_path.iterdir()) == sorted([*statuses, "whole"])
     return list(read_events(tmp_path / "whole"))
 
 
@@ -60,7 +62,7 @@ def test_on_one_kernel_events_appear_in_their_true_order_whatever_the_wall_clock
     assert {event.uncertainty_ns for event in events} == {0}
 
 
-def test_between_machines_wall_clocks_place_events_and_each_says_how_sure_that_is(tmp_path: Path) -> None:
+def test_between_machines_wall_clocks_order_events_and_each_says_how_sure_that_is(tmp_path: Path) -> None:
     events = merged(
         tmp_path, {"here": make_event(300), "there": make_event(100, boot_ns=BOOT - 900 * NS_PER_S)}
     )
@@ -80,5 +82,7 @@ def test_all_writers_are_one_load_that_begins_and_ends_with_the_last_of_them() -
         ("running", "starting"),
         ("finished", "failed"),
     ]
-    found = [merge_statuses({"a": make_event(1, one), "b": make_event(1, other)}) for one, other in phases]
-    assert [each and each.phase for each in found] == ["finishing", "finished", "starting", "failed"]
+    found = [
+        merge_statuses({"a": make_event(1, phase), "b": make_event(1, other)}) for phase, other in phases
+    ]
+    assert [status and status.phase for status in found] == ["finishing", "finished", "starting", "failed"]

@@ -55,7 +55,7 @@ def test_the_report_of_this_version_of_locust_can_stand_alone() -> None:
 
 
 async def test_the_tables_that_are_kept_have_no_formulas(tmp_path: Path) -> None:
-    """Also if the load's own image or code serves them unescaped."""
+    """The tables are safe even if the load's own image or code serves them unescaped."""
 
     async def answer(_: web.Request) -> web.Response:
         return web.Response(body=b"Name,Count\r\n=1+1,2\r\n")

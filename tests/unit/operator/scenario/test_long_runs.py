@@ -179,7 +179,7 @@ def test_only_finished_runs_make_room_for_a_long_history(tmp_path: Path, size: i
         )
         (store.open(summary) / HISTORY_FILE).write_bytes(bytes(30_000))
     make_room(store, Settings(keep_bytes=100_000), size)
-    assert "".join(each.summary.uid for each in store.list_runs()) == left
+    assert "".join(stored.summary.uid for stored in store.list_runs()) == left
 
 
 def test_checkpoints_are_thinned_alike_for_all_members(

@@ -36,7 +36,7 @@ def of_container(**container: Any) -> dict[str, Any]:
     return {"systems": [{"kind": "Deployment", "spec": {"template": {"spec": pod}}}]}
 
 
-PLACES = {
+SECRET_LOCATIONS = {
     "load.locustfile.indexUrl": of_load(indexUrl="https://ci:Mk7Here@index.invalid/simple"),
     "load.locustfile.env.API_TOKEN": of_load(env={"API_TOKEN": "Mk7Here"}),
     "load.locustfile.env.DSN": of_load(env={"DSN": "host=db password=Mk7Here"}),
@@ -58,9 +58,9 @@ PLACES = {
 }
 
 
-@pytest.mark.parametrize("field", PLACES)
+@pytest.mark.parametrize("field", SECRET_LOCATIONS)
 def test_a_secret_becomes_a_placeholder_that_is_refused_by_name(field: str) -> None:
-    spec = PLACES[field]
+    spec = SECRET_LOCATIONS[field]
     assert markers_in(json.dumps(spec)) == {"Mk7Here"}
     assert describe_placeholder_problem(spec) == ""
     stored = mask_manifest(spec)
@@ -77,7 +77,8 @@ def test_a_secret_becomes_a_placeholder_that_is_refused_by_name(field: str) -> N
 def test_the_load_says_which_of_its_settings_are_secret() -> None:
     spec = of_load(configMap={"name": "unseen"}, settings={"pin": "1234", "shop": "lamps", "tags": "buy"})
     before, after = (
-        mask_manifest(spec, each)["load"]["locustfile"]["settings"] for each in (None, ["--pin"])
+        mask_manifest(spec, secret_options)["load"]["locustfile"]["settings"]
+        for secret_options in (None, ["--pin"])
     )
     assert before == {"pin": PLACEHOLDER, "shop": PLACEHOLDER, "tags": "buy"}
     assert after == {"pin": PLACEHOLDER, "shop": "lamps", "tags": "buy"}
@@ -155,7 +156,7 @@ def test_an_error_does_not_repeat_the_secret_of_a_mistyped_option() -> None:
 
 
 def test_an_earlier_releases_run_keeps_its_verdict_and_loses_its_secret(tmp_path: Path) -> None:
-    """Its history has the real name of each request, so its expectations must keep theirs."""
+    """The run's history has the real name of each request, so its expectations must keep that name."""
     endpoint = "GET /cart?token=abc"
     expect = f'{{check: errorRate, during: fault, atMost: "0.05", endpoint: "{endpoint}"}}'
     made = service_run(lambda *_: OK, expect, habits={0: endpoint})
@@ -166,17 +167,21 @@ def test_an_earlier_releases_run_keeps_its_verdict_and_loses_its_secret(tmp_path
 
 
 def test_expectations_keep_distinct_endpoints() -> None:
-    spec = {"expect": [{"endpoint": f"GET /?token={each}"} for each in "aba"]}
+    spec = {"expect": [{"endpoint": f"GET /?token={token}"} for token in "aba"]}
     name = f"GET /?token={PLACEHOLDER}"
-    assert [each["endpoint"] for each in mask_manifest(spec)["expect"]] == [name, f"{name}~2", name]
+    assert [expectation["endpoint"] for expectation in mask_manifest(spec)["expect"]] == [
+        name,
+        f"{name}~2",
+        name,
+    ]
     assert mask_manifest(mask_manifest(spec)) == mask_manifest(spec)
 
 
 def test_the_endpoints_of_timeouts_are_numbered_after_those_of_expectations() -> None:
-    timeouts = [{"endpoint": f"GET /?token={each}"} for each in "ba"]
+    timeouts = [{"endpoint": f"GET /?token={token}"} for token in "ba"]
     found = mask_manifest({"endpointTimeouts": timeouts, "expect": timeouts[1:]})["endpointTimeouts"]
     name = f"GET /?token={PLACEHOLDER}"
-    assert [each["endpoint"] for each in found] == [f"{name}~2", name]
+    assert [timeout["endpoint"] for timeout in found] == [f"{name}~2", name]
 
 
 def test_a_refusal_names_every_variable_however_many_files_there_are() -> None:

@@ -50,14 +50,16 @@ def system(kind: str = "RaftCluster", **spec: Any) -> dict[str, Any]:
 
 
 def healed(at_s: float, *, verified: bool = True) -> ObservedFault:
-    moment = format_time(EPOCH + timedelta(seconds=at_s))
+    timestamp = format_time(EPOCH + timedelta(seconds=at_s))
     return ObservedFault(
-        FaultRecord("", "", moment, moment, moment, moment if verified else None), over=True, closed=True
+        FaultRecord("", "", timestamp, timestamp, timestamp, timestamp if verified else None),
+        over=True,
+        closed=True,
     )
 
 
 def step(spec: ScenarioSpec, at_s: float, *faults: ObservedFault, **seen: Any) -> Step:
-    observed = Observation(faults={f"run-fault-{n}": each for n, each in enumerate(faults, 1)}, **seen)
+    observed = Observation(faults={f"run-fault-{n}": fault for n, fault in enumerate(faults, 1)}, **seen)
     return plan("run", spec, Progress().enter("Fault", EPOCH), observed, EPOCH + timedelta(seconds=at_s))
 
 
@@ -66,10 +68,10 @@ def test_the_seed_decides_the_plan_and_every_drawn_spec_is_valid() -> None:
     planned = plan_faults(spec, 1)
     assert planned == plan_faults(spec, 1) != plan_faults(spec, 2)
     assert plan_faults(with_nemesis(seed=7), 1) == plan_faults(with_nemesis(seed=7), 2)
-    assert {each.name for each in planned[: len(list_nemesis_faults())]} == set(list_nemesis_faults())
-    assert all(5000 <= ms <= 15000 for each in planned for ms in (each.rest_ms, each.duration_ms))
-    for each in planned:
-        fill_defaults(each.kind, draw_spec(each, system(replicas=5)))
+    assert {fault.name for fault in planned[: len(list_nemesis_faults())]} == set(list_nemesis_faults())
+    assert all(5000 <= ms <= 15000 for fault in planned for ms in (fault.rest_ms, fault.duration_ms))
+    for fault in planned:
+        fill_defaults(fault.kind, draw_spec(fault, system(replicas=5)))
 
 
 @pytest.mark.parametrize(
@@ -77,7 +79,7 @@ def test_the_seed_decides_the_plan_and_every_drawn_spec_is_valid() -> None:
     [(system(replicas=3), {1}), (system(replicas=7), {1, 2, 3}), (system("ShardedStore", nodes=7), {1})],
 )
 def test_only_a_minority_of_every_group_is_affected(store: dict[str, Any], sizes: set[int]) -> None:
-    specs = [draw_spec(each, store) for each in plan_faults(with_nemesis(duration="10m"), 1)]
+    specs = [draw_spec(fault, store) for fault in plan_faults(with_nemesis(duration="10m"), 1)]
     assert {len(spec["topology"]["with"]["members"]) for spec in specs} == sizes
 
 
@@ -89,7 +91,7 @@ def test_corruption_needs_checksums_and_stays_within_one_minority(monkeypatch: p
     assert "no minority" in find_target_errors(spec.nemesis, system(replicas=1))[0]
     assert not find_target_errors(spec.nemesis, system(replicas=5))
     assert (
-        len({name for each in plan_faults(spec, 1) for name in draw_spec(each, system(replicas=5))["on"]})
+        len({name for fault in plan_faults(spec, 1) for name in draw_spec(fault, system(replicas=5))["on"]})
         == 2
     )
 
@@ -168,7 +170,9 @@ def test_a_failed_run_leaves_a_scenario_with_the_fault_at_the_violation(tmp_path
         for start, action in ((4, "kill"), (12, "pause"), (20, "kill"))
     ]
     run.change(spec=with_nemesis().wire(), faults=tuple(faults))
-    read = next(each for each in run.history if (each.type, each.f) == ("ok", "read") and each.time > 14 * S)
+    read = next(
+        event for event in run.history if (event.type, event.f) == ("ok", "read") and event.time > 14 * S
+    )
     read.value = -1
     assert judge_directory(run.write(tmp_path)).verdict == "Fail"
     replay = Scenario.parse(yaml.safe_load((tmp_path / "replay.yaml").read_text())).spec

@@ -21,7 +21,7 @@ from tests.unit.operator.scenario.test_nemesis import system, with_nemesis
 
 pytestmark = pytest.mark.usefixtures("short_waits")
 
-SAID = "the nemesis left out slowDisk, fullDisk, because node node-2 cannot do this: its kernel is too old"
+NOTE = "the nemesis left out slowDisk, fullDisk, because node node-2 cannot do this: its kernel is too old"
 
 
 class Agents:
@@ -51,17 +51,17 @@ async def run_nemesis(lab: Lab, monkeypatch: pytest.MonkeyPatch, *faults: str) -
     return status
 
 
-async def test_another_fault_takes_its_place_and_the_verdict_says_so(
+async def test_another_fault_replaces_it_and_the_verdict_says_so(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lab, faults = Lab(tmp_path), ("slowDisk", "fullDisk", "partition")
     assert plan_faults(with_nemesis(faults=list(faults), seed=1), 0)[0].kind == "DiskFault"
     status = await run_nemesis(lab, monkeypatch, *faults)
-    assert [each["kind"] for each in status["faults"]] == ["NetworkPartition"]
+    assert [fault["kind"] for fault in status["faults"]] == ["NetworkPartition"]
     assert not status.get("brokenOff")
     stored = (lab.store.path(NAMESPACE, "run", "one") / "verdict.json").read_bytes()
-    assert msgspec.json.decode(stored, type=VerdictDocument).substitutions == (SAID,)
-    assert [each.message for each in events_of(lab)].count(SAID) == 1
+    assert msgspec.json.decode(stored, type=VerdictDocument).substitutions == (NOTE,)
+    assert [event.message for event in events_of(lab)].count(NOTE) == 1
 
 
 async def test_a_run_with_no_fault_left_is_inconclusive(
@@ -69,7 +69,7 @@ async def test_a_run_with_no_fault_left_is_inconclusive(
 ) -> None:
     status = await run_nemesis(Lab(tmp_path), monkeypatch, "slowDisk", "fullDisk")
     assert (status["verdict"], status.get("faults") or []) == ("Inconclusive", [])
-    assert_mentions(status["reasons"][0], "no fault", SAID)
+    assert_mentions(status["reasons"][0], "no fault", NOTE)
     assert "the nemesis started no fault" in status["reasons"]
 
 
@@ -83,8 +83,8 @@ def test_the_other_faults_and_all_times_stay_as_the_seed_has_them() -> None:
 
 def test_no_drawn_fault_needs_more_of_a_node_than_its_kind_does() -> None:
     """Only that is asked for."""
-    for each in plan_faults(with_nemesis(faults=list(list_nemesis_faults()), duration="30m"), 1):
-        kind, spec = FAULTS[each.kind], draw_spec(each, system(replicas=5))
+    for planned in plan_faults(with_nemesis(faults=list(list_nemesis_faults()), duration="30m"), 1):
+        kind, spec = FAULTS[planned.kind], draw_spec(planned, system(replicas=5))
         spec["selector"] = {"system": {"kind": "RaftCluster", "name": "demo"}}
         fault = kind.resource.parse({"metadata": {"name": "f"}, "spec": spec})
         assert kind.capabilities_for(fault) == [kind.needs]

@@ -61,9 +61,9 @@ def system(cache: Cache, **status: Any) -> None:
 
 def seen(pods: list[Pod], now_s: float) -> ObservedSystem:
     cache = Cache()
-    system(cache, members=[{"name": each["metadata"]["name"]} for each in pods])
-    for each in pods:
-        cache.put(each)
+    system(cache, members=[{"name": member_pod["metadata"]["name"]} for member_pod in pods])
+    for member_pod in pods:
+        cache.put(member_pod)
     return add_obstacles({SHOP: UNREADY}, cache, {}, EPOCH, EPOCH + timedelta(seconds=now_s))[SHOP]
 
 

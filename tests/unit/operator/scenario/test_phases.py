@@ -49,13 +49,13 @@ def test_the_fault_comes_at_its_time_and_the_load_goes_on_until_it_settled() -> 
 
 @pytest.mark.parametrize(("proven_s", "apart_s"), [(0.2, 4.0), (3.0, 6.5), (99.0, 10.0)])
 def test_a_fault_that_takes_effect_late_delays_those_after_it(proven_s: float, apart_s: float) -> None:
-    """They are to be 4 s apart. One that is never proven is over after 10 s."""
+    """The faults are to be 4 s apart. A fault that is never proven is over after 10 s."""
 
     def proves(world: SimulatedWorld) -> None:
         for name, fault in world.observed.faults.items():
-            stands = world.fault_at[name] + timedelta(seconds=proven_s)
-            if world.now >= stands and fault.record.observed_at is None:
-                record = msgspec.structs.replace(fault.record, observed_at=format_time(stands))
+            proven_at = world.fault_at[name] + timedelta(seconds=proven_s)
+            if world.now >= proven_at and fault.record.observed_at is None:
+                record = msgspec.structs.replace(fault.record, observed_at=format_time(proven_at))
                 faults = {**world.observed.faults, name: replace(fault, record=record)}
                 world.observed = replace(world.observed, faults=faults)
 
@@ -315,7 +315,7 @@ def test_a_scenario_without_faults_goes_straight_on() -> None:
 
 
 def test_a_machine_that_is_behind_is_offered_less_before_anything_is_broken() -> None:
-    """It finishes 200 operations a second, and 600 are wanted."""
+    """The machine finishes 200 operations a second, and 600 are wanted."""
     offered = [600.0]
 
     def slow(world: SimulatedWorld) -> None:
@@ -400,8 +400,8 @@ def test_the_warm_up_waits_for_a_slow_load_but_not_for_ever() -> None:
 def test_one_good_second_does_not_end_a_slow_warm_up(pace, at_most, goes_on) -> None:
     def just_recovered(world: SimulatedWorld) -> None:
         if world.observed.load.status is not None and world.progress.phase == "WarmUp":
-            window, told = LoadWindow(210, 120, 210, 0, 0, 2.0, 2.0), LoadOffer(at_most=at_most)
-            status = msgspec.structs.replace(world.observed.load.status, window=window, pace=pace, told=told)
+            window, offer = LoadWindow(210, 120, 210, 0, 0, 2.0, 2.0), LoadOffer(at_most=at_most)
+            status = msgspec.structs.replace(world.observed.load.status, window=window, pace=pace, told=offer)
             world.observed = replace(world.observed, load=replace(world.observed.load, status=status))
 
     scenario = spec(warmUp={"duration": "2s", "minimumOperationsPerSecond": 200})

@@ -56,13 +56,15 @@ def scenario(systems: list[dict[str, Any]]) -> Scenario:
 
 
 def changed(index: int, path: str, value: Any) -> Scenario:
-    """The store with another value at a path such as `spec.template.spec.containers.0.image`."""
+    """Returns a scenario of the store with another value at a path such as
+    `spec.template.spec.containers.0.image`.
+    """
     systems = deepcopy(STORE)
-    place: Any = systems[index]
-    *way, last = path.split(".")
-    for part in way:
-        place = place[int(part)] if isinstance(place, list) else place.setdefault(part, {})
-    place[int(last) if isinstance(place, list) else last] = value
+    node: Any = systems[index]
+    *parents, last = path.split(".")
+    for segment in parents:
+        node = node[int(segment)] if isinstance(node, list) else node.setdefault(segment, {})
+    node[int(last) if isinstance(node, list) else last] = value
     return scenario(systems)
 
 
@@ -145,7 +147,7 @@ def test_pods_get_what_the_restricted_level_wants_and_selectors_mean_the_scenari
     }
     assert made[CONFIG]["data"] == STORE[CONFIG]["data"]
     assert "spec" not in made[CONFIG]
-    assert all(each["metadata"]["ownerReferences"][0]["uid"] == "u" for each in made)
+    assert all(manifest["metadata"]["ownerReferences"][0]["uid"] == "u" for manifest in made)
 
 
 def rollout(kind: str, **status: int) -> dict[str, Any]:

@@ -46,7 +46,7 @@ def relays_of(lab: Lab, **fault: Any) -> RunRelays:
 
 
 def relayed(lab: Lab) -> list[str]:
-    return [pod.pod.name for each in lab.agents.injections.get(OWNER, ()) for pod in each.pods]
+    return [pod.pod.name for injection in lab.agents.injections.get(OWNER, ()) for pod in injection.pods]
 
 
 async def test_all_pods_that_the_fault_can_choose_get_a_relay_that_only_counts() -> None:
@@ -64,7 +64,7 @@ async def test_all_pods_that_the_fault_can_choose_get_a_relay_that_only_counts()
     await relays.renew()
     assert relayed(lab) == ["payments-b", "payments-c"]
     (record,) = relays.to_records()
-    assert [each.calls for each in record.readings] == [0, 10, 19]
+    assert [reading.calls for reading in record.readings] == [0, 10, 19]
     assert (record.calls, record.lost) == (Mentioning("/charge", "payments-a", "payments-b"), ())
 
 
@@ -129,7 +129,7 @@ async def test_calls_that_bypass_a_relay_and_a_restarted_agent_are_recorded() ->
         lab.agents.figures = {"bypassed_bytes": bypassed_bytes}
         await relays.renew()
     (record,) = relays.to_records()
-    assert ([each.gaps for each in record.readings], record.lost) == ([0, 1, 1], ())
+    assert ([reading.gaps for reading in record.readings], record.lost) == ([0, 1, 1], ())
     lab.agents.restart()
     await relays.renew()
     assert relays.to_records()[0].lost == ("payments-a", "payments-b")

@@ -36,7 +36,10 @@ class Agents:
 
 
 def traffic_of(clock, speaks="http", agents=None, **entry):
-    """Of two pods, each in a workload of its own. The timeline's first entry has two rounds."""
+    """Sets up the traffic of a run with two pods, each in a workload of its own.
+
+    The timeline's first entry has two rounds.
+    """
     members = [{"name": f"demo-{n}", "workload": {"kind": "Deployment", "name": f"app{n}"}} for n in (0, 1)]
     timeline = [
         {"at": "1s", "fault": {"kind": "ProcessFault", "spec": {**PAUSE, "repeat": {"times": 2}}}, **entry},
@@ -66,11 +69,13 @@ async def test_only_a_service_has_workloads_and_a_head_start(monkeypatch, speaks
     traffic.close()
     assert (traffic.needs_head_start, services.traffic_rankings) == (False, {})
     records = traffic.to_records(faults(clock, 3))
-    assert [each.entry for each in records] == [0, 1, 0]
+    assert [record.entry for record in records] == [0, 1, 0]
     assert [pod.group for pod in records[0].pods] == groups
 
 
-def test_the_wait_for_chatter_is_bounded_and_spared_for_a_target_that_is_idle_on_purpose(monkeypatch):
+def test_the_wait_for_background_traffic_is_bounded_and_spared_for_a_target_that_is_idle_on_purpose(
+    monkeypatch,
+):
     monkeypatch.setattr(TrafficAnalysis, "is_pending", lambda *_: True)
     clock = ManualClock()
     assert not traffic_of(clock, idleTarget=True)[0].needs_more_time(faults(clock, 1))
@@ -86,11 +91,11 @@ def test_the_phases_wait_before_the_load_and_before_the_judge():
         return 0 if began is None else (world.now - began).total_seconds()
 
     def bend(world):
-        holds, waited_s = in_phase_s(world, "WarmUp") < 2, min(in_phase_s(world, "Check"), 100)
-        assert not (holds and world.actions(ApplyLoad))
+        delays_load, waited_s = in_phase_s(world, "WarmUp") < 2, min(in_phase_s(world, "Check"), 100)
+        assert not (delays_load and world.actions(ApplyLoad))
         world.observed = replace(
             world.observed,
-            awaits_head_start=holds,
+            awaits_head_start=delays_load,
             awaits_background_traffic=waited_s < 100,
             background_traffic_wait_s=waited_s,
         )

@@ -101,7 +101,7 @@ async def test_events_of_members_faults_and_phases_appear_on_the_history_clock(l
 
 async def test_who_was_a_member_for_a_while_is_held_to_the_same(lab: Lab) -> None:
     """The system has fewer members in the end than it had."""
-    lab.hub.said += [msgspec.structs.replace(elected(1), id=2, member="demo-7")]
+    lab.hub.events += [msgspec.structs.replace(elected(1), id=2, member="demo-7")]
     key = await lab.scenario()
     reconciler = ScenarioReconciler(lab.services, lab.store)
     status = await run(lab, key, reconciler)
@@ -113,9 +113,9 @@ async def test_who_was_a_member_for_a_while_is_held_to_the_same(lab: Lab) -> Non
 async def test_a_system_that_breaks_before_it_is_ready_fails_without_a_wait(lab: Lab) -> None:
     """Two winners of the first election never agree on a leader."""
     rival = msgspec.structs.replace(elected(1), id=2, member="demo-1")
-    said = "demo-1 detected a broken invariant"
-    alarm = msgspec.structs.replace(rival, id=3, type="InvariantViolated", weight="alarm", message=said)
-    lab.hub.said += [rival, alarm]
+    message = "demo-1 detected a broken invariant"
+    alarm = msgspec.structs.replace(rival, id=3, type="InvariantViolated", weight="alarm", message=message)
+    lab.hub.events += [rival, alarm]
     lab.raft_ready = False
     key = await lab.scenario()
     reconciler = ScenarioReconciler(lab.services, lab.store)
@@ -124,11 +124,13 @@ async def test_a_system_that_breaks_before_it_is_ready_fails_without_a_wait(lab:
     assert [phase["name"] for phase in status["phases"]] == ["Deploy", "Healthy", "Heal", "Check", "Done"]
     assert status["verdict"] == "Fail"
     assert_mentions(status["reasons"][0], "two leaders", "term 1", "demo-0 and demo-1")
-    find_mention(status["reasons"], "before", "healthy", said)
+    find_mention(status["reasons"], "before", "healthy", message)
 
 
 async def test_events_of_an_earlier_system_of_the_same_name_are_not_this_runs(lab: Lab) -> None:
-    """Its members were elected in the same terms, which would look like two leaders in one."""
+    """The earlier system's members were elected in the same terms, which would look like two leaders in one
+    term.
+    """
     owner = {"kind": "Scenario", "name": "run", "uid": "an earlier one"}
     metadata = {"name": "demo", "namespace": NAMESPACE, "ownerReferences": [owner]}
     lab.kube.put({"kind": "RaftCluster", "metadata": metadata})
@@ -165,7 +167,7 @@ async def test_a_second_scenario_on_the_same_cluster_is_refused_and_disturbs_not
     await run(lab, first_key, reconciler, until="WarmUp")
     second_key = await lab.scenario("other", uid="two")
     status = await run(lab, second_key, reconciler)
-    accepted = next(each for each in status["conditions"] if each["type"] == "Accepted")
+    accepted = next(condition for condition in status["conditions"] if condition["type"] == "Accepted")
     assert accepted["status"] == "False"
     assert_mentions(accepted["message"], "RaftCluster demo", "in use", "scenario run")
     assert status["verdict"] == "Inconclusive"
@@ -187,7 +189,7 @@ async def test_what_an_api_server_would_not_take_is_refused_before_anything_is_m
         Mentioning("RaftCluster a", "refused", "write replicas: 3"),
         Mentioning("RaftCluster b", "refused", "write replicas: 3"),
     ]
-    accepted = next(each for each in status["conditions"] if each["type"] == "Accepted")
+    accepted = next(condition for condition in status["conditions"] if condition["type"] == "Accepted")
     assert (accepted["status"], accepted["reason"]) == ("False", "Refused")
     assert accepted["message"] == "; ".join(status["reasons"])
     assert lab.cache.keys("RaftCluster") == set()
@@ -205,7 +207,9 @@ async def test_pods_of_its_own_are_waited_for_used_and_removed_with_the_run(lab:
     await run(lab, key, reconciler, until="Healthy")
     for _ in range(3):
         await reconciler.reconcile(key)
-    progressing = next(each for each in lab.status(key)["conditions"] if each["type"] == "Progressing")
+    progressing = next(
+        condition for condition in lab.status(key)["conditions"] if condition["type"] == "Progressing"
+    )
     assert (progressing["reason"], progressing["message"]) == (
         "Healthy",
         Mentioning("store:", "not", "checked"),
@@ -247,7 +251,7 @@ async def test_a_system_that_was_there_before_is_used_recorded_and_left_standing
     lab.kube.put({**made, "spec": {"replicas": 3, "reads": "stale"}})
     lab.hub.views = {"demo-1": MemberView("demo-1", True, LEADS)}
     lab.hub.lost = 7  # before this run
-    lab.hub.said = [msgspec.structs.replace(elected(3), wall_time="2026-01-01T10:00:00Z")]
+    lab.hub.events = [msgspec.structs.replace(elected(3), wall_time="2026-01-01T10:00:00Z")]
     key = await lab.scenario(systems=[])
     reconciler = ScenarioReconciler(lab.services, lab.store)
     status = await run(lab, key, reconciler)

@@ -48,7 +48,7 @@ def pod(status: dict[str, Any], lost_s: int = 101, created_s: int = 0, **probes:
 
 def states(*pods: dict[str, Any], standbys: frozenset[str] = frozenset()) -> list[str]:
     """65 s after a fault that lasted from 100 s to 110 s."""
-    return [each.state for each in find_newly_unready(pods, at(100), at(110), at(175), standbys)]
+    return [unready.state for unready in find_newly_unready(pods, at(100), at(110), at(175), standbys)]
 
 
 @pytest.mark.parametrize(
@@ -111,7 +111,7 @@ def test_a_service_s_container_is_named_once(container, expect, expected, tmp_pa
     made.change(unready=(container,), crashes=(Crash("web-0", "app", 3),) if container is CRASHED else ())
     verdict = recounted(made, tmp_path)
     assert verdict.verdict == expected
-    assert sum("its container app" in each for each in (*verdict.reasons, *verdict.story)) == 1
+    assert sum("its container app" in sentence for sentence in (*verdict.reasons, *verdict.story)) == 1
 
 
 @pytest.mark.parametrize(
@@ -128,9 +128,9 @@ def test_a_store_s_crash_decides_only_where_recovery_is_expected(expect, action,
     made.change(unready=(CRASHED._replace(pod="demo-1"),), spec={**made.record.spec, "expect": [expect]})
     made.change(corrupted=find_corrupted_pods(made.record.faults))
     verdict = judged(made, tmp_path)
-    said = "demo-1 was not Ready again at the end: its container app had exited with code 3"
-    assert any(said in reason for reason in verdict.reasons) == decides
-    assert any(said in note for note in verdict.notes) != decides
+    sentence = "demo-1 was not Ready again at the end: its container app had exited with code 3"
+    assert any(sentence in reason for reason in verdict.reasons) == decides
+    assert any(sentence in note for note in verdict.notes) != decides
 
 
 @pytest.mark.parametrize(

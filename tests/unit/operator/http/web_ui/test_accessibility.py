@@ -19,7 +19,7 @@ PAGES = {
     "?run=two": "!!document.querySelector('.proof')",
     "?run=one&with=two": "document.querySelectorAll('.timeline').length === 2",
 }
-"""By address, when it is complete."""
+"""The JavaScript condition that is true once a page is complete, keyed by the page's address."""
 VIOLATIONS = """
 axe.run(document, {resultTypes: ['violations'], %s}).then(found => found.violations.map(({id, nodes}) =>
     [id, ...nodes.slice(0, 4).map(node => node.html.slice(0, 150) + ' ' + node.failureSummary)].join('\\n')))

@@ -104,12 +104,12 @@ async def test_each_fault_that_is_offered_is_one_that_its_kind_takes(
     page: aiohttp.ClientSession, kube: FakeKube
 ) -> None:
     offered = msgspec.json.decode(await (await page.get(PATH)).read(), type=ActionList).deeds
-    faults = [deed for deed in offered if deed.on in ("member", "edge")]
+    faults = [action for action in offered if action.on in ("member", "edge")]
     assert offered[0].about == {"short": "A comment, and more of it."}
     assert len(faults) == sum(len(kind.gestures) for kind in FAULTS.values()) > 0
-    for deed in faults:
-        aim = {"member": "demo-0"} if deed.on == "member" else {"source": "demo-0", "target": "demo-1"}
-        reply = await done(page, deed=deed.name, system="RaftCluster/lab/demo", seconds=7, **aim)
+    for action in faults:
+        aim = {"member": "demo-0"} if action.on == "member" else {"source": "demo-0", "target": "demo-1"}
+        reply = await done(page, deed=action.name, system="RaftCluster/lab/demo", seconds=7, **aim)
         made = kube.created[-1]
         parsed = FAULTS[made["kind"]].resource.parse(made)
         assert parsed.spec.duration.ms == 7000
@@ -204,7 +204,7 @@ async def test_a_preview_does_nothing(page: aiohttp.ClientSession, kube: FakeKub
     assert not kube.created
 
 
-async def test_a_scenario_of_the_library_takes_the_place_of_its_last_run(
+async def test_a_scenario_of_the_library_replaces_its_last_run(
     page: aiohttp.ClientSession, kube: FakeKube, lab: Lab
 ) -> None:
     assert (await done(page, deed="run", scenario="short")).ids == ("new",)
@@ -234,12 +234,12 @@ async def test_only_stores_are_asked_for_keys(page: aiohttp.ClientSession, lab: 
     metadata = {"name": "locks", "namespace": "lab", "uid": "l", "resourceVersion": "1"}
     lab.cache.put({"kind": "LockComparison", "metadata": metadata, "spec": {}})
 
-    async def shown() -> dict[str, bool]:
+    async def fetch_keys() -> dict[str, bool]:
         lab_now = msgspec.json.decode(await (await page.get("/v1/lab")).read(), type=Observed)
         found = {system.name: system.keys for system in lab_now.systems}
         return found if "locks" in found else {}
 
-    assert await until(shown) == {"demo": True, "locks": False}
+    assert await until(fetch_keys) == {"demo": True, "locks": False}
     order = {"deed": "read", "system": "LockComparison/lab/locks", "member": "locks-guard-0", "key": "k"}
     assert_mentions((await refusal(page, order))[1], "locks", "no keys")
 
@@ -269,7 +269,7 @@ async def test_heal_all_asks_it_of_each_fault_that_is_active(
             }
         )
     reply = await done(page, deed="heal")
-    assert [each[:3] for each in kube.patched] == [("ClockFault", "lab", "stands")]
+    assert [patch[:3] for patch in kube.patched] == [("ClockFault", "lab", "stands")]
     assert reply.yaml == "# kubectl annotate clockfault stands -n lab faultlab.dev/heal=now\n"
 
 
@@ -284,4 +284,4 @@ async def test_healing_leaves_other_faults_alone(
         metadata = {"name": "jump", "namespace": namespace, "uid": namespace, "resourceVersion": "1"}
         lab.cache.put({"kind": "ClockFault", "metadata": metadata, "spec": {}})
     await done(page, deed="heal", **scope)
-    assert [each[1] for each in kube.patched] == healed
+    assert [patch[1] for patch in kube.patched] == healed

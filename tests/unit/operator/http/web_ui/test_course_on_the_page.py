@@ -81,7 +81,9 @@ async def check_the_state(student: Student, chromium: Browser) -> None:
 
 
 async def check_the_task(student: Student, chromium: Browser) -> None:
-    """Its answer is hidden until the student opens it by keyboard, and is never taken for markup."""
+    """Checks that the task's answer is hidden until the student opens it by keyboard, and is never taken for
+    markup.
+    """
     visible = "document.querySelector('.to-work-out').innerText"
     assert "How many may fail?" in await chromium.run(visible)
     assert "Two" not in await chromium.run(visible)
@@ -89,7 +91,7 @@ async def check_the_task(student: Student, chromium: Browser) -> None:
     assert "<b>Two</b>." in await chromium.run(visible)
 
 
-async def test_a_lesson_runs_live_with_the_pages_token_and_picture(
+async def test_a_lesson_runs_live_with_the_pages_token_and_diagram(
     runs: StagedRuns, chromium: Browser, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     student, lesson = Student(chromium), catalogue.load(LESSON)
@@ -121,7 +123,7 @@ async def test_a_lesson_runs_live_with_the_pages_token_and_picture(
     assert reading == "https://raft.github.io/raft.pdf"
     assert await student.sees(".ending code") == "faultlab exercise raft-vote"
     await check_the_task(student, chromium)
-    assert [lesson.resolve(each) for each in runs.started] == [
+    assert [lesson.resolve(settings) for settings in runs.started] == [
         lesson.resolve(),
         lesson.get_comparison_settings(),
     ]

@@ -24,7 +24,7 @@ def lab_of(journal: Journal, now_ms: int, back_ms: int = 0) -> Lab:
 
 
 def events(data: bytes) -> dict[str, Change]:
-    """By id."""
+    """Parses a stream of server-sent events, and returns the changes by id."""
     found = {}
     for block in data.decode().strip().split("\n\n"):
         id_, text = block.split("\n")

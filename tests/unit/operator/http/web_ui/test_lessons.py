@@ -184,8 +184,8 @@ async def test_an_inconclusive_run_gets_its_reason_and_no_lesson(
 
 async def test_two_runs_are_compared_by_their_facts(page: aiohttp.ClientSession) -> None:
     lesson = catalogue.load(LESSON)
-    runs = [recordings.load(lesson, each) for each in recordings.list_setting_combinations(lesson)]
-    run, other = ({"settings": each.settings, "facts": each.facts} for each in runs)
+    runs = [recordings.load(lesson, settings) for settings in recordings.list_setting_combinations(lesson)]
+    run, other = ({"settings": recording.settings, "facts": recording.facts} for recording in runs)
     answer = await page.post(f"{PATH}/comparison", json={"run": run, "other": other})
     assert await answer.json() == as_json(play.build_side_by_side(lesson, *runs))
     for body, status in (({"run": run}, 400), ({"run": "x" * MAX_PAIR_BYTES}, 413)):

@@ -27,7 +27,7 @@ def test_the_page_is_small_and_asks_for_files_of_its_own_only() -> None:
     index = (PAGE / "index.html").read_text()
     assert "assets/lab-" not in index, "the course is loaded on demand"
     asked = re.findall(r'(?:src|href)="([^"]*)"', index)
-    assert {each for each in asked if not each.startswith(("./assets/", "data:"))} == {"runs"}
+    assert {url for url in asked if not url.startswith(("./assets/", "data:"))} == {"runs"}
     assert not re.search(r"<style|\sstyle=|\son\w+=|<script(?![^>]*\ssrc=)", index)
 
 
@@ -58,19 +58,19 @@ async def test_a_failover_is_watched_and_something_is_done_about_it(
     assert int(lab.asked[-1]) > 0
 
     # On the line between demo-0 and demo-1, off its middle.
-    place = await chromium.run(
+    point = await chromium.run(
         "(line => { const p = new DOMPoint(line.x1.baseVal.value * .7 + line.x2.baseVal.value * .3,"
         " line.y1.baseVal.value * .7 + line.y2.baseVal.value * .3).matrixTransform(line.getScreenCTM());"
         " return [p.x, p.y] })(document.querySelector('.link .grip'))"
     )
     for kind in ("mousePressed", "mouseReleased"):
         await chromium.send(
-            "Input.dispatchMouseEvent", type=kind, x=place[0], y=place[1], button="left", clickCount=1
+            "Input.dispatchMouseEvent", type=kind, x=point[0], y=point[1], button="left", clickCount=1
         )
     await chromium.until("[...document.querySelectorAll('button.deed')].length === 2")
     await chromium.run("document.querySelector('button.deed').click()")
     await chromium.until("document.querySelector('.panel pre').innerText === 'kind: Example'")
-    assert [(each["source"], each["target"]) for each in lab.orders] == [("demo-0", "demo-1")]
+    assert [(order["source"], order["target"]) for order in lab.orders] == [("demo-0", "demo-1")]
 
     # Last, because the picture moves while the history arrives again, and a click would miss its line.
     await chromium.run("[...document.querySelectorAll('.timeline button')].at(-1).click()")
@@ -80,11 +80,13 @@ async def test_a_failover_is_watched_and_something_is_done_about_it(
 
     await until(all_is_asked_for)
     await chromium.until("document.querySelector('.status')?.innerText === 'demo-2 leads in term 2'")
-    assert [each for each in chromium.complaints if "ERR_INCOMPLETE_CHUNKED_ENCODING" not in each] == []
+    assert [
+        complaint for complaint in chromium.complaints if "ERR_INCOMPLETE_CHUNKED_ENCODING" not in complaint
+    ] == []
 
 
 @pytest.mark.skipif(CHROMIUM is None, reason="needs chromium")
-async def test_a_past_run_is_played_from_any_moment(lab: ExampleLab, chromium: Browser) -> None:
+async def test_a_past_run_is_played_from_any_time(lab: ExampleLab, chromium: Browser) -> None:
     await chromium.open(f"http://127.0.0.1:{lab.port}{PREFIX}/?run=one")
     await chromium.until("document.querySelector('.stream').innerText === 'Replay'")
     await chromium.run(SEEK % (lab.fault["beganMs"] + 5000))
@@ -126,7 +128,7 @@ async def test_one_namespace_is_chosen_and_only_its_faults_are_healed(
 ) -> None:
     own = lab.fault["id"].split("/")[1]
     twins = json.loads(re.sub(rf'(?<=[/"]){own}(?=[/"])', "other", json.dumps(lab.changes[1:])))
-    lab.changes[1:] = [each for pair in zip(lab.changes[1:], twins, strict=True) for each in pair]
+    lab.changes[1:] = [change for pair in zip(lab.changes[1:], twins, strict=True) for change in pair]
     lab.until_ms = lab.fault["endsMs"] - 1
     await chromium.open(f"http://127.0.0.1:{lab.port}{PREFIX}/#token=secret")
     for namespace in (own, "other"):

@@ -1,4 +1,4 @@
-"""The systems' pictures and the top of a verdict, in a real browser."""
+"""The systems' diagrams and the summary of a verdict, in a real browser."""
 
 import json
 from collections.abc import Iterator
@@ -108,9 +108,9 @@ async def test_no_label_of_any_system_overlaps_or_is_cut_off(chromium: Browser) 
         assert any("is cut off" in flaw for flaw in await chromium.run(FLAWS))
 
 
-async def test_a_run_says_what_it_is_to_show_and_ends_with_its_lesson_and_picture(chromium: Browser) -> None:
+async def test_a_run_says_what_it_is_to_show_and_ends_with_its_summary_and_diagram(chromium: Browser) -> None:
     remedy = Remedy("Fence the old leader", "faultlab run postgres-fenced")
-    lesson = Summary(
+    summary = Summary(
         "Two leaders", "shown", "Shown: 68 <b>writes</b> lost.", "The cut did it.", remedies=(remedy,)
     )
     async with serving_example() as lab:
@@ -120,7 +120,7 @@ async def test_a_run_says_what_it_is_to_show_and_ends_with_its_lesson_and_pictur
                 expects=["anomaly splitBrain"],
                 intended=describe_intended_anomalies([ExpectEntry(anomaly="splitBrain")]),
             )
-        runs[-1].update(lesson=on_the_wire(lesson), tiles=on_the_wire([Tile("Writes lost", "68", True)]))
+        runs[-1].update(lesson=on_the_wire(summary), tiles=on_the_wire([Tile("Writes lost", "68", True)]))
         end_ms = lab.changes[-1]["atMs"]
         lab.changes.append(on_the_wire(Gone(end_ms, lab.fault["system"])))
 
@@ -138,7 +138,7 @@ async def test_a_run_says_what_it_is_to_show_and_ends_with_its_lesson_and_pictur
         assert await chromium.run("document.querySelector('.empty').hidden")
         assert await chromium.run("document.querySelector('.verdict.shown').innerText") == "Pass"
         top = await chromium.run("document.querySelector('.run-lesson').innerText")
-        expected = [lesson.happened, lesson.cause, "What prevents it", remedy.title, remedy.command, "Copy"]
+        expected = [summary.happened, summary.cause, "What prevents it", remedy.title, remedy.command, "Copy"]
         assert [line for line in top.splitlines() if line] == [*expected, "Writes lost", "68"]
         assert "Fault: demo-0" in await chromium.run("document.querySelector('.events').innerText")
 
@@ -233,8 +233,8 @@ async def test_an_inconclusive_run_begins_with_its_reason_and_the_labs_end_is_no
 ) -> None:
     async with serving_example() as lab:
         run = [change for change in lab.changes if change["type"] == "run"][-1]
-        lesson = on_the_wire(Summary("A failover", "unproven", "A new leader took over."))
-        run.update(verdict="Inconclusive", reasons=["too few operations"], lesson=lesson)
+        summary = on_the_wire(Summary("A failover", "unproven", "A new leader took over."))
+        run.update(verdict="Inconclusive", reasons=["too few operations"], lesson=summary)
         lab.changes[0]["world"] = "embedded"
         lab.until_ms = lab.changes[-1]["atMs"]
         await chromium.open(f"http://127.0.0.1:{lab.port}{PREFIX}/")

@@ -24,7 +24,7 @@ SINCE_MS = 1_780_272_000_000
 
 
 def history(*rows: tuple[Any, ...]) -> list[Event]:
-    """Of (process, f, value, start in ms, end in ms)."""
+    """Builds a history from rows of (process, f, value, start in ms, end in ms)."""
     events = []
     for process, f, value, start, end in rows:
         asked = None if f == "read" else value
@@ -45,11 +45,11 @@ def only(found: list[Proof]) -> Proof:
 def test_a_stale_read_is_drawn_with_what_the_key_could_hold() -> None:
     record = linearizable((0, "write", "1", 0, 1), (0, "write", "2", 2, 3), (1, "read", "1", 4, 5))
     proof = only(list(extract_proofs([record], SINCE_MS)))
-    assert [(one.did, one.from_ms - SINCE_MS, one.to_ms) for one in proof.operations] == [
+    assert [(op.did, op.from_ms - SINCE_MS, op.to_ms) for op in proof.operations] == [
         ("wrote 1", 0, SINCE_MS + 1), ("wrote 2", 2, SINCE_MS + 3), ("read 1", 4, SINCE_MS + 5),
     ]  # fmt: skip
     assert proof.misfit == proof.operations[-1].id
-    assert [each.values for each in proof.held] == [("1", "nothing"), ("1",), ("1", "2"), ("2",)]
+    assert [span.values for span in proof.held] == [("1", "nothing"), ("1",), ("1", "2"), ("2",)]
     assert proof.held[-1].to_ms == proof.operations[-1].to_ms
     assert_mentions(proof.why, "Client 1", "read 1", "key k", 2)
 
@@ -73,7 +73,7 @@ def test_stale_reads_are_reported_with_the_write_that_they_missed() -> None:
     write = {**read, "index": 2, "process": 0, "f": "write", "value": "2", "startNs": 1, "endNs": 2}
     evidence = {"stale": [{**read, "newer": write}], "count": 7}
     proof = only(list(extract_proofs([CheckRecord("freshReads", "fail", 9, 1.0, "", evidence)], SINCE_MS)))
-    assert [one.did for one in proof.operations] == ["wrote 2", "read 1"]
+    assert [operation.did for operation in proof.operations] == ["wrote 2", "read 1"]
     assert (proof.misfit, proof.others) == (5, 6)
 
     evidence["stalest"] = {**read, "index": 8, "newer": write}
@@ -98,7 +98,9 @@ async def test_a_run_differs_from_another_by_its_settings(tmp_path: Path) -> Non
     async with serving(lab) as (page, _):
         answer = await page.get("/v1/runs/two/differences", params={"from": "one"})
         found = msgspec.json.decode(await answer.read(), type=Differences).settings
-        assert [(each.name, each.before, each.after) for each in found] == [("load.users", "1", "2")]
+        assert [(difference.name, difference.before, difference.after) for difference in found] == [
+            ("load.users", "1", "2")
+        ]
         assert (await page.get("/v1/runs/two/differences")).status == 404
 
 

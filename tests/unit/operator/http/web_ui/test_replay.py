@@ -34,7 +34,7 @@ BEGAN_MS = 1_780_272_000_000
 
 
 def at(second: float) -> str:
-    """So long after the run began."""
+    """Returns the wall time `second` seconds after the run began."""
     return f"2026-06-01T00:00:{second:09.6f}Z"
 
 
@@ -81,7 +81,7 @@ def directory(tmp_path: Path) -> Path:
         member(8, 7.1, "demo-0", "LeaderKnown", term=2, leader="demo-1"),
         member(9, 7.2, "demo-2", "InvariantViolated", term=2, weight="alarm"),
     ]
-    (path / EVENTS_FILE).write_bytes(b"".join(msgspec.json.encode(each) + b"\n" for each in events))
+    (path / EVENTS_FILE).write_bytes(b"".join(msgspec.json.encode(event) + b"\n" for event in events))
     return path
 
 
@@ -113,7 +113,9 @@ def test_a_fault_says_what_it_makes_of_whom_and_until_when(directory: Path) -> N
 
 
 def silent_members(directory: Path) -> list[tuple[int, list[str], bool]]:
-    """From the fault on: when the silent members change, who they are, and whether the system is ready."""
+    """Returns each change of the silent members from the fault on, as (time in ms, their names, whether the
+    system is ready).
+    """
     found: list[tuple[int, list[str], bool]] = []
     for system in of_type(build_replay(directory).changes, System):
         silent = [member.name for member in system.members if not member.reachable]
@@ -180,7 +182,11 @@ def test_operations_count_in_the_tick_in_which_they_were_answered(tmp_path: Path
         ],
     )  # fmt: skip
     found = [tick.loads["load"] for tick in compute_ticks(path, 1000, "load", None) if isinstance(tick, Tick)]
-    assert [(each.ok, each.fail, each.info) for each in found] == [(1, 0, 1), (0, 0, 0), (0, 1, 0)]
+    assert [(load_slice.ok, load_slice.fail, load_slice.info) for load_slice in found] == [
+        (1, 0, 1),
+        (0, 0, 0),
+        (0, 1, 0),
+    ]
     assert (found[0].p50_ms, found[1].p50_ms) == (10, None)
 
 
@@ -194,7 +200,7 @@ def test_whoever_acquired_a_lock_holds_it_until_it_is_released(tmp_path: Path) -
             event(1, "invoke", 700, "acquire"),
         ],
     )  # fmt: skip
-    found = [each for each in compute_ticks(path, 1000, "load", "locks") if isinstance(each, Holds)]
+    found = [change for change in compute_ticks(path, 1000, "load", "locks") if isinstance(change, Holds)]
     assert found == [Holds(1010, "locks", (Hold("k", "pod", 1, 33, acquired_ms=1010),)), Holds(1300, "locks")]
 
 
@@ -212,11 +218,11 @@ def test_members_that_tell_nothing_were_there_when_the_load_began(directory: Pat
 
 
 def test_the_load_of_a_store_in_shards_is_as_it_reported_it() -> None:
-    picture = LoadSample({"n-0": 30.0, "n-1": 0.0}, {"shard 1": 30.0}, {"shard 1": "n-0"})
-    load_seen = member(1, 1, "n-0", "LoadSeen", facts=picture.as_json(), weight="checkpoint")
+    sample = LoadSample({"n-0": 30.0, "n-1": 0.0}, {"shard 1": 30.0}, {"shard 1": "n-0"})
+    load_seen = member(1, 1, "n-0", "LoadSeen", facts=sample.as_json(), weight="checkpoint")
     spread = SYSTEMS["ShardedStore"].replay_view("id", 5, load_seen)
     assert isinstance(spread, Spread)
-    assert [(each.name, each.per_second, each.leads) for each in spread.nodes] == [
+    assert [(node.name, node.per_second, node.leads) for node in spread.nodes] == [
         ("n-0", 30, 1), ("n-1", 0, 0),
     ]  # fmt: skip
     assert [(shard.name, shard.leader) for shard in spread.shards] == [("shard 1", "n-0")]
@@ -248,10 +254,12 @@ def test_a_pause_before_a_write_begins_when_it_reaches_its_member(directory: Pat
         record.faults[0], when="beforeWrite", began_at=at(3), onsets={"demo-0": at(3)}
     )
     write_record(directory, msgspec.structs.replace(record, faults=(fault,)))
-    shown = of_type(build_replay(directory).changes, Fault)[0]
-    assert shown.began_ms == BEGAN_MS + 3000
-    assert [(each.member, each.began_ms) for each in shown.onsets or ()] == [("demo-0", shown.began_ms)]
-    assert shown.timing == "just before a write"
+    replayed = of_type(build_replay(directory).changes, Fault)[0]
+    assert replayed.began_ms == BEGAN_MS + 3000
+    assert [(onset.member, onset.began_ms) for onset in replayed.onsets or ()] == [
+        ("demo-0", replayed.began_ms)
+    ]
+    assert replayed.timing == "just before a write"
 
 
 @pytest.mark.parametrize(("pods", "members"), [(("demo-1",), ("demo-1",)), (None, ("demo-0",))])

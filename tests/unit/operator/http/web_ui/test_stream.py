@@ -1,4 +1,4 @@
-"""The lab over HTTP, live: what a browser is told, when, and how it goes on after a break."""
+"""The lab over HTTP, live: what is sent to a browser, when, and how the stream resumes after a break."""
 
 import asyncio
 import contextlib
@@ -175,8 +175,8 @@ async def test_a_run_and_its_load_are_reported(page: aiohttp.ClientSession, lab:
     lab.hub.load(ok=10)
     async with page.get("/v1/lab/stream") as answer:
         updates = changes(answer)
-        shown = await first(updates, Lab)
-        if not shown.runs:
+        snapshot = await first(updates, Lab)
+        if not snapshot.runs:
             assert (await first(updates, Run)).phase == "Fault"
         tick = await first(updates, Tick)
         assert list(tick.loads) == ["LoadTest/lab/demo"]
@@ -187,28 +187,28 @@ async def test_a_run_and_its_load_are_reported(page: aiohttp.ClientSession, lab:
     assert [run.id for run in found.runs] == ["5"]
 
 
-async def test_a_finished_run_gets_the_lesson_of_its_verdict(page: aiohttp.ClientSession, lab: Room) -> None:
+async def test_a_finished_run_gets_the_summary_of_its_verdict(page: aiohttp.ClientSession, lab: Room) -> None:
     lost = Figure("writesLost", "Writes lost", 1068, harm=True)
-    lesson = Summary("A title", "shown", "Shown, as intended: writes were lost.", figures=(lost,))
+    summary = Summary("A title", "shown", "Shown, as intended: writes were lost.", figures=(lost,))
     occurred = CheckRecord("anomaly lostWrites", "pass", 1, 0.0, check="writesKept", anomaly="lostWrites")
     checks = (occurred, msgspec.structs.replace(occurred, prevented_by="replication=quorum"))
     verdict = VerdictDocument(
         verdict="Pass", reasons=(), scenario="run", namespace="lab", world="embedded", seed=1,
         operations=OperationCounts(1, 0, 0), failover_ms=None, unavailability_ms=None, leader_before=None,
         leader_after=None, terms=(), faults=(), checks=checks, started_at=format_time(NOW),
-        ended_at=format_time(NOW), versions={}, lesson=lesson,
+        ended_at=format_time(NOW), versions={}, lesson=summary,
     )  # fmt: skip
     (lab.keep("run", "5", ended_at=None) / VERDICT_FILE).write_bytes(msgspec.json.encode(verdict))
     async with page.get("/v1/lab/stream") as answer:
         updates = changes(answer)
         await first(updates, Lab)
         lab.scenario("run", "5", "Done", verdict="Pass")
-        run = await first(updates, Run, lesson=lesson)
+        run = await first(updates, Run, lesson=summary)
     assert run.tiles == (Tile("Writes lost", "1,068", harmed=True),)
     assert [check.shown for check in run.checks] == [True, False]
     stored = lab.store.find_by_uid("5")
     assert stored is not None
-    assert make_final_summary(stored, None, NOW).lesson == lesson
+    assert make_final_summary(stored, None, NOW).lesson == summary
 
 
 async def test_a_browser_that_comes_back_goes_on_where_it_was(page: aiohttp.ClientSession, lab: Room) -> None:
@@ -348,7 +348,7 @@ async def test_members_that_only_clients_ask_are_shown_by_their_pods(
 
     async def members() -> list[tuple[str, bool]]:
         lab_now = msgspec.json.decode(await (await page.get("/v1/lab")).read(), type=Lab)
-        return [(one.name, one.reachable) for system in lab_now.systems for one in system.members]
+        return [(member.name, member.reachable) for system in lab_now.systems for member in system.members]
 
     found = await until(members)
     assert found == [("demo-0", True), ("demo-1", True), ("demo-2", False)]

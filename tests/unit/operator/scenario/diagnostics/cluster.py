@@ -54,7 +54,7 @@ class FakeApi:
         self.pods: dict[str, dict[str, Any]] = {}
         self.objects: dict[str, dict[str, Any]] = {"web": {"metadata": build_metadata("web", "Scenario/run")}}
         self.logs: defaultdict[tuple[str, int], list[bytes]] = defaultdict(list)
-        """By the pod's name and the instance."""
+        """The lines of each log, keyed by the pod's name and the container's instance."""
         self.log_requests: list[dict[str, str]] = []
         self.log_status = 200
         self.is_responsive = asyncio.Event()

@@ -232,7 +232,7 @@ async def test_responses_are_fetched_only_if_permitted(run: Run, withheld: str |
 
 
 @pytest.mark.parametrize(("enabled", "setting"), [(True, msgspec.UNSET), (False, False)])
-def test_load_is_told_to_keep_no_bodies(enabled: bool, setting: object) -> None:
+def test_the_load_is_configured_to_keep_no_bodies(enabled: bool, setting: object) -> None:
     load = {"system": {"kind": "ExistingSystem", "name": "site"}}
     spec = {"systems": [SYSTEM], "load": load, "diagnostics": {"responseBodies": enabled}}
     scenario = Scenario.parse({"metadata": {"name": "run", "namespace": "lab", "uid": "1"}, "spec": spec})
