@@ -44,7 +44,7 @@ def machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
 
 @pytest_asyncio.fixture
 async def node(machine: Node) -> AsyncIterator[Node]:
-    """Three pods under nothing, and an agent: the last test's, if that left it alive."""
+    """Provides three pods without faults, and an agent. The last test's agent is reused if it is alive."""
     async with aiohttp.ClientSession() as machine.http:
         await machine.start_agent()
         try:

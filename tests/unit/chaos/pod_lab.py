@@ -183,7 +183,7 @@ class Node:
         return made
 
     def tidy(self) -> None:
-        """Back to three pods under nothing."""
+        """Resets the node to three pods without faults."""
         while len(self.pods) > 3:
             self.pods.pop().end()
         for pod in self.pods:
@@ -208,7 +208,7 @@ class Node:
             return answer.status
 
     def agent_size(self) -> tuple[int, int]:
-        """Resident memory in kB, and open descriptors."""
+        """Returns the agent's resident memory in kB, and its open descriptors."""
         assert self.agent is not None
         status = Path(f"/proc/{self.agent.pid}/status").read_text()
         resident_kb = next(int(line.split()[1]) for line in status.splitlines() if line.startswith("VmRSS"))

@@ -69,7 +69,7 @@ class Cluster:
         assert done.returncode == 0, done.stderr
 
     def path(self, obj: Object) -> str:
-        """Where objects of this one's kind in this one's namespace are."""
+        """Returns the API path for objects of the same kind and namespace."""
         version, kind = obj["apiVersion"], obj["kind"]
         if (version, kind) not in self._resources:
             prefix = f"/apis/{version}" if "/" in version else f"/api/{version}"
@@ -86,7 +86,7 @@ class Cluster:
         return self.api.request("GET", f"{self.path(obj)}/{obj['metadata']['name']}")[0] == 200
 
     def may(self, account: str, verb: str, resource: str, *, namespace: str = "", name: str = "") -> bool:
-        """What the server's authorizer says; `resource` is RESOURCE[/SUBRESOURCE][.GROUP]."""
+        """Returns whether the server's authorizer allows it. `resource` is RESOURCE[/SUBRESOURCE][.GROUP]."""
         plural, _, group = resource.partition(".")
         plural, _, subresource = plural.partition("/")
         review = {
@@ -112,8 +112,10 @@ class Cluster:
         return bool(answer["status"]["allowed"])
 
     def rights(self, account: str, namespace: str) -> set[str]:
-        """All that the account may do there beyond what every account may, as the server lists it:
-        `VERB RESOURCE.GROUP`, and the name behind it where the right ends at one."""
+        """Returns the account's rights in the namespace, beyond those of every account.
+
+        Each is `VERB RESOURCE.GROUP`, followed by an object's name if the right is limited to that object.
+        """
         return self._listed(account, namespace) - self._listed("somebody", namespace)
 
     def _listed(self, account: str, namespace: str) -> set[str]:
@@ -136,7 +138,7 @@ class Cluster:
         return rights
 
     def make_account(self, name: str) -> None:
-        """An account of the lab's namespace that nobody gave anything."""
+        """Creates a service account without any role in the lab's namespace."""
         account = {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": name}}
         path = f"/api/v1/namespaces/{NAMESPACE}/serviceaccounts"
         assert self.api.request("POST", path, account)[0] in (201, 409)

@@ -16,7 +16,7 @@ from tests.support import ROOT
 CHART = ROOT / "charts" / "faultlab"
 NAMESPACE = "faultlab-system"
 KUBE_VERSION = "1.34.4"
-"""Said to Helm: without a cluster it assumes the one that it was built for, or none."""
+"""The version that is passed to Helm, which without a cluster assumes the one it was built for, or none."""
 
 Object = dict[str, Any]
 
@@ -69,7 +69,7 @@ EVERYTHING: Object = {
     },
     "namespaces": ["lab-1", "lab-2"],
 }
-"""Values that switch on all that there is."""
+"""Values that enable every option of the chart."""
 
 
 def program(name: str) -> str:

@@ -49,7 +49,7 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(content)
 
     def log_message(self, *_: object) -> None:
-        """Nothing to stderr."""
+        """Keeps the request log off stderr."""
 
 
 @pytest.fixture

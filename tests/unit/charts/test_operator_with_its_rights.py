@@ -68,7 +68,7 @@ class Operator:
         return [line for line in self.log().splitlines() if REFUSED.search(line)]
 
     def link(self) -> str:
-        """To the page, as the program says it in the operator's pod."""
+        """Returns the link to the web UI, as the program prints it in the operator's pod."""
         command = [sys.executable, "-m", "faultlab_operator.main", "--page"]
         done = subprocess.run(command, env=self._environment, capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stderr
@@ -95,7 +95,7 @@ def operator(
 
 
 def get(cluster: Cluster, path: str) -> dict[str, Any]:
-    """The object there, empty if there is none."""
+    """Returns the object at the path, or an empty one if there is none."""
     status, answer = cluster.api.request("GET", path)
     return answer if status == 200 else {}
 

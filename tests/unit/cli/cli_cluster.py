@@ -12,8 +12,11 @@ SYSTEM_PODS = "/api/v1/namespaces/faultlab-system/pods"
 
 
 class Cluster:
-    """Answers by path: a document, a response, an exception, or what a function makes of the request; a list
-    of them is used up one by one, the last for ever. What is not in the table is not found."""
+    """A fake API server that looks up each request's path in a table. Other paths are not found.
+
+    An entry is a document, a response, an exception, or a function of the request. A list of entries is used
+    up in order, and its last entry repeats.
+    """
 
     def __init__(self) -> None:
         self.answers: dict[str, Answer | list[Answer]] = {}

@@ -56,7 +56,7 @@ spec:
   alternatives:
     - {title: Ask a majority, set: [reads=linearizable], prevents: [staleRead]}
 """)
-"""Quick to simulate."""
+"""A scenario that is quick to simulate."""
 
 
 @pytest.fixture(autouse=True)

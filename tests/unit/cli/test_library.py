@@ -23,7 +23,7 @@ NAME = "raft-leader-partition"
 
 @pytest.fixture(autouse=True)
 def elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """No test here runs where the manifests lie."""
+    """Makes every test run outside the folder that has the manifests."""
     monkeypatch.chdir(tmp_path)
 
 

@@ -34,7 +34,7 @@ def proc(tmp_path: Path) -> Path:
 def make_process(
     proc: Path, pid: int, started: int, cgroup: str = "0::/", state: str = "S", network: str = "node"
 ) -> None:
-    """`network`: processes with the same word are in the same one."""
+    """Creates a fake process. Processes with the same `network` share a network namespace."""
     directory = proc / str(pid)
     (directory / "ns").mkdir(parents=True)
     (proc / f"network of {network}").touch()

@@ -12,7 +12,7 @@ from faultlab_chaos.errors import ContainerNotFound
 TICKS = os.sysconf("SC_CLK_TCK")
 WEB, DEAD = PodRef("shop", "web", "x://1"), PodRef("shop", "dead", "x://2")
 FIRST_PID = 5_000_000
-"""Above any real one."""
+"""A pid above any real one."""
 
 
 class Finder:

@@ -17,7 +17,7 @@ ENDS = {"metadata": {"name": "x", "uid": "1", "deletionTimestamp": "2024-01-01T0
 
 
 class FakeApi:
-    """Answers each path as told; keeps the tokens that it was shown."""
+    """An API server that gives a preset response for each path, and records the tokens that it receives."""
 
     def __init__(self) -> None:
         self.answers: dict[str, tuple[int, Any]] = {DAEMON_SET: (200, ACTIVE), NAMESPACE: (200, ACTIVE)}

@@ -135,8 +135,10 @@ class Program:
         self.shift()
 
     def shift(self, ask: str = "now") -> tuple[float, float]:
-        """How far its wall clock and its monotonic clock are ahead, in seconds, at the least: 0 for what it
-        may have told truly, however long the answer took."""
+        """Returns the minimum by which the wall clock and the monotonic clock are ahead, in seconds.
+
+        A reading that may have been the true time counts as 0, however long the reply took.
+        """
         before = time.time(), time.monotonic()
         reading = self.read_clocks(ask)
         after = time.time(), time.monotonic()
@@ -147,7 +149,7 @@ class Program:
         return wall, monotonic
 
     def read_clocks(self, ask: str = "now") -> tuple[float, float]:
-        """What both clocks say."""
+        """Returns the readings of both clocks."""
         self.call(ask)
         wall, monotonic = map(float, self.answer().split())
         return wall, monotonic
@@ -163,7 +165,7 @@ class Program:
 
 
 class Pods:
-    """What finds containers: here each is a process of the test's own."""
+    """A container finder whose containers are processes of the test."""
 
     def __init__(self) -> None:
         self.processes: dict[str, int] = {}

@@ -46,7 +46,7 @@ while True:
 
 
 class Pods:
-    """What finds containers: here each is a process of the test's own."""
+    """A container finder whose containers are processes of the test."""
 
     def __init__(self) -> None:
         self.process: subprocess.Popen[bytes] | None = None

@@ -13,7 +13,7 @@ from faultlab_chaos.relay.messages import Lease, Request, Settings
 from tests.support.polling import wait_until
 
 TIMEOUT_S = 60
-"""Only ends a test that fails."""
+"""A generous timeout, which only a failing test reaches."""
 
 
 class RunningRelay:

@@ -68,7 +68,7 @@ async def _serve_http2(reader: asyncio.StreamReader, writer: asyncio.StreamWrite
 
 @pytest.fixture(scope="module")
 def relays() -> Iterator[dict[str, RunningRelay]]:
-    """One in front of aiohttp, and one in front of h2."""
+    """Provides one relay in front of aiohttp, and one in front of h2."""
 
     async def serve() -> None:
         application = web.Application()

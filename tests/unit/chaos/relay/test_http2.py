@@ -44,7 +44,7 @@ class Peer:
         self._unsent: dict[int, tuple[bytes, list[tuple[str, str]] | None]] = {}
 
     def send_body(self, number: int, data: bytes, trailers: list[tuple[str, str]] | None = None) -> None:
-        """Sends it as flow control allows, and ends the stream."""
+        """Sends the body as flow control allows, and ends the stream."""
         self._unsent[number] = (data, trailers)
 
     def output(self) -> bytes:

@@ -87,7 +87,7 @@ def iocb(operation, descriptor, content=b"", offset=0, flags=0):
 
 
 def submit(*iocbs):
-    """Waits until they are complete."""
+    """Submits the requests and waits until they are complete."""
     context = ctypes.c_long()
     assert syscall(IO_SETUP, 8, ctypes.addressof(context)) == 0
     accepted = syscall(IO_SUBMIT, context.value, len(iocbs), buffer(struct.pack(f"{len(iocbs)}Q", *iocbs)))

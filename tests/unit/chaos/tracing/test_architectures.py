@@ -65,7 +65,7 @@ def code(*instructions: int) -> bytes:
 
 
 def dying_tracer(program: Program, steps: int, task: str) -> "subprocess.Popen[bytes]":
-    """Returns once it has attached."""
+    """Starts a tracer that will die, and returns once it has attached."""
     arguments = (Path(vdso.__file__).parents[2], program.pid, steps, task)
     tracer = subprocess.Popen(
         [sys.executable, "-ISc", DYING_TRACER, *map(str, arguments)], stdout=subprocess.PIPE

@@ -121,7 +121,7 @@ async def members() -> AsyncIterator[Members]:
 async def talk(
     members: Members, lines: list[str], *command: str, member: str | None = None
 ) -> tuple[int, str]:
-    """What the prompt says to these lines, and its exit code."""
+    """Feeds the lines to the prompt, and returns its output and exit code."""
     out = io.StringIO()
 
     def run() -> int:

@@ -160,7 +160,7 @@ def test_an_operator_that_starts_is_waited_for(cluster: Cluster, pod: OperatorPo
 
 
 class Broken(httpx.SyncByteStream):
-    """The first bytes, then a connection that ends."""
+    """A stream whose connection ends after the first bytes."""
 
     def __init__(self, content: bytes) -> None:
         self._content = content

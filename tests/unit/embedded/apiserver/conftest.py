@@ -30,9 +30,9 @@ DEADLINE_S = 20.0
 
 
 class Shouter:
-    """A program that answers each line of its input in capitals, and `exit N` by ending so.
+    """A program that echoes each input line in capitals, and exits with N on `exit N`.
 
-    It is a container's own program and every one that is started there.
+    It serves as a container's own program, and as every program that is started in it.
     """
 
     def __init__(self) -> None:

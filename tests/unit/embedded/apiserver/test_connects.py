@@ -143,7 +143,7 @@ async def test_connections_are_bounded(server: ApiServer, monkeypatch: pytest.Mo
 
 @pytest.fixture
 async def echo() -> AsyncIterator[int]:
-    """A port on which somebody answers each connection with what it sent, and then ends it."""
+    """Provides a port that echoes what each connection sent, and then closes it."""
 
     async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         while data := await reader.read(1 << 16):
@@ -156,7 +156,7 @@ async def echo() -> AsyncIterator[int]:
 
 
 async def ask(port: int, data: bytes) -> bytes:
-    """Sends and receives at the same time, since nobody on the way keeps it all."""
+    """Sends and receives concurrently, because no buffer on the way could hold all the data."""
     reader, writer = await asyncio.open_connection("127.0.0.1", port)
 
     async def say() -> None:

@@ -106,7 +106,7 @@ def alive(pids: set[int]) -> set[int]:
 
 
 def namespaces(info: WorldInfo) -> list[int]:
-    """Opens them. Otherwise the kernel could give their numbers to the world of another test."""
+    """Opens the namespaces, so that the kernel cannot give their numbers to another test's world."""
     return [
         os.open(f"/proc/{pid}/ns/{kind}", os.O_RDONLY)
         for pid in inhabitants(info)

@@ -138,7 +138,7 @@ def tries_every_order(model: str, operations: Sequence[Operation], before: Befor
 
 
 def verdict_of(model: str, operations: Sequence[Operation]) -> str:
-    """What a check must say: only what is so whoever was first at equal times."""
+    """Returns the verdict that a check must give, which must not depend on the order of equal times."""
     if tries_every_order(model, operations, before_by_lines):
         return "valid"
     return "unknown" if tries_every_order(model, operations) else "invalid"
@@ -151,7 +151,7 @@ def brute_force() -> Callable[[str, Sequence[Operation]], bool]:
 
 @pytest.fixture(scope="session")
 def orders() -> tuple[Before, Before]:
-    """What came before what, as the lines have it and as it is certain."""
+    """Returns the two precedence relations: by the order of lines, and as far as it is certain."""
     return before_by_lines, certainly_before
 
 

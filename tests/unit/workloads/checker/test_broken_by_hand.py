@@ -205,7 +205,7 @@ def test_what_is_sound_is_valid(name: str, history: History) -> None:
 
 
 class TestInfo:
-    """Nobody knows whether it happened, or when."""
+    """Operations with the outcome `info`: nobody knows whether they happened, or when."""
 
     def test_it_may_have_happened(self, history: History) -> None:
         assert check(history((0, W, 1, 0, 1, "info"), (1, R, 1, 2, 3)), "register").result == "valid"

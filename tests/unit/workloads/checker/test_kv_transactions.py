@@ -85,8 +85,10 @@ def test_another_shape_is_refused_by_name(value: Any, answer: Any, message: str)
 
 
 def random_history(seed: int) -> list[Event]:
-    """Runs transactions and plain commands against a map, one at a time, and tells of them with times that
-    overlap; in some one answer is bent, or one transaction is torn."""
+    """Returns a history of transactions and plain commands that ran serially, but with overlapping times.
+
+    In some histories one result is falsified, or one transaction is torn.
+    """
     rng = random.Random(seed)
     state: dict[str, str] = {}
     events: list[tuple[float, Event]] = []

@@ -22,7 +22,7 @@ AFTER_FORK = "import gevent; gevent.reinit(); gevent.get_hub().loop.update_now()
 LOAD = ForkServer("import faultlab.load.main, locust.main", f"{AFTER_FORK}; {MAIN}")
 """Saves the import of Locust, which takes most of a short load's processor time."""
 TIMEOUT_S = 90
-"""Only ends a failing test. On a busy machine each start of Locust can take 20 s."""
+"""A timeout that only a failing test reaches. On a busy machine each start of Locust can take 20 s."""
 
 
 @contextmanager

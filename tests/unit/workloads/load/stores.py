@@ -31,7 +31,7 @@ def redis(folder: Path, *settings: str) -> Iterator[int]:
 
 @contextmanager
 def etcd(folder: Path, *settings: str) -> Iterator[int]:
-    """The port for its clients."""
+    """Runs etcd and yields its client port."""
     port, peer = free_ports(2)
     clients, peers = f"http://127.0.0.1:{port}", f"http://127.0.0.1:{peer}"
     command = [
@@ -78,7 +78,7 @@ class Load:
         self.clients = [self.worker.new_client() for _ in range(users or len(addresses))]
 
     def each(self, operations: int) -> None:
-        """Every client performs so many, all at a time."""
+        """Lets every client perform the given number of operations, all clients concurrently."""
 
         def work(client: LoadClient) -> None:
             for _ in range(operations):
@@ -91,13 +91,13 @@ class Load:
             thread.join()
 
     def finish(self) -> list[Event]:
-        """The history, with the final read."""
+        """Ends the load and returns the history, with the final read."""
         self.worker.drain()
         self.worker.finish()
         return self.events()
 
     def events(self) -> list[Event]:
-        """Sorted, for clients in threads write a little out of order."""
+        """Returns the events sorted, because clients in threads write them slightly out of order."""
         for client in self.clients:
             client.close()
         self.worker.recorder.flush()

@@ -20,7 +20,7 @@ SECOND = 1_000_000_000
 
 
 class Clock:
-    """Time passes when somebody sleeps, and whoever wants to may act on it."""
+    """A clock that advances on each sleep, and runs the actions that have become due."""
 
     def __init__(self) -> None:
         self.now = 0
@@ -71,7 +71,7 @@ def _worker(path: Path, clock: Clock, member: Answering, arrival: Arrival) -> St
 
 
 def _homes(worker: StoreWorker, clients: list[LoadClient], path: Path) -> Counter[str | None]:
-    """Where the next operation of each goes."""
+    """Runs one operation of each client, and counts the operations by member."""
     for client in clients:
         worker.run_one(client)
     worker.recorder.flush()

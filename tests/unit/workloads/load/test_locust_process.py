@@ -144,7 +144,7 @@ def _counted_by_locust(base: str, more_than: int) -> dict[str, Any]:
 
 
 def _look_at_the_tab(base: str) -> None:
-    """Until it was told of a hundred operations at each member."""
+    """Polls the Faults tab until it has reported a hundred operations at each member."""
     deadline, after, done = time.monotonic() + TIMEOUT_S, "", Counter[str]()
     while min(done["load m-0"], done["load m-1"]) < 100:
         assert time.monotonic() < deadline, done
@@ -158,7 +158,7 @@ def _look_at_the_tab(base: str) -> None:
 
 
 def _asked_for(changes: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Without what a busy machine does to the load by itself."""
+    """Returns the requested changes of the load, without those that a busy machine causes."""
     return [change for change in changes if change["by"] != "machine"]
 
 

@@ -51,7 +51,7 @@ def test_another_rate_begins_a_schedule_anew_and_gives_up_what_was_overdue() -> 
 
 
 class Written:
-    """A way to a member that says yes to every SET."""
+    """A connection to a member that acknowledges every SET."""
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> bytes:
         assert (command[0], timeout_s) == ("SET", 1)

@@ -73,7 +73,7 @@ def test_a_plan_that_makes_no_sense_is_refused(shape: Shape | None, stop: Stop |
 
 
 def _arrivals(schedule: ArrivalSchedule, until_ns: int, change: dict[int, float]) -> list[int]:
-    """Taken as soon as they are due by somebody who is always free, with the rate changed at these times."""
+    """Returns the arrival times for a user who is always free, with the rate changed at the given times."""
     now_ns, taken = 0, []
     due = schedule.take(now_ns)
     while now_ns < until_ns:

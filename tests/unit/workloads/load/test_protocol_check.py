@@ -16,7 +16,7 @@ class Channel:
 
 
 def _problems(*meetings: tuple[int, NotSent | None]) -> list[str]:
-    """What the load gives up for, where a member meets its clients so at these times."""
+    """Returns the problems that make the load give up, if a member treats its clients as given."""
     now = 0
     meeting: NotSent | None = None
     problems: list[str] = []

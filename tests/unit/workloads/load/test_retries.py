@@ -20,7 +20,7 @@ MAX_RETRY_S = 30.0
 
 
 class Clock:
-    """Only sleeping moves it."""
+    """A clock that advances only on sleep."""
 
     def __init__(self) -> None:
         self.now_ns = 0

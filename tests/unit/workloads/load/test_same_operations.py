@@ -29,7 +29,7 @@ LOADS = {
 
 
 class Members:
-    """All of them hold the same and answer at once."""
+    """Fake members that all have the same data and reply at once."""
 
     def __init__(self) -> None:
         self._answer = store()

@@ -24,7 +24,7 @@ def empty_table() -> Iterator[None]:
 
 
 def worker_of(directory: Path, members: tuple[PeerAddress, ...], keys: int) -> StoreWorker:
-    """On a clock that only sleeping moves."""
+    """Returns a worker whose clock advances only on sleep."""
     slept: list[float] = []
     config = LoadConfig("demo", members, keys=Keys(count=keys), data_dir=str(directory), sessions=False)
     return StoreWorker(

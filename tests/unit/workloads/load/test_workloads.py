@@ -47,7 +47,7 @@ def _history(folder: Path, mix: Mix, members: Members) -> list[Event]:
 
 
 class Forgetting(Members):
-    """Loses everything after so many changes."""
+    """A store that loses all its data after a given number of changes."""
 
     def __init__(self, changes: int) -> None:
         super().__init__()

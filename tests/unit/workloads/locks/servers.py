@@ -61,8 +61,10 @@ def etcd(folder: Path) -> Iterator[int]:
 
 
 class Relay:
-    """Leads to a server on another port, and can hold up what is said on the way: connections are still
-    taken, and what was held up arrives in the end."""
+    """A proxy to a server on another port, which can hold back traffic.
+
+    Connections are still accepted meanwhile, and the delayed data arrives in the end.
+    """
 
     def __init__(self, port: int) -> None:
         self.flows = {"requests": threading.Event(), "answers": threading.Event()}

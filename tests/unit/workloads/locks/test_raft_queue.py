@@ -35,7 +35,7 @@ class Simulation:
     """A store, its log and one clock for all; `seed` decides who is next."""
 
     def __init__(self, seed: int, delays_s: tuple[float, ...] = (0.0, 0.0, 0.001)) -> None:
-        """`delays_s`: of a request on its way."""
+        """`delays_s` are the possible transit times of a request."""
         self.random, self._delays_s = random.Random(seed), delays_s
         self.now = 1000.0
         self.store = KeyValueStore()
@@ -145,7 +145,7 @@ def text_of(answer: Any) -> Any:
 
 
 class Client(RaftLock):
-    """One whose requests and answers may be lost, or come late."""
+    """A client whose requests and responses may be lost or late."""
 
     def __init__(self, sim: Simulation, trouble: float, old_member: bool = False) -> None:
         super().__init__([("nowhere", 1)], 1.0)

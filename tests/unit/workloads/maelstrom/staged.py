@@ -69,7 +69,7 @@ class Wires:
         self.loop.run(self.loop.now + int(seconds * SECOND))
 
     def numbers(self, node: str) -> list[int]:
-        """The field `n` of what it got."""
+        """Returns the field `n` of each message that the receiver got."""
         return [message["body"]["n"] for message in self.got[node]]
 
 

@@ -291,7 +291,7 @@ def test_a_full_history_ends_the_load_with_a_remark(bound, value, monkeypatch):
 
 
 def shrunk(node, options):
-    """The fewest faults, and the number of attempts."""
+    """Returns the smallest set of faults, and the number of attempts."""
     attempts = []
 
     def attempt(faults):

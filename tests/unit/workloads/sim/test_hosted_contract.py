@@ -85,7 +85,7 @@ class Database(Fake):
 
 
 class Sceptic(Client):
-    """Believes two equal answers, and builds each request from the last answer."""
+    """A client that trusts two equal replies, and builds each request from the last reply."""
 
     def draw(self, _rng, _number, last):
         return [b"UPPER", (last.result if last else b"\xff") + b"x"]

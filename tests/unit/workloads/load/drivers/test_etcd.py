@@ -31,7 +31,7 @@ Answer = Callable[[str, dict[str, Any], str | None], tuple[int, dict[str, Any]]]
 
 
 class Gateway:
-    """Speaks as etcd's does."""
+    """A fake of etcd's HTTP gateway."""
 
     def __init__(self, answer: Answer) -> None:
         self.answer = answer

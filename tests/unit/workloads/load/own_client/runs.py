@@ -22,7 +22,7 @@ from tests.unit.operator.judge.sample import S, at
 
 PRELUDE = "import asyncio, os, threading, time\nfrom memory_store import *\n"
 TIMEOUT_S = 90
-"""Only ends a failing test."""
+"""A generous timeout, which only a failing test reaches."""
 
 
 def client_file(folder: Path, body: str) -> Path:
@@ -46,7 +46,7 @@ def members(count: int = 2) -> Iterator[tuple[PeerAddress, ...]]:
 
 
 class Clock:
-    """Runs only when it is read or slept on, so the final reads neither take time nor depend on it."""
+    """A clock that advances only when it is read or slept on, so the final reads do not use real time."""
 
     def __init__(self) -> None:
         self._now_ns = 0

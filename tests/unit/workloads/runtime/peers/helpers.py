@@ -87,7 +87,7 @@ class Stranger:
         return cls(*await asyncio.open_connection("127.0.0.1", port))
 
     async def answer(self) -> tuple[int, bytes]:
-        """The next frame; (0, b"") when the connection has ended."""
+        """Returns the next frame, or (0, b"") if the connection has ended."""
         async with asyncio.timeout(5):
             while not self._read:
                 try:

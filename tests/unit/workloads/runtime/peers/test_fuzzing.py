@@ -148,7 +148,7 @@ class Member:
         return connection, socket
 
     def hear(self, chunks: list[bytes]) -> bytes:
-        """What it answers on a new connection."""
+        """Returns the member's reply on a new connection."""
         connection, socket = self.connect()
         for chunk in chunks:
             connection.data_received(chunk)
@@ -170,7 +170,7 @@ def in_a_loop(test: Callable[[], None]) -> None:
 
 
 def answered(data: bytes) -> set[int]:
-    """The channels of what was answered, which has to be whole frames."""
+    """Returns the channels of the reply, which must consist of whole frames."""
     reader = FrameReader()
     found = {channel for channel, _ in reader.feed(data)}
     assert reader.buffered_bytes == 0

@@ -136,7 +136,7 @@ def test_each_word_of_the_handshake_is_covered_by_the_proofs() -> None:
 
 
 def flip(data: bytes, at: int | None) -> bytes:
-    """Another byte in the payload; its frame stays whole."""
+    """Changes a byte of the payload, and leaves its frame whole."""
     if at is None or at + 5 >= len(data):
         return data
     return data[: at + 5] + bytes([data[at + 5] ^ 1]) + data[at + 6 :]

@@ -96,7 +96,7 @@ async def serving(store: Store, access: AccessControl | None) -> AsyncIterator[W
 
 
 async def code(client: Client, *args: bytes) -> str:
-    """OK, or the error's code."""
+    """Returns OK, or the error's code."""
     reply = await client.ask(*args)
     return str(reply).split()[0] if isinstance(reply, hiredis.ReplyError) else "OK"
 

@@ -26,7 +26,7 @@ from tests.support.platforms import needs_linux
 
 
 class Store:
-    """The key-value commands; answers at once, or when told to."""
+    """A store with the key-value commands, which replies at once or when the test says so."""
 
     commands: Mapping[str, CommandSpec] = COMMANDS
 
@@ -82,7 +82,7 @@ class Socket(asyncio.Transport):
 
 
 class Port(RespServer):
-    """A server whose turns of the loop are called by hand."""
+    """A server whose event loop iterations are run by hand."""
 
     def __init__(self, store: Handler, access: AccessControl | None = None) -> None:
         super().__init__(store, software="test", version="1", access=access)

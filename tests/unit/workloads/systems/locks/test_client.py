@@ -26,7 +26,7 @@ LEASE_S = 1.2
 
 
 class Lock:
-    """Given once; extended as long as `answers` says so."""
+    """A lock that is granted once, and extended as long as `answers` allows."""
 
     attempts = 1
 
@@ -52,7 +52,7 @@ class Lock:
 
 
 class Guard:
-    """Answers at once, but for a write, which waits for `writable`."""
+    """A guard that replies at once, except to a write, which waits for `writable`."""
 
     def __init__(self, writable: threading.Event, _timeout_s: float) -> None:
         self.writable = writable

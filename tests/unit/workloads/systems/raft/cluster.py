@@ -26,7 +26,7 @@ IMPORTS = "import aiohttp.web, faultlab.node, faultlab.runtime.process, faultlab
 NODE = ForkServer(IMPORTS, PROGRAM)
 """Runs `faultlab-node`."""
 TIMEOUT_S = 60
-"""Only ends a test that fails: on a busy machine a start of Python alone can take 20 s."""
+"""A timeout that only a failing test reaches. On a busy machine a start of Python can take 20 s."""
 
 
 def wait_for(what: str, condition: Callable[[], Any], deadline_s: float = TIMEOUT_S) -> Any:

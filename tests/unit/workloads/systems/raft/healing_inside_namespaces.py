@@ -79,7 +79,7 @@ class Member:
 
 
 def agreed(members: list[Member]) -> str | None:
-    """The leader whom all of them follow in one term."""
+    """Returns the leader that all members follow in one term."""
     documents = [member.status() for member in members]
     views = {(document["leader"], document["term"]) for document in documents if document is not None}
     if None in documents or len(views) != 1:

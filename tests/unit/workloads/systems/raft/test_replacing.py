@@ -26,7 +26,7 @@ MakeCluster = Callable[..., "Cluster"]
 
 
 def ended(cluster: "Cluster", index: int) -> int:
-    """The exit code, once there is one; the member does not run any more."""
+    """Waits for the member to exit, and returns its exit code."""
     code = cluster.processes.pop(index).wait(20)
     return int(code)
 

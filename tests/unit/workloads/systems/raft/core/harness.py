@@ -38,7 +38,7 @@ class Host:
         self.cluster = cluster
         self.name = name
         self.settings: dict[str, object] = {}
-        """Where they are not the cluster's; as of the next start."""
+        """The settings that differ from the cluster's. They apply from the next start."""
         self.disk_hard = HardState()
         self.disk_entries: list[Entry] = []
         self.disk_snapshot = SnapshotMeta(configuration=bootstrap)
@@ -100,7 +100,7 @@ class Host:
             cluster.after(cluster.rng.uniform(*cluster.sync_ms), lambda life=life: self.synced(life))
 
     def synced(self, life: int) -> None:
-        """The oldest Ready is on disk; those that crashed before never will be."""
+        """Reports the oldest Ready as durable. Those from before a crash never become durable."""
         if life != self.life or not self.unsynced:
             return
         ready = self.unsynced.popleft()
@@ -123,7 +123,7 @@ class Host:
         self.work()
 
     def take_snapshot(self, tail: int = 0) -> None:
-        """Has a durable snapshot of all it has applied, and forgets the log but for a tail."""
+        """Takes a durable snapshot of all applied entries, and drops the log except for a tail."""
         if not self.applied or self.applied[-1].index <= self.disk_snapshot.index:
             return
         last = self.applied[-1]
@@ -291,7 +291,7 @@ class Cluster:
         return position
 
     def change(self, host: Host, voters: Iterable[str], learners: Iterable[str] = ()) -> bool:
-        """Asks for other members; whether the change began."""
+        """Requests a membership change, and returns whether it began."""
         try:
             host.raft.propose_configuration(Configuration(tuple(voters), (), tuple(learners)))
         except (NotLeader, Busy):
@@ -354,7 +354,7 @@ class Cluster:
         self.violations.append(f"{self.now:.0f} ms: {text}")
 
     def reported(self, promise: str) -> list[CoreEvent]:
-        """What the members themselves reported of that promise."""
+        """Returns the violations of the promise that the members themselves reported."""
         return [
             event
             for _, _, event in self.events

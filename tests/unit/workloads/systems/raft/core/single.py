@@ -84,7 +84,7 @@ def sync(raft: Raft) -> Ready:
 
 
 def _joined(first: Ready, then: Ready) -> Ready:
-    """Two Readys as one, but for what was addressed to the member itself."""
+    """Merges two Readys, without the messages that the member addressed to itself."""
     return msgspec.structs.replace(
         then,
         hard_state=then.hard_state or first.hard_state,

@@ -97,7 +97,7 @@ def strategy(kind: type[msgspec.Struct]) -> st.SearchStrategy[Any]:
 
 
 def as_announced(chunk: InstallSnapshot) -> InstallSnapshot:
-    """The first part of a snapshot, and all of it."""
+    """Returns the first chunk of a snapshot, changed so that it is the whole snapshot."""
     whole = msgspec.structs.replace(chunk.meta, size=len(chunk.data), checksum=crc32c(chunk.data))
     return msgspec.structs.replace(chunk, meta=whole, offset=0)
 
@@ -149,7 +149,7 @@ class Host:
         self.core.tick()
 
     def act(self) -> None:
-        """Something that hosts do."""
+        """Performs one of the actions of a host."""
         core = self.core
         what = self.draw(
             st.sampled_from(["tick", "propose", "read", "configure", "transfer", "gone", "compact"])

@@ -51,7 +51,7 @@ def leader(**settings: object) -> tuple[Raft, Clock]:
 
 
 def beat(raft: Raft, *peers: str) -> int:
-    """A heartbeat goes out, and these answer it; its number."""
+    """Sends a heartbeat, lets the given peers acknowledge it, and returns its number."""
     raft.tick()
     number = next(m.round for m in sync(raft).messages if isinstance(m, Heartbeat))
     for peer in peers:

@@ -40,7 +40,7 @@ ABC = ("a", "b", "c")
 
 
 def leader_of(*voters: str, learners: tuple[str, ...] = ()) -> Raft:
-    """Member `a` leads these; its no-op, entry 1, is committed, and nothing is waiting to be handed out."""
+    """Returns member `a` as leader, with its no-op (entry 1) committed and no output pending."""
     raft = make(voters=voters, learners=learners)
     lead(raft)
     for peer in voters:

@@ -38,7 +38,7 @@ def leader(**settings: object) -> Raft:
 
 
 def transfer_events(raft: Raft) -> list[tuple[str | None, str | None]]:
-    """What the next Ready's events tell of hand-overs: to whom, and what."""
+    """Returns the target and detail of each transfer event in the next Ready."""
     return [(e.leader, e.detail) for e in sync(raft).events if e.type == "LeadershipTransfer"]
 
 

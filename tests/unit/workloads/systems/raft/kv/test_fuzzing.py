@@ -79,7 +79,7 @@ class Desk:
         return 0.0
 
     def call_soon(self, callback: Any, *args: object) -> None:
-        """Answers go nowhere."""
+        """Discards the callback, and with it the reply."""
 
     def submit(self, kind: Kind, command: bytes, slot: Slot) -> None:
         if kind is Kind.READ:

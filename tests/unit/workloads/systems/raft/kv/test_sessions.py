@@ -289,7 +289,7 @@ def test_a_peers_request_that_holds_no_write_is_refused() -> None:
 
 
 class TestRulesSwitchedOff:
-    """Each makes the failure that it is there for."""
+    """Switching off a rule causes the failure that the rule prevents."""
 
     def test_forget_session_applies_a_retry_again(self) -> None:
         member = Member("forgetSession")

@@ -48,7 +48,7 @@ class Disk:
         self._jobs: list[tuple[Callable[[], None], Callable[[], None]]] = []
         self.stalled = False
         self.done = 0
-        """Jobs so far."""
+        """The number of jobs that have run."""
 
     def run(self, job: Callable[[], None], done: Callable[[], None]) -> None:
         self._jobs.append((job, done))
@@ -129,15 +129,15 @@ class Trio:
     """Three real nodes with real logs, and time that passes only in `run`."""
 
     def __init__(self, directory: Path, older: Collection[str] = (), **settings: Any) -> None:
-        """`older`: who says that it knows the first version of the log's commands only."""
+        """`older` names the members that announce only the first version of the log's commands."""
         self.loop = Loop()
         self.down: set[str] = set()
         self.broken: list[tuple[str, DamagedLog]] = []
-        """Who has ended because of its disk."""
+        """The members that stopped because of a damaged log, each with its error."""
         self.on_chunk: Callable[[InstallSnapshot], InstallSnapshot] | None = None
-        """What the network makes of parts of snapshots."""
+        """If set, alters each snapshot chunk in transit."""
         self.chunks: deque[Callable[[], None]] | None = None
-        """Where there is one, parts of snapshots wait in it until a test delivers them."""
+        """If set, snapshot chunks wait in this queue until the test delivers them."""
         self.disks = {name: Disk(self.loop) for name in NAMES}
         self.nodes: dict[str, RaftNode] = {}
         clock = LoopClock(self.loop)
@@ -192,7 +192,7 @@ class Trio:
         raise AssertionError("nobody leads")
 
     def lead_among_the_living(self) -> RaftNode:
-        """Who leads while some are down."""
+        """Returns the leader among the members that are up."""
         for _ in range(1000):
             leading = [
                 n for name, n in self.nodes.items() if n.core.role == "leader" and name not in self.down

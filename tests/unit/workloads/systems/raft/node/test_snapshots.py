@@ -190,7 +190,7 @@ def behind(trio: Trio) -> tuple[RaftNode, RaftNode]:
 
 
 def first_chunk_sent(trio: Trio, away: RaftNode) -> deque[Callable[[], None]]:
-    """`away` is there again and has the first part of a snapshot; what waits to be delivered to it."""
+    """Reconnects `away`, delivers the first chunk of a snapshot, and returns the pending deliveries."""
     chunks: deque[Callable[[], None]] = deque()
     trio.chunks = chunks
     trio.down.remove(away.member_id)

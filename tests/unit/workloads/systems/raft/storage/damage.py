@@ -28,10 +28,9 @@ BOOTSTRAP = Configuration(voters=("demo-0", "demo-1", "demo-2"))
 
 
 class Now:
-    """A disk queue that does not queue."""
+    """A disk queue that runs each job at once."""
 
     def run(self, job: Callable[[], None], done: Callable[[], None]) -> None:
-        """At once."""
         job()
         done()
 
@@ -54,7 +53,7 @@ class Group:
 
 @dataclass
 class Case:
-    """A disk, and what must come of opening it."""
+    """A damaged disk, and the expected outcome of opening it."""
 
     files: SimFiles
     settings: StorageSettings
@@ -74,7 +73,7 @@ class Case:
         return open_storage(self.files, DATA, "demo", "demo-0", BOOTSTRAP, settings=self.settings)
 
     def image(self) -> dict[str, bytes]:
-        """All files."""
+        """Returns the content of every file, by name."""
         return {
             name: self.files.read(MEMBER_DIR / folder / name)
             for folder in ("wal", "snapshots")
@@ -83,7 +82,7 @@ class Case:
 
 
 class History:
-    """Writes a log of random groups, and remembers."""
+    """Writes a log of random groups, and records them."""
 
     def __init__(self, rng: random.Random, groups: int, segment_bytes: int) -> None:
         self.rng = rng
@@ -103,7 +102,7 @@ class History:
                 self.take_snapshot()
 
     def write_group(self, sectors: int = 1) -> Group:
-        """One more, over at least so many sectors."""
+        """Writes one more group, which spans at least the given number of sectors."""
         rng = self.rng
         first = len(self.log) + 1
         if rng.random() < 0.25:
@@ -137,18 +136,18 @@ class History:
         self.storage.compact(meta, self.rng.randint(0, index), Now(), _done)
 
     def read(self, path: Path) -> bytearray:
-        """A file as it is."""
+        """Returns a file's current content."""
         return bytearray(self.files.read(path))
 
     def put(self, path: Path, data: bytes) -> None:
-        """Makes that of a file."""
+        """Replaces a file's content."""
         file = self.files.open(path)
         file.truncate(0)
         file.write_at(0, bytes(data))
         file.sync()
 
     def case(self, refused: Path | None = None, expected: Group | None = None, lost: int = 0) -> Case:
-        """What must come of it as it is now."""
+        """Returns the case for the disk in its current state."""
         self.storage.abandon()
         return Case(
             self.files,
@@ -358,4 +357,4 @@ def _zero(data: bytearray, sectors: list[int]) -> None:
 
 
 def _done() -> None:
-    """Nothing waits."""
+    """Does nothing, because nothing waits for the write."""

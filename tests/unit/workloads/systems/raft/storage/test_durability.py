@@ -150,7 +150,7 @@ class Failing:
         self.failed: OSError | None = None
 
     def run(self, job: Callable[[], None], done: Callable[[], None]) -> None:
-        """Nothing more after a failure."""
+        """Runs the job, unless an earlier one failed."""
         if self.failed is None:
             try:
                 job()

@@ -23,17 +23,17 @@ MEMBERS = ("demo-0", "demo-1", "demo-2")
 
 
 class CutFiles(SimFiles):
-    """A disk whose power goes after so many syncs."""
+    """A disk that loses power after a given number of syncs."""
 
     syncs_left = 1_000_000
 
     def check_sync(self, name: str, inode: Inode) -> None:
-        """Before a file is synced."""
+        """Counts a file's sync before it happens, and may cut the power."""
         self._count()
         super().check_sync(name, inode)
 
     def sync_directory(self, path: Path) -> None:
-        """Counts as well."""
+        """Syncs a directory, which counts as a sync too."""
         self._count()
         super().sync_directory(path)
 
@@ -44,10 +44,10 @@ class CutFiles(SimFiles):
 
 
 class Now:
-    """A disk queue that does not queue."""
+    """A disk queue that runs each job at once."""
 
     def run(self, job: Callable[[], None], done: Callable[[], None]) -> None:
-        """At once; a power cut comes out of it."""
+        """Runs the job at once. May raise PowerCut."""
         job()
         done()
 
@@ -71,7 +71,7 @@ class Member:
         self.storage: Storage | None = None
 
     def start(self) -> None:
-        """Opens what is there and checks it; a PowerCut may come out of it."""
+        """Opens the storage and checks what it recovered. May raise PowerCut."""
         self.storage, recovered = open_storage(
             self.files,
             DATA,
@@ -89,7 +89,7 @@ class Member:
         self._acknowledge(self.log, self.state)  # what was found is durable now
 
     def work(self) -> None:
-        """One thing that members do; a PowerCut may come out of it."""
+        """Performs one random action of a member. May raise PowerCut."""
         choice = self.rng.random()
         if choice < 0.8 or not self.log:
             self._write()
@@ -99,7 +99,7 @@ class Member:
             self._install()
 
     def end(self, power: bool) -> None:
-        """The process is gone; with `power` also what only memory held."""
+        """Ends the process. With `power`, unsynced data is lost too."""
         self.storage = None
         self.files.release_locks()
         self.files.is_losing_power = False

@@ -28,10 +28,9 @@ SMALL = StorageSettings(8192, 2048)
 
 
 class Now:
-    """A disk queue that does not queue."""
+    """A disk queue that runs each job at once."""
 
     def run(self, job: Callable[[], None], done: Callable[[], None]) -> None:
-        """At once."""
         job()
         done()
 

@@ -17,7 +17,7 @@ from tests.support.sentences import Mentioning
 
 class EventEmitter:
     def emit(self, *_, **__):
-        """Nobody listens."""
+        """Discards the event."""
 
 
 class Groups:

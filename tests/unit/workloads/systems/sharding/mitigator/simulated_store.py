@@ -157,7 +157,7 @@ class SimulatedStore:
         return self
 
     def serve(self, key, reads):
-        """Where the rules and the map say."""
+        """Serves an operation where the rules and the map route it."""
         rule = self.rules.get(key)
         if isinstance(rule, Cached) and reads:
             self.count(self.chance.choice(list(self.map.nodes)), key, key, reads)
@@ -174,19 +174,19 @@ class SimulatedStore:
             self.at_leader(key, name, reads)
 
     def token_of(self, name):
-        """The shard of a key, and where it lies."""
+        """Returns the shard and the token of a key."""
         if name not in self.tokens:
             self.tokens[name] = self.find(name), self.map.space.token_of(name)
         return self.tokens[name]
 
     def at_leader(self, key, name, reads):
-        """Or one of the followers that read as well."""
+        """Serves an operation at the leader, or at a follower that also serves reads."""
         shard = self.map.shards[self.token_of(name)[0]]
         node = self.chance.choice(shard.nodes[: 1 + shard.readers]) if reads else shard.nodes[0]
         self.count(node, key, name, reads)
 
     def count(self, node, key, name, reads):
-        """Serves it, if the node can."""
+        """Counts an operation, and serves it if the node has capacity."""
         second = int(self.now_s)
         self.came[second][node] += 1
         if self.tokens[node] < 1:
@@ -215,7 +215,7 @@ class SimulatedStore:
         self.spots.append((self.now_s, self.mitigator.hot_spots))
 
     def begin(self, action):
-        """What copies keys takes its time."""
+        """Begins an action. An action that copies keys takes time."""
         if not self.copying_s or not isinstance(action, MoveShard | SplitShard | MergeShard):
             self.use(carry_out(action, self.map))
             return
@@ -247,7 +247,7 @@ class SimulatedStore:
         return served / came
 
     def reversals(self, within_s):
-        """When something became again what it had been until less than `within_s` before."""
+        """Returns the times at which a change was undone within `within_s`."""
         left, found, before = {}, [], _facts(self.maps[0][1])
         for now_s, shard_map in self.maps[1:]:
             after = _facts(shard_map)
@@ -261,7 +261,7 @@ class SimulatedStore:
         return found
 
     def found_s(self):
-        """When there was a hot spot for the first time."""
+        """Returns the time of the first hot spot."""
         return next((now_s for now_s, spots in self.spots if spots), None)
 
 

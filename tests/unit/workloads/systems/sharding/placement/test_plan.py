@@ -43,7 +43,7 @@ def done(store, step):
 
 
 def finished(store, loads=None, at_once=1):
-    """The map once there is nothing to do, and all that was done. It is asked anew after so many steps."""
+    """Returns the final map and all actions taken. The plan is recomputed every `at_once` steps."""
     steps = []
     while todo := rebalance(store, loads):
         for step in todo[:at_once]:

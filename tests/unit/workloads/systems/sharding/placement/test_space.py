@@ -16,7 +16,7 @@ from tests.unit.workloads.systems.sharding.placement.samples import KEYS
 pytestmark = pytest.mark.slow
 
 PLACE = st.binary(max_size=2)
-"""Few enough to meet each other's ends."""
+"""Tokens from a set so small that ranges often share an end."""
 PIECES = st.lists(st.builds(Interval, PLACE, st.none() | PLACE), max_size=5).map(union)
 REGIONS = st.dictionaries(PLACE, st.integers(1, 4), max_size=8).map(
     lambda owners: merge_adjacent(

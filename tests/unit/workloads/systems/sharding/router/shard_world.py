@@ -38,7 +38,7 @@ class Loop:
 
     @property
     def due_s(self):
-        """When something happens next; None: never."""
+        """Returns the time of the next timer, or None if there is none."""
         return self._agenda[0][0] if self._agenda else None
 
     def step(self):
@@ -88,7 +88,7 @@ class Wires:
 
 
 class Answer:
-    """A slot that remembers."""
+    """A slot that stores its reply."""
 
     def __init__(self, loop):
         self._loop, self.results, self.member, self.term, self.at_s = loop, [], None, None, None

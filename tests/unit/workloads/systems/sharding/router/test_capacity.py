@@ -19,7 +19,7 @@ from tests.unit.workloads.systems.sharding.router.shard_world import Answer, Loo
 
 
 class Group:
-    """One that answers at once."""
+    """A group that replies at once."""
 
     def __init__(self, loop):
         self.loop, self.shard, self.node, self.served = loop, 1, self, []

@@ -135,7 +135,7 @@ def give(node, order):
 
 
 def is_right(client, store):
-    """Whether its map is that of the store, and that has changed."""
+    """Returns whether the client's map equals the store's, and the store's has changed."""
     status = store.members[0].status()
     if status.map_version == 1 or status.moves:
         return False

@@ -31,7 +31,7 @@ def rest(world, for_s):
 
 
 def hold_back(world, name):
-    """Keeps the next map from a node; what is returned lets it have that."""
+    """Withholds the next map from a node, and returns a function that delivers it."""
     maps = world.nodes[name].maps
     take, waiting = maps.adopt, []
     maps.adopt = lambda encoded, **options: waiting.append((encoded, options))

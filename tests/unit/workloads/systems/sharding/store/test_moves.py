@@ -92,7 +92,7 @@ class Pair:
         reply(result)
 
     def change_leader(self):
-        """What the one before has sent may still arrive; it hears no answer."""
+        """Changes the leader. The old leader's commands may still arrive, but it gets no replies."""
         self.mover.stop()
         self.source.restart()
         self.term += 1
