@@ -56,8 +56,8 @@ def start_once(name: str) -> dict[str, float]:
         processes = me.children() if name == "real" else [me]
         return {
             "seconds": time.time() - began,
-            "cpuSeconds": sum(sum(each.cpu_times()[:2]) for each in processes),
-            "megabytes": sum(each.memory_info().rss for each in processes) / 1e6,
+            "cpuSeconds": sum(sum(process.cpu_times()[:2]) for process in processes),
+            "megabytes": sum(process.memory_info().rss for process in processes) / 1e6,
         }
 
 
@@ -70,10 +70,12 @@ def measure(rounds: int) -> dict[str, dict[str, float]]:
             if done.returncode:
                 raise SystemExit(f"the {name} control plane did not start")
             found[name].append(json.loads(done.stdout))
-    return {
-        name: {figure: round(statistics.median(each[figure] for each in runs), 1) for figure in runs[0]}
-        for name, runs in found.items()
-    }
+    medians: dict[str, dict[str, float]] = {}
+    for name, runs in found.items():
+        medians[name] = {}
+        for figure in runs[0]:
+            medians[name][figure] = round(statistics.median(run[figure] for run in runs), 1)
+    return medians
 
 
 def main() -> None:

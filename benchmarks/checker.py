@@ -46,8 +46,8 @@ HISTORIES: dict[str, tuple[str, Workload]] = {
 }  # fmt: skip
 
 
-def ours(path: Path, model: str) -> dict[str, Any]:
-    """One round of our own checker, from the file to the verdict."""
+def time_own_checker(path: Path, model: str) -> dict[str, Any]:
+    """Times one round of the lab's checker, from the file to the verdict."""
     begun = time.perf_counter()
     events = list(read_events(path))
     read, cpu = time.perf_counter(), time.process_time()
@@ -80,8 +80,8 @@ def build_porcupine(folder: Path) -> tuple[Path | None, str]:
     )
 
 
-def theirs(program: Path, path: Path) -> dict[str, Any]:
-    """One round of Porcupine."""
+def time_porcupine(program: Path, path: Path) -> dict[str, Any]:
+    """Times one round of Porcupine."""
     ran = subprocess.run(
         [str(program), str(path), f"{TIMEOUT_S:g}s"],
         capture_output=True,
@@ -140,10 +140,10 @@ def main() -> None:
             mine: list[dict[str, Any]] = []
             other: list[dict[str, Any]] = []
             for _ in range(arguments.rounds):
-                mine.append(ours(path, model))
+                mine.append(time_own_checker(path, model))
                 undecided = any(found["result"] == "unknown" for found in other)
                 if program and model == "cas-register" and not undecided:
-                    other.append(theirs(program, path))
+                    other.append(time_porcupine(program, path))
             entry: dict[str, Any] = {"model": model, "faultlab": median(mine)}
             if other:
                 entry["porcupine"] = median(other)

@@ -85,9 +85,10 @@ class Proofs:
         threading.Thread(target=self._follow, args=(version,), daemon=True).start()
 
     def wait(self, name: str, condition: str) -> tuple[float, Document]:
-        """The moment (monotonic, s) at which the condition was seen to be True, and the object then.
+        """Returns when the condition was first seen to be True (monotonic seconds), and the object at that
+        time.
 
-        Raises Missed where it does not come in time.
+        Raises Missed if that does not happen in time.
         """
         deadline = time.monotonic() + PROOF_TIMEOUT_S
         with self._changed:
@@ -185,7 +186,7 @@ def kubectl(options: list[str], namespace: str) -> Callable[[Document], None]:
 
 
 def at_rest(usage: Callable[[], Usage], seconds: int) -> dict[str, dict[str, float]]:
-    """CPU in percent of one core over the time, and megabytes at its end, of each part."""
+    """Returns each component's CPU use (percent of a core) over `seconds`, and its final megabytes."""
     first = await_it(lambda: complete(usage()), "operator and agents")
     time.sleep(seconds)
     deadline = time.monotonic() + TIMEOUT_S
@@ -207,23 +208,28 @@ def at_rest(usage: Callable[[], Usage], seconds: int) -> dict[str, dict[str, flo
 
 
 def complete(found: Usage) -> Usage | None:
-    """None where a part is missing that is still starting."""
-    there = all(any(name.startswith(part) for name in found) for part in PARTS)
-    return found if there else None
+    """Returns the usage, or None if a component is missing from it because it is still starting."""
+    for part in PARTS:
+        if not any(name.startswith(part) for name in found):
+            return None
+    return found
 
 
 def under_way(kube: Kube) -> list[str]:
     """The scenarios of all namespaces that are not done."""
     found = kube.get("/apis/faultlab.dev/v1alpha1/scenarios")["items"]
     return [
-        f"{each['metadata']['namespace']}/{each['metadata']['name']}"
-        for each in found
-        if (each.get("status") or {}).get("phase") != "Done"
+        f"{scenario['metadata']['namespace']}/{scenario['metadata']['name']}"
+        for scenario in found
+        if (scenario.get("status") or {}).get("phase") != "Done"
     ]
 
 
 def usage_by_kubelets(kube: Kube, lab_namespace: str) -> Usage:
-    """From each node's own account of its pods' containers; nothing while one is missing there."""
+    """Reads the containers' usage from each node's kubelet.
+
+    The result is empty while a container is missing.
+    """
     pods = kube.get(f"/api/v1/namespaces/{lab_namespace}/pods")["items"]
     wanted = {pod["metadata"]["name"] for pod in pods if pod["metadata"]["name"].startswith(PARTS)}
     found: Usage = {}
@@ -255,7 +261,9 @@ def usage_by_proc(home: str) -> Usage:
             part = int(entry.name) and next((p for p in PARTS if is_program(entry, p)), None)
             if part and f"FAULTLAB_HOME={home}".encode() in ancestors_environ(entry):
                 fields = (entry / "stat").read_text().rpartition(")")[2].split()
-                resident, of_files = (int(each) * page for each in (entry / "statm").read_text().split()[1:3])
+                resident, of_files = (
+                    int(pages) * page for pages in (entry / "statm").read_text().split()[1:3]
+                )
                 cpu_s = (int(fields[11]) + int(fields[12])) / ticks
                 # A kubelet's `rssBytes` leaves out the pages of files too.
                 found[part] = (time.time(), cpu_s, resident - of_files, resident)
@@ -315,7 +323,9 @@ def await_it(probe: Callable[[], T | None], what: str) -> T:
 
 @contextlib.contextmanager
 def opened(options: argparse.Namespace) -> Iterator[tuple[Kube, list[str], Callable[[], Usage]]]:
-    """The cluster, kubectl's options for it, and how to ask what the lab's parts use."""
+    """Yields the cluster, kubectl's options for it, and a function that reads the usage of the lab's
+    components.
+    """
     if contexts.choose_world(options.world, options.kubeconfig, options.context) is World.kubernetes:
         kube = contexts.connect_existing(World.kubernetes, options.kubeconfig, options.context)
         asked = [("--context", options.context), ("--kubeconfig", options.kubeconfig)]
@@ -350,7 +360,7 @@ def measure(options: argparse.Namespace) -> dict[str, Any]:
         for label, apply in ways.items():
             rounds = partitions(kube, namespace, options.rounds, apply, label)
             keys = ("cutS", "healS") if rounds else ()
-            results[label] = {key: figures([each[key] for each in rounds]) for key in keys}
+            results[label] = {key: figures([timings[key] for timings in rounds]) for key in keys}
             results[label]["missed"] = options.rounds - len(rounds)
             print(f"{label}: {results[label]}", flush=True)
         kube.delete(kube.resource("raftclusters").path(namespace, "bench"), wait_s=TIMEOUT_S)

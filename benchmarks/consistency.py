@@ -80,11 +80,11 @@ def main() -> None:
                 rounds = [
                     one_round(paths, data_type, model, options.time_limit) for _ in range(options.rounds)
                 ]
-                seconds = {size: statistics.median(each[size][1] for each in rounds) for size in sizes}
+                seconds = {size: statistics.median(round_[size][1] for round_ in rounds) for size in sizes}
                 for size in sizes:
-                    verdict = "/".join(sorted({each[size][0] for each in rounds}))
+                    verdict = "/".join(sorted({round_[size][0] for round_ in rounds}))
                     row = {"history": data_type, "model": model, "operations": size, "result": verdict}
-                    growth = statistics.median(each[size][1] / each[sizes[0]][1] for each in rounds)
+                    growth = statistics.median(round_[size][1] / round_[sizes[0]][1] for round_ in rounds)
                     rows.append({**row, "seconds": seconds[size], "growth": round(growth, 2)})
                     line = f"{data_type:13} {model:18} {size:9,} {verdict:8} {seconds[size]:6.2f} s"
                     print(line + (f", {growth:.1f} times" if size > sizes[0] else ""), flush=True)

@@ -90,8 +90,8 @@ def member(index: int) -> Document:
 
 def is_over(status: Document) -> bool:
     verified = any(
-        each["type"] == "HealVerified" and each["status"] != "Unknown"
-        for each in status.get("conditions", ())
+        condition["type"] == "HealVerified" and condition["status"] != "Unknown"
+        for condition in status.get("conditions", ())
     )
     return verified or status.get("state") == "Failed"
 
@@ -111,7 +111,7 @@ def timed(bench: Bench) -> Document:
         status = bench.wait(path, lambda status: status.get("phase") == "Done")
         if status.get("brokenOff") or not status["faults"]:
             raise SystemExit(f"the scenario did not run: {status['reasons']}")
-        zero = timestamp(next(each["startedAt"] for each in status["phases"] if each["name"] == "Fault"))
+        zero = timestamp(next(phase["startedAt"] for phase in status["phases"] if phase["name"] == "Fault"))
         for at, fault in zip(starts, status["faults"], strict=True):
             begins.append(1000 * abs(timestamp(fault["injectedAt"]) - zero - at))
             ends.append(1000 * abs(timestamp(fault["healedAt"]) - zero - at - 1))
@@ -151,7 +151,7 @@ def held(bench: Bench) -> Document:
     for worker in workers:
         worker.cpu_percent()
     result: Document = {
-        "cpuPercent": {name: each["cpuPercent"] for name, each in at_rest(bench.usage, 20).items()}
+        "cpuPercent": {name: usage["cpuPercent"] for name, usage in at_rest(bench.usage, 20).items()}
     }
     if workers:
         result["cpuPercent"]["workers"] = sum(worker.cpu_percent() for worker in workers)
@@ -175,27 +175,36 @@ def churn(bench: Bench) -> Document:
             if status.get("injectedAt") and status.get("healVerifiedAt"):
                 healed += 1
             else:
-                print(path, [each["message"] for each in status["conditions"] if each["status"] == "False"])
+                print(
+                    path,
+                    [
+                        condition["message"]
+                        for condition in status["conditions"]
+                        if condition["status"] == "False"
+                    ],
+                )
         for path in paths:
             bench.kube.delete(path)
         before = before or footprint(bench)
         print(f"{healed} of {done + len(paths)} injected and healed", flush=True)
     after, nodes = footprint(bench), fetch_audit(bench.operator)
-    leftovers = [each for node in nodes for each in (*node.leftovers, node.error) if each]
+    leftovers: list[object] = []
+    for node in nodes:
+        leftovers += [leftover for leftover in (*node.leftovers, node.error) if leftover]
     return {"healed": healed, "leftovers": leftovers, "before": before, "after": after}
 
 
 def footprint(bench: Bench) -> Document:
     time.sleep(2)  # Agents sweep once a second.
     usage = await_it(lambda: bench.usage() or None, "the lab's usage")
-    sizes = {
-        f"{part}MB": max(each[2] for name, each in usage.items() if part in name) / MB
-        for part in ("agent", "operator")
-    }
+    sizes: Document = {}
+    for component in ("agent", "operator"):
+        resident = [reading[2] for name, reading in usage.items() if component in name]
+        sizes[f"{component}MB"] = max(resident) / MB
     if processes := bench.agent():
         sizes |= {
             "agentProcesses": len(processes),
-            "agentDescriptors": sum(each.num_fds() for each in processes),
+            "agentDescriptors": sum(process.num_fds() for process in processes),
         }
     return sizes
 

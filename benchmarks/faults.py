@@ -40,8 +40,8 @@ for _ in range(50):
     threading.Thread(target=time.sleep, args=(600,)).start()
 """
 GETS: Final = 400_000
-BETWEEN_S: Final = 0.15
-"""As after a fault the agent has the next worker ready before the next one comes."""
+PAUSE_BETWEEN_FAULTS_S: Final = 0.15
+"""The pause between two faults, in which the agent gets its next worker ready."""
 
 
 class Victim:
@@ -73,7 +73,7 @@ def took_ms(injector: Any, injection: Any, rounds: int) -> list[float]:
     took = []
     for _ in range(rounds):
         injector.tidy()
-        time.sleep(BETWEEN_S)
+        time.sleep(PAUSE_BETWEEN_FAULTS_S)
         began = time.perf_counter()
         (state,) = injector.apply("bench", [injection])
         took.append((time.perf_counter() - began) * 1000)
@@ -89,7 +89,7 @@ def cpu_ns(process: int) -> int:
 
 
 def get_us(server: int, socket: str) -> float:
-    """CPU time of the server for each GET, of which 16 are sent at once: then the clock counts most."""
+    """Returns the server's CPU time per GET. 16 are sent at once, so reading the clock weighs most."""
     before = cpu_ns(server)
     command = ["redis-benchmark", "-s", socket, "-t", "get", "-n", str(GETS), "-c", "20", "-P", "16", "-q"]
     subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
@@ -97,7 +97,7 @@ def get_us(server: int, socket: str) -> float:
 
 
 def cost(server: int, socket: str, rounds: int) -> dict[str, float]:
-    """Medians, with a true and with a shifted clock."""
+    """Returns the median CPU time of a GET, with a true and with a shifted clock."""
     shifter = ClockInjector(Victim(server))  # type: ignore[arg-type]
     found: dict[str, list[float]] = {"getTrueClockUs": [], "getShiftedClockUs": []}
     try:
@@ -114,7 +114,7 @@ def cost(server: int, socket: str, rounds: int) -> dict[str, float]:
 
 
 def speeds(process: int, rounds: int) -> dict[str, float]:
-    """Median and slowest of both faults on this process."""
+    """Returns the median and the longest time that each of the two faults takes on this process."""
     found: dict[str, float] = {}
     kinds: tuple[tuple[str, Callable[[Any], Any], Any], ...] = (
         ("paused", ProcessInjector, PAUSE),

@@ -27,7 +27,7 @@ from common.arguments import file_argument
 
 DRIVER: Final = Path(__file__).parents[1] / "tests/unit/operator/http/browser.py"
 NETWORK: Final = {"offline": False, "latency": 50, "downloadThroughput": 1_250_000, "uploadThroughput": -1}
-"""In milliseconds and bytes a second."""
+"""The emulated network. Latency is in milliseconds, and throughput in bytes a second."""
 WATCH: Final = """
 new MutationObserver((_, observer) => {
   if (!document.querySelector('.answers button')) return;

@@ -25,7 +25,7 @@ STALE_SHARE = 0.01
 
 
 def history(count: int, model: str, stale: bool) -> Iterator[Event]:
-    """Transactions of one to four steps by ten clients. Each takes effect at some moment while it is open.
+    """Transactions of one to four steps by ten clients. Each takes effect at some time while it is open.
 
     They are strictly serializable, unless `stale` lets a few reads miss the latest write.
     """
@@ -53,7 +53,7 @@ def history(count: int, model: str, stale: bool) -> Iterator[Event]:
         for _ in range(process, count, CLIENTS):
             asked = [draw(slot) for slot in rng.choices(range(KEYS), k=rng.randint(1, 4))]
             yield Event(process, "invoke", "txn", None, asked, next(clock))
-            done = [apply(f, key, value, not place) for place, (f, key, value) in enumerate(asked)]
+            done = [apply(f, key, value, not location) for location, (f, key, value) in enumerate(asked)]
             yield None
             yield Event(process, "ok", "txn", None, done, next(clock))
 

@@ -31,8 +31,8 @@ from common.arguments import file_argument
 
 PLAIN = "redis-py"
 SETTLE_S = 2.0
-WANTED = 3.0
-"""How many times what redis-py does one worker is to do."""
+GOAL_RATIO = 3.0
+"""The target: how many times redis-py's throughput one worker should reach."""
 LOAD = [sys.executable, "-c", "from faultlab.load.main import main; main()"]
 _TICKS = os.sysconf("SC_CLK_TCK")
 
@@ -62,10 +62,10 @@ def main() -> None:
             rounds = _measure(arguments, Path(name))
     except BenchmarkError as error:
         sys.exit(f"load.py: {error}")
-    results = {
-        who: Round(*(round(median(each), 2) for each in zip(*found, strict=True)))._asdict()
-        for who, found in rounds.items()
-    }
+    results: dict[str, dict[str, float]] = {}
+    for who, measured in rounds.items():
+        medians = [round(median(column), 2) for column in zip(*measured, strict=True)]
+        results[who] = Round(*medians)._asdict()
     for who, found in results.items():
         print(f"{who:>10}: {found['per_second']:8.0f} operations/s on {found['cores']:.2f} cores,"
               f" {found['cpu_us']:6.0f} us of CPU for each")  # fmt: skip
@@ -76,7 +76,7 @@ def main() -> None:
             "per_second": round(median(ours.per_second / plain.per_second for ours, plain in pairs), 2),
             "cpu": round(median(plain.cpu_us / ours.cpu_us for ours, plain in pairs), 2),
         }
-        print(f"one worker does {ratios['per_second']} times what redis-py does ({WANTED:g} wanted), and "
+        print(f"one worker does {ratios['per_second']} times what redis-py does ({GOAL_RATIO:g} wanted), and "
               f"{ratios['cpu']} times as much with the same CPU")  # fmt: skip
     if arguments.json:
         arguments.json.parent.mkdir(parents=True, exist_ok=True)
@@ -114,7 +114,7 @@ def _round(process: Process, done: Callable[[], int], seconds: float) -> Round:
 
 
 def _cpu_s(pid: int) -> float:
-    """Covers a process and its running children."""
+    """Returns the CPU seconds of a process and its running children."""
     total = 0.0
     for stat in Path("/proc").glob("[0-9]*/stat"):
         try:
@@ -176,13 +176,13 @@ def _running(command: list[str], folder: Path) -> Iterator[Process]:
     try:
         yield process
     except BenchmarkError as error:
-        raise BenchmarkError(f"{error}; its last words:\n{process.last_words()}") from error
+        raise BenchmarkError(f"{error}; its last words:\n{process.read_log_tail()}") from error
     finally:
         process.stop()
 
 
 def _get(url: str) -> bytes | None:
-    """None while nobody answers."""
+    """Returns the response's body, or None if the server does not respond yet."""
     try:
         with urllib.request.urlopen(url, timeout=10) as answer:
             return bytes(answer.read())

@@ -111,7 +111,7 @@ def _servers(name: str) -> Iterator[dict[str, list[int]]]:
 
 def _members(cluster: Cluster) -> list[int]:
     leader = cluster.await_leader()
-    return [place.ports[0] for place in cluster.places[leader:] + cluster.places[:leader]]
+    return [location.ports[0] for location in cluster.locations[leader:] + cluster.locations[:leader]]
 
 
 def _uncontended(
@@ -128,9 +128,9 @@ def _uncontended(
                 except lock_clients.ClientError as error:
                     console.print(f"{lock} without {name}: {error}")
             for _ in range(rounds):
-                for name, each in taken.items():
-                    each += clients[name].measure(count)
-        found[lock] = {name: _timing(each) for name, each in taken.items()}
+                for name, durations in taken.items():
+                    durations += clients[name].measure(count)
+        found[lock] = {name: _timing(durations) for name, durations in taken.items()}
     return found
 
 
@@ -142,13 +142,11 @@ def _timing(taken: list[float]) -> Timing:
 def _contention(
     ports: Mapping[str, list[int]], crowds: list[int], seconds: float
 ) -> dict[str, list[Contention]]:
-    return {
-        lock: [
-            contend(f"{lock}://{','.join(f'127.0.0.1:{port}' for port in each)}", clients, seconds)
-            for clients in crowds
-        ]
-        for lock, each in ports.items()
-    }
+    results: dict[str, list[Contention]] = {}
+    for lock, lock_ports in ports.items():
+        addresses = ",".join(f"127.0.0.1:{port}" for port in lock_ports)
+        results[lock] = [contend(f"{lock}://{addresses}", clients, seconds) for clients in crowds]
+    return results
 
 
 def _show_timings(console: Console, timings: Mapping[str, Mapping[str, Timing]]) -> None:
@@ -179,8 +177,8 @@ def _show_contention(console: Console, crowds: Mapping[str, list[Contention]]) -
 
 def _table(*headings: str) -> Table:
     table = Table(box=box.MARKDOWN)
-    for place, heading in enumerate(headings):
-        table.add_column(heading, justify="left" if place == 0 else "right", no_wrap=True)
+    for location, heading in enumerate(headings):
+        table.add_column(heading, justify="left" if location == 0 else "right", no_wrap=True)
     return table
 
 

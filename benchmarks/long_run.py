@@ -38,22 +38,27 @@ EXPECTED_MB = 1000
 EXPECTED_GROWTH = 1.5
 EXPECTED_JUDGE_TO_CHECK = 1.5
 RATIO_FROM_OPERATIONS = 1_000_000
-"""In shorter runs the start of the process and the report weigh too much."""
+"""The length from which `judge` and `check` are compared.
+
+Below it, start-up and the report weigh too much.
+"""
 
 
 def lengthen(short: Path, long: Path, operations: int) -> int:
     """Writes a run of at least so many operations, and returns their number."""
     shutil.copytree(short, long, dirs_exist_ok=True)
     events = [event for event in read_events(short / HISTORY_FILE) if isinstance(event.process, int)]
-    each = sum(event.type == "invoke" for event in events)
-    copies, period_ns = -(-operations // each), events[-1].time + 1_000_000
+    per_copy = sum(event.type == "invoke" for event in events)
+    copies, period_ns = -(-operations // per_copy), events[-1].time + 1_000_000
     write_events(long / HISTORY_FILE, repeated(events, copies, period_ns))
     record = read_record(short)
     settled = next(phase.started_at for phase in record.phases if phase.name == "Settle")
 
-    def later(moment: str) -> str:
+    def later(wall_time: str) -> str:
         return (
-            format_wall_ns(parse_wall_ns(moment) + (copies - 1) * period_ns) if moment > settled else moment
+            format_wall_ns(parse_wall_ns(wall_time) + (copies - 1) * period_ns)
+            if wall_time > settled
+            else wall_time
         )
 
     phases = tuple(
@@ -74,7 +79,7 @@ def repeated(events: list[Event], copies: int, period_ns: int) -> Iterator[Event
         for event in events:
             value = event.value
             if isinstance(value, list):
-                value = [f"{copy}.{each}" for each in value]
+                value = [f"{copy}.{element}" for element in value]
             elif value is not None:
                 value = f"{copy}.{value}"
             elif copy and event.type == "ok" and final[event.key] is not None:
@@ -95,7 +100,7 @@ def measure(*arguments: str) -> dict[str, Any]:
     with psutil.Popen([FAULTLAB, *arguments], stdout=subprocess.DEVNULL) as process:
         while process.poll() is None:
             with suppress(psutil.NoSuchProcess):
-                peak = max(peak, sum(each.memory_info().rss for each in (process, *process.children())))
+                peak = max(peak, sum(member.memory_info().rss for member in (process, *process.children())))
             time.sleep(0.2)
     after = os.times()
     return {
@@ -122,9 +127,9 @@ def compare(run: Path, rounds: int) -> dict[str, Any]:
 
 
 def medians(rounds: list[dict[str, Any]]) -> dict[str, Any]:
-    """The exit code is that of the first round that failed."""
-    figures = {name: statistics.median(each[name] for each in rounds) for name in rounds[0]}
-    figures["exitCode"] = next((each["exitCode"] for each in rounds if each["exitCode"]), 0)
+    """Returns the median of each figure. The exit code is that of the first round that failed."""
+    figures = {name: statistics.median(round_[name] for round_ in rounds) for name in rounds[0]}
+    figures["exitCode"] = next((round_["exitCode"] for round_ in rounds if round_["exitCode"]), 0)
     return figures
 
 
@@ -151,14 +156,15 @@ def main() -> None:
             history_mb = round((long / HISTORY_FILE).stat().st_size / 1e6)
             runs.append({"operations": count, "historyMb": history_mb, **compare(long, arguments.rounds)})
             print(json.dumps(runs[-1]), flush=True)
-    met = all(
-        run[command]["exitCode"] == 0
-        and run[command]["peakMb"] < EXPECTED_MB
-        and run[command]["cpuSeconds"] / runs[0][command]["cpuSeconds"]
-        <= EXPECTED_GROWTH * run["operations"] / runs[0]["operations"]
-        for run in runs
-        for command in ("judge", "check")
-    )
+    met = True
+    for run in runs:
+        max_growth = EXPECTED_GROWTH * run["operations"] / runs[0]["operations"]
+        for command in ("judge", "check"):
+            met = met and (
+                run[command]["exitCode"] == 0
+                and run[command]["peakMb"] < EXPECTED_MB
+                and run[command]["cpuSeconds"] / runs[0][command]["cpuSeconds"] <= max_growth
+            )
     for run in runs:
         if run["operations"] >= RATIO_FROM_OPERATIONS:
             ratio = run["judgeToCheck"]["cpuSeconds"]

@@ -30,7 +30,7 @@ from common.arguments import file_argument
 EXPECTED_GROWTH = 1.2
 PER_SECOND = 100
 USERS = 10
-FEWEST_REQUESTS = 4_000
+MIN_REQUESTS = 4_000
 """A shorter run has no time for a fault."""
 SPEC = {
     "systems": [{"kind": "ExistingSystem", "metadata": {"name": "shop"}, "spec": {"speaks": "http"}}],
@@ -90,8 +90,8 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--json", type=file_argument, metavar="FILE")
     arguments = parser.parse_args()
-    if min(arguments.requests) < FEWEST_REQUESTS or arguments.rounds < 1:
-        parser.error(f"--requests must be at least {FEWEST_REQUESTS}, and --rounds at least 1")
+    if min(arguments.requests) < MIN_REQUESTS or arguments.rounds < 1:
+        parser.error(f"--requests must be at least {MIN_REQUESTS}, and --rounds at least 1")
     end_descendants_with_me()
 
     sizes = sorted(set(arguments.requests))
@@ -101,17 +101,20 @@ def main() -> None:
             {size: measure("judge", str(Path(folder, str(size)))) for size in sizes}
             for _ in range(arguments.rounds)
         ]
-    seconds = {size: statistics.median(each[size]["cpuSeconds"] for each in rounds) for size in sizes}
-    runs: list[dict[str, Any]] = [
-        {
-            "requests": size,
-            "faults": faults[size],
-            "passed": all(each[size]["exitCode"] == 0 for each in rounds),
-            "cpuSeconds": seconds[size],
-            "timesTheShortest": round(seconds[size] / seconds[sizes[0]], 1),
-        }
-        for size in sizes
-    ]
+    seconds: dict[int, float] = {}
+    runs: list[dict[str, Any]] = []
+    for size in sizes:
+        measurements = [round_[size] for round_ in rounds]
+        seconds[size] = statistics.median(measurement["cpuSeconds"] for measurement in measurements)
+        runs.append(
+            {
+                "requests": size,
+                "faults": faults[size],
+                "passed": all(measurement["exitCode"] == 0 for measurement in measurements),
+                "cpuSeconds": seconds[size],
+                "timesTheShortest": round(seconds[size] / seconds[sizes[0]], 1),
+            }
+        )
     print(*map(json.dumps, runs), sep="\n")
     met = all(
         run["passed"] and run["timesTheShortest"] <= EXPECTED_GROWTH * run["requests"] / sizes[0]

@@ -75,7 +75,7 @@ def document(version: str, kind: str, name: str, spec: Document) -> Document:
 
 
 def condition(status: Document, name: str) -> Document:
-    return next((each for each in status.get("conditions", ()) if each["type"] == name), {})
+    return next((entry for entry in status.get("conditions", ()) if entry["type"] == name), {})
 
 
 class Bench:
@@ -159,9 +159,11 @@ def measure(bench: Bench, options: argparse.Namespace) -> Document:
             for seed in range(options.rounds):
                 rounds.append(bench.one_round(name, fault, seed))
                 bench.await_ready(system, pods)
-            found = {key: figures([each[key] for each in rounds if key in each]) for key in rounds[0]}
+            found = {key: figures([round_[key] for round_ in rounds if key in round_]) for key in rounds[0]}
             results[name][fault] = found
-            shown = (f"{key} {each['median']:.2f} (at most {each['max']:.2f})" for key, each in found.items())
+            shown = (
+                f"{key} {spread['median']:.2f} (at most {spread['max']:.2f})" for key, spread in found.items()
+            )
             print(f"{pods} pods, {fault}: {', '.join(shown)}", flush=True)
     return results
 

@@ -42,8 +42,8 @@ def main() -> None:
         for _shard, _key, _place, _reads, _size in a_slice:
             pass
         looped = process_time()
-        for shard, key, place, reads, size in a_slice:
-            meter.count(shard, key, place, reads, size)
+        for shard, key, location, reads, size in a_slice:
+            meter.count(shard, key, location, reads, size)
         counted = process_time()
         meter.sample((number + 1) * SLICE_S, held)
         summing += process_time() - counted

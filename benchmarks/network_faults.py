@@ -93,7 +93,7 @@ async def accuracy(lab: NetworkLab, spec: dict[str, Any]) -> dict[str, float]:
             "shaperCpuPercent": 100 * meter.read_s() * sent_per_s / PACKETS,
         }
         rounds.append(figures)
-    return {name: statistics.median(each[name] for each in rounds) for name in rounds[0]}
+    return {name: statistics.median(round_[name] for round_ in rounds) for name in rounds[0]}
 
 
 async def heal(lab: NetworkLab) -> None:

@@ -53,7 +53,7 @@ class Client:
             return [int(line) for line in file]
 """
 STEP_NS = 200_000
-"""From one operation of the generated history to the next."""
+"""The time from one operation of the generated history to the next."""
 ADDS_PER_READ = 49
 LOST_SHARE = 0.001
 SECOND = 10**9
@@ -153,8 +153,8 @@ def judge(folder: Path, values: int) -> dict[str, Any]:
 
 
 def wall_time(history_ns: int) -> str:
-    moment = datetime(2026, 1, 1, tzinfo=UTC) + timedelta(seconds=history_ns / SECOND)
-    return moment.strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+    timestamp = datetime(2026, 1, 1, tzinfo=UTC) + timedelta(seconds=history_ns / SECOND)
+    return timestamp.strftime("%Y-%m-%dT%H:%M:%S.%fZ")
 
 
 def history(values: int, lost: range) -> Iterator[Event]:

@@ -139,14 +139,17 @@ def _turn(load: Process, answered: Callable[[], int], seconds: float) -> float:
     os.kill(load.pid, signal.SIGSTOP)
     requests = answered() - requests
     if not requests:
-        raise BenchmarkError(f"a load made no request: {load.last_words()}")
+        raise BenchmarkError(f"a load made no request: {load.read_log_tail()}")
     return (_cpu_ns(load) - cpu_ns) / 1000 / requests
 
 
 def _cpu_ns(load: Process) -> int:
-    """Of all its threads. `Process.cpu_s` counts in steps of 10 ms, too coarse for a turn."""
+    """Returns the CPU time of all the load's threads.
+
+    `Process.cpu_s` counts in steps of 10 ms, which is too coarse.
+    """
     return sum(
-        int(each.read_text().split()[0]) for each in Path(f"/proc/{load.pid}/task").glob("*/schedstat")
+        int(file.read_text().split()[0]) for file in Path(f"/proc/{load.pid}/task").glob("*/schedstat")
     )
 
 

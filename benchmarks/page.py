@@ -94,7 +94,7 @@ async def changes(http: aiohttp.ClientSession, page: str) -> AsyncIterator[dict[
 
 
 class Elections:
-    """By term, when each leader was elected and when the stream showed it as the leader."""
+    """Records, for each term, when its leader was elected and when the stream showed it as the leader."""
 
     def __init__(self) -> None:
         self.happened: dict[int, int] = {}
@@ -154,22 +154,26 @@ async def leader_changes(kube: Kube, page: str, rounds: int, folder: Path) -> di
                 flush=True,
             )
         if browser is not None:
-            painted = {int(each): at for each, at in (await browser.run("window.painted")).items()}
-    terms = [each for each in sorted(elections.happened) if each > first]
+            painted = {
+                int(painted_term): at for painted_term, at in (await browser.run("window.painted")).items()
+            }
+    terms = [term for term in sorted(elections.happened) if term > first]
     return {
-        "toStreamMs": _summary([_after(elections, elections.seen, each) for each in terms]),
-        "toScreenMs": _summary([_after(elections, painted, each) for each in terms]),
+        "toStreamMs": _summary([_after(elections, elections.seen, term) for term in terms]),
+        "toScreenMs": _summary([_after(elections, painted, term) for term in terms]),
     }
 
 
 def _after(elections: Elections, seen: dict[int, float], term: int) -> float | None:
-    """None where the next election came first."""
+    """Returns the milliseconds from a term's election until it was seen, or None if the next election came
+    first.
+    """
     both = term in seen and term in elections.happened
     return round(seen[term] - elections.happened[term], 1) if both else None
 
 
 def _summary(measured: list[float | None]) -> dict[str, Any] | None:
-    found = [each for each in measured if each is not None]
+    found = [delay for delay in measured if delay is not None]
     return {"median": statistics.median(found), "max": max(found), "n": len(found)} if found else None
 
 
@@ -191,11 +195,11 @@ async def crowd(page: str, viewers: int, world_pid: int, seconds: int) -> dict[s
 
             tasks = [asyncio.create_task(watch(number)) for number in range(many)]
             await asyncio.sleep(3)
-            before, began = {each: _cpu_s(pid) for each, pid in watched.items()}, time.monotonic()
+            before, began = {program: _cpu_s(pid) for program, pid in watched.items()}, time.monotonic()
             await asyncio.sleep(seconds)
             took = time.monotonic() - began
             results[name] = {
-                each: round((_cpu_s(pid) - before[each]) / took, 3) for each, pid in watched.items()
+                program: round((_cpu_s(pid) - before[program]) / took, 3) for program, pid in watched.items()
             }
             if many:
                 results[name]["kilobytesPerSecondEach"] = round(min(got) / took / 1000, 1)
@@ -204,7 +208,9 @@ async def crowd(page: str, viewers: int, world_pid: int, seconds: int) -> dict[s
             with suppress(asyncio.CancelledError):
                 await asyncio.gather(*tasks, return_exceptions=True)
             print(f"{many} viewers: {results[name]}", flush=True)
-    results["costOfACore"] = round(sum(results["all"][each] - results["nobody"][each] for each in watched), 3)
+    results["costOfACore"] = round(
+        sum(results["all"][program] - results["nobody"][program] for program in watched), 3
+    )
     return results
 
 
@@ -225,7 +231,10 @@ def _operator(world_pid: int) -> int:
 
 
 def _stat(process: int) -> list[str]:
-    """From the state on, since the name may hold anything; see proc(5)."""
+    """Returns the fields of /proc/PID/stat from the state on, since the name may contain anything.
+
+    See proc(5).
+    """
     return Path(f"/proc/{process}/stat").read_text().rpartition(")")[2].split()
 
 

@@ -57,7 +57,7 @@ def routed_per_cpu_second(nodes: int, in_flight: int, latency_ms: int) -> float:
 
 
 def seconds_to_the_verdict() -> float:
-    """From the last final read of 3d's run until the command has written all its files and exited."""
+    """Returns the time from the last final read of 3d's run until the command has exited."""
     with tempfile.TemporaryDirectory() as folder:
         options = "-w broadcast --node-count 25 --time-limit 20 --rate 100 --latency 100"
         command = [Path(sys.executable).with_name("faultlab"), "test", *options.split(), "--out", folder]

@@ -3,7 +3,7 @@
     python benchmarks/sandbox.py
 
 Chromium opens each system, and then a Raft cluster after 800 actions and 100 s of simulated time. Each round
-acts, steps, goes back, and jumps to a random earlier moment and back to the end. A time counts from the click
+acts, steps, goes back, and jumps to a random earlier step and back to the end. A time counts from the click
 to the end of the frame that paints its result. Expected: 100 ms at most.
 """
 
@@ -29,7 +29,7 @@ from common.arguments import file_argument
 
 DRIVER: Final = Path(__file__).parents[1] / "tests/unit/operator/http/browser.py"
 LOADS_WITHIN_S: Final = 600
-MOST_ROUNDS: Final = 15
+MAX_ROUNDS: Final = 15
 """More would exceed the requests that a sandbox takes."""
 THINKING_S: Final = 0.05
 """Between two clicks; nobody is faster."""
@@ -81,7 +81,7 @@ async def click_through(browser: Any, rounds: int, rng: Random) -> dict[str, lis
 
 
 async def measure(rounds: int, home: Path) -> dict[str, Any]:
-    """For each session: the seconds until it had opened, and the times of each kind of click."""
+    """Returns, for each session, the seconds until it had opened, and the times of each kind of click."""
     driver = runpy.run_path(str(DRIVER))
     if not driver["CHROMIUM"] or not (FOLDER / "learn" / "sandbox.json").is_file():
         raise SystemExit("this needs Chromium, and the site: make docs")
@@ -112,8 +112,8 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=6, help="of nine clicks, in each session")
     parser.add_argument("--json", type=file_argument, help="write the results here")
     options = parser.parse_args()
-    if not 1 <= options.rounds <= MOST_ROUNDS:
-        parser.error(f"--rounds must be from 1 to {MOST_ROUNDS}")
+    if not 1 <= options.rounds <= MAX_ROUNDS:
+        parser.error(f"--rounds must be from 1 to {MAX_ROUNDS}")
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
         results = asyncio.run(measure(options.rounds, Path(folder)))
     if options.json:

@@ -26,7 +26,8 @@ def main() -> None:
         }
         figures[name] = {"publishedPercent": deployment.published_percent, "freshPercentAfterMs": fresh}
         print(
-            f"{name:8}" + "".join(f"{each:8.1f}" for each in (deployment.published_percent, *fresh.values()))
+            f"{name:8}"
+            + "".join(f"{percent:8.1f}" for percent in (deployment.published_percent, *fresh.values()))
         )
     if options.json:
         options.json.write_text(json.dumps(figures, indent=2) + "\n")

@@ -28,6 +28,7 @@ from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Callable, Collection
 from functools import partial
+from itertools import product
 from pathlib import Path
 from statistics import median
 from typing import NamedTuple
@@ -46,8 +47,8 @@ KINDS = ("none", "twoPhaseCommit", "saga")
 ALL_ITEMS = 9
 PERIODS = ("healthy", "slow")
 RATES = (5, 10, 15, 20, 30, 40, 60, 80, 120, 160, 240, 320, 480, 640, 960, 1280, 1920, 2560)
-"""Those that --highest tries."""
-LOWEST_RATE = RATES[0]
+"""The rates that --highest tries."""
+MIN_RATE = RATES[0]
 SUSTAINED_SHARE, SUSTAINED_NS = 0.9, 500_000_000
 """A rate is sustained if this share of it is finished, and the median order is confirmed within this time."""
 FAULTLAB = str(Path(sys.executable).with_name("faultlab"))
@@ -98,15 +99,15 @@ def one_run(subject: Subject, rate: int, folder: Path, *, fault: bool = True) ->
 
 def medians(rounds: list[PeriodSpeed]) -> dict[str, float]:
     return {
-        "placedPerS": median(each.offered_per_s for each in rounds),
-        "finishedPerS": median(each.throughput_per_s for each in rounds),
-        "answeredMs": median((each.answer_ns or 0) / 1e6 for each in rounds),
-        "confirmedMs": median((each.finish_ns or 0) / 1e6 for each in rounds),
+        "placedPerS": median(speed.offered_per_s for speed in rounds),
+        "finishedPerS": median(speed.throughput_per_s for speed in rounds),
+        "answeredMs": median((speed.answer_ns or 0) / 1e6 for speed in rounds),
+        "confirmedMs": median((speed.finish_ns or 0) / 1e6 for speed in rounds),
     }
 
 
 def sustained_periods(subject: Subject, rate: int, *, fault: bool) -> dict[str, bool]:
-    """Whether a run sustains the rate, for each period of which it tells."""
+    """Returns whether a run sustains the rate, for each period that the run covers."""
     print(f"{subject.kind}, {'slow' if fault else 'healthy'}, at {rate} orders/s", file=sys.stderr)
     with tempfile.TemporaryDirectory() as folder:
         try:
@@ -141,12 +142,14 @@ def highest_rates(subject: Subject, first_rate: int, periods: Collection[str]) -
 
     def sustains(period: str, rate: int) -> bool:
         if (period, rate) not in known:
-            for each, sustained in sustained_periods(subject, rate, fault=period == "slow").items():
-                known[each, rate] = sustained
+            for measured_period, sustained in sustained_periods(
+                subject, rate, fault=period == "slow"
+            ).items():
+                known[measured_period, rate] = sustained
         return known[period, rate]
 
     rows: list[dict[str, object]] = []
-    for period in (each for each in reversed(PERIODS) if each in periods):
+    for period in (name for name in reversed(PERIODS) if name in periods):
         good, bad = bracket(partial(sustains, period), first_rate)
         rows.append(
             {"period": period, "transactions": subject.kind, "sustainedPerS": good, "tooMuchPerS": bad}
@@ -164,12 +167,11 @@ def at_rates(subjects: list[Subject], rates: list[int], rounds: int) -> list[dic
                 with tempfile.TemporaryDirectory() as folder:
                     for period, speed in zip(PERIODS, one_run(subject, rate, Path(folder)), strict=True):
                         measured[rate, period, kind].append(speed)
-    return [
-        {"rate": rate, "period": period, "transactions": kind, **medians(measured[rate, period, kind])}
-        for rate in rates
-        for period in PERIODS
-        for kind, *_ in subjects
-    ]
+    rows: list[dict[str, object]] = []
+    for rate, period, (kind, *_) in product(rates, PERIODS, subjects):
+        speeds = medians(measured[rate, period, kind])
+        rows.append({"rate": rate, "period": period, "transactions": kind, **speeds})
+    return rows
 
 
 def main() -> None:
@@ -186,8 +188,8 @@ def main() -> None:
     parser.add_argument("--periods", nargs="+", choices=PERIODS, default=PERIODS, help="for --highest")
     parser.add_argument("--json", type=file_argument, help="write the results here")
     arguments = parser.parse_args()
-    if arguments.rounds < 1 or min(*arguments.rates, arguments.first_rate) < LOWEST_RATE:
-        parser.error(f"--rounds must be at least 1, and --rates and --first-rate at least {LOWEST_RATE}")
+    if arguments.rounds < 1 or min(*arguments.rates, arguments.first_rate) < MIN_RATE:
+        parser.error(f"--rounds must be at least 1, and --rates and --first-rate at least {MIN_RATE}")
     if arguments.concurrency is not None and not 1 <= arguments.concurrency <= MAX_CONCURRENCY:
         parser.error(f"--concurrency must be 1 to {MAX_CONCURRENCY}")
     subjects = [Subject(kind, arguments.concurrency, arguments.hot_items) for kind in arguments.kinds]

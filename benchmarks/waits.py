@@ -59,7 +59,7 @@ def demo(checkout: Path, folder: Path) -> dict[str, float]:
     """Seconds from the start of `make demo` to the end of its installation, and to its own end."""
     clone = folder / "clone"
     subprocess.run(["git", "clone", "--quiet", str(checkout), str(clone)], check=True)
-    without_uv = [each for each in os.get_exec_path() if not (Path(each) / "uv").exists()]
+    without_uv = [directory for directory in os.get_exec_path() if not (Path(directory) / "uv").exists()]
     environment = dict(os.environ, FAULTLAB_HOME=str(folder / "home"), PATH=os.pathsep.join(without_uv))
     for cache in ("XDG_CACHE_HOME", "UV_CACHE_DIR", "PIP_CACHE_DIR"):
         environment[cache] = str(folder / cache.lower())
@@ -74,8 +74,8 @@ def demo(checkout: Path, folder: Path) -> dict[str, float]:
     return {"installS": (clone / ".venv/.runs").stat().st_mtime - begun, "demoS": ended - begun}
 
 
-def _unix_time(moment: str) -> float:
-    return datetime.fromisoformat(moment).timestamp()
+def _unix_time(wall_time: str) -> float:
+    return datetime.fromisoformat(wall_time).timestamp()
 
 
 def _phase_start(phases: list[dict[str, str]], name: str) -> str:
@@ -83,7 +83,7 @@ def _phase_start(phases: list[dict[str, str]], name: str) -> str:
 
 
 def _first_invocation_s(out: Path) -> float:
-    """On the history's clock."""
+    """Returns the time of the first invocation, in seconds on the history's clock."""
     with (out / "history.ndjson").open() as history:
         events = map(json.loads, history)
         return float(next(event["time"] for event in events if event["type"] == "invoke")) / 1e9

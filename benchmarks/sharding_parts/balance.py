@@ -86,7 +86,7 @@ def _sequential() -> Use:
 
 
 def _nodes(number: int) -> list[NodeSettings]:
-    return [NodeSettings(PeerAddress(f"demo-{each}", "127.0.0.1")) for each in range(number)]
+    return [NodeSettings(PeerAddress(f"demo-{index}", "127.0.0.1")) for index in range(number)]
 
 
 def _ours(partitioning: Partitioning, sampled: bool = False) -> Callable[[Sequence[bytes]], Finder]:

@@ -35,8 +35,8 @@ class StoreDriver:
     def _round(self, workload: Workload) -> Round:
         commands = self._commands(workload)
         term, servers_s, clients_s = self._cluster.term(), self._cluster.cpu_s(), _children_cpu_s()
-        running = [subprocess.Popen(each, stdout=subprocess.PIPE, text=True) for each in commands]
-        results = [read_redis(each.communicate(timeout=_TIMEOUT_S)[0]) for each in running]
+        running = [subprocess.Popen(command, stdout=subprocess.PIPE, text=True) for command in commands]
+        results = [read_redis(client.communicate(timeout=_TIMEOUT_S)[0]) for client in running]
         measured = Round(
             operations=self._operations,
             per_second=sum(result.per_second for result in results),
@@ -58,7 +58,7 @@ class StoreDriver:
             endpoints, parts = [self._cluster.map_address(0)], 1
         else:
             write = ["SET", "key:__rand_int__"]
-            parts = len(self._cluster.places)
+            parts = len(self._cluster.locations)
             endpoints = [self._cluster.client_address(index) for index in range(parts)]
         command = ["redis-benchmark", "-c", str(workload.connections // parts), "--precision", "3"]
         command += ["-n", str(self._operations // parts), "-r", str(KEY_SPACE)]

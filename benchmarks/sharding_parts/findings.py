@@ -10,14 +10,14 @@ from rich.table import Table
 from side_by_side.targets import Verdict, show_verdicts
 
 Figures: TypeAlias = dict[str, dict[str, float]]
-"""By row, then by column."""
+"""A table of figures, by row and then by column."""
 
 
 class Findings(msgspec.Struct, frozen=True):
     """The results of one part of the benchmark."""
 
     tables: dict[str, Figures]
-    """By title."""
+    """The tables of figures, by title."""
     verdicts: Sequence[Verdict] = ()
 
 
@@ -26,7 +26,7 @@ Part: TypeAlias = Callable[[int], Findings]
 
 
 def show(console: Console, findings: Findings) -> None:
-    """Readable as it is, and as Markdown."""
+    """Prints the findings as text that is also valid Markdown."""
     for title, figures in findings.tables.items():
         console.print(f"\n{title}\n")
         table = Table(box=box.MARKDOWN)

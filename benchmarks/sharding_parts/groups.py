@@ -54,18 +54,18 @@ def measure(_: int) -> Findings:
         for _round in range(ROUNDS):
             for system, driver in drivers.items():
                 rounds[system].append(driver.run(WRITES))
-    figures = {system: _figures(each) for system, each in rounds.items()}
+    figures = {system: _figures(measured) for system, measured in rounds.items()}
     return Findings({f"{WRITES.name}: three members each": figures}, _verdicts(figures))
 
 
 def _figures(rounds: list[Round]) -> dict[str, float]:
     return {
-        "op/s": statistics.median(each.per_second for each in rounds),
-        "p50 ms": statistics.median(each.p50_ms for each in rounds),
-        "p99 ms": statistics.median(each.p99_ms for each in rounds),
-        "us/op": statistics.median(each.server_cpu_s / each.operations * 1e6 for each in rounds),
-        "client's share": statistics.median(each.client_share for each in rounds),
-        "elections": sum(each.elections for each in rounds),
+        "op/s": statistics.median(round_.per_second for round_ in rounds),
+        "p50 ms": statistics.median(round_.p50_ms for round_ in rounds),
+        "p99 ms": statistics.median(round_.p99_ms for round_ in rounds),
+        "us/op": statistics.median(round_.server_cpu_s / round_.operations * 1e6 for round_ in rounds),
+        "client's share": statistics.median(round_.client_share for round_ in rounds),
+        "elections": sum(round_.elections for round_ in rounds),
     }
 
 

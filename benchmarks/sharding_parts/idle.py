@@ -30,7 +30,7 @@ def measure(_: int) -> Findings:
 
 
 def _busiest(cluster: StoreCluster) -> float:
-    nodes = [cluster.process(index) for index in range(len(cluster.places))]
+    nodes = [cluster.process(index) for index in range(len(cluster.locations))]
     begun_s, before = time.monotonic(), [node.cpu_s() for node in nodes]
     time.sleep(ROUND_S)
     used = [node.cpu_s() - used for node, used in zip(nodes, before, strict=True)]

@@ -32,7 +32,7 @@ CLIENTS, PER_SECOND, KEYS = 32, 1200, 3200
 WANTED_MS = 50.0
 _WARM_UP_S = 2.0
 _POLL_S = 0.02
-_LONGEST_MOVE_S = 20.0
+_MAX_MOVE_S = 20.0
 
 
 def measure(seed: int) -> Findings:
@@ -47,7 +47,7 @@ def measure(seed: int) -> Findings:
     figures = {
         "pause of writes, ms": _spread(load.pauses_ms),
         "slowest write without a move, ms": _spread(load.calm_ms),
-        "move, ms": _spread([each * 1000 for each in took_s]),
+        "move, ms": _spread([seconds * 1000 for seconds in took_s]),
     }
     p99 = figures["pause of writes, ms"]["p99"]
     return Findings(
@@ -69,7 +69,7 @@ def _verdicts(found: CheckResult, recorder: HistoryRecorder, p99_ms: float) -> l
 
 
 class _Load:
-    """Clients that count, each on a connection of its own, and who orders the moves."""
+    """Clients that increment counters, each on its own connection, and the task that orders the moves."""
 
     def __init__(self, cluster: StoreCluster, recorder: HistoryRecorder, chance: Random) -> None:
         self._cluster = cluster
@@ -79,14 +79,14 @@ class _Load:
         self._moving = 1
         """The shard that half of all writes go to."""
         self._slowest_ms = 0.0
-        """Of the writes on it, since the move was ordered."""
+        """The slowest write on the moving shard since the move was ordered."""
         self._over = False
         self.pauses_ms: list[float] = []
         self.calm_ms: list[float] = []
         """The slowest writes in as much time without a move: what the machine does by itself."""
 
     async def run(self) -> list[float]:
-        """Gives how many seconds each move took."""
+        """Runs the load and the moves, and returns how many seconds each move took."""
         clients = [asyncio.create_task(self._write(number)) for number in range(CLIENTS)]
         await asyncio.sleep(_WARM_UP_S)
         took_s = []
@@ -102,7 +102,7 @@ class _Load:
         return took_s
 
     async def _move(self) -> float:
-        """One shard goes to the node that has no part of it."""
+        """Moves one shard to the node that has no replica of it."""
         status = await self._directory()
         shard = self._chance.choice(status.shards)
         [free] = {node.name for node in status.nodes} - set(shard.nodes)
@@ -115,8 +115,8 @@ class _Load:
         if code != 200:
             raise BenchmarkError(f"a move was refused: {code} {answer.decode()}")
         while (await self._directory()).moves:
-            if time.monotonic() > begun_s + _LONGEST_MOVE_S:
-                raise BenchmarkError(f"a move did not end within {_LONGEST_MOVE_S:g} s")
+            if time.monotonic() > begun_s + _MAX_MOVE_S:
+                raise BenchmarkError(f"a move did not end within {_MAX_MOVE_S:g} s")
             await asyncio.sleep(_POLL_S)
         took_s = time.monotonic() - begun_s
         await asyncio.sleep(4 / PER_SECOND * CLIENTS)  # those that began before its end
@@ -133,7 +133,7 @@ class _Load:
         raise BenchmarkError("nobody leads the directory")
 
     async def _write(self, number: int) -> None:
-        """One after another, at the client's part of the rate."""
+        """Sends one client's writes, one after another, at its share of the rate."""
         process, chance = self._recorder.new_process(), Random(self._chance.random())
         index = number % NODES
         connection = await _Connection.to(*self._cluster.client_address(index))
@@ -149,7 +149,7 @@ class _Load:
         connection.close()
 
     async def _read(self, number: int) -> None:
-        """A client's part of what is there in the end."""
+        """Makes the final reads of one client's share of the keys."""
         process, index = self._recorder.new_process(), number % NODES
         connection = await _Connection.to(*self._cluster.client_address(index))
         for key in [key for keys in self._keys.values() for key in keys][number::CLIENTS]:
@@ -159,7 +159,7 @@ class _Load:
     async def _ask(
         self, connection: "_Connection", process: int, operation: Invocation, command: str, index: int
     ) -> tuple[float, bool]:
-        """How long it took, and whether it is known what came of it."""
+        """Sends a request. Returns how long it took, and whether its outcome is known."""
         member = f"m{index}"
         since_ns = self._recorder.invoke(process, operation, member, None)
         answer = await connection.ask(command, operation.key)

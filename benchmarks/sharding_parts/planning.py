@@ -30,14 +30,16 @@ def measure(seed: int) -> Findings:
     figures: Figures = {}
     for kind in TYPES:
         rounds = [_round(Partitioning(type=kind), keys) for _ in range(ROUNDS)]
-        figures[kind] = {step: statistics.median(each[step] for each in rounds) for step in rounds[0]}
-        figures[kind]["all"] = statistics.median(sum(each.values()) for each in rounds)
+        figures[kind] = {step: statistics.median(round_[step] for round_ in rounds) for step in rounds[0]}
+        figures[kind]["all"] = statistics.median(sum(round_.values()) for round_ in rounds)
     title = f"{KEYS:,} keys, {SHARDS:,} shards with {REPLICAS} replicas, {NODES} nodes: CPU seconds"
     return Findings(
         {title: figures},
         [
-            Verdict(f"planned: {kind}", f"< {WANTED_S:g} s", f"{each['all']:.2f} s", each["all"] < WANTED_S)
-            for kind, each in figures.items()
+            Verdict(
+                f"planned: {kind}", f"< {WANTED_S:g} s", f"{seconds['all']:.2f} s", seconds["all"] < WANTED_S
+            )
+            for kind, seconds in figures.items()
         ],
     )
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 import msgspec
-from side_by_side.cluster import Cluster, Place, loopback
+from side_by_side.cluster import Cluster, Location, loopback
 
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.sharding import NodeSettings, ShardsConfig, ShardsStatus, StoreSettings
@@ -28,12 +28,12 @@ class StoreCluster(Cluster):
 
     def __init__(self, directory: Path, size: int = 3, *, shards: int = 16, **settings: Any) -> None:
         """`settings`: more of ShardsConfig, by its Python names."""
-        super().__init__(directory, size, _places(size))
+        super().__init__(directory, size, _free_locations(size))
         self._shards = shards
         self._settings = settings
 
     def prepare(self) -> None:
-        names = [f"m{index}" for index in range(len(self.places))]
+        names = [f"m{index}" for index in range(len(self.locations))]
         nodes = [NodeSettings(self._address(index)) for index in range(len(names))]
         for name in names:
             config = ShardsConfig(
@@ -49,7 +49,7 @@ class StoreCluster(Cluster):
     def command(self, index: int) -> list[str]:
         program = Path(sys.executable).with_name("faultlab-node")
         config = str(self._config(f"m{index}"))
-        listen = self.places[index].host
+        listen = self.locations[index].host
         return [str(program), "shards", "--config", config, "--member", f"m{index}", "--listen", listen]
 
     def leader_and_term(self, index: int) -> tuple[int | None, int] | None:
@@ -68,7 +68,7 @@ class StoreCluster(Cluster):
 
     def term(self) -> int:
         """Goes up with every election, whichever group holds it."""
-        return sum(self._elections(index) for index in range(len(self.places)))
+        return sum(self._elections(index) for index in range(len(self.locations)))
 
     def status(self, index: int) -> ShardsStatus | None:
         """A node's status; from the directory's leader, also the store's."""
@@ -79,9 +79,9 @@ class StoreCluster(Cluster):
         return msgspec.json.decode(body, type=ShardsStatus) if code == 200 else None
 
     def ask(self, index: int, method: str, path: str, body: object = None) -> tuple[int, bytes]:
-        """Of the admin port."""
-        place = self.places[index]
-        connection = http.client.HTTPConnection(place.host, place.ports[2], timeout=_HTTP_TIMEOUT_S)
+        """Sends a request to a node's admin port, and returns the response's status and body."""
+        location = self.locations[index]
+        connection = http.client.HTTPConnection(location.host, location.ports[2], timeout=_HTTP_TIMEOUT_S)
         try:
             connection.request(method, path, None if body is None else json.dumps(body))
             answer = connection.getresponse()
@@ -91,35 +91,37 @@ class StoreCluster(Cluster):
 
     def map_address(self, index: int) -> tuple[str, int]:
         """Where a node serves clients that keep a map."""
-        return self.places[index].host, compute_cluster_port(self._address(index))
+        return self.locations[index].host, compute_cluster_port(self._address(index))
 
     def _address(self, index: int) -> PeerAddress:
-        place = self.places[index]
-        return PeerAddress(f"m{index}", place.host, *place.ports)
+        location = self.locations[index]
+        return PeerAddress(f"m{index}", location.host, *location.ports)
 
     def _config(self, name: str) -> Path:
         return self.directory / f"config-{name}.json"
 
     def _elections(self, index: int) -> int:
-        place = self.places[index]
+        location = self.locations[index]
         output = b""
-        with socket.create_connection((place.host, place.ports[2]), _EVENTS_S) as stream:
-            stream.sendall(f"GET /events HTTP/1.1\r\nHost: {place.host}\r\n\r\n".encode())
+        with socket.create_connection((location.host, location.ports[2]), _EVENTS_S) as stream:
+            stream.sendall(f"GET /events HTTP/1.1\r\nHost: {location.host}\r\n\r\n".encode())
             with contextlib.suppress(TimeoutError):
                 while data := stream.recv(1 << 16):
                     output += data
         return output.count(b'"type":"ShardLed"') + output.count(b'"type":"LeaderElected"')
 
 
-def _places(count: int) -> list[Place]:
-    """Those of loopback() whose port for clients with a map is free as well."""
+def _free_locations(count: int) -> list[Location]:
+    """Returns addresses like `loopback`, but only ones whose port for map-keeping clients is free as well."""
     while True:
-        places = loopback(count)
-        ports = [compute_cluster_port(PeerAddress("", place.host, *place.ports)) for place in places]
+        locations = loopback(count)
+        ports = [
+            compute_cluster_port(PeerAddress("", location.host, *location.ports)) for location in locations
+        ]
         with contextlib.ExitStack() as held:
             try:
                 for port in ports:
                     held.enter_context(socket.socket()).bind(("127.0.0.1", port))
             except OSError:
                 continue
-        return places
+        return locations

@@ -36,10 +36,10 @@ def measure(_: int) -> Findings:
         Verdict(
             f"moves when a node joins: {name}",
             f"<= {1.25 * least:.3f}",
-            f"{each['one joins']:.3f}",
-            each["one joins"] <= 1.25 * least,
+            f"{shares['one joins']:.3f}",
+            shares["one joins"] <= 1.25 * least,
         )
-        for name, each in figures.items()
+        for name, shares in figures.items()
         if name != "modulo"
     ]
     return Findings(
@@ -74,8 +74,8 @@ def _store(keys: Sequence[bytes]) -> list[list[str]]:
     store = make_initial_map(Partitioning(), SHARDS, 1, settings)
     before, shard_of = get_placement(store), list(map(store.make_shard_finder(), keys))
     known = store.nodes | {name: Node(PeerAddress(name, "127.0.0.1")) for name in {*JOINED} - {*NODES}}
-    after = [
-        assign(before, {name: known[name] for name in names}, 1, before)
-        for names in (JOINED, NODES[:-1], LEFT)
-    ]
-    return [[placed[shard][0] for shard in shard_of] for placed in (before, *after)]
+    placements = [before]
+    for names in (JOINED, NODES[:-1], LEFT):
+        nodes = {name: known[name] for name in names}
+        placements.append(assign(before, nodes, 1, before))
+    return [[placement[shard][0] for shard in shard_of] for placement in placements]

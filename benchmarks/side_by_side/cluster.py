@@ -12,7 +12,7 @@ import msgspec
 from .processes import BenchmarkError, Process, await_that, free_ports
 
 
-class Place(msgspec.Struct, frozen=True):
+class Location(msgspec.Struct, frozen=True):
     """Where a member runs: its address, its ports, and what its command begins with."""
 
     host: str
@@ -28,10 +28,10 @@ class Timing(msgspec.Struct, frozen=True):
     heartbeat_ms: int
 
 
-def loopback(count: int) -> list[Place]:
-    """Places for `count` members on 127.0.0.1."""
+def loopback(count: int) -> list[Location]:
+    """Returns the addresses of `count` members on 127.0.0.1."""
     ports = free_ports(3 * count)
-    return [Place("127.0.0.1", tuple(ports[3 * i : 3 * i + 3])) for i in range(count)]  # type: ignore[arg-type]
+    return [Location("127.0.0.1", tuple(ports[3 * i : 3 * i + 3])) for i in range(count)]  # type: ignore[arg-type]
 
 
 class Cluster:
@@ -40,20 +40,20 @@ class Cluster:
     system: ClassVar[str]
 
     def __init__(
-        self, directory: Path, size: int = 3, places: Sequence[Place] = (), timing: Timing | None = None
+        self, directory: Path, size: int = 3, locations: Sequence[Location] = (), timing: Timing | None = None
     ) -> None:
         """`timing` None: the system's own defaults."""
         self.directory = directory / self.system
-        self.places = list(places) or loopback(size)
+        self.locations = list(locations) or loopback(size)
         self.timing = timing
-        self.processes: list[Process | None] = [None] * len(self.places)
+        self.processes: list[Process | None] = [None] * len(self.locations)
 
     def __enter__(self) -> Self:
         shutil.rmtree(self.directory, ignore_errors=True)
         self.directory.mkdir(parents=True)
         try:
             self.prepare()
-            for index in range(len(self.places)):
+            for index in range(len(self.locations)):
                 self.start(index)
             self.await_leader()
         except BaseException:
@@ -100,13 +100,13 @@ class Cluster:
     def start(self, index: int) -> None:
         """Starts a member that does not run."""
         log = self.directory / f"member-{index}.log"
-        self.processes[index] = Process([*self.places[index].prefix, *self.command(index)], log)
+        self.processes[index] = Process([*self.locations[index].prefix, *self.command(index)], log)
 
     def process(self, index: int) -> Process:
-        """The running member; BenchmarkError with its last words if it has ended by itself."""
+        """Returns the running member. Raises BenchmarkError with the end of its output if it has exited."""
         process = self.processes[index]
         if process is None or not process.alive():
-            words = process.last_words() if process is not None else ""
+            words = process.read_log_tail() if process is not None else ""
             raise BenchmarkError(f"member {index} of {self.system} ended:\n{words}")
         return process
 
@@ -130,7 +130,7 @@ class Cluster:
 
     def await_leader(self, members: Sequence[int] | None = None, timeout_s: float = 30.0) -> int:
         """Waits until all (or `members`) follow one leader; gives its index."""
-        among = list(range(len(self.places))) if members is None else list(members)
+        among = list(range(len(self.locations))) if members is None else list(members)
 
         def probe() -> tuple[int, int] | None:
             for index in among:
@@ -142,7 +142,7 @@ class Cluster:
 
     def term(self) -> int:
         """The highest term that any member knows."""
-        views = [self.leader_and_term(index) for index in range(len(self.places))]
+        views = [self.leader_and_term(index) for index in range(len(self.locations))]
         return max((view[1] for view in views if view is not None), default=0)
 
     def cpu_s(self) -> float:
@@ -155,7 +155,7 @@ class Cluster:
 
     def client_address(self, index: int) -> tuple[str, int]:
         """Where a member serves clients."""
-        return self.places[index].host, self.places[index].ports[0]
+        return self.locations[index].host, self.locations[index].ports[0]
 
 
 ClusterFactory = Callable[..., Cluster]

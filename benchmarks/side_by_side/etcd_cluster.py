@@ -25,8 +25,8 @@ class EtcdCluster(Cluster):
         self._index_of: dict[str, int] = {}
 
     def command(self, index: int) -> list[str]:
-        place = self.places[index]
-        peers = [f"http://{other.host}:{other.ports[1]}" for other in self.places]
+        location = self.locations[index]
+        peers = [f"http://{other.host}:{other.ports[1]}" for other in self.locations]
         client = self.endpoint(index)
         timing = self.timing
         options = {
@@ -34,7 +34,7 @@ class EtcdCluster(Cluster):
             "data-dir": str(self.directory / f"data-{index}"),
             "listen-client-urls": client,
             "advertise-client-urls": client,
-            "listen-peer-urls": f"http://{place.host}:{place.ports[1]}",
+            "listen-peer-urls": f"http://{location.host}:{location.ports[1]}",
             "initial-advertise-peer-urls": peers[index],
             "initial-cluster": ",".join(f"m{i}={url}" for i, url in enumerate(peers)),
             "initial-cluster-token": "bench",

@@ -83,7 +83,7 @@ def _failovers(
 
 
 async def _failover(cluster: Cluster, leader: int, delay_s: float, fault: Callable[[int], float]) -> float:
-    async with Prober(cluster, range(len(cluster.places))) as prober:
+    async with Prober(cluster, range(len(cluster.locations))) as prober:
         await prober.steady()
         await asyncio.sleep(delay_s)  # the fault hits any moment between two heartbeats
         at_s = await in_thread(lambda: fault(leader))
@@ -95,7 +95,7 @@ def at_transfer(cluster: Cluster, rounds: int, log: Log) -> Times:
     taken = []
     for number in range(rounds):
         leader = cluster.await_leader()
-        to = (leader + 1) % len(cluster.places)
+        to = (leader + 1) % len(cluster.locations)
         taken.append(asyncio.run(_transfer(cluster, leader, to)) * 1000)
         log(f"{cluster.system} round {number + 1}: {taken[-1]:.0f} ms")
     return Times(taken)
@@ -107,7 +107,7 @@ async def _transfer(cluster: Cluster, leader: int, to: int) -> float:
         cluster.transfer(leader, to)
         return at_s
 
-    async with Prober(cluster, range(len(cluster.places))) as prober:
+    async with Prober(cluster, range(len(cluster.locations))) as prober:
         await prober.steady()
         at_s = await in_thread(ask)
         for _ in range(_TRANSFER_TRIES):

@@ -37,15 +37,15 @@ class FaultlabCluster(Cluster):
         members = [
             {
                 "name": f"m{index}",
-                "host": place.host,
-                "clientPort": place.ports[0],
-                "peerPort": place.ports[1],
-                "adminPort": place.ports[2],
+                "host": location.host,
+                "clientPort": location.ports[0],
+                "peerPort": location.ports[1],
+                "adminPort": location.ports[2],
             }
-            for index, place in enumerate(self.places)
+            for index, location in enumerate(self.locations)
         ]
         timing = self.timing or default_timing()
-        for index in range(len(self.places)):
+        for index in range(len(self.locations)):
             document = {
                 "cluster": "bench",
                 "members": members,
@@ -60,7 +60,7 @@ class FaultlabCluster(Cluster):
 
     def command(self, index: int) -> list[str]:
         program = Path(sys.executable).with_name("faultlab-node")
-        listen = self.places[index].host
+        listen = self.locations[index].host
         config = str(self._config(index))
         return [str(program), "raft", "--config", config, "--member", f"m{index}", "--listen", listen]
 
@@ -95,8 +95,8 @@ class FaultlabCluster(Cluster):
         return self.directory / f"config-{index}.json"
 
     def _ask(self, index: int, method: str, path: str, body: str | None = None) -> tuple[int, bytes]:
-        place = self.places[index]
-        connection = http.client.HTTPConnection(place.host, place.ports[2], timeout=_HTTP_TIMEOUT_S)
+        location = self.locations[index]
+        connection = http.client.HTTPConnection(location.host, location.ports[2], timeout=_HTTP_TIMEOUT_S)
         try:
             connection.request(method, path, body, {"Content-Type": "application/json"} if body else {})
             answer = connection.getresponse()

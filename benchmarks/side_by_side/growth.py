@@ -31,7 +31,7 @@ class Replay(msgspec.Struct, frozen=True, rename="camel"):
     entries: int
     log_mb: float
     until_ready_s: float
-    """From the start of the process until everything is applied and a leader is known."""
+    """The time from the start of the process until everything is applied and a leader is known."""
     resident_mb: float
 
 

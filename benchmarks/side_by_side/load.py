@@ -68,12 +68,14 @@ class Round(msgspec.Struct, frozen=True, rename="camel"):
 
     @property
     def client_share(self) -> float:
-        """As a share of the CPU that client and servers used together."""
+        """The clients' share of the CPU time that clients and servers used together."""
         return self.client_cpu_s / max(self.client_cpu_s + self.server_cpu_s, 1e-9)
 
     @property
     def counts(self) -> bool:
-        """Not when the client was the larger part of the work, or the cluster was busy electing."""
+        """Whether the round is valid: the client was not the larger part of the work, and there was no
+        election.
+        """
         return self.client_share <= MAX_CLIENT_SHARE and not self.elections
 
 
@@ -187,7 +189,7 @@ class LoadDriver:
         if kind == "seed":
             put = [cluster.binaries["etcdctl"], "--endpoints", cluster.endpoint(0), "put"]
             return [*put, "key:000000000000", "x" * value_bytes]
-        endpoints = ",".join(cluster.endpoint(index) for index in range(len(cluster.places)))
+        endpoints = ",".join(cluster.endpoint(index) for index in range(len(cluster.locations)))
         command = [cluster.binaries["benchmark"], f"--endpoints={endpoints}", "--target-leader", "--precise"]
         command += [f"--conns={connections}", f"--clients={connections}"]
         if kind == "read":
@@ -205,9 +207,9 @@ def _parts(workload: Workload) -> list[tuple[str, int]]:
 
 
 def _bounded(operations: float, connections: int) -> int:
-    """As many for each connection."""
-    each = max(1, round(min(operations, _MAX_OPERATIONS) / connections))
-    return each * connections
+    """Returns `operations`, capped and rounded so that each connection gets the same number."""
+    per_connection = max(1, round(min(operations, _MAX_OPERATIONS) / connections))
+    return per_connection * connections
 
 
 def _children_cpu_s() -> float:

@@ -158,11 +158,11 @@ CLIENTS: dict[str, dict[str, Make]] = {
     "redlock": {"faultlab": _faultlab("redlock"), "pottery": _pottery, "asyncio": _asyncio},
     "etcd": {"faultlab": _faultlab("etcd"), "aetcd": _aetcd, "etcd3gw": _etcd3gw, "etcd3": _etcd3},
 }
-"""By the kind of lock; ours comes first."""
+"""The clients to compare, by the kind of lock. Ours comes first."""
 
 
 class Client:
-    """One of them, in its process."""
+    """One lock client, in a process of its own."""
 
     def __init__(self, lock: str, name: str, ports: Sequence[int]) -> None:
         context = multiprocessing.get_context("spawn")

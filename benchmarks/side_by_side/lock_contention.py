@@ -1,4 +1,4 @@
-"""Many clients of one lock: how many holds there are, how long each is waited for, and who gets them."""
+"""Many clients of one lock: how often it is acquired, how long each client waits, and who gets it."""
 
 import threading
 import time
@@ -13,7 +13,7 @@ from faultlab_operator.systems.locks.throughput import compute_jain_index
 from .processes import BenchmarkError
 
 WORK_S = 0.001
-"""In the critical section."""
+"""The time that a client spends in the critical section."""
 LEASE_S = 10.0
 TIMEOUT_S = 8.0
 """Nothing is broken here. With the default, 200 clients that start at once time out and retry on etcd."""
@@ -27,7 +27,7 @@ class Contention(msgspec.Struct, frozen=True, rename="camel"):
     acquire_p50_ms: float
     acquire_p99_ms: float
     fairness: float
-    """Jain's index of the clients' holds: 1 if all had as many, 1/clients if one had all."""
+    """Jain's index of the clients' acquisitions: 1 if all had as many, 1/clients if one had all."""
     wakes_per_release: float
     """How many clients check the lock per release."""
 
@@ -52,7 +52,7 @@ def contend(url: str, clients: int, seconds: float) -> Contention:
             lock.release(hold)
 
     pool = ThreadPoolExecutor(clients)
-    working = [pool.submit(work, *each) for each in zip(lockers, waits, strict=True)]
+    working = [pool.submit(work, *arguments) for arguments in zip(lockers, waits, strict=True)]
     start.wait()
     began = time.perf_counter()
     try:
@@ -60,7 +60,7 @@ def contend(url: str, clients: int, seconds: float) -> Contention:
     finally:
         over.set()
     took_s = time.perf_counter() - began
-    measured = [list(each) for each in waits]
+    measured = [list(client_waits) for client_waits in waits]
     pool.shutdown()
     try:
         for client in working:
@@ -69,16 +69,16 @@ def contend(url: str, clients: int, seconds: float) -> Contention:
         raise BenchmarkError(f"{clients} clients of {url}: {error}") from error
     if not any(measured):
         raise BenchmarkError(f"none of {clients} clients of {url} got the lock in {seconds:g} s")
-    looks = sum(lock.attempts for lock in lockers)
+    checks = sum(lock.attempts for lock in lockers)
     for lock in lockers:
         lock.close()
-    ranked = sorted(wait for each in measured for wait in each)
+    ranked = sorted(wait for client_waits in measured for wait in client_waits)
     done = sum(map(len, waits))  # with those that came to an end afterwards
     return Contention(
         clients,
         len(ranked) / took_s,
         percentile(ranked, 50) * 1000,
         percentile(ranked, 99) * 1000,
-        compute_jain_index([len(each) for each in measured]),
-        (looks - done) / done if clients > 1 else 0.0,
+        compute_jain_index([len(client_waits) for client_waits in measured]),
+        (checks - done) / done if clients > 1 else 0.0,
     )

@@ -23,7 +23,7 @@ if __name__ == "__main__":
     sys.path.insert(0, str(Path(__file__).parents[1]))
 
 from side_by_side import failover
-from side_by_side.cluster import Cluster, Place, Timing
+from side_by_side.cluster import Cluster, Location, Timing
 from side_by_side.etcd_cluster import EtcdCluster
 from side_by_side.faultlab_cluster import FaultlabCluster
 from side_by_side.processes import BenchmarkError, Process, await_that
@@ -65,9 +65,9 @@ class Cables:
         self._sleepers = [self._network(number, directory) for number in range(size)]
 
     @property
-    def places(self) -> list[Place]:
+    def locations(self) -> list[Location]:
         return [
-            Place(f"10.78.0.{10 + number}", (7000, 7001, 7002), self._enter(sleeper))
+            Location(f"10.78.0.{10 + number}", (7000, 7001, 7002), self._enter(sleeper))
             for number, sleeper in enumerate(self._sleepers)
         ]
 
@@ -120,7 +120,7 @@ def main() -> None:
     options = parser.parse_args()
     cables = Cables(options.size, options.directory)
     timing = Timing(options.election_ms, options.heartbeat_ms) if options.election_ms else None
-    arguments: dict[str, Any] = {"places": cables.places, "timing": timing}
+    arguments: dict[str, Any] = {"places": cables.locations, "timing": timing}
     cluster: Cluster
     if options.system == "etcd":
         cluster = EtcdCluster(options.directory, binaries=options.binaries, **arguments)

@@ -124,10 +124,12 @@ class Measurement:
                 self._log(f"{workload.name}: {', '.join(rates)}")
         targets.show_loads(self._console, loads)
         self.verdicts += targets.load_verdicts(loads) + targets.memory_verdicts(loads)
-        self._results["load"] = {
-            workload.name: {name: [_as_document(r) for r in rounds] for name, rounds in by_system.items()}
-            for workload, by_system in loads.items()
-        }
+        documents: dict[str, dict[str, list[dict[str, Any]]]] = {}
+        for workload, by_system in loads.items():
+            documents[workload.name] = {
+                name: list(map(_as_document, rounds)) for name, rounds in by_system.items()
+            }
+        self._results["load"] = documents
 
     def _measure_redis(self) -> None:
         """redis-benchmark's own tests, one request at a time and 16 in a pipeline."""
@@ -231,9 +233,10 @@ class Measurement:
 
     def _keep_series(self, part: str, title: str, series: dict[str, dict[int, Round]]) -> None:
         targets.show_series(self._console, title, part, series)
-        self._results[part] = {
-            name: {str(at): _as_document(r) for at, r in rounds.items()} for name, rounds in series.items()
-        }
+        documents: dict[str, dict[str, dict[str, Any]]] = {}
+        for name, rounds in series.items():
+            documents[name] = {str(at): _as_document(measured) for at, measured in rounds.items()}
+        self._results[part] = documents
 
     def _measure_steady(self) -> None:
         seconds = 5.0 if self._options.quick else self._options.steady_s

@@ -55,7 +55,7 @@ class Process:
         return self._popen.poll() is None
 
     def kill(self) -> float:
-        """SIGKILL; gives the monotonic time of it in seconds."""
+        """Sends SIGKILL, and returns the monotonic time of the kill in seconds."""
         self._popen.kill()
         at_s = time.monotonic()
         self._popen.wait(_STOP_S)
@@ -82,7 +82,7 @@ class Process:
                 return int(line.split()[1]) / 1024
         return 0.0
 
-    def last_words(self) -> str:
+    def read_log_tail(self) -> str:
         """The end of its log, for an error message."""
         return self.log.read_bytes()[-_SHOWN_LOG_BYTES:].decode("utf-8", "replace")
 

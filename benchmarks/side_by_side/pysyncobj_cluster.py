@@ -22,15 +22,15 @@ class PySyncObjCluster(Cluster):
     system: ClassVar[str] = "pysyncobj"
 
     def prepare(self) -> None:
-        for index in range(len(self.places)):
+        for index in range(len(self.locations)):
             (self.directory / f"data-{index}").mkdir()
 
     def command(self, index: int) -> list[str]:
         program = Path(__file__).with_name("pysyncobj_member.py")
-        peers = [f"{place.host}:{place.ports[1]}" for place in self.places]
+        peers = [f"{location.host}:{location.ports[1]}" for location in self.locations]
         me = peers.pop(index)
         directory = str(self.directory / f"data-{index}")
-        return [sys.executable, str(program), str(self.places[index].ports[0]), directory, me, *peers]
+        return [sys.executable, str(program), str(self.locations[index].ports[0]), directory, me, *peers]
 
     def leader_and_term(self, index: int) -> tuple[int | None, int] | None:
         try:
@@ -40,5 +40,5 @@ class PySyncObjCluster(Cluster):
         except OSError:
             return None
         leader, _, term = answer.split("\r\n")[1].partition(" ")
-        by_address = {f"{place.host}:{place.ports[1]}": i for i, place in enumerate(self.places)}
+        by_address = {f"{location.host}:{location.ports[1]}": i for i, location in enumerate(self.locations)}
         return by_address.get(leader), int(term)

@@ -15,12 +15,12 @@ from .growth import Replay, Steady
 from .load import Round, Workload
 
 WRITE_RATIO = {1: 2.0, 50: 3.0, 500: 2.0}
-"""Times etcd's operations a second, by connections."""
+"""The target for writes, as a multiple of etcd's throughput, by the number of connections."""
 SMALL_WRITE_RATIO = {**WRITE_RATIO, 50: 4.0, 500: 6.0}
-"""The same for values of 64 bytes."""
+"""The target for writes of 64 bytes, in the same form as `WRITE_RATIO`."""
 READ_RATIO = 3.0
 MEMORY_RATIO = 1.5
-"""Times the memory of etcd's members, after the last round of writes."""
+"""The memory limit after the last round of writes, as a multiple of that of etcd's members."""
 KILL_P50_MS, KILL_MAX_MS = 500.0, 1200.0
 TRANSFER_MS = 100.0
 REPLAY_S = 10.0
@@ -186,8 +186,8 @@ def show_verdicts(console: Console, verdicts: Sequence[Verdict]) -> None:
 
 
 def _table(*headings: str) -> Table:
-    """Readable as it is, and as Markdown."""
+    """Returns a table whose text is also valid Markdown."""
     table = Table(box=box.MARKDOWN)
-    for place, heading in enumerate(headings):
-        table.add_column(heading, justify="left" if place == 0 else "right", no_wrap=True)
+    for location, heading in enumerate(headings):
+        table.add_column(heading, justify="left" if location == 0 else "right", no_wrap=True)
     return table

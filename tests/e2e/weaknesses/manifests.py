@@ -29,7 +29,7 @@ def idler(name: str, image: str, port: int, **fields: Any) -> Document:
 def workload(
     name: str, port: int, containers: list[Document], kind: str = "Deployment", replicas: int = 1, **pod: Any
 ) -> list[Document]:
-    """With its Service."""
+    """Returns a workload of this kind and its Service."""
     security = {"runAsNonRoot": True, "runAsUser": 999, "fsGroup": 999}
     pod.setdefault("terminationGracePeriodSeconds", 1)
     pod |= {

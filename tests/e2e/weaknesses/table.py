@@ -143,7 +143,7 @@ def breaker_that_never_closes(weak: bool) -> Document:
 
 @row("^GET /guarded failed once after the fault had ended .* did not succeed again", "Inconclusive")
 def rare_endpoint_that_stays_broken(weak: bool) -> Document:
-    """Its last request fails within the time for recovering, and all others are served again."""
+    """The endpoint's last request fails within the time for recovering. All others are served again."""
     systems = shop("stuck-breaker", weak, timeout_s=1)
     return of_service(systems, "rare_report", "/pooled", PAUSE_STOCK, {**RECOVERS, "atMost": "8s"})
 
