@@ -66,7 +66,7 @@ def lengthen(short: Path, long: Path, operations: int) -> int:
         for phase in record.phases
     )
     write_record(long, replace(record, phases=phases))
-    return copies * each
+    return copies * per_copy
 
 
 def repeated(events: list[Event], copies: int, period_ns: int) -> Iterator[Event]:
