@@ -242,6 +242,10 @@ class _JsonConverter:
         self._values = 0
 
     def convert(self, value: Any, path: tuple[str | int, ...] = ()) -> Any:
+        """Converts a parsed YAML value to JSON data.
+
+        Raises InputError if it is too large, too deep or invalid.
+        """
         self._values += 1
         if self._values > MAX_VALUES:
             raise InputError(f"{self._source}: {_TOO_MANY}")

@@ -60,7 +60,9 @@ def nodes_under_test(
         ),
     ] = None,
     nodes: Annotated[str | None, _option("--nodes", "A,B", "The nodes' names (default: n1 to n5).")] = None,
-    time_limit: Annotated[float | None, _option("--time-limit", "SECONDS", "Of load (default: 60).")] = None,
+    time_limit: Annotated[
+        float | None, _option("--time-limit", "SECONDS", "How long the load runs (default: 60).")
+    ] = None,
     rate: Annotated[
         float | None, _option("--rate", "N", "Operations per second, of all clients (default: 5).")
     ] = None,

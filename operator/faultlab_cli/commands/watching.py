@@ -45,7 +45,7 @@ def top(
 ) -> None:
     """Watch the lab: members with role, term and leader, load, faults, and their recent history.
 
-    q or Ctrl-C ends it. Where standard output is no terminal one picture is printed, as with --once.
+    q or Ctrl-C ends it. If standard output is not a terminal, it prints one snapshot, as with --once.
     """
     from faultlab_cli.cluster.contexts import connect_existing
     from faultlab_cli.cluster.operator_pod import OperatorPod
@@ -107,7 +107,7 @@ def events(
     from faultlab_cli.watching import events as event_log
     from faultlab_cli.watching.shiviz import format_shiviz_log
 
-    def operator() -> OperatorPod:
+    def connect_to_operator() -> OperatorPod:
         pod = OperatorPod(connect_existing(world, kubeconfig, context), lab_namespace)
         pod.await_ready(lambda text: typer.echo(text, err=True))
         return pod
@@ -115,7 +115,11 @@ def events(
     since_s = event_log.parse_since(since)
     marks = None if run is None else event_log.read_run_marks(run, namespace)
     if output is EventsOutput.shiviz:
-        marks = event_log.fetch_marks_with_clocks(operator(), since_s, namespace) if marks is None else marks
+        marks = (
+            event_log.fetch_marks_with_clocks(connect_to_operator(), since_s, namespace)
+            if marks is None
+            else marks
+        )
         typer.echo(format_shiviz_log(marks), nl=False)
         return
     print_line = event_log.create_line_printer(PipedConsole(), namespaces=namespace is None and run is None)
@@ -124,6 +128,8 @@ def events(
         for mark in marks:
             show(mark)
     elif follow:
-        event_log.follow_events(operator(), since_s, namespace, show, event_log.print_connection_status)
+        event_log.follow_events(
+            connect_to_operator(), since_s, namespace, show, event_log.print_connection_status
+        )
     else:
-        event_log.print_past(operator(), since_s, namespace, show)
+        event_log.print_past(connect_to_operator(), since_s, namespace, show)

@@ -143,23 +143,23 @@ def build_inventory(namespace: Object, objects: Sequence[Object], forbidden: Seq
     """
     name = namespace["metadata"]["name"]
 
-    def of_kind(*kinds: str) -> list[Object]:
+    def select_kinds(*kinds: str) -> list[Object]:
         return [manifest for manifest in objects if manifest["kind"] in kinds]
 
     context = RelatedObjects(
-        services=of_kind("Service"),
+        services=select_kinds("Service"),
         config_maps={
             config_map["metadata"]["name"]: config_map.get("data") or {}
-            for config_map in of_kind("ConfigMap")
+            for config_map in select_kinds("ConfigMap")
         },
-        budgets=of_kind("PodDisruptionBudget"),
-        clusters={cluster["metadata"]["name"]: cluster for cluster in of_kind("Cluster")},
-        zones={node["metadata"]["name"]: get_labels(node).get(ZONE_LABEL) for node in of_kind("Node")},
+        budgets=select_kinds("PodDisruptionBudget"),
+        clusters={cluster["metadata"]["name"]: cluster for cluster in select_kinds("Cluster")},
+        zones={node["metadata"]["name"]: get_labels(node).get(ZONE_LABEL) for node in select_kinds("Node")},
     )
     workloads: list[Workload] = []
     off_limits: list[Mapping[str, str]] = []
     left_out: list[str] = []
-    for source in find_controllers(of_kind(*BUILT_IN_CONTROLLERS), of_kind("Pod")):
+    for source in find_controllers(select_kinds(*BUILT_IN_CONTROLLERS), select_kinds("Pod")):
         if reason := _explain_left_out(source, name):
             left_out.append(f"{source.kind} {source.name} {reason}")
             off_limits += [source.labels] if source.replicas else []
@@ -168,7 +168,7 @@ def build_inventory(namespace: Object, objects: Sequence[Object], forbidden: Seq
     if forbidden:
         left_out.append(f"you may not list {', '.join(forbidden)}, so they were not considered")
     routes: list[Route] = []
-    for route_object in of_kind(*ROUTE_KINDS):
+    for route_object in select_kinds(*ROUTE_KINDS):
         routes += parse_routes(route_object)
     services: dict[str, list[Workload]] = {}
     entrances: list[ServicePort] = []
@@ -189,7 +189,7 @@ def build_inventory(namespace: Object, objects: Sequence[Object], forbidden: Seq
         },
         off_limits=tuple(off_limits),
         left_out=tuple(left_out),
-        network_policies=tuple(of_kind("NetworkPolicy")),
+        network_policies=tuple(select_kinds("NetworkPolicy")),
     )
 
 

@@ -132,7 +132,7 @@ def _choose_best_port(inventory: Inventory) -> ServicePort | None:
     ]
     fronts = {port.workload for port in usable}
 
-    def evidence(port: ServicePort) -> tuple[int, ...]:
+    def rank_port(port: ServicePort) -> tuple[int, ...]:
         workload = port.workload
         return (
             port.route is not None,
@@ -146,7 +146,7 @@ def _choose_best_port(inventory: Inventory) -> ServicePort | None:
             port.type != "Headless",
         )
 
-    return max(usable, key=evidence, default=None)
+    return max(usable, key=rank_port, default=None)
 
 
 def _find_named_port(inventory: Inventory, name: str) -> ServicePort:

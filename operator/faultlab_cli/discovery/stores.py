@@ -130,17 +130,17 @@ def find_server(template: Object, services: Sequence[Object], files: str = "") -
         server for server in servers if not ports or server.port in ports or server.container == serving
     ]
 
-    def evidence(server: Server) -> tuple[bool, bool, bool]:
+    def rank_server(server: Server) -> tuple[bool, bool, bool]:
         """Scripts and health checks often run beside a store in its own image."""
         container = get_container_spec(template, server.container)
         has_the_port = server.port in (ports or (server.store.port,))
         return starts_a_server(container), has_the_port, has_the_port and bool(container.get("ports"))
 
-    best = max(served, key=lambda server: (evidence(server), server.container == serving), default=None)
+    best = max(served, key=lambda server: (rank_server(server), server.container == serving), default=None)
     if best is None:
         return None
-    runs_it, has_the_port, declares_it = evidence(best)
-    has_rival = any(evidence(server) == evidence(best) for server in served if server is not best)
+    runs_it, has_the_port, declares_it = rank_server(best)
+    has_rival = any(rank_server(server) == rank_server(best) for server in served if server is not best)
     is_evident = has_the_port if ports else runs_it or declares_it
     return best._replace(is_guess=has_rival or not is_evident)
 

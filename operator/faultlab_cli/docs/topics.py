@@ -218,7 +218,7 @@ def _sort_in_reading_order(pages: Sequence[Page]) -> list[Page]:
     """Sorts pages by the home page's first link to them. Of those without a link, the reference is first."""
     home_text = next((page.text for page in pages if str(page.path) == INDEX), "")
 
-    def position(page: Page) -> tuple[bool, int, int]:
+    def rank_page(page: Page) -> tuple[bool, int, int]:
         link = home_text.find(f"({page.path}")
         return (
             not page.name.startswith(REFERENCE),
@@ -226,7 +226,7 @@ def _sort_in_reading_order(pages: Sequence[Page]) -> list[Page]:
             len(page.path.parts),
         )
 
-    return sorted(pages, key=position)
+    return sorted(pages, key=rank_page)
 
 
 def _stem_words(text: str) -> list[str]:

@@ -84,6 +84,10 @@ class Machine:
         return resolved.description if resolved else None
 
     def run(self, command: Sequence[str]) -> CommandResult:
+        """Runs a command and captures its output.
+
+        A timeout or a failure to start it gives a failed result.
+        """
         try:
             process = subprocess.run(
                 command,

@@ -186,12 +186,12 @@ def _cycle_table(panel: Cycle) -> Table:
 
 
 def _lane_row(lane: Lane, panel: Timeline) -> Row:
-    def column_at(second: float) -> int:
+    def to_column(second: float) -> int:
         return min(int(second / panel.seconds * _AXIS_CHARACTERS), _AXIS_CHARACTERS - 1)
 
-    bar = ["·"] * (column_at(panel.now) + 1)
+    bar = ["·"] * (to_column(panel.now) + 1)
     for span in lane.spans:
-        for index in range(column_at(span.start), column_at(min(span.end, panel.now)) + 1):
+        for index in range(to_column(span.start), to_column(min(span.end, panel.now)) + 1):
             bar[index] = "█"
     return make_row(
         lane.name, Cell(text="".join(bar), tone=lane.tone, ticking=True), Cell(text=lane.text, tone=lane.tone)

@@ -220,11 +220,11 @@ def _lost_lines(table: TableRecord) -> list[Text]:
 
 
 def _total_lines(table: TableRecord) -> list[Text]:
-    def line(name: str, sent: str, received: str, per_operation: str) -> str:
+    def format_row(name: str, sent: str, received: str, per_operation: str) -> str:
         return f"{name:<17}{sent:>11}{received:>11}{per_operation:>20}"
 
-    rows = [Text(line(f"  {name}", *numbers)) for name, *numbers in table.rows]
-    return [Text(line(table.title, *table.heads[1:]), style="italic"), *rows]
+    rows = [Text(format_row(f"  {name}", *numbers)) for name, *numbers in table.rows]
+    return [Text(format_row(table.title, *table.heads[1:]), style="italic"), *rows]
 
 
 def _show_log(node: str, line: bytes) -> None:

@@ -172,7 +172,7 @@ class _EventRewriter:
         if change.by == "machine":
             has_stalled, self._has_stalled = self._has_stalled, True
             length = format_duration(change.lasted_ns)
-            return "" if has_stalled else f"This machine is busy: the load stood still for {length}."
+            return "" if has_stalled else f"This machine is busy: the load stalled for {length}."
         return event.message
 
     def _report_lowered_rate(self, event: RunEvent) -> Iterator[RunEvent]:

@@ -109,7 +109,7 @@ def open_world(
             for scenario in scenarios:
                 prefetch(scenario, console)
 
-        def run(scenario: Document, out: Path | None, ci_reports: ci.CiReports) -> Outcome:
+        def run_on_cluster(scenario: Document, out: Path | None, ci_reports: ci.CiReports) -> Outcome:
             nonlocal open_page
             namespace = choose_namespace(scenario, target.namespace, kube.namespace)
             outcome = run_scenario(
@@ -130,7 +130,7 @@ def open_world(
                 )
             return outcome
 
-        yield run
+        yield run_on_cluster
 
 
 def _keep_running(scenario: Document, cli_options: str, console: Console, *, is_embedded: bool) -> None:

@@ -74,6 +74,7 @@ def fit_paragraphs(
 
 
 def _wrap(paragraph: Paragraph, console: Console, width: int) -> list[Text]:
+    """Returns the paragraph's lines, indented behind its label. Its `verbatim` text is never broken."""
     indent = paragraph.label.cell_len
     room = max(width - indent, 1)
     words = escape_controls(" ".join(paragraph.text.split()))

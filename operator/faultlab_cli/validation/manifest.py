@@ -45,6 +45,7 @@ class _ManifestCheck:
         """Fields that the operator fills in with a value that is not known here."""
 
     def run(self, document: Document) -> list[Mistake]:
+        """Validates the manifest, and returns its structural mistakes and then the rules that it breaks."""
         kind = self._check_identity(document)
         if kind == SCENARIO:
             self._check_scenario(document)

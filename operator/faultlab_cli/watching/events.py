@@ -116,7 +116,7 @@ def parse_since(since: str) -> int:
 
 def print_connection_status(error: str) -> None:
     """Prints on standard error that the stream has broken off or, for an empty `error`, has resumed."""
-    typer.echo(f"No news: {single_line(error)}" if error else "Reconnected to the lab.", err=True)
+    typer.echo(f"No updates: {single_line(error)}" if error else "Reconnected to the lab.", err=True)
 
 
 def create_line_printer(console: Console, *, namespaces: bool = False) -> MarkPrinter:

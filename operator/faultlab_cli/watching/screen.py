@@ -80,7 +80,7 @@ def _render_page(
     if hidden > 0:
         footer.append(f"   ↑ ↓ show {hidden} more lines")
     if stream_error:
-        footer = Text(f"No news: {' '.join(stream_error.split())}", "bold yellow")
+        footer = Text(f"No updates: {' '.join(stream_error.split())}", "bold yellow")
     footer.truncate(width, overflow="ellipsis")
     return [*visible, footer]
 

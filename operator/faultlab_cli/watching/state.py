@@ -50,6 +50,7 @@ class LabState:
         """Ticks by load, each with its end time."""
 
     def apply(self, change: Change) -> None:
+        """Updates the state with one change from the operator's stream."""
         self.at_ms = max(self.at_ms, change.at_ms)
         match change:
             case Lab():

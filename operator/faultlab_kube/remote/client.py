@@ -234,7 +234,7 @@ def _parse_exit_code(status_bytes: bytes) -> int:
         raise RemoteError(str(status.get("message") or status))
     except (ValueError, KeyError, TypeError, StopIteration) as error:
         raise RemoteError(
-            f"the API server told the program's end in an unknown way: {status_bytes!r}"
+            f"the API server reported the program's exit in an unknown format: {status_bytes!r}"
         ) from error
 
 
@@ -256,7 +256,7 @@ async def listen(
 
     connections: set[asyncio.Task[Any]] = set()
 
-    async def accept(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def handle_connection(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         task = asyncio.current_task()
         assert task is not None
         connections.add(task)
@@ -275,7 +275,7 @@ async def listen(
             writer.close()
             connections.discard(task)
 
-    listener = await asyncio.start_server(accept, host, local_port)
+    listener = await asyncio.start_server(handle_connection, host, local_port)
     async with listener:
         try:
             yield listener.sockets[0].getsockname()[1]

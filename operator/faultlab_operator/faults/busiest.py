@@ -29,12 +29,12 @@ async def rank_by_traffic(services: Services, agents: Agents, scope: Scope) -> l
 async def _measure(services: Services, agents: Agents, scope: Scope) -> list[str]:
     """Samples the members' traffic for `MEASURE_S`, and returns their names, the busiest first."""
 
-    def pods() -> Iterator[tuple[Object, Pod]]:
+    def iter_pods() -> Iterator[tuple[Object, Pod]]:
         for name in scope.members:
             if (pod := services.cache.get("Pod", scope.system.namespace, name)) is not None:
                 yield make_sampled_pod(pod, scope.workloads.get(name, scope.system.name))
 
-    sampler = TrafficSampler(agents, pods)
+    sampler = TrafficSampler(agents, iter_pods)
     await sampler.sample()
     await asyncio.sleep(MEASURE_S)
     await sampler.sample()

@@ -192,7 +192,7 @@ def _find_partly_affected(status: FaultStatus, edges: SourcesByTarget) -> list[s
     """
     severed = group_sources_by_target(status.severed) if status.services else {}
 
-    def escapes(backends: frozenset[str], client: str) -> bool:
+    def has_escaping_replies(backends: frozenset[str], client: str) -> bool:
         if client in backends or backends <= edges[client]:
             return False
         return any(client not in severed.get(pod, ()) for pod in backends & edges[client])
@@ -200,7 +200,7 @@ def _find_partly_affected(status: FaultStatus, edges: SourcesByTarget) -> list[s
     pods_by_service = {service.name: frozenset(service.pods) for service in status.services}
     escaping: list[str] = []
     for name, service_pods in pods_by_service.items():
-        if any(escapes(service_pods, client) for client in edges):
+        if any(has_escaping_replies(service_pods, client) for client in edges):
             escaping.append(name)
     return escaping
 

@@ -146,11 +146,14 @@ class NemesisFault(NamedTuple):
 class StatusWriter(Protocol):
     """Changes and saves a fault's status; implemented by `status_writer.FaultStatusWriter`."""
 
-    def since(self, condition: str) -> str | None: ...
+    def since(self, condition: str) -> str | None:
+        """Returns when the condition last changed, or None if it is not set."""
 
-    def condition(self, kind: str, value: bool | None, reason: str, message: str) -> None: ...
+    def condition(self, kind: str, value: bool | None, reason: str, message: str) -> None:
+        """Sets a condition. `value` is None while the condition is undecided."""
 
-    def what_next(self, reason: str) -> str: ...
+    def what_next(self, reason: str) -> str:
+        """Returns the advice that ends a refusal's message."""
 
     async def save(self, event: str = "", message: str = "", *, warning: bool = False) -> None: ...
 

@@ -173,6 +173,7 @@ class NodeLease:
         return tuple(injection for injection in self.requested if injection.id not in queued)
 
     async def _renew(self) -> None:
+        """Sends the node's injections to its agent, records the outcome, and wakes those who wait for it."""
         wanted, uncertain_before = self._select_injections(), self._uncertain
         self._uncertain |= _find_changed_faults(self.confirmed or (), wanted)
         try:

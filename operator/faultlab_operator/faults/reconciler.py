@@ -225,6 +225,11 @@ class FaultReconciler:
         return locate_pods(fault, names, fault.target_namespace, self._services.cache)
 
     async def _choose(self, fault: FaultResource, write: FaultStatusWriter) -> float | None:
+        """Selects the fault's targets once it is due and permitted, and then injects it unless it is a dry
+        run.
+
+        Returns the seconds until the next pass, or None if none is needed.
+        """
         if is_heal_requested(fault):
             await write.refuse("Cancelled", "ended before it began")
             return None
@@ -516,6 +521,10 @@ class FaultReconciler:
             self._looked_up_at[fault.id] = clock.monotonic()
 
     async def _heal(self, fault: FaultResource, write: FaultStatusWriter) -> float | None:
+        """Has the agents remove the fault, and verifies the heal.
+
+        Waits out the lease of an agent that is late.
+        """
         if write.since("Healed") is None:
             await self._measure(fault, write)
         self._leases.sync()

@@ -43,7 +43,7 @@ class LoadEventPublisher:
 
     async def lifetime(self, _app: web.Application) -> AsyncIterator[None]:
         """Publishes changes in the background while the application runs. Registered with `cleanup_ctx`."""
-        task = asyncio.create_task(self._run(), name="load news")
+        task = asyncio.create_task(self._run(), name="load events")
         yield
         task.cancel()
         await asyncio.gather(task, return_exceptions=True)

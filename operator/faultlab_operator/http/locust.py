@@ -86,6 +86,7 @@ class LocustProxy:
         return _redirect(f"{self._find_pod(request)['metadata']['name']}/")
 
     async def forward(self, request: web.Request) -> web.StreamResponse:
+        """Proxies the request to the Locust web server of the load's pod."""
         assert self._client is not None  # while the application runs
         pod = self._find_pod(request)
         rest = request.rel_url.raw_path.split("/", 3)[3]

@@ -143,13 +143,13 @@ async def _handle_health_check(_request: web.Request) -> web.Response:
 
 
 def _make_readiness_handler(ready: ReadinessCheck) -> Callable[[web.Request], Awaitable[web.Response]]:
-    async def readiness(_request: web.Request) -> web.Response:
+    async def serve_readiness(_request: web.Request) -> web.Response:
         reason = ready()
         if reason is not None:
             return web.Response(status=503, text=f"{reason}\n")
         return web.Response(text="ok\n")
 
-    return readiness
+    return serve_readiness
 
 
 def _make_metrics_handler(
@@ -157,11 +157,11 @@ def _make_metrics_handler(
 ) -> Callable[[web.Request], Awaitable[web.Response]]:
     snapshots = LabSnapshots(services)
 
-    async def metrics(_request: web.Request) -> web.Response:
+    async def serve_metrics(_request: web.Request) -> web.Response:
         module = await asyncio.to_thread(importlib.import_module, "faultlab_operator.http.metrics")
         return web.Response(
             body=module.render(snapshots, alarms, queue, ready=ready() is None),
             headers={"Content-Type": "text/plain; version=0.0.4; charset=utf-8"},
         )
 
-    return metrics
+    return serve_metrics

@@ -155,7 +155,7 @@ LOAD_ENDED_FIRST: Final = Doubt(
 LOAD_STOOD_STILL: Final = Doubt(
     name="loadStoodStill",
     condition="The load's own process did not run for a second or more, on a service or in an aborted run.",
-    template="the load itself stood still for {length} at {time}, so its timings cannot be trusted: {remedy}",
+    template="the load itself stalled for {length} at {time}, so its timings cannot be trusted: {remedy}",
     remedy="close what else runs on this machine, or use fewer users",
     invalidates=True,
 )
@@ -256,9 +256,9 @@ CLASS_WITHOUT_USERS: Final = Doubt(
 CLASS_STOPPED: Final = Doubt(
     name="classStopped",
     condition="The last user of a class raised `StopUser` in the time that is judged.",
-    template="the last user of the class {name} stopped at {time}, so nobody went on asking for what these "
-    "users had asked for",
-    remedy="let these users go on until the load ends",
+    template="the last user of the class {name} stopped at {time}, so the requests of these users were no "
+    "longer sent",
+    remedy="let these users run until the load ends",
     invalidates=False,
 )
 LOAD_ENDED_EARLY: Final = Doubt(

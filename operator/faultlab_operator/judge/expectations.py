@@ -199,7 +199,9 @@ def _find_unknown_names(
             errors.append(f"expect[{index}]: {name or anomaly} is about the whole run: leave `of` out")
         elif part is not None and part not in parts:
             advice = f"write one of {', '.join(parts)}" if parts else "leave `of` out"
-            errors.append(f"expect[{index}]: no system of this scenario has a part {part}: {advice}")
+            errors.append(
+                f"expect[{index}]: no system of this scenario has a component named {part}: {advice}"
+            )
     return errors
 
 

@@ -91,6 +91,9 @@ class HistoryChecks:
         return CheckRecord(name, "unknown", record.operations, record.time_ms, message)
 
     def _check(self, name: str, model: str, note: str) -> CheckRecord:
+        """Runs the checker on the history with this model, and returns a record whose message begins with
+        `note`.
+        """
         if not self.events:
             return CheckRecord(name, "unknown", 0, 0.0, f"{note}there is no history")
         started = time.perf_counter()

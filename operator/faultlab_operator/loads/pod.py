@@ -310,7 +310,7 @@ def _iter_optional_volumes(
     """Yields the name, folder and source of each volume that only some loads have."""
     user_code = load.spec.own_code
 
-    def config_volume(key: str) -> Object:
+    def build_config_volume(key: str) -> Object:
         name = f"{load.metadata.name}-load-config"
         return {"configMap": {"name": name, "items": [{"key": key, "path": key}]}}
 
@@ -319,12 +319,12 @@ def _iter_optional_volumes(
     if tls is not None:
         # Mount only the one key: such a Secret often holds the server's private key as well.
         secret = {"secret": {"secretName": tls.secret, "items": [{"key": tls.key, "path": CA_FILE}]}}
-        yield "tls", TLS_FOLDER, secret if user_code is None else config_volume(CA_FILE)
+        yield "tls", TLS_FOLDER, secret if user_code is None else build_config_volume(CA_FILE)
     if user_code is not None and (user_code.files or user_code.packed_files):
-        yield "files", FILES_FOLDER, config_volume(FILES_KEY)
+        yield "files", FILES_FOLDER, build_config_volume(FILES_KEY)
     if user_code is not None and (user_code.inline or user_code.config_map):
         user_volume = user_code.config_map and {"configMap": {"name": user_code.config_map.name}}
-        yield "locustfile", LOCUSTFILE_FOLDER, user_volume or config_volume(DEFAULT_KEY)
+        yield "locustfile", LOCUSTFILE_FOLDER, user_volume or build_config_volume(DEFAULT_KEY)
 
 
 def _build_pod_spec(

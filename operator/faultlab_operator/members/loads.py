@@ -55,6 +55,7 @@ class _LoadPoller:
         self.task = asyncio.create_task(self._poll(), name=f"load {name}")
 
     async def _poll(self) -> None:
+        """Fetches the load's status until cancelled, at intervals and whenever a poll is requested."""
         while True:
             self.poll_requested.clear()
             try:

@@ -39,23 +39,23 @@ def draw_throughput(time_axis: TimeAxis, buckets: Buckets, highest: float | None
     y = LinearScale(0, max(10.0, (highest or find_peak_rate(buckets)) * 1.2), bottom, TOP)
     times = [time_axis.x(buckets.middle_s(index)) for index in range(len(buckets.buckets))]
 
-    def line(counts: Sequence[int]) -> list[tuple[float, float]]:
+    def to_points(counts: Sequence[int]) -> list[tuple[float, float]]:
         rates = [count * buckets.per_second for count in counts]
         return [(x, y(min(rate, y.high))) for x, rate in zip(times, rates, strict=True)]
 
     columns = buckets.buckets
-    ground = line([0] * len(columns))
-    reads = line([bucket.reads for bucket in columns])
-    both = line([bucket.reads + bucket.writes for bucket in columns])
+    ground = to_points([0] * len(columns))
+    reads = to_points([bucket.reads for bucket in columns])
+    both = to_points([bucket.reads + bucket.writes for bucket in columns])
     axis = draw_value_axis(
         time_axis, [(y(value), f"{value:g}") for value in compute_ticks(0, y.high, 5)], "operations/s"
     )
     body = [
         area(reads, ground, "reads"),
         area(both, reads, "writes"),
-        area(line([bucket.reads + bucket.gone for bucket in columns]), reads, "gone"),
-        polyline(line([bucket.refused for bucket in columns]), "refused"),
-        polyline(line([bucket.unknown for bucket in columns]), "unknown"),
+        area(to_points([bucket.reads + bucket.gone for bucket in columns]), reads, "gone"),
+        polyline(to_points([bucket.refused for bucket in columns]), "refused"),
+        polyline(to_points([bucket.unknown for bucket in columns]), "unknown"),
     ]
     return draw_chart(time_axis, HEIGHT, "Operations per second over time", axis, body, with_labels=True)
 

@@ -10,7 +10,7 @@ from faultlab_operator.common.workloads import MAX_NAMED
 
 MAX_TABLES: Final = 8
 """The limit on tables. verdict.json has the figures of all faults."""
-_HEADS: Final = ("pod", "share", "work before", "work during", "unclear", "chatter")
+_HEADS: Final = ("pod", "share", "work before", "work during", "unclear", "background")
 
 
 def build_traffic_tables(verdict: VerdictDocument) -> Iterator[TableRecord]:

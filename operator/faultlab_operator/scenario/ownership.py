@@ -53,7 +53,7 @@ def describe_name_conflict(obj: Mapping[str, Any], scenario: Scenario, cache: Ca
     if owner is None:
         taken = f"{kind} {name} exists already and does not belong to a scenario"
         if kind == "LoadTest":
-            return f"{taken}, and a load is called as its system: delete it; {RUN_AGAIN}"
+            return f"{taken}, and a load is named after its system: delete it; {RUN_AGAIN}"
         return (
             f"{taken}: leave it out of systems to use it as it is, delete it, or give the scenario's own "
             f"another name; {RUN_AGAIN}"

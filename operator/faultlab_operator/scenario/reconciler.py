@@ -78,6 +78,10 @@ class ScenarioReconciler:
         return await self._advance(scenario)
 
     async def _advance(self, scenario: Scenario) -> float | None:
+        """Observes the run, plans and performs its next step, and writes the status.
+
+        Returns the seconds until the next pass, or None if none is scheduled.
+        """
         status = scenario.status
         if status.seed is None:
             status.seed = scenario.spec.seed

@@ -319,7 +319,7 @@ class OngoingRun:
         waits = self.traffic.needs_more_time(faults)
         if waits and not self._has_awaited_background_traffic:
             self._has_awaited_background_traffic = True
-            self._report("a fault met only a few messages: watching whether they go on without the load")
+            self._report("a fault met only a few messages: watching whether they continue without the load")
         return waits
 
     def awaits_drain(self) -> bool:

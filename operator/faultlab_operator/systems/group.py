@@ -35,40 +35,42 @@ def group_system(resource: type[GroupT], plan: Callable[[Any], Plan], *, endpoin
         except ValidationError:  # Admission reports it.
             return plan(default)
 
-    def reconciler(services: "Services") -> SystemReconciler:
+    def create_reconciler(services: "Services") -> SystemReconciler:
         # Imported late, so that the judge and the command line start without kubernetes and aiohttp.
         from faultlab_operator.children.group_reconciler import GroupReconciler
 
         return GroupReconciler(services, resource, lambda group: plan(group.spec))
 
-    def members(manifest: Mapping[str, Any]) -> tuple[str, ...]:
+    def list_members(manifest: Mapping[str, Any]) -> tuple[str, ...]:
         return group_members(manifest["metadata"]["name"], plan_from_raw_spec(manifest.get("spec")).roles)
 
-    def placements(manifest: Mapping[str, Any]) -> dict[str, Place]:
+    def get_placements(manifest: Mapping[str, Any]) -> dict[str, Place]:
         member_roles = map_members_to_roles(
             manifest["metadata"]["name"], plan_from_raw_spec(manifest.get("spec")).roles
         )
         return {name: Place(role) for name, role in member_roles.items() if targetable}
 
-    def addresses(group: GroupT) -> tuple[PeerAddress, ...]:
+    def list_addresses(group: GroupT) -> tuple[PeerAddress, ...]:
         return tuple(
             member for member in group_addresses(group, plan(group.spec)) if member.role == endpoints
         )
 
-    def voters(names: Sequence[str], spec: Mapping[str, Any]) -> list[str]:
+    def select_voters(names: Sequence[str], spec: Mapping[str, Any]) -> list[str]:
         role = plan_from_raw_spec(spec).needs
         return [name for name in names if role and name.rpartition("-")[0].endswith(f"-{role}")]
 
-    def images(manifest: Mapping[str, Any]) -> set[str]:
+    def list_images(manifest: Mapping[str, Any]) -> set[str]:
         layout = plan_from_raw_spec(manifest.get("spec"))
         return {server.image for role in layout.roles if (server := layout.role(role).server)}
 
     return System(
         resource,
-        reconciler,
-        topology=Topology(members, roles=targetable, places=placements, voters=voters, images=images),
+        create_reconciler,
+        topology=Topology(
+            list_members, roles=targetable, places=get_placements, voters=select_voters, images=list_images
+        ),
         clients=Clients(
-            addresses,
+            list_addresses,
             speaks=lambda _: "hosted",
             serves_clients=lambda member: member.rpartition("-")[0].endswith(f"-{endpoints}"),
         ),

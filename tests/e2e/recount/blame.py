@@ -34,7 +34,7 @@ Instances = list[list[int]]
 """The times at which each instance of a damage may have begun. Empty if it cannot be dated here."""
 
 
-@rule(r"^It cannot be told which of <n> faults")
+@rule(r"^It is unclear which of <n> faults")
 def how_many_suspects(run: Run, _: re.Match[str]) -> Values:
     """Damage without times blames nobody, and any fault may have done it."""
     yield (len(run.blamed or run.faults),)

@@ -80,6 +80,7 @@ class _MentionReader:
         ]
 
     def read(self) -> Mentions:
+        """Walks the module's syntax tree, and returns the texts, identifiers and imports that it mentions."""
         mentions = self._mentions
         pending: list[ast.AST] = [self._tree]
         while pending:

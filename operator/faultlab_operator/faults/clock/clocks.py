@@ -38,6 +38,7 @@ def get_targets(fault: ClockFault) -> frozenset[str]:
 
 
 def injections(fault: ClockFault, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:
+    """Builds each node's injection."""
     return {
         node: ClockInjection(
             fault.id,

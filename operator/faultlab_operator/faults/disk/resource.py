@@ -165,6 +165,7 @@ class DiskFaultStatus(CountedStatus):
         return [file for file in self.unfollowed if file.member == member]
 
     def record(self, state: InjectionState) -> None:
+        """Adds an injection's counters, newly damaged files and unfollowed files to the status."""
         super().record(state)
         member, series = state.pod.name, state.series
         listed = sum((damage.member, damage.series) == (member, series) for damage in self.damage)
@@ -226,6 +227,7 @@ class DiskFault(CountedFault):
         return f"{super().describe(member)}, but the lab cannot follow the writes to {files[0].path}{others}"
 
     def summarize(self, totals: Mapping[str, float]) -> str:
+        """Formats the fault's effect from the summed counters, such as "3 bits flipped"."""
         action = self.spec.action
 
         def count(name: str, singular: str, plural: str = "") -> str:

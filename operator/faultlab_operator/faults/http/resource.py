@@ -118,7 +118,7 @@ class Callers(Model):
 class HttpDelay(Model):
     """Requests or answers are held back. Other effects come after it."""
 
-    time: Duration = Field(description="From 1ms to 1h. What is still held at the heal goes on at once.")
+    time: Duration = Field(description="From 1ms to 1h. The heal releases all that is still delayed.")
     jitter: Duration | None = Field(
         default=None, description="Each delay is drawn uniformly from time ± jitter."
     )
@@ -246,7 +246,7 @@ class RelayCount(Model):
     tls_connections: int = Field(description="Connections with TLS, which passed unchanged.")
     other_connections: int = Field(description="Connections with neither TLS nor HTTP.")
     ended_connections: int = Field(description="Older connections that the fault ended.")
-    ended_in_use: int = Field(description="Those of them that may have carried a request.")
+    ended_in_use: int = Field(description="The ended connections that may have carried a request.")
     direct_connections: int = Field(description="Older connections that are still open.")
     bypassed_bytes: int = Field(description="What the server has received on older connections.")
     broken_connections: int = Field(description="Connections and streams that the relay could not carry.")

@@ -39,10 +39,12 @@ def choose(fault: HttpFault, scope: Scope, _others: tuple[HttpFault, ...] = ()) 
 
 
 def touches(fault: HttpFault) -> frozenset[str]:
+    """Returns the names of the pods that the fault affects."""
     return frozenset(fault.status.targets)
 
 
 def injections(fault: HttpFault, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:
+    """Builds each node's injection."""
     spec, status = fault.spec, fault.status
     rule, loads = make_rule(fault), tuple(status.load_addresses)
     return {

@@ -61,6 +61,7 @@ def get_targets(fault: LieFault) -> frozenset[str]:
 
 
 def injections(fault: LieFault, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:
+    """Builds each node's injection."""
     return {
         node: LieInjection(fault.id, LEASE_MS, refs, fault.spec.lie, tuple(fault.status.targets))
         for node, refs in group_targets_by_node(fault.status, pods).items()

@@ -320,7 +320,7 @@ async def _prove_dns(
 
     wait_ms = WAIT_MS + len(pods) * PER_POD_MS
 
-    async def problem_in(name: str, pod: PodLocation) -> str:
+    async def find_problem(name: str, pod: PodLocation) -> str:
         queries = (traffic.Query(pod.ref, tests=fault.id), traffic.Query(pod.ref, tests=_CONTROL))
         request = traffic.Resolve(queries, WAIT_MS)
         response = await agents.post(pod.node, "/v1/traffic/resolve", request, traffic.Outcomes, wait_ms)
@@ -333,7 +333,7 @@ async def _prove_dns(
     if not targets:
         return Proof(expected == "ok", "none of its pods is running")
     problems = [
-        problem for problem in await asyncio.gather(*itertools.starmap(problem_in, pods.items())) if problem
+        problem for problem in await asyncio.gather(*itertools.starmap(find_problem, pods.items())) if problem
     ]
     if problems:
         return Proof(False, "; ".join(problems[:4]))

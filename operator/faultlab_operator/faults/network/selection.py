@@ -67,6 +67,7 @@ def choose(fault: NetworkFault, scope: Scope, _others: tuple[NetworkFault, ...] 
 
 
 def touches(fault: NetworkFault) -> frozenset[str]:
+    """Returns the names of the pods at both ends of the affected links."""
     return frozenset((*fault.status.targets, *fault.status.towards))
 
 

@@ -74,6 +74,10 @@ def _get_selected_at(write: StatusWriter) -> datetime:
 
 
 async def _inject(fault: PodFault, context: ApiPass) -> float | None:
+    """Sends the fault's requests to the API server, and records the outcome in its status.
+
+    Returns the seconds until the next pass, or None if the fault was cancelled or refused.
+    """
     status, write = fault.status, context.write
     if context.ending:
         write.condition("Injected", False, "Cancelled", "ended before it was injected")

@@ -63,6 +63,7 @@ def get_targets(fault: ProcessFault) -> frozenset[str]:
 
 
 def injections(fault: ProcessFault, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:
+    """Builds each node's injection."""
     build = _make_kill_injection if fault.spec.action == "kill" else _make_pause_injection
     refs_by_node = group_targets_by_node(fault.status, {**_get_last_locations(fault), **pods})
     return {node: build(fault, refs) for node, refs in refs_by_node.items()}
@@ -139,7 +140,7 @@ async def prove(agents: "Agents", fault: ProcessFault, scope: Scope, active: boo
     if not active:
         remaining = ", ".join(sorted(states))
         return Proof(
-            not remaining, f"{remaining} are still held" if remaining else "no process is held any longer"
+            not remaining, f"{remaining} are still paused" if remaining else "no process is paused any longer"
         )
     onsets = _collect_onsets(fault, states) if fault.spec.triggered else ()
     _record_victims(fault, onsets, states, target_pods)

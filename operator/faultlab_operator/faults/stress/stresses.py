@@ -29,6 +29,7 @@ def choose(fault: StressFault, scope: Scope, _others: tuple[StressFault, ...]) -
 
 
 def injections(fault: StressFault, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:
+    """Builds each node's injection."""
     spec = fault.spec
     cpu, memory = spec.cpu or CpuStress(), spec.memory or MemoryStress()
     return {

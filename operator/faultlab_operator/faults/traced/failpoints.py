@@ -13,7 +13,7 @@ from faultlab_operator.faults.resource import ContainerSpec, FaultStatus
 from faultlab_operator.resources.base import Rule, pattern_field
 
 FailpointName = Annotated[
-    str, pattern_field("^[A-Za-z][-A-Za-z0-9]*$", "write the name of a moment, such as prepared", 63)
+    str, pattern_field("^[A-Za-z][-A-Za-z0-9]*$", "write the name of a failpoint, such as prepared", 63)
 ]
 
 
@@ -22,19 +22,19 @@ class TriggeredSpec(ContainerSpec):
 
     when: FailpointName | None = Field(
         default=None,
-        description="Begin on each target exactly when its program reaches the moment of this name, such as "
+        description="Begin on each target exactly when its program reaches this failpoint, such as "
         "committed or beforeWrite. The wait counts towards `duration`.",
     )
     nth: int | None = Field(
         default=None,
         ge=1,
         le=1_000_000,
-        description="With `when`: begin at the nth time that the moment is reached; the first by default.",
+        description="With `when`: begin the nth time that the failpoint is reached; the first by default.",
     )
 
     rules: ClassVar[tuple[Rule, ...]] = (
         *ContainerSpec.rules,
-        Rule("!has(self.nth) || has(self.when)", "nth counts a moment: write when: NAME, or leave nth out"),
+        Rule("!has(self.nth) || has(self.when)", "nth needs a failpoint: write when: NAME, or leave nth out"),
     )
 
     @property

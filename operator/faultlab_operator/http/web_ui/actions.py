@@ -88,7 +88,7 @@ class Actions:
         try:
             action_request = msgspec.json.decode(await request.read(), type=Order)
         except msgspec.DecodeError as error:
-            raise web.HTTPBadRequest(text=f"that is no order: {error}\n") from error
+            raise web.HTTPBadRequest(text=f"the request is not a valid action: {error}\n") from error
         done = await _write_or_raise_http(lambda: self._dispatch(action_request))
         return _json_response(done, status=200 if action_request.preview else 201)
 

@@ -78,6 +78,7 @@ class Journal:
         """Caches the last read, which all up-to-date readers share."""
 
     def add(self, change: Change, now_ms: int) -> None:
+        """Appends a change, evicts the entries that exceed the age or size limit, and wakes the readers."""
         data = msgspec.json.encode(change)
         key = None if isinstance(change, Tick | Mark) else (_get_tag(change), getattr(change, "id", ""))
         frame = b"id: %s-%d\ndata: %s\n\n" % (self._instance_id.encode(), self.end, data)

@@ -62,7 +62,9 @@ class ReplayHandlers:
                 text=f"there is no run {uid[:100]!r} here (any more): /v1/runs lists those that are kept\n"
             )
         if not (run.path / RUN_FILE).exists():
-            raise web.HTTPConflict(text="the run goes on: /v1/lab/stream has it live, and its past as well\n")
+            raise web.HTTPConflict(
+                text="the run is still in progress: /v1/lab/stream has its live and past events\n"
+            )
         return run
 
     async def _build_replay(self, run: StoredRun) -> bytes:

@@ -40,6 +40,7 @@ class LabStream:
         return web.Response(body=data, content_type="application/json")
 
     async def stream(self, request: web.Request) -> web.StreamResponse:
+        """Streams the lab's changes as server-sent events, beginning `back` seconds ago."""
         back = request.query.get("back", "0")
         if not back.isdecimal() or len(back) > 6 or int(back) * 1000 > RETENTION_MS:
             raise web.HTTPBadRequest(

@@ -83,10 +83,12 @@ class CausalOrder:
         With `ties`, an equal time counts too.
         """
 
-        def later(previous: StampedEvent, current: StampedEvent) -> StampedEvent:
+        def pick_later(previous: StampedEvent, current: StampedEvent) -> StampedEvent:
             return max(current, previous, key=time)
 
-        latest = {host: list(accumulate(host_events, later)) for host, host_events in self._by_host.items()}
+        latest = {
+            host: list(accumulate(host_events, pick_later)) for host, host_events in self._by_host.items()
+        }
         inversions: list[Inversion] = []
         for effect in self.events:
             causes = [

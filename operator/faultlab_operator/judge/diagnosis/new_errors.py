@@ -113,6 +113,7 @@ def _were_startup_errors(
 
 
 def _summarize(occurrences: Sequence[LogRecord], timing: Timing) -> LoggedError:
+    """Merges the occurrences of one error into a single record."""
     first = occurrences[0]
     logs = {id(record.log): record.log for record in occurrences}.values()
     log_was_cut = False

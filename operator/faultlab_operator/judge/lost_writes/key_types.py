@@ -279,6 +279,7 @@ class _Siblings(_Cumulative):
         return MissingWrites(list(filter(is_missing, writes)))
 
     def _misses(self, read: Operation, write: Operation) -> bool:
+        """Returns whether the read lacks the write's value, although nothing can have replaced it yet."""
         value = write.value["value"]
         return self._replaced_at.get(value, math.inf) > get_end_ns(read) and value not in read.result
 

@@ -141,6 +141,9 @@ class NewConnections:
         return True
 
     def _describe(self, windows: Sequence[Window]) -> str:
+        """Says for how long the Service had no ready endpoint in the windows, and how many new connections
+        failed.
+        """
         clauses: list[str] = []
         attempts = self.select_attempts(windows)
         if closed_ns := self.endpoints.time_below_ns(1, windows):

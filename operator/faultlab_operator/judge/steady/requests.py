@@ -214,6 +214,10 @@ class RequestClassifier:
                 yield from self._select_between(from_ns, from_ns + NS_PER_S)
 
     def _classify(self, operation: Operation, end_ns: int, is_open: bool) -> JudgedRequest:
+        """Decides whether a request failed or hung, and names its problem.
+
+        `is_open` means that it has no response.
+        """
         kind, status = (
             ("timeout", None) if is_open else (_get_failure_kind(operation), get_status_code(operation))
         )

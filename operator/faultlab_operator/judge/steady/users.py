@@ -108,7 +108,7 @@ class LoadUsers:
         if counts.died:
             sentences.append(f"{counts.died:,} of {users} died of an exception.")
         if counts.stopped:
-            sentences.append(f"{counts.stopped:,} of {users} stopped by their own wish.")
+            sentences.append(f"{counts.stopped:,} of {users} stopped voluntarily.")
         if dismissed := self.departed_count - counts.stopped:
             sentences.append(f"{users} ran, of whom the shape took {dismissed:,} away.")
         if not sentences:

@@ -40,7 +40,7 @@ def describe_onset(fault: FaultRecord, record: RunRecord, window: Window) -> lis
         return list(_describe_process_fault(fault, record, window.end_ns))
     reachability, lasted = compute_reachability(fault, record), _format_length(fault, window)
     if fault.when and fault.began_at is None:
-        awaited = "its target's next write" if fault.when == "beforeWrite" else f"the moment {fault.when}"
+        awaited = "its target's next write" if fault.when == "beforeWrite" else f"the failpoint {fault.when}"
         clause = f"a fault began to wait for {awaited}, but was never seen to trigger"
     elif not reachability.is_fully_connected:
         clause = describe_partition(reachability, lasted, record.workloads)

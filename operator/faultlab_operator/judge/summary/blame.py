@@ -64,7 +64,7 @@ def assign_blame(damages: Sequence[Damage], faults: Sequence[Suspect]) -> Blame:
     without_fault = " Some damage began even before any fault." if () in shares else ""
     if len(suspects) > 1:
         which = f"which of {len(suspects)} faults did {how_much}the damage"
-        return Blame(f"It cannot be told {which}.{_describe(suspects)}{without_fault}", _get_names(suspects))
+        return Blame(f"It is unclear {which}.{_describe(suspects)}{without_fault}", _get_names(suspects))
     text = suspects[0].sentence
     if len(faults) > 1:
         text += (
@@ -127,7 +127,7 @@ def _find_suspects(onset_ns: int, faults: Sequence[Suspect], may_precede_fault: 
 def _blame_undated_damage(faults: Sequence[Suspect]) -> Blame:
     if len(faults) == 1:
         return Blame(faults[0].sentence, _get_names(faults))
-    return Blame(f"It cannot be told which of {len(faults)} faults did the damage.{_describe(faults)}")
+    return Blame(f"It is unclear which of {len(faults)} faults did the damage.{_describe(faults)}")
 
 
 def _describe(faults: Sequence[Suspect]) -> str:

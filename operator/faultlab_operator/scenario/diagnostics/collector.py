@@ -255,6 +255,9 @@ class DiagnosticsCollector:
                 self._start_readers(pod)
 
     def _save(self, secrets: ManifestSecrets) -> None:
+        """Writes the terminations, responses and masked logs to the run's directory, and lists the withheld
+        logs.
+        """
         self._context.buffer.trim()
         pods = {uid: pod for uid, pod in self._pods.items() if not self._is_leftover(pod)}
         mask = build_mask(secrets, (pod.manifest for pod in pods.values()), self._load_secrets or ())

@@ -135,6 +135,10 @@ class LogReader:
         return query
 
     async def _receive(self, *, follow: bool) -> bool:
+        """Reads the container's log through one request, and returns whether it was read to its end.
+
+        Stops early if consent is withdrawn or the log exceeds its rate limit.
+        """
         successors = self._count_successors()
         self._is_resuming, self._has_seen_last_line = True, not self._last_line
         allowance, checked_at = float(MAX_BURST_BYTES), time.monotonic()

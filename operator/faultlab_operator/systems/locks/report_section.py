@@ -54,7 +54,7 @@ from faultlab_operator.systems.locks.tenures import (
 from faultlab_operator.systems.locks.throughput import find_common_window, measure_throughput
 
 _LEASE_NOTE: Final = "Whoever gets a lock can rely on it until its lease runs out, and can renew the lease."
-_VALUES_NOTE: Final = "Each holder writes its own name and the number of its hold as the value."
+_VALUES_NOTE: Final = "Each holder writes its own name and the number of its acquisition as the value."
 
 EXPECTED: Final = {
     "mutualExclusionViolated": "two holders at once",

@@ -139,16 +139,18 @@ def _build_site_table(conflicting: Sequence[ConflictOutcome]) -> TableRecord:
 
 
 def _build_writes_table(run: SystemRun, conflicting: Sequence[ConflictOutcome]) -> TableRecord:
-    shown = conflicting[:MAX_ROWS]
-    operations = _find_write_operations(run, shown)
+    listed = conflicting[:MAX_ROWS]
+    operations = _find_write_operations(run, listed)
     rows = []
-    for fate in shown:
+    for fate in listed:
         op = operations.get(fate.write.timestamp)
         when = (f"#{op.index}", format_history_time(op.start)) if op else ("-", "-")
         rows.append(
             (*when, fate.write.site, fate.write.key, _describe_request(op), _describe_fate(fate, operations))
         )
-    scope = "each conflicting write" if shown == conflicting else f"the first {MAX_ROWS:,} conflicting writes"
+    scope = (
+        "each conflicting write" if listed == conflicting else f"the first {MAX_ROWS:,} conflicting writes"
+    )
     heads = ("operation", "at", "site", "key", "write", "outcome")
     return TableRecord(f"What became of {scope}", heads, tuple(rows), folded=True)
 

@@ -13,14 +13,14 @@ SERVER_IMAGE: Final = "postgres:18-bookworm"
 
 
 class Failover(Model):
-    """How a leader is replaced. The keepers beside the servers decide it among themselves."""
+    """How a leader is replaced. The failover agents beside the servers decide it among themselves."""
 
     mode: Literal["none", "timeout", "quorum", "fenced"] = Field(
         default="none",
         description="none: never; the leader resumes when it is back. timeout: the lowest-numbered of the "
-        "replicas that hear each other, but not the leader, promotes itself, and the old leader goes on. "
-        "quorum: a majority elects the member with the most log, and a leader without a majority stops "
-        "before that. fenced: as quorum, and the old leader's pod is ended first.",
+        "replicas that hear each other, but not the leader, promotes itself, and the old leader keeps "
+        "leading. quorum: a majority elects the member with the most log, and a leader without a majority "
+        "stops before that. fenced: as quorum, and the old leader's pod is ended first.",
     )
     after: Duration = Field(
         default=Duration("3s"),
@@ -82,11 +82,12 @@ class ReplicatedStoreSpec(GroupSpec):
     )
     server_image: Image = Field(
         default=SERVER_IMAGE,
-        description="PostgreSQL's image: an official one, Debian or Alpine. `image` is the keeper's.",
+        description="PostgreSQL's image: an official one, Debian or Alpine. `image` is for the "
+        "failover agent.",
     )
     server_resources: Resources = Field(
         default_factory=lambda: Resources(limits=ResourceList(memory="1Gi")),
-        description="PostgreSQL's requests and limits; `resources` are the keeper's.",
+        description="PostgreSQL's requests and limits; `resources` are for the failover agent.",
     )
 
     rules: ClassVar[tuple[Rule, ...]] = (

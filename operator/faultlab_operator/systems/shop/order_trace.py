@@ -32,7 +32,7 @@ def build_order_trace(shop: ShopRun, order: str) -> TableRecord:
     rows = tuple((f"{at_ns / NS_PER_S:.3f} s", actor, action) for at_ns, actor, action in steps)
     request = shop.placements[order].value if order in shop.placements else None
     goods = f" (item {request['item']}, quantity {request['units']})" if request else ""
-    return TableRecord(f"The way of {strip_load_prefix(order)}{goods}", ("at", "who", "what"), rows)
+    return TableRecord(f"The history of {strip_load_prefix(order)}{goods}", ("at", "who", "what"), rows)
 
 
 def _trace_requests(shop: ShopRun, order: str) -> Iterator[TraceStep]:

@@ -133,7 +133,7 @@ def test_a_busy_machine_is_reported_once_and_warnings_are_kept() -> None:
         Mentioning("busy", 600, 127),
         "Fault",
         "FaultTooShort",
-        Mentioning("busy", "stood still", "1.2 s"),
+        Mentioning("busy", "stalled", "1.2 s"),
         "LoadChanged",
         "Heal",
     ]

@@ -68,7 +68,7 @@ def compute_membership_condition(cluster: RaftCluster, outcome: MembershipResult
         clauses.append("no leader has a majority: membership cannot change until one does")
     elif outcome.waiting_for:
         clauses.append(outcome.waiting_for)
-    return False, reason, "; ".join(clauses) or f"{', '.join(sorted(set(desired)))} are to decide"
+    return False, reason, "; ".join(clauses) or f"the voters should be {', '.join(sorted(set(desired)))}"
 
 
 def derive_membership_events(before: RaftClusterStatus, after: RaftClusterStatus) -> list[StatusEvent]:

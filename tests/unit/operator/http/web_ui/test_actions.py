@@ -156,7 +156,7 @@ async def test_before_the_key_is_known_nothing_can_be_done(lab: Lab) -> None:
 @pytest.mark.parametrize(
     ("order", "status", "reply"),
     [
-        ([], 400, "no order"),
+        ([], 400, "not a valid action"),
         ({"deed": "pause", "shell": "x"}, 400, "shell"),
         ({"deed": "explode"}, 422, "write one of run"),
         ({**PAUSE, "system": "RaftCluster/lab/other"}, 422, "no system"),

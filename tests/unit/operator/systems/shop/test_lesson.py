@@ -205,7 +205,7 @@ def test_the_first_victim_is_shown_and_the_books_show_a_difference():
     explanation, example = build_report_section(recorded).headline
     assert "two writes" in explanation
     assert_mentions(example, "o2", "no effect", "pending", "never", "answer")
-    assert table(recorded, "The way of").title.startswith("The way of o2 ")
+    assert table(recorded, "The history of").title.startswith("The history of o2 ")
     assert check("ordersFinished", recorded).violation.message.startswith("o2 ")
     assert [row[3] for row in table(recorded, "The books").rows] == ["none", "none", "none", "2"]
     assert table(recorded, "The damage").rows == (("never finished; no definite answer", "2", ""),)
@@ -220,7 +220,7 @@ def test_the_way_of_a_late_step_shows_the_overtaking():
     stories = Story("o1", "rejected", "reserved released"), Story("o2", "rejected", at=2, ended=4.2)
     recorded = run(*stories, events=events)
     assert_mentions(build_report_section(recorded).headline[0], "compensation", "o2", "overtook")
-    assert [row[1:] for row in table(recorded, "The way of o2").rows[3:]] == [
+    assert [row[1:] for row in table(recorded, "The history of o2").rows[3:]] == [
         ("shop-coordinator-0", Mentioning("gave up", "reserve", "compensated")),
         ("shop-inventory-1", Mentioning("nothing to release", "note")),
         ("orders", "rejected"),
@@ -236,7 +236,7 @@ def test_the_way_is_that_of_the_outbox_row_in_the_remark():
     ]
     recorded = run(Story("o1", "confirmed", WHOLE), Story("o2", "confirmed", WHOLE, at=2), events=events)
     assert_mentions(build_report_section(recorded).headline[0], "row 3", "o1", "unsent", "row 40")
-    assert_mentions(table(recorded, "The way of o1").rows[-1][2], "published", "row 3", "row 40")
+    assert_mentions(table(recorded, "The history of o1").rows[-1][2], "published", "row 3", "row 40")
 
 
 def test_a_replaced_projector_is_said_to_have_read_the_log_again():
