@@ -22,7 +22,7 @@ from tests.support.platforms import require_linux
 
 
 def configured(index: int, voters: Sequence[str], **groups: Sequence[str]) -> ConfigurationStatus:
-    """A configuration by the members' ids."""
+    """Returns a configuration whose members are given by their ids."""
 
     def members(ids: Sequence[str]) -> tuple[MemberIdentity, ...]:
         return tuple(MemberIdentity(member_id.partition("#")[0], member_id) for member_id in ids)
@@ -55,7 +55,7 @@ class FakeMember:
         self._runner: web.AppRunner | None = None
 
     async def start(self) -> None:
-        """A new process: ids begin again."""
+        """Simulates the start of a new process, in which ids begin again."""
         self.incarnation += 1
         self.events = []
         self.emit("Started")
@@ -143,7 +143,7 @@ class FakeMember:
 
 @asynccontextmanager
 async def started(count: int) -> AsyncIterator[list[FakeMember]]:
-    """Members on addresses of their own and one port, as pods are."""
+    """Starts members that share one port and have addresses of their own, as pods do."""
     port = free_port()
     require_linux()  # Elsewhere 127.0.0.1 is the only loopback address.
     made = [FakeMember(f"demo-{index}", f"127.77.0.{index + 1}", port) for index in range(count)]

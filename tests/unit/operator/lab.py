@@ -65,7 +65,7 @@ def resource_of(kind: str) -> str:
 
 
 def find(registry: Registry, kind: str, name: str) -> dict[str, Any] | None:
-    """The object, None if there is none."""
+    """Returns the object, or None if there is none."""
     try:
         return registry.get(resource_of(kind), NAMESPACE, name)
     except NotFound:
@@ -104,7 +104,7 @@ def client(address: str, cache: Cache) -> KubeClient:
 
 @dataclass
 class Lab:
-    """What a test looks at and turns."""
+    """The operator's services and registry, which a test inspects and controls."""
 
     registry: Registry
     services: Services
@@ -137,7 +137,7 @@ class Lab:
         ]
 
     def make_pod(self, name: str, owner: dict[str, Any], address: str, template: dict[str, Any]) -> None:
-        """What a StatefulSet controller and a node would do."""
+        """Creates and starts a pod, as a StatefulSet controller and a node would."""
         made = self.registry.create(
             "pods",
             {
@@ -163,7 +163,7 @@ class Lab:
         self.set_pod_status(made["metadata"]["name"], status)
 
     def make_claim(self, pod: str, labels: dict[str, str]) -> None:
-        """The pod's volume, unless it has one."""
+        """Creates the pod's volume claim, unless it has one."""
         if self.get("PersistentVolumeClaim", f"data-{pod}") is not None:
             return
         spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
@@ -224,7 +224,7 @@ async def running_lab(
 
 
 async def _pump(registry: Registry, kind: str, cache: Cache) -> None:
-    """What kopf's watches do."""
+    """Feeds the registry's changes into the cache, as kopf's watches do."""
     async for change, obj in registry.watch(resource_of(kind)):
         whole = {"apiVersion": RESOURCES[kind].api_version, **obj, "kind": kind}
         if change == "DELETED" or not should_cache(whole, cache):
@@ -234,7 +234,7 @@ async def _pump(registry: Registry, kind: str, cache: Cache) -> None:
 
 
 async def _make_pods(lab: Lab, addresses: list[str]) -> None:
-    """A StatefulSet controller in small: makes what is missing, and notes what had been there."""
+    """Acts as a small StatefulSet controller: creates missing pods, and notes which had existed."""
     made: set[str] = set()
     while True:
         for stateful_set in lab.registry.list("statefulsets.apps", NAMESPACE):

@@ -108,7 +108,7 @@ async def started(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Pro
 
 @pytest_asyncio.fixture(loop_scope="module")
 async def operator(started: Process) -> AsyncIterator[Process]:
-    """One for all tests that leave it running; afterwards it has no cluster."""
+    """An operator that all tests share which leave it running. After each test it has no cluster."""
     yield started
     if started.find("RaftCluster", "demo") is not None:
         started.registry.delete(resource_of("RaftCluster"), NAMESPACE, "demo")
@@ -116,7 +116,7 @@ async def operator(started: Process) -> AsyncIterator[Process]:
 
 @pytest_asyncio.fixture(loop_scope="module")
 async def own_operator(tmp_path: Path) -> AsyncIterator[Process]:
-    """One that the test may end."""
+    """An operator that the test may end."""
     async with running(tmp_path) as process:
         yield process
 

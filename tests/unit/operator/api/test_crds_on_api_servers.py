@@ -164,7 +164,7 @@ def test_a_partition_can_be_paused_but_not_changed(api: Any) -> None:
 
 
 def _begun_load(api: Any, phase: str) -> dict[str, Any]:
-    """A LoadTest whose pod was started."""
+    """Returns a LoadTest whose pod was started."""
     system = {"kind": "RaftCluster", "name": "demo"}
     made = api.create(whole({"kind": "LoadTest", "metadata": {"name": "begun"}, "spec": {"system": system}}))
     made.obj["status"] = {"pod": "begun-load", "phase": phase}

@@ -16,7 +16,7 @@ STORE = {
 
 @pytest.fixture
 def store(api: Any) -> Any:
-    """One that has begun, so that its first three nodes keep the map."""
+    """A ShardedStore that has begun, so that its first three nodes keep the map."""
     made = api.create(STORE)
     assert made.accepted, made.message
     begun = api.update(

@@ -57,7 +57,7 @@ LOADS: dict[str, dict[str, Any]] = {
 
 
 class Readable(yaml.SafeDumper):
-    """Texts of several lines as such."""
+    """Writes texts of several lines as YAML blocks."""
 
     def represent_str(self, text: str) -> yaml.ScalarNode:
         return self.represent_scalar("tag:yaml.org,2002:str", text, style="|" if "\n" in text else None)
@@ -251,10 +251,10 @@ def test_two_loads_never_share_keys() -> None:
     second = first.model_copy(deep=True)
     second.metadata.uid = "99999999-2222-3333-4444-555555555555"
     configs = [
-        build_load_children(one, list_peer_addresses(cluster({})), seed=1, image=IMAGE)[0]["data"][
+        build_load_children(load_test, list_peer_addresses(cluster({})), seed=1, image=IMAGE)[0]["data"][
             "config.json"
         ]
-        for one in (first, second)
+        for load_test in (first, second)
     ]
     assert '"keyPrefix": "11111111-"' in configs[0]
     assert '"keyPrefix": "99999999-"' in configs[1]

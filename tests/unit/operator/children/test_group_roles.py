@@ -35,7 +35,9 @@ async def test_each_role_runs_its_program_its_server_or_both(members, monkeypatc
         config = json.loads(lab.get("ConfigMap", "demo-config")["data"]["config.json"])
 
     pods = {role: spec["template"]["spec"] for role, spec in sets.items()}
-    assert {role: [each["command"][:2] for each in pod["containers"]] for role, pod in pods.items()} == {
+    assert {
+        role: [container["command"][:2] for container in pod["containers"]] for role, pod in pods.items()
+    } == {
         "orders": [["faultlab-node", "shop"]],
         "database": [["postgres"]],
         "kept": [["faultlab-node", "keeper"], ["postgres"]],

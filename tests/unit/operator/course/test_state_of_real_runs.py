@@ -235,7 +235,9 @@ def test_the_sql_is_what_the_load_sends(
 
 
 def failover() -> FinishedRun:
-    """a is cut off at 2 s with 100 writes, and takes 30 more. b takes over at 6 s, and c follows it."""
+    """Returns a run in which a is cut off at 2 s with 100 writes, and takes 30 more. b takes over at 6 s, and
+    c follows it.
+    """
     reports = [(1.5, name, {"writes": 100, "epoch": "1/a"}) for name in "abc"]
     reports += [(2.5, "a", {"writes": 110, "epoch": "1/a"}), (3, "a", {"writes": 130, "epoch": "1/a"})]
     new = {"writes": 150, "epoch": "2/b", "parent": "1/a"}
@@ -322,7 +324,10 @@ A, B = "l-holder", "l-clients"
 
 
 def paused_holder(*, accepted: bool, persistence: str = "none") -> FinishedRun:
-    """A gets token 7 at 1 s, and is paused until 6 s. Its lease ends at 3 s. B holds from 4 to 5 s."""
+    """Returns a run in which A gets token 7 at 1 s, and is paused until 6 s.
+
+    A's lease ends at 3 s. B holds the lock from 4 to 5 s.
+    """
     history = [
         operation(S - MS, S, "acquire", None, ["a", 7], A),
         operation(3 * S, 3 * S, "release", ["a", 7], None, A),

@@ -31,7 +31,7 @@ NAMESPACE = "lab"
 
 
 def loop_time() -> float:
-    """The machine's monotonic time, unless the test uses `loop_clock`."""
+    """Returns the machine's monotonic time, unless the test uses `loop_clock`."""
     return asyncio.get_running_loop().time()
 
 
@@ -159,7 +159,7 @@ class FakeAgents:
 
 
 class FakeMembers:
-    """A hub whose members say what the test wants."""
+    """A hub whose members report the views that the test sets."""
 
     def __init__(self) -> None:
         self.views: dict[str, MemberView] = {}
@@ -207,7 +207,7 @@ class Lab:
     def pod(
         self, name: str, address: str, node: str, component: str = "member", uid: str = "1", ipv6: str = ""
     ) -> None:
-        """`ipv6`: its second address."""
+        """Puts a pod into the cache. `ipv6` is its second address."""
         self.agents.addresses[name] = address
         if ipv6:
             self.agents.ipv6[name] = ipv6
@@ -254,7 +254,7 @@ class Lab:
         action: str = "Deny",
         name: str = "faultlab-cross-namespace",
     ) -> None:
-        """The chart's admission policy, as the operator sees it."""
+        """Installs the chart's admission policy, as the operator sees it."""
         metadata = {"name": name, "namespace": "", "creationTimestamp": created}
         spec = {"validationActions": [action]}
         self.kube.put({"kind": "ValidatingAdmissionPolicy", "metadata": metadata})
@@ -282,7 +282,7 @@ MEMBERS = tuple(f"demo-{index}" for index in range(5))
 
 
 def make_lab(clock: Clock | None = None) -> Lab:
-    """Members on two nodes; demo-2 leads."""
+    """Returns a lab whose members are on two nodes, and in which demo-2 leads."""
     cache = Cache()
     kube = FakeKube(cache)
     members = FakeMembers()

@@ -152,7 +152,7 @@ class TwoAgents:
         return await self.of[node].put(node, wanted)
 
     def sent(self, node: str) -> list[str]:
-        """The faults that the agent was told of last."""
+        """Returns the ids of the faults in the last request to the node's agent."""
         return [injection.id for injection in self.of[node].sent[-1].injections]
 
 

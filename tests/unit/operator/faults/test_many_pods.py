@@ -25,7 +25,7 @@ SIDES = [{"labels": {"app": "web"}}, {"labels": {"app": "api"}}]
 
 
 def large_lab(pods: int = 250) -> Lab:
-    """The pods have the longest names, and half of them are behind a Service."""
+    """Returns a lab whose pods have the longest names. Half of them are behind a Service."""
     lab = make_lab()
     names = [f"{'web' if number % 2 else 'api'}-{number:059}" for number in range(pods)]
     for number, name in enumerate(names):
@@ -42,7 +42,7 @@ def large_lab(pods: int = 250) -> Lab:
 
 
 async def chosen(lab: Lab, kind: str, **spec: Any) -> Any:
-    """The fault as it is read back from the API server."""
+    """Returns the fault as it is read back from the API server."""
     selector = {"system": {"kind": "ExistingSystem", "name": "shop"}}
     spec = {"selector": selector, "duration": "1s", "seed": 1, **spec}
     manifest = {"metadata": {"name": "fault", "namespace": NAMESPACE}, "spec": spec}

@@ -26,7 +26,7 @@ def _pod_elsewhere(lab: Lab, name: str, address: str) -> None:
 
 
 def _elsewhere(lab: Lab) -> None:
-    """A namespace in which pods of another system have the same names."""
+    """Adds a namespace in which pods of another system have the same names."""
     labels = {"faultlab.dev/chaos": "enabled"}
     lab.kube.put({"kind": "Namespace", "metadata": {"name": "else", "namespace": "", "labels": labels}})
     for name in MEMBERS:

@@ -30,7 +30,7 @@ def fault(**spec: Any) -> ProcessFault:
 
 
 def scope(**containers: str) -> Scope:
-    """Member i is on node i % 2; `demo_1="second"` names its container."""
+    """Returns a scope in which member i is on node i % 2. `demo_1="second"` names that member's container."""
     pods = {
         name: PodLocation(
             PodRef("lab", name, containers.get(name.replace("-", "_"), "first")), f"node-{i % 2}", ()

@@ -25,7 +25,7 @@ CLUSTER_IPS = {"web": "10.96.0.1", "cache": "10.96.0.2"}
 
 
 def run_pods(lab: Lab, *names: str) -> None:
-    """The shop consists of exactly these pods."""
+    """Makes the shop consist of exactly the given pods."""
     for name in names:
         lab.pod(name, lab.agents.addresses.get(name, f"10.0.1.{len(lab.agents.addresses)}"), "node-0")
         pod = lab.cache.get("Pod", NAMESPACE, name)

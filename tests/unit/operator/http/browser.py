@@ -54,7 +54,7 @@ class Browser:
             await self.loaded.wait()
 
     async def run(self, script: str) -> Any:
-        """What the expression gives in the page, promises awaited."""
+        """Evaluates the expression in the page, awaits any promise, and returns the value."""
         answer = await self.send(
             "Runtime.evaluate", expression=script, awaitPromise=True, returnByValue=True, userGesture=True
         )
@@ -122,7 +122,7 @@ async def new_page(port: int) -> AsyncIterator[Browser]:
 
 @asynccontextmanager
 async def browser(home: Path) -> AsyncIterator[Browser]:
-    """A page in a browser of its own, which is gone afterwards."""
+    """Opens a page in a browser of its own, which is closed afterwards."""
     with chromium_process(home) as port:
         async with new_page(port) as page:
             yield page

@@ -19,7 +19,7 @@ PREFIX = "/a/longer/path"
 
 
 class ExampleLab:
-    """Tells the example's run as if it were now, up to where `until` says."""
+    """Serves the example's run as if it were happening now, up to a point that the test sets."""
 
     def __init__(self) -> None:
         self.changes = json.loads(EXAMPLE.read_text())["changes"]
@@ -69,7 +69,7 @@ class ExampleLab:
             await asyncio.sleep(0.02)
 
     async def get_replay(self, request: web.Request) -> web.Response:
-        """The run `two` was a day later, and failed."""
+        """Returns a run's replay. The run `two` was a day later, and failed."""
         if request.match_info.get("uid") != "two":
             return web.json_response({"changes": self.changes})
         changes = [_moved(change, 86_400_000) for change in self.changes]
@@ -143,7 +143,7 @@ def _is_timestamp(value: Any) -> bool:
 
 @asynccontextmanager
 async def serving_example() -> AsyncIterator[ExampleLab]:
-    """On any port of this machine."""
+    """Serves an `ExampleLab` on a free port of this machine."""
     made = ExampleLab()
     app = web.Application()
     app.add_routes(made.routes())

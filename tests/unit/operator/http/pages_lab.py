@@ -25,7 +25,7 @@ NOW = datetime(2026, 6, 1, tzinfo=UTC)
 
 
 class FakeHub:
-    """Members and loads at once; at first nobody answers."""
+    """Fakes both the members and the loads. At first none of them responds."""
 
     def __init__(self) -> None:
         self._members: dict[str, MemberView] = {}
@@ -38,7 +38,7 @@ class FakeHub:
         self.accepts_events = True
 
     def lead(self, member: str, *, term: int) -> None:
-        """The member says that it leads."""
+        """Makes the member report that it leads."""
         status = RaftStatus(
             system="raft", cluster="demo", member=member, role="leader", term=term, leader=member,
             commit_index=1, applied_index=1, last_index=1, peers={}, version="1",
@@ -49,7 +49,7 @@ class FakeHub:
             listener(Key("RaftCluster", "lab", "demo"))
 
     def load(self, *, ok: int) -> None:
-        """The load says that it had so many answers in the last second, and each took 2 ms."""
+        """Makes the load report `ok` responses in the last second, each of which took 2 ms."""
         window = LoadWindow(ok, ok, ok, 0, 0, 1.0, 2.0)
         reported = LoadStatus("demo", "running", ok, 0, 0, 0, 20, window, 0, format_time(NOW), 0)
         self._load = msgspec.structs.replace(
@@ -78,7 +78,7 @@ class FakeHub:
         return lambda: self._hearing.remove(hear)
 
     def tell(self, event: MemberEvent) -> None:
-        """A member says this, to whoever listens."""
+        """Sends a member's event to the subscribers."""
         for hear in self._hearing:
             hear(event)
 
@@ -93,7 +93,7 @@ class FakeHub:
 
 @dataclass
 class Lab:
-    """What a test turns."""
+    """The operator's services around fakes that a test controls."""
 
     services: Services
     store: RunStore
@@ -109,7 +109,10 @@ class Lab:
         self.cache.put(scenario(name, uid, phase, **status))
 
     def keep(self, name: str, uid: str, *, minutes: float = 0, size: int = 100, **reported: Any) -> Path:
-        """A run that began `minutes` after NOW, with a file of this size; over unless `ended_at` is None."""
+        """Stores a run that began `minutes` after NOW, with a file of the given size.
+
+        The run is over unless `ended_at` is None.
+        """
         began = NOW + timedelta(minutes=minutes)
         summary = RunSummary("lab", name, uid, format_time(began), title=f"Run {uid}")
         path = self.store.open(summary)
@@ -157,7 +160,10 @@ def make_lab(data_dir: Path, **settings: Any) -> Lab:
 
 @asynccontextmanager
 async def serving(lab: Lab) -> AsyncIterator[tuple[aiohttp.ClientSession, aiohttp.ClientSession]]:
-    """Clients of the pages and of the loads' port; redirects are up to the test."""
+    """Serves the lab, and yields clients of the pages and of the loads' port.
+
+    Redirects are up to the test.
+    """
     pages = await start(lab.services, lab.store, lambda: lab.unready, lambda: lab.key)
     async with (
         aiohttp.ClientSession(f"http://127.0.0.1:{pages.port}") as page,

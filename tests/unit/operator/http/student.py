@@ -60,7 +60,7 @@ class Student:
         self._browser = browser
 
     async def sees(self, selector: str) -> str:
-        """The element's text, once there is one."""
+        """Waits for the element, and returns its text."""
         script = f"document.querySelector({json.dumps(selector)})?.textContent"
         problem = "document.querySelector('.problem')?.textContent"
         await self._browser.until(f"{script} || {problem}", TIMEOUT_S)
@@ -94,7 +94,7 @@ class Student:
         raise AssertionError(f"the run does not end: {seen}")
 
     async def finishes(self) -> str:
-        """Steps 4 to 7. Returns the explanation."""
+        """Goes through steps 4 to 7 of the lesson, and returns the explanation."""
         await self.answers(4, 0)
         await self.presses("[data-step='4'] .onward")
         explanation = await self.sees(".explanation")

@@ -163,7 +163,7 @@ async def _send_lab_events(url: str) -> None:
 
 
 async def _press(chromium: Browser, name: str) -> None:
-    """The button or tab of this name."""
+    """Presses the button or tab that has this name."""
     found = (
         "[...document.querySelectorAll('button, [role=tab], a')]"
         f".find(e => e.innerText.trim().toLowerCase() === {name.lower()!r} && !e.disabled)"

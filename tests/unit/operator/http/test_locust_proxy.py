@@ -24,7 +24,7 @@ GONE_ADDRESS = "127.77.3.2"
 
 
 class FakeLocust:
-    """A load's page that says what it was asked."""
+    """A load's page that echoes the requests that it gets."""
 
     def __init__(self) -> None:
         self.asked: list[tuple[str, str, dict[str, str], bytes]] = []

@@ -66,7 +66,7 @@ class Sample:
         self.record = msgspec.structs.replace(self.record, **fields)
 
     def say(self, type_: str, at_ns: int, **fields: Any) -> None:
-        """One more event."""
+        """Adds an event to the run."""
         fields.setdefault("source", "member")
         fields.setdefault("message", f"{type_} {fields.get('subject', '')}")
         self.events.append(
@@ -83,7 +83,10 @@ class Sample:
 
 
 def sample(seed: int = 1, rate: int = 400) -> Sample:
-    """demo-0 leads term 3, is cut off with demo-1, demo-2 takes over in term 4."""
+    """Returns a run in which demo-0 leads term 3 and is cut off with demo-1.
+
+    Then demo-2 takes over in term 4.
+    """
     made = Sample(_record())
     _members_say(made)
     _clients(made, random.Random(seed), rate)
@@ -188,7 +191,10 @@ def _clients(made: Sample, chance: random.Random, rate: int) -> None:
 
 
 def _starts(rate: int) -> list[tuple[int, int, int]]:
-    """(start, due, user) in order: a client that still waits starts its next operation late, or never."""
+    """Returns (start, due, user) of each operation, in order.
+
+    A client that still waits starts its next operation late, or never.
+    """
     free_at = [0] * 20
     starts = []
     for number in range(rate * LOAD_ENDS // S):
@@ -202,7 +208,7 @@ def _starts(rate: int) -> list[tuple[int, int, int]]:
 
 
 def _ends(user: int, start: int) -> int | None:
-    """When an operation that the cut swallows is given up; None for one that is answered."""
+    """Returns when an operation that the cut swallows is given up, or None if it is answered."""
     if user % 5 in (0, 1) and CUT_AT <= start < HEALED_AT:
         return start + S
     return FAILOVER_AT + user * MS if CUT_AT <= start < FAILOVER_AT else None

@@ -38,7 +38,7 @@ def between(start_ns: int, end_ns: int, answer: Answer, endpoint: str = "") -> S
 
 
 def hangs(start_ns: int, end_ns: int) -> Service:
-    """Every request succeeds in the end."""
+    """Returns a service that hangs between the two times. Every request succeeds in the end."""
     return lambda time, _: Answer(end_ns - time + 10 * MS) if start_ns <= time < end_ns else OK
 
 
@@ -52,9 +52,10 @@ def service_run(
     habits: dict[int, str] | None = None,
     **spec: Any,
 ) -> Sample:
-    """`expect` is the scenario's list as YAML, without brackets. The defaults make about 25 requests/s.
+    """Returns a run of a load against the service.
 
-    `habits` has the only endpoint of some users, by their number.
+    `expect` is the scenario's list as YAML, without brackets. The defaults make about 25 requests/s. `habits`
+    has the only endpoint of some users, by their number.
     """
     made = Sample(_record({"expect": yaml.safe_load(f"[{expect}]"), **spec}))
     for phase in made.record.phases:

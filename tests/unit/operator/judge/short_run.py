@@ -21,7 +21,10 @@ from tests.unit.operator.judge.sample import MEMBERS, MS, START, S, Sample, at, 
 
 
 def short_run(fails: Callable[[Event], bool] = lambda _: False, **fault: Any) -> Sample:
-    """demo-0 leads, the fault lasts from 1 s to 3 s, and the keys a and b are written every 20 ms in turn."""
+    """Returns a run in which demo-0 leads, and the fault lasts from 1 s to 3 s.
+
+    The keys a and b are written every 20 ms in turn.
+    """
     made = Sample(sample(rate=0).record)
     kind = "ProcessFault" if "action" in fault else "NetworkPartition"
     record = FaultRecord("fault", kind, at(S), at(2 * S), at(3 * S), at(3 * S))
@@ -48,7 +51,7 @@ def judged(made: Sample, directory: Path) -> VerdictDocument:
 
 
 def recounted(made: Sample, directory: Path) -> VerdictDocument:
-    """The verdict, once the independent recount has confirmed its numbers."""
+    """Returns the verdict, once the independent recount has confirmed its numbers."""
     verdict = judged(made, directory)
     wrong = discrepancies(directory, msgspec.to_builtins(verdict))
     assert not wrong, wrong

@@ -105,7 +105,10 @@ def _members_say(made: Sample) -> None:
 
 
 def _clients() -> Iterator[Event]:
-    """Each is at home at one member, and sends to whom that one takes for the primary."""
+    """Yields the clients' events.
+
+    Each client has a home member, and sends to whichever member its home takes for the primary.
+    """
     stores: dict[str, dict[str, str]] = {"redis-0": {}, "redis-1": {}}
     for number in range(RATE * LOAD_ENDS // S):
         start, user = number * S // RATE, number % 20

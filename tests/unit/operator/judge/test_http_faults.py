@@ -35,7 +35,10 @@ NOTHING = HttpCounts((8080,), seen=0, matched=0, affected=0)
 
 
 def http_run(expect, calls=lambda _time, _endpoint: 1, counts=COUNTS, service=lambda *_: OK, **options):
-    """`calls` gives the number of calls that a request makes, by its time and endpoint."""
+    """Returns a run with an HttpFault.
+
+    `calls` gives the number of calls that a request makes, by its time and endpoint.
+    """
     run = service_run(service, expect, **options)
     made = [(event.time, calls(event.time, event.key)) for event in run.history if event.type == "invoke"]
     readings = tuple(

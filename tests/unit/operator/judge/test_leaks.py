@@ -47,7 +47,7 @@ def container(
     pod: str = "web-0",
     **fields,
 ) -> ContainerUsage:
-    """The curves add to 200 MiB, 10 file descriptors and 4 threads."""
+    """Returns a container's usage. The curves are added to 200 MiB, 10 file descriptors and 4 threads."""
     samples = [
         UsageSample(
             START + second * S,

@@ -200,8 +200,10 @@ def test_a_closed_loop_with_long_queues_is_reported_and_counts(tmp_path: Path) -
 
 
 def machine_that_does(capacity: float, offered: float) -> LoadStatus:
-    """What a load pod says on a machine that finishes so many operations a second: where more are offered,
-    answers take until the queue is given up."""
+    """Returns a load's status on a machine that finishes `capacity` operations a second.
+
+    If more are offered, responses take until the queue is given up.
+    """
     done, p50_ms = min(capacity, offered), 1000.0 if offered > capacity else 3.0
     window = LoadWindow(done, done / 2, int(done), 0, 0, p50_ms, p50_ms)
     return LoadStatus(

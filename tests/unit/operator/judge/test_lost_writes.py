@@ -14,14 +14,14 @@ CHANGES = {"k": ("write", "cas"), "l": ("append",), "c": ("incr",)}
 
 
 def asked(chance: random.Random, f: str, number: int) -> Any:
-    """Few different values in registers, so that they repeat."""
+    """Returns an operation's argument. Registers get few different values, so that they repeat."""
     if f == "cas":
         return [chance.choice([None, "0", "1"]), chance.choice("012")]
     return {"write": chance.choice("012"), "append": f"{number},"}.get(f)
 
 
 def apply(store: dict[str, Any], key: str, f: str, value: Any) -> tuple[bool, Any]:
-    """What an honest store does: whether it did, and the answer."""
+    """Applies an operation as an honest store does. Returns whether it took effect, and the response."""
     held = store.get(key)
     if f == "read":
         return True, held
@@ -37,7 +37,10 @@ def apply(store: dict[str, Any], key: str, f: str, value: Any) -> tuple[bool, An
 
 
 def history(chance: random.Random, *, forgets: float) -> list[Event]:
-    """Overlapping operations on one key; times repeat. The store forgets a write with that probability."""
+    """Returns overlapping operations on one key, in which times repeat.
+
+    The store forgets a write with the probability `forgets`.
+    """
     key = chance.choice("klc")
     store: dict[str, Any] = {}
     events: list[tuple[int, int, Event]] = []

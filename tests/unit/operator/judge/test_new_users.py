@@ -54,7 +54,10 @@ def run_of(expect: str, probe: Probe | None = None, *, old_s: list | None = None
 
 
 def with_endpoints(run: Sample, *changes: tuple, error: str = "") -> Sample:
-    """A change has the fields of an `EndpointsChange`, with its time in seconds."""
+    """Adds changes of endpoints to the run.
+
+    Each has the fields of an `EndpointsChange`, with its time in seconds.
+    """
     made = (EndpointsChange(START + round(second * S), *rest) for second, *rest in (*changes, (30, None)))
     run.change(endpoints=EndpointsRecord("web", tuple(made), error))
     return run

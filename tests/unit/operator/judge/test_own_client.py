@@ -50,14 +50,14 @@ def _read(made: Sample, member: str, at_ns: int, values: Iterable[int]) -> None:
 
 
 def _ended(made: Sample, down: Sequence[str] = ()) -> Sample:
-    """The final reads last from 20 s to 50 s."""
+    """Completes the run with final reads that last from 20 s to 50 s."""
     note = msgspec.to_builtins(FinalReads(20 * S, 40 * S, tuple(down)))
     made.history.append(Event("nemesis", "info", FINAL_READS, None, note, 50 * S))
     return made
 
 
 def _run(workload: str, reads: Sequence[Read]) -> Sample:
-    """`a` acknowledges ten values."""
+    """Returns a run in which `a` acknowledges ten values."""
     made = Sample(record_of(workload, [KEPT]))
     for value in ALL:
         _write(made, "a", value * S, value)

@@ -52,7 +52,10 @@ def make_checks(run: RecordedRun) -> FigureChecks:
 
 
 def recorded() -> RecordedRun:
-    """Ten operations a second. From 5 s to 10 s they take 20 times as long, and every other one fails."""
+    """Returns a run with ten operations a second.
+
+    From 5 s to 10 s they take 20 times as long, and every other one fails.
+    """
     fault = FaultRecord("s-fault-1", "NetworkFault", at(5), at(5), at(10), at(10))
     phases = (PhaseRecord("WarmUp", at(0), at(5)), PhaseRecord("Settle", at(10), at(11)))
     record = RunRecord(

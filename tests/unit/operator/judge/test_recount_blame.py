@@ -23,7 +23,10 @@ WINDOWS = {"first": (2 * S, 5 * S), "second": (10 * S, 13 * S), "third": (20 * S
 
 
 def store_verdict(folder: Path, check: str, *damaged_at_s: float, also: tuple[str, ...] = ()) -> Json:
-    """At each of these times a key is written and then read as empty, as it is in the end."""
+    """Judges a run in which, at each given time, a key is written and then read as empty.
+
+    The key is empty in the end too.
+    """
     made = short_run()
     made.history.clear()
     for number, second in enumerate(damaged_at_s):
@@ -82,7 +85,7 @@ def test_damage_that_the_recount_cannot_date_may_outweigh_what_it_can(tmp_path: 
 
 
 def shop_verdict(folder: Path, *placed_at_s: float, second_hits: str = "shop-payments-0") -> Json:
-    """Each order is reserved 10 ms after it was placed, and stays pending."""
+    """Judges a run in which each order is reserved 10 ms after it was placed, and stays pending."""
     history, rows, ledger = [], [], []
     for number, second in enumerate(placed_at_s):
         order, time = f"o{number}", round(second * S)

@@ -57,7 +57,9 @@ def verdict_of(directory: Path) -> Any:
 
 
 def build_comparable_replay(directory: Path) -> list[Any]:
-    """What the page gets, without the sentences that it prints and the `Run`, which has the files' sizes."""
+    """Returns the replay's changes without their sentences, and without the `Run`, which has the files'
+    sizes.
+    """
     changes = [change for change in build_replay(directory).changes if not isinstance(change, Run)]
     return [replace(change, message="") if isinstance(change, Mark) else change for change in changes]
 

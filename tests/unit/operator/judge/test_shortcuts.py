@@ -29,7 +29,10 @@ SEEDS = range(40)
 
 
 def random_operations(rng: Random) -> Sequence[Operation]:
-    """About a minute with a few pauses. Some hang, and some never end. Round times make ties."""
+    """Returns about a minute of operations, with a few pauses.
+
+    Some hang, and some never end. Round times make ties.
+    """
     pauses = rng.choices([50 * MS, 250 * MS, S, 1250 * MS, 3 * S], [200, 40, 3, 3, 1], k=500)
     operations = []
     for index, start in enumerate(accumulate(pauses)):

@@ -58,7 +58,7 @@ def add(
 
 
 def pushed(made: Sample, *spans: tuple[int, int], key: str = NEWS, users: Iterable[int] = range(3)) -> Sample:
-    """Each user gets a message every second."""
+    """Adds a message every second for each user."""
     for user in users:
         for start_ns, end_ns in spans:
             add(made, key, user, range(start_ns + 500 * MS + user * MS, end_ns, S))

@@ -44,7 +44,10 @@ def ask(made: Sample, times_s: Iterable[float], answer: Answer = OK, key: str = 
 
 
 def tracked(expect: str = RECOVERED, service=lambda *_: OK, **spec) -> Sample:
-    """The rare endpoint's only success is in the load's first second. The fault ends at 20 s."""
+    """Returns a run in which the rare endpoint's only success is in the load's first second.
+
+    The fault ends at 20 s.
+    """
     return ask(service_run(service, expect, **spec), [0.5])
 
 

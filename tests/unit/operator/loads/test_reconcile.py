@@ -98,7 +98,7 @@ def phase(lab: Lab) -> str | None:
 
 
 async def started(lab: Lab) -> None:
-    """A load whose pod runs, as far as objects can."""
+    """Creates a load, and the objects that say that its pod runs."""
     lab.apply("RaftCluster", "demo", {})
     lab.apply("LoadTest", "demo", SPEC)
     await until(lambda: lab.get("Pod", "demo-load"))

@@ -118,7 +118,7 @@ async def test_a_reconcile_that_fails_in_an_unforeseen_way_is_tried_again(hub: M
 
 
 def events_between(*statuses: dict[str, Any]) -> list[tuple[str, str]]:
-    """Weight and message of what follows from the last of several answers of `a`."""
+    """Returns the weight and message of each event that follows from the last of several statuses of `a`."""
     changes = ChangeDetector()
     events: list[MemberEvent] = []
     for number, fields in enumerate(statuses):

@@ -77,7 +77,10 @@ def flow_of(peer, port, is_client, messages):
 
 
 def measured(talks, fault, seed=0, alter=lambda _time_s, _pod, reading: (_pod, reading)):
-    """Measures as a run does, until nothing is pending. Returns the survey, and how long the run waited."""
+    """Measures as a run does, until nothing is pending.
+
+    Returns the traffic analysis, and how long the run waited.
+    """
     ticks, traces = readings_of([REQUESTS, *talks], seed), Traces()
     for tick in range(int(2 * (END + MAX_WAIT_S))):
         pods, readings = [], {}

@@ -42,7 +42,7 @@ def judged(directory: Path) -> tuple[RecordedRun, VerdictDocument]:
 
 
 def many(count: int) -> list[Change]:
-    """Ticks that cannot be packed well, and a detail for each."""
+    """Returns ticks that compress badly, and a detail for each."""
     chance = random.Random(7)
     made: list[Change] = []
     for at_ms in range(0, count * 250, 250):

@@ -49,7 +49,7 @@ def runs(tmp_path_factory: pytest.TempPathFactory) -> Runs:
 
 
 def printed(command: Any, *arguments: Any, width: int = 120) -> list[list[str]]:
-    """The cells of each line."""
+    """Returns the cells of each line that the command prints."""
     out = io.StringIO()
     command(*arguments, Console(file=out, width=width), open_page=False)
     lines = (line.strip(" ─") for line in out.getvalue().splitlines())

@@ -14,7 +14,7 @@ from typing import Any
 
 
 def fill(directory: Path) -> None:
-    """Takes all of the disk."""
+    """Uses up all free space of the disk."""
     with (directory / "ballast").open("wb", buffering=0) as ballast, contextlib.suppress(OSError):
         while True:
             ballast.write(b"x" * 4096)

@@ -44,7 +44,7 @@ class FakeKube(CachedKube):
         return "v1.34.4"
 
     async def validate(self, obj: Mapping[str, Any]) -> None:
-        """Takes clusters of three or five."""
+        """Accepts only clusters of three or five members."""
         if obj["kind"] == "RaftCluster" and obj["spec"].get("replicas", 5) not in (3, 5):
             raise Refused(422, "Invalid", "POST /somewhere: 422 Invalid: write replicas: 3")
 
@@ -178,7 +178,7 @@ class Lab:
         return obj.get("status") or {}
 
     def _control(self, key: Key, before: Any, now: Any) -> None:
-        """What the other controllers would do, at once."""
+        """Does at once what the other controllers would do."""
         if now is None or before is not None:
             return
         if key.kind == "RaftCluster":

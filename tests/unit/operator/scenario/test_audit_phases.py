@@ -26,7 +26,7 @@ def scenario(workers: int = 1, env: dict[str, str] | None = None, **fields: Any)
 
 
 def at_the_end(seconds: float, fields: dict[str, Any]) -> Callable[[SimulatedWorld], dict[str, Any]]:
-    """The load's status has these fields for the first seconds of FinalRead."""
+    """Returns a function that gives the load's status these fields for the first `seconds` of FinalRead."""
 
     def status(world: SimulatedWorld) -> dict[str, Any]:
         began = world.progress.started_at("FinalRead")

@@ -13,7 +13,7 @@ DRAINING = {"ready": False, "serving": True, "terminating": True}
 
 
 def slice_of(**pods):
-    """`pods` have their conditions."""
+    """Returns an EndpointSlice. `pods` maps each pod's name to its conditions."""
     entries = [{"targetRef": {"name": name}, "conditions": conditions} for name, conditions in pods.items()]
     return {"endpoints": entries or None}
 
@@ -68,7 +68,7 @@ async def test_the_sampler_reads_on_after_a_refusal_and_keeps_its_reason(monkeyp
 
 
 def pod(running=None, ended=None, **metadata):
-    """`running` and `ended` are ids of its container."""
+    """Returns a pod. `running` and `ended` are the ids of its present and its last container."""
     status = {
         "name": "app",
         "containerID": running or ended,

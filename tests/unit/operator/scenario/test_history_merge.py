@@ -23,7 +23,7 @@ BOOT = parse_wall_ns("2026-01-31T12:00:00.000000Z")
 NOW = 100 * NS_PER_S
 
 
-def make_event(
+def make_status(
     started_ms: int, phase: Any = "running", *, boot_ns: int = BOOT, wall_late_ns: int = 0
 ) -> LoadStatus:
     """Returns the status of a load process that began `started_ms` ago, on a machine that was booted at
@@ -36,7 +36,7 @@ def make_event(
 
 
 def merged(tmp_path: Path, statuses: dict[str, LoadStatus]) -> list[Event]:
-    """Each writer's one process did something in its first nanosecond and after half a second."""
+    """Merges histories in each of which one process acts in its first nanosecond and after half a second."""
     paths = {name: tmp_path / name for name in statuses}
     for path in paths.values():
         acquired = [
@@ -52,7 +52,9 @@ def merged(tmp_path: Path, statuses: dict[str, LoadStatus]) -> list[Event]:
 def test_on_one_kernel_events_appear_in_their_true_order_whatever_the_wall_clock_seemed(
     tmp_path: Path,
 ) -> None:
-    events = merged(tmp_path, {"early": make_event(300), "late": make_event(100, wall_late_ns=3 * NS_PER_MS)})
+    events = merged(
+        tmp_path, {"early": make_status(300), "late": make_status(100, wall_late_ns=3 * NS_PER_MS)}
+    )
     assert [(event.process, event.time // NS_PER_MS) for event in events] == [
         (0, 0),
         (1, 200),
@@ -64,15 +66,15 @@ def test_on_one_kernel_events_appear_in_their_true_order_whatever_the_wall_clock
 
 def test_between_machines_wall_clocks_order_events_and_each_says_how_sure_that_is(tmp_path: Path) -> None:
     events = merged(
-        tmp_path, {"here": make_event(300), "there": make_event(100, boot_ns=BOOT - 900 * NS_PER_S)}
+        tmp_path, {"here": make_status(300), "there": make_status(100, boot_ns=BOOT - 900 * NS_PER_S)}
     )
     assert [event.process for event in events] == [1, 1, 0, 0]
     assert all(event.uncertainty_ns > 0 for event in events)
 
 
 def test_all_writers_are_one_load_that_begins_and_ends_with_the_last_of_them() -> None:
-    assert merge_statuses({"a": make_event(300), "b": None}) is None
-    both = merge_statuses({"a": make_event(300), "b": make_event(100)})
+    assert merge_statuses({"a": make_status(300), "b": None}) is None
+    both = merge_statuses({"a": make_status(300), "b": make_status(100)})
     assert both is not None
     assert (both.phase, both.ok, both.users) == ("running", 2, 10)
     assert compute_load_start_ns(both) == BOOT + NOW - 300 * NS_PER_MS
@@ -83,6 +85,6 @@ def test_all_writers_are_one_load_that_begins_and_ends_with_the_last_of_them() -
         ("finished", "failed"),
     ]
     found = [
-        merge_statuses({"a": make_event(1, phase), "b": make_event(1, other)}) for phase, other in phases
+        merge_statuses({"a": make_status(1, phase), "b": make_status(1, other)}) for phase, other in phases
     ]
     assert [status and status.phase for status in found] == ["finishing", "finished", "starting", "failed"]

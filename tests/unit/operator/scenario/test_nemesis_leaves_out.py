@@ -25,7 +25,7 @@ NOTE = "the nemesis left out slowDisk, fullDisk, because node node-2 cannot do t
 
 
 class Agents:
-    """The third node cannot intercept system calls."""
+    """Fake agents whose third node cannot intercept system calls."""
 
     async def capabilities(self, node: str) -> Capabilities:
         disk = Capability("disk", node != "node-2", "its kernel is too old")

@@ -23,7 +23,7 @@ Pod = dict[str, Any]
 
 
 def at(seconds: float) -> str:
-    """The run begins to wait at 0."""
+    """Returns the wall time `seconds` after the run began to wait."""
     return format_time(EPOCH + timedelta(seconds=seconds))
 
 

@@ -164,7 +164,7 @@ def test_whatever_goes_wrong_is_healed_and_ends_with_its_reason(
 
 
 def ends_by_itself(world: SimulatedWorld) -> None:
-    """Two seconds after the fault, and then waits to be finished."""
+    """Ends the load two seconds after the fault. The load then waits to be finished."""
     status = world.observed.load.status
     fault_at = world.fault_at.get("run-fault-1")
     if (

@@ -24,7 +24,7 @@ HEALTHY = LoadPace(3.0, 20.0, 10.0, 30.0)
 def run(
     scenario: ScenarioSpec, status: Callable[[SimulatedWorld], dict[str, Any]] = lambda _: {}
 ) -> SimulatedWorld:
-    """The load sends 20 requests a second; `status` changes what it reports."""
+    """Runs the scenario with a load of 20 requests a second. `status` changes what the load reports."""
 
     def bend(world: SimulatedWorld) -> None:
         load, faults = world.observed.load, world.observed.faults

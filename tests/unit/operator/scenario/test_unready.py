@@ -47,7 +47,7 @@ def pod(status: dict[str, Any], lost_s: int = 101, created_s: int = 0, **probes:
 
 
 def states(*pods: dict[str, Any], standbys: frozenset[str] = frozenset()) -> list[str]:
-    """65 s after a fault that lasted from 100 s to 110 s."""
+    """Returns the states of the newly unready pods, 65 s after a fault that lasted from 100 s to 110 s."""
     return [unready.state for unready in find_newly_unready(pods, at(100), at(110), at(175), standbys)]
 
 

@@ -70,7 +70,7 @@ def test_every_members_decision_is_a_step_and_from_then_on_its_caption() -> None
     events = [event(n, name, "Decided", facts=Decision(values[name])) for n, name in enumerate(values, 1)]
     run = FinishedRun({}, (), [], events, None, cast("Any", None))
     teaching = load_teaching(SYSTEMS["ByzantineGroup"])
-    assert [each.text for each in teaching.moments(run)][1:] == ["b decides red.", "c decides blue."]
+    assert [cue.text for cue in teaching.moments(run)][1:] == ["b decides red.", "c decides blue."]
     assert [teaching.caption(run, "c", at_ns) for at_ns in (2, 3)] == ["", "blue"]
 
 
@@ -94,7 +94,7 @@ def test_a_shops_steps_show_the_first_odd_reply_of_each_kind_since_the_fault() -
         read(15, 2_000_000_015, [], {}),
     ]
     run = FinishedRun({}, (), operations, [], (10, 20), cast("Any", SimpleNamespace(checks=())))
-    assert [(each.at_ns, each.text) for each in load_teaching(SYSTEMS["OrderProcessing"]).moments(run)] == [
+    assert [(cue.at_ns, cue.text) for cue in load_teaching(SYSTEMS["OrderProcessing"]).moments(run)] == [
         (12, Mentioning("o1", "reserved", "not paid")),
         (14, Mentioning("o2", "lacks")),
         (2_000_000_015, Mentioning("list", "2 s")),
@@ -114,9 +114,11 @@ def test_a_nodes_caption_is_its_share_of_the_load_before_the_final_read() -> Non
 
 def test_the_steps_of_paxos_show_a_value_that_stays_and_one_that_replaces_it() -> None:
     answers = [("red", "red"), ("blue", "red"), ("pink", "red"), ("grey", "grey"), ("teal", "grey")]
-    operations = [Operation(n, n, "propose", "k", *each, "ok", n, n + 1) for n, each in enumerate(answers)]
+    operations = [
+        Operation(n, n, "propose", "k", *answer, "ok", n, n + 1) for n, answer in enumerate(answers)
+    ]
     run = FinishedRun({}, (), operations, [], None, cast("Any", None))
-    assert [each.text for each in load_teaching(SYSTEMS["PaxosGroup"]).moments(run)] == [
+    assert [cue.text for cue in load_teaching(SYSTEMS["PaxosGroup"]).moments(run)] == [
         Mentioning("proposes blue", "red", "chosen"),
         Mentioning("proposes grey", "grey", "chosen"),
     ]
@@ -133,7 +135,7 @@ def test_only_the_longest_doubt_gets_steps() -> None:
     ]
     order = Operation(0, 0, "order", "ann", {"order": "long"}, "pending", "ok", 0, 1)
     run = FinishedRun({}, (), [order], events, (10, 20), cast("Any", SimpleNamespace(checks=())))
-    assert [each.at_ns for each in load_teaching(SYSTEMS["OrderProcessing"]).moments(run)] == [11, 19]
+    assert [cue.at_ns for cue in load_teaching(SYSTEMS["OrderProcessing"]).moments(run)] == [11, 19]
 
 
 def test_the_time_in_which_clients_connect_is_no_gap() -> None:

@@ -21,7 +21,9 @@ Step = tuple[Any, ...]
 
 
 def run_of(*steps: Step) -> Sample:
-    """One client does these, one every 100 ms from 1.5 s on, during the fault."""
+    """Returns a run in which one client makes the given operations during the fault, one every 100 ms from
+    1.5 s on.
+    """
     made = short_run(**PAUSE)
     made.history.clear()
     for number, (f, key, value, *more) in enumerate(steps):

@@ -68,7 +68,7 @@ def example(folder: Path) -> Lesson:
 
 
 def run_with(settings: Mapping[str, Value], **facts: Value) -> Run:
-    """It loses one write less than it waits, unless `facts` are given."""
+    """Returns a run that loses one write fewer than its setting `wait`, unless `facts` are given."""
     members = (
         Member(name="a", role="leader", tone="main"),
         Member(name="b", caption="[x] = 1", state="down"),

@@ -17,7 +17,7 @@ from tests.support.sentences import Fact, assert_mentions
 from tests.unit.workloads.course.course_example import written
 
 RELEASED = Path(__file__).with_name("released") / "stale-reads.toml"
-"""As it was at commit 7138303, before lessons had endings. Do not edit it."""
+"""A lesson as it was at commit 7138303, before lessons had endings. Do not edit it."""
 LAST_LINE = 'too_simple = "It depends."'
 ENDING = """
 [ending]
@@ -135,7 +135,9 @@ def test_every_lesson_has_a_reading_and_names_only_a_scenario_of_the_library() -
 @pytest.mark.slow
 def test_every_lesson_ends_with_an_exercise_a_sandbox_state_or_a_task() -> None:
     endings = {name: catalogue.load(name).ending for name in catalogue.list_lesson_names()}
-    without = [name for name, each in endings.items() if not (each.exercise or each.sandbox or each.task)]
+    without = [
+        name for name, ending in endings.items() if not (ending.exercise or ending.sandbox or ending.task)
+    ]
     assert without == []
 
 

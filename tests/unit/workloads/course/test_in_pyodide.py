@@ -30,7 +30,7 @@ needs_site = pytest.mark.skipif(
 
 
 def in_pyodide(target: str, requests: list[dict[str, Any]]) -> list[Any]:
-    """The result of a call with each request."""
+    """Calls the target in Pyodide with each request, and returns the results."""
     calls = json.dumps([(target, json.dumps(request)) for request in requests])
     node = ["node", "--input-type=module", "--eval", CALL_EACH, str(PYTHON)]
     output = subprocess.run(node, input=calls, stdout=subprocess.PIPE, text=True, check=True).stdout
@@ -76,13 +76,13 @@ def test_both_runs_of_every_lesson_have_the_same_hash() -> None:
 @needs_site
 @pytest.mark.soak
 def test_the_solution_of_every_exercise_passes() -> None:
-    requests = [{"name": each.name, "code": each.solution} for each in exercises.list_exercises()]
+    requests = [{"name": exercise.name, "code": exercise.solution} for exercise in exercises.list_exercises()]
     results = in_pyodide("faultlab.course.exercises.checking:check", requests)
     assert [result for result in results if result["outcome"] != "passed"] == []
 
 
 @pytest.mark.parametrize("data", [bytes(range(256)) * 3, bytes(range(256)) * 5, b""], ids=len)
-def test_the_stand_in_computes_the_librarys_checksums(data: bytes) -> None:
-    stand_in = runpy.run_path(str(BROWSER / "google_crc32c.py"))
-    assert stand_in["value"](data) == google_crc32c.value(data)
-    assert stand_in["extend"](0xDEADBEEF, data) == google_crc32c.extend(0xDEADBEEF, data)
+def test_the_substitute_computes_the_librarys_checksums(data: bytes) -> None:
+    substitute = runpy.run_path(str(BROWSER / "google_crc32c.py"))
+    assert substitute["value"](data) == google_crc32c.value(data)
+    assert substitute["extend"](0xDEADBEEF, data) == google_crc32c.extend(0xDEADBEEF, data)

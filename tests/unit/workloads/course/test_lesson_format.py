@@ -135,7 +135,7 @@ def test_a_setting_changes_the_experiment_and_the_scenario(tmp_path: Path) -> No
     assert lesson.build_experiment()["cut"] == {"at": 1, "lasts": 1}
     assert lesson.build_live_run({"wait": 2}) == Live(scenario="one", set=("wait=2s", "x=1"))
     assert lesson.build_live_run({"wait": 3}) == Live(scenario="two", set=("y=1",))
-    assert [lesson.get_comparison_settings({"wait": each})["wait"] for each in (1, 2, 3)] == [2, 1, 1]
+    assert [lesson.get_comparison_settings({"wait": wait})["wait"] for wait in (1, 2, 3)] == [2, 1, 1]
 
 
 def test_the_opening_follows_the_settings(tmp_path: Path) -> None:
@@ -145,7 +145,7 @@ def test_the_opening_follows_the_settings(tmp_path: Path) -> None:
     assert opening.command == "faultlab learn example --set wait=2 --live"
 
 
-def test_a_value_may_have_a_picture_of_its_own(tmp_path: Path) -> None:
+def test_a_value_may_have_a_diagram_of_its_own(tmp_path: Path) -> None:
     opening = play.build_opening(example(tmp_path), {"wait": 3})
     assert ([member.name for member in opening.members], opening.cut) == (["z"], ())
 
@@ -153,7 +153,7 @@ def test_a_value_may_have_a_picture_of_its_own(tmp_path: Path) -> None:
 def test_the_run_decides_which_answer_is_right(tmp_path: Path) -> None:
     lesson = example(tmp_path)
     outcomes = [play.build_outcome(lesson, run_with({"wait": 1}, lost_writes=lost)) for lost in (0, 1, 4)]
-    assert [[reply.right for reply in each.predictions].index(True) for each in outcomes] == [0, 1, 2]
+    assert [[reply.right for reply in outcome.predictions].index(True) for outcome in outcomes] == [0, 1, 2]
     assert [reply.paragraphs for reply in outcomes[1].predictions[:2]] == [
         (
             Mentioning("expected none", "1 write was lost.", absent="right"),

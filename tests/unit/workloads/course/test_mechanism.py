@@ -38,8 +38,8 @@ def test_folded_logs_share_their_columns_and_keep_every_term_and_commit(seed: in
     ]
     folded = align_logs(logs)
     assert list(map(by_index, folded)) == list(map(by_index, logs))
-    columns = {(entry.first, entry.last) for each in folded for entry in each.entries}
-    assert sum(last - first + 1 for first, last in columns) == max(len(each.entries) for each in logs)
+    columns = {(entry.first, entry.last) for folded_log in folded for entry in folded_log.entries}
+    assert sum(last - first + 1 for first, last in columns) == max(len(log.entries) for log in logs)
 
 
 def test_a_short_log_is_spelled_out_and_a_long_one_shows_its_end() -> None:
@@ -54,7 +54,7 @@ def test_a_short_log_is_spelled_out_and_a_long_one_shows_its_end() -> None:
 
 def test_a_run_without_state_still_plays(capsys: pytest.CaptureFixture[str]) -> None:
     print_steps(msgspec.json.decode(RECORDED_BY_AN_EARLIER_RELEASE, type=Run))
-    shown = capsys.readouterr().out
-    assert "db-0 is killed." in shown
-    assert "DOWN" in shown
-    assert "marks what" not in shown
+    output = capsys.readouterr().out
+    assert "db-0 is killed." in output
+    assert "DOWN" in output
+    assert "marks what" not in output

@@ -27,7 +27,7 @@ PATH = "/v1/lab/deeds"
 
 
 class FakeKube:
-    """Remembers what it was told."""
+    """Records the requests that it gets."""
 
     def __init__(self) -> None:
         self.created: list[dict[str, Any]] = []

@@ -32,7 +32,7 @@ SCENARIO = "postgres-async-failover"
 
 
 class FakeKube:
-    """Has at most one scenario."""
+    """A Kubernetes client that stores at most one scenario."""
 
     def __init__(self) -> None:
         self.scenario: dict[str, Any] | None = None

@@ -52,7 +52,10 @@ DRAWN = "new Promise(then => requestAnimationFrame(() => requestAnimationFrame(t
 
 
 def under_faults(kind: str, spec: dict[str, Any], namespace: str, at_ms: int) -> Iterator[Change]:
-    """A system with a load, whose first member leads and is cut off, and whose last is paused."""
+    """Yields the changes of a system with a load.
+
+    Its first member leads and is cut off, and its last is paused.
+    """
     manifest = {"kind": kind, "metadata": {"name": "demo"}, "spec": spec}
     names = SYSTEMS[kind].topology.members(manifest)
     if not names:  # Its members are other people's pods.

@@ -54,7 +54,7 @@ def partition(**status: Any) -> dict[str, Any]:
 
 
 async def changes(answer: aiohttp.ClientResponse) -> AsyncIterator[tuple[str, Change]]:
-    """Each with its id."""
+    """Yields each change of the stream with its id."""
     event_id = ""
     async for line in answer.content:
         name, _, value = line.decode().rstrip("\n").partition(": ")
@@ -65,7 +65,7 @@ async def changes(answer: aiohttp.ClientResponse) -> AsyncIterator[tuple[str, Ch
 
 
 async def first(updates: AsyncIterator[tuple[str, Change]], kind: type, **fields: Any) -> Any:
-    """The next change of this type that says this."""
+    """Returns the next change of the given type that has the given field values."""
     async with asyncio.timeout(WITHIN_S):
         async for _, change in updates:
             if isinstance(change, kind) and all(
@@ -305,7 +305,7 @@ async def test_past_runs_are_replayed_and_others_are_not_there(
 
 
 class Nobody:
-    """A watching that watches nothing."""
+    """A fake that watches nothing."""
 
     def track_viewer(self) -> Any:
         return contextlib.nullcontext()

@@ -21,7 +21,7 @@ def format_line(second: float, text: str) -> bytes:
 
 
 def build_metadata(name: str, owner: str, created_s: float = 0) -> dict[str, Any]:
-    """`owner` is KIND/NAME. Every object's uid is its name."""
+    """Returns an object's metadata, whose uid is its name. `owner` is KIND/NAME."""
     kind, owner_name = owner.split("/")
     return {
         "name": name,

@@ -33,13 +33,13 @@ class Stores:
         )
 
     async def etcd_with_tls(self, address: str, port: int, *settings: str) -> None:
-        """One member; it may not serve yet."""
+        """Starts one etcd member with TLS. It may not serve yet when this returns."""
         clients, peers = f"https://{address}:{port}", f"http://{address}:{free_port()}"
         urls = (f"--listen-client-urls={clients}", f"--advertise-client-urls={clients}")
         await self._run(address, port, executable(ETCD), *urls, f"--listen-peer-urls={peers}", *settings)
 
     async def etcd(self, addresses: list[str], port: int) -> None:
-        """One cluster, a member at each address."""
+        """Starts an etcd cluster with a member at each address."""
         binary, peers = executable(ETCD), free_port()
         cluster = ",".join(f"{address}=http://{address}:{peers}" for address in addresses)
         await asyncio.gather(

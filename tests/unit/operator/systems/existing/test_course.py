@@ -49,7 +49,7 @@ def test_an_order_is_misread_if_a_consumer_caught_up_without_it(calls: list[Call
 
 def test_the_steps_say_what_each_consumer_got() -> None:
     run = run_of([ORDERS[0], *takes(0, 1), ORDERS[1], *takes(0, 2), *takes(2)])
-    assert [moment.text for moment in TEACHING.moments(run)] == [
+    assert [cue.text for cue in TEACHING.moments(run)] == [
         Mentioning("Projector 1", "read all", "2 of 2"),
         Mentioning("Projector 2", "new", "empty"),
         Mentioning("Projector 2", "read all", "0 of 2"),

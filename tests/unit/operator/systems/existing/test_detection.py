@@ -112,7 +112,7 @@ def make_poller(
 async def agreed(
     asked: StatusPoller, addresses: dict[str, str], leader: str | None = None
 ) -> dict[str, MemberStatus]:
-    """The members' statuses once all are ready and one of them leads, the one that is named."""
+    """Returns the members' statuses once all are ready and one leads, which must be `leader` if given."""
     async with asyncio.timeout(MAX_WAIT_S):
         while True:
             found = {name: await asked.fetch_status(name, at) for name, at in addresses.items()}
@@ -154,9 +154,9 @@ async def test_etcd_members_agree_on_their_leader_and_its_term(
     asked = make_poller(http, "etcd", port)
     await agreed(asked, addresses)
     statuses = (await agreed(asked, addresses)).values()  # by now it is known under which id each leads
-    assert sorted(str(each.role) for each in statuses) == ["follower", "follower", "leader"]
-    assert len({(each.term, each.leader) for each in statuses}) == 1
-    assert all(each.term and each.version.startswith("3.") for each in statuses)
+    assert sorted(str(status.role) for status in statuses) == ["follower", "follower", "leader"]
+    assert len({(status.term, status.leader) for status in statuses}) == 1
+    assert all(status.term and status.version.startswith("3.") for status in statuses)
 
 
 @pytest.mark.slow

@@ -43,7 +43,7 @@ def spec_of(**settings: Any) -> ExistingSystemSpec:
 
 
 def sql(address: str, port: int, statement: str) -> list[Any]:
-    """Empty while the server starts."""
+    """Returns the statement's rows, or an empty list while the server starts."""
     try:
         with psycopg.connect(host=address, port=port, user="postgres", autocommit=True) as session:
             cursor = session.execute(statement)

@@ -38,7 +38,7 @@ async def stores(tmp_path: Path) -> AsyncIterator[Stores]:
 
 @pytest.fixture
 async def port(stores: Stores) -> int:
-    """Of a primary and two replicas."""
+    """Starts a Redis primary and two replicas, and returns their port."""
     port = free_port()
     await stores.redis(ADDRESSES[0], port)
     for address in ADDRESSES[1:]:
@@ -49,7 +49,7 @@ async def port(stores: Stores) -> int:
 def make_pod(
     lab: Lab, name: str, address: str, labels: dict[str, str] | None = None, **spec: Any
 ) -> dict[str, Any]:
-    """As somebody's StatefulSet would, with none of the lab's labels."""
+    """Creates a pod as a user's StatefulSet would, with none of the lab's labels."""
     metadata = {"name": name, "namespace": NAMESPACE, "labels": labels or {"app": "redis"}}
     container = {"name": "member", "image": "none"}
     made = lab.registry.create("pods", {"metadata": metadata, "spec": {"containers": [container], **spec}})
@@ -87,7 +87,7 @@ async def test_pods_of_others_are_taken_in_as_they_are_and_released(
     external = lab.get("ExistingSystem", "guest")
     assert external is not None
     assert external["status"]["leader"] == "redis-0"
-    assert [each["role"] for each in external["status"]["members"]] == ["master", "slave", "slave"]
+    assert [member["role"] for member in external["status"]["members"]] == ["master", "slave", "slave"]
     system = SYSTEMS["ExistingSystem"]
     assert system.members(external) == ("redis-0", "redis-1", "redis-2")
     endpoints = system.endpoints(system.resource.parse(external))
@@ -135,7 +135,7 @@ async def test_a_load_speaks_as_the_store_does_and_logs_in_as_the_system_says(
         "redis", ADDRESSES[0], port,
     )  # fmt: skip
     assert not config.sessions, "so that no write is sent again, which might be applied twice"
-    mounted = [each["secret"]["secretName"] for each in pod["spec"]["volumes"] if "secret" in each]
+    mounted = [volume["secret"]["secretName"] for volume in pod["spec"]["volumes"] if "secret" in volume]
     assert mounted == ["login"]
 
 

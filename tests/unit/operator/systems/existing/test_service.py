@@ -61,7 +61,7 @@ async def test_pods_of_several_deployments_are_members_and_are_followed_when_rep
     shop = lab.get("ExistingSystem", "shop")
     assert shop is not None
     assert "leader" not in shop["status"]
-    assert {name: place.part for name, place in SYSTEM.places(shop).items()} == {
+    assert {name: location.part for name, location in SYSTEM.places(shop).items()} == {
         "database-5d9c-bbbbb": "database",
         "web-5d9c-aaaaa": "web",
     }

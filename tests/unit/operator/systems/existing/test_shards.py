@@ -72,7 +72,7 @@ def status_of(name: str, leader: str, shard: int) -> ExternalStatus:
 
 
 def manifest_of(layout: dict[str, tuple[str, int]]) -> dict[str, Any]:
-    views = {name: MemberView(name, True, status_of(name, *place)) for name, place in layout.items()}
+    views = {name: MemberView(name, True, status_of(name, *position)) for name, position in layout.items()}
     pods = [ExternalPod(name, "127.0.0.1") for name in layout]
     return MANIFEST | {
         "status": build_store_status(ExistingSystem.parse(MANIFEST), pods, views, {}, NOW).wire()
@@ -89,7 +89,7 @@ def manifest_of(layout: dict[str, tuple[str, int]]) -> dict[str, Any]:
 )
 def test_a_cluster_is_ready_with_one_primary_for_each_shard(layout: dict[str, Any], says: list[Fact]) -> None:
     system = ExistingSystem.parse(manifest_of(layout))
-    (ready,) = (each for each in system.status.conditions if each.type == "Ready")
+    (ready,) = (condition for condition in system.status.conditions if condition.type == "Ready")
     assert_mentions(ready.message, *says)
     assert (ready.status == "True") == (layout is WHOLE)
     assert SYSTEM.speaks(system) == "redis-cluster"
@@ -118,7 +118,7 @@ def elected(name: str, shard: int, at_s: int) -> RunEvent:
     )
 
 
-def test_the_account_follows_the_shard_that_the_fault_hit() -> None:
+def test_the_report_section_follows_the_shard_that_the_fault_hit() -> None:
     events = [elected("a", 0, -2), elected("b", 1, -1), elected("c", 0, 7)]
     assert not any(map(is_election, events)), "the primaries of different shards are no rivals"
     history = [
@@ -127,9 +127,9 @@ def test_the_account_follows_the_shard_that_the_fault_hit() -> None:
         for kind in ("invoke", "ok")
     ]
     run = SystemRun({}, (), (), [(5 * S, 10 * S)], events, pair_events(history), [{"a"}])
-    account = SYSTEM.account(run)
-    assert account.headline == (Mentioning("c took over from a", "shard-0", "2.0 s"),)
-    assert account.failover == (3000, Mentioning("new primary", "shard-0"))
-    assert [each.subject for each in account.elections or ()] == ["a", "c"]
+    section = SYSTEM.account(run)
+    assert section.headline == (Mentioning("c took over from a", "shard-0", "2.0 s"),)
+    assert section.failover == (3000, Mentioning("new primary", "shard-0"))
+    assert [election.subject for election in section.elections or ()] == ["a", "c"]
     stuck = SYSTEM.account(run._replace(events=events[:2]))
     assert stuck.failover == (None, Mentioning("nobody", "from a", "shard-0"))

@@ -75,8 +75,8 @@ def test_a_read_goes_back_only_if_it_began_after_the_newer_read_ended():
 @pytest.mark.parametrize(("write_end", "explained"), [(None, True), (9, False)])
 def test_a_read_that_went_back_is_put_down_to_a_failed_write_only_if_the_write_failed(write_end, explained):
     went_back = run(op("write", "y", 1, write_end, 2), op("read", "y", 2, 3, 2), op("read", "x", 4, 5, 1))
-    told = build_report_section(went_back._replace(expect=[{"anomaly": "readWentBack"}]))
-    assert any(mentions(each, "returned", "1 such write") for each in told.headline) == explained
+    section = build_report_section(went_back._replace(expect=[{"anomaly": "readWentBack"}]))
+    assert any(mentions(sentence, "returned", "1 such write") for sentence in section.headline) == explained
 
 
 def test_an_empty_read_goes_back_unless_the_key_may_have_been_deleted():
@@ -127,18 +127,19 @@ def test_a_key_that_came_back_counts_once_and_tombstones_are_blamed_only_once_ex
     damage = check_deletes_kept(returned).violation.damage
     assert (damage.clause, damage.onsets_ns) == ("1 deleted key came back", (3 * MS,))
     assert (
-        any(mentions(each, "delete", "3.0 s") for each in build_report_section(returned).headline) == expired
+        any(mentions(sentence, "delete", "3.0 s") for sentence in build_report_section(returned).headline)
+        == expired
     )
 
 
 def test_writes_behind_a_later_timestamp_are_dropped_on_arrival_unless_they_overlap_it():
     ahead, overlapping = op("write", "a", 100, 200, 900), op("write", "b", 150, 250, 1)
-    told = build_report_section(
+    section = build_report_section(
         run(ahead, overlapping, op("write", "c", 300, 310, 2), op("write", "d", 2300, 2310, 3))
     )
-    assert_mentions(told.headline[0], "0.3 s", "2 writes", "dropped")
-    assert_mentions(told.headline[1], "No write", "last 2.0 s")
-    assert values(told) == {"writesDroppedOnArrival": 2}
+    assert_mentions(section.headline[0], "0.3 s", "2 writes", "dropped")
+    assert_mentions(section.headline[1], "No write", "last 2.0 s")
+    assert values(section) == {"writesDroppedOnArrival": 2}
 
 
 @pytest.mark.parametrize(
@@ -157,8 +158,8 @@ def test_the_report_says_which_sides_of_a_partition_took_writes(cut, end_at_a, r
 
 
 def test_a_write_that_got_through_while_the_cut_was_being_made_does_not_count_for_its_side():
-    moments = {"began_at": "2026-01-01T00:00:00.010000Z", "injected_at": "2026-01-01T00:00:00.025000Z"}
-    fault = replace(partition("ab"), **moments)
+    times = {"began_at": "2026-01-01T00:00:00.010000Z", "injected_at": "2026-01-01T00:00:00.025000Z"}
+    fault = replace(partition("ab"), **times)
     writes = at("a", op("write", "x", 20, 21)), at("b", op("write", "y", 30, 31))
     assert (
         build_report_section(run(*writes, faults=[(fault, 10, 50)])).headline[0].startswith("Only one side")
@@ -180,8 +181,8 @@ def test_the_report_explains_what_the_quorums_trade(read, settings, remark):
 
 
 def test_reads_with_siblings_are_counted():
-    told = build_report_section(run(op("read", ["x"], 1, 2), op("read", ["x", "y", "z"], 3, 4)))
-    assert_mentions(told.headline[0], "1 read", "several values", 3)
+    section = build_report_section(run(op("read", ["x"], 1, 2), op("read", ["x", "y", "z"], 3, 4)))
+    assert_mentions(section.headline[0], "1 read", "several values", 3)
 
 
 def test_repairs_are_summed_from_facts_until_the_last_operation():

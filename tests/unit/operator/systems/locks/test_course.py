@@ -77,7 +77,7 @@ MEMBERS = SYSTEMS["LockComparison"].topology.members(WITHOUT_HOLDER)
 
 
 def stored_run(directory: Path, members: tuple[str, ...]) -> Path:
-    """A run in which only the other client takes the lock."""
+    """Writes a run in which only the other client takes the lock."""
     write_run(directory)
     record = RunRecord(
         "plain", "lab", "embedded", 1, at(-5), {"systems": [WITHOUT_HOLDER]}, members={"locks": members},

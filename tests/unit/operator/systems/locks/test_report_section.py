@@ -44,7 +44,7 @@ class Script:
     def hold(
         self, name: str, got: int, left: int, *, asked: int = 0, lease: int = 6000, token: int | None = None
     ) -> None:
-        """The client writes just before it leaves."""
+        """Records one tenure of the lock. The client writes just before it leaves."""
         pod, ends = name.partition("/")[0], got + lease
         self.call(pod, "acquire", [name, token], (asked or got, got))
         self.call(pod, "release", [name, token], (min(left, ends), min(left + 1, ends)))
@@ -57,25 +57,25 @@ class Script:
     def events(self, without: str = "") -> list[RunEvent]:
         guard = Guard(Place("g", {"guard": ("g",)}, Random(1)), NoState(), lambda: self.now_ms / 1000)
         events = []
-        for at_ms, command, args in sorted(self.commands, key=lambda each: each[0]):
+        for at_ms, command, args in sorted(self.commands, key=lambda timed_command: timed_command[0]):
             self.now_ms = at_ms
-            guard.step(Request("client", "g", command, tuple(each.encode() for each in ("redlock", *args))))
+            guard.step(Request("client", "g", command, tuple(arg.encode() for arg in ("redlock", *args))))
             events += [
                 RunEvent(
                     0,
                     "",
                     "member",
-                    each.type,
-                    each.message,
+                    event.type,
+                    event.message,
                     at_ms * MS,
-                    facts=each.facts and each.facts.as_json(),
+                    facts=event.facts and event.facts.as_json(),
                 )
-                for each in guard.ready().events
-                if each.type != without
+                for event in guard.ready().events
+                if event.type != without
             ]
         return events
 
-    def account(self, *expect: dict[str, str], without: str = "") -> ReportSection:
+    def build_section(self, *expect: dict[str, str], without: str = "") -> ReportSection:
         events = self.events(without)
         operations = pair_events(sorted(self.history, key=lambda event: event.time))
         return build_report_section(
@@ -92,7 +92,7 @@ def given_away() -> Script:
 
 
 def test_a_lock_given_away_under_a_valid_lease_is_reported_with_the_end_of_the_lease() -> None:
-    summary = given_away().account()
+    summary = given_away().build_section()
     assert summary.headline == (
         Mentioning("redlock", "11.8 s", "clients", "holder", "8.5 s", "valid", "14.5 s", "1 more"),
         Mentioning(
@@ -109,7 +109,7 @@ def test_a_lock_given_away_under_a_valid_lease_is_reported_with_the_end_of_the_l
             "14.5 s",
         ),
     )
-    assert [each.time_ns for each in summary.timed] == [11_800 * MS, 13_100 * MS]
+    assert [timed.time_ns for timed in summary.timed] == [11_800 * MS, 13_100 * MS]
     assert_mentions(summary.parts[0].happened, "3 holds", 2, "1 late write")
 
 
@@ -123,7 +123,7 @@ def test_the_damage_of_two_holders_says_how_often_and_for_how_long() -> None:
         Mentioning("redlock", "two holders", "3 times", "400 ms"),
         (11_800 * MS, 12_100 * MS, 12_300 * MS),
     )
-    assert {each.name: each.value for each in outcome.figures} == {
+    assert {figure.name: figure.value for figure in outcome.figures} == {
         "twoHolders.redlock": 3,
         "longestOverlap.redlock": 400,
     }
@@ -143,12 +143,14 @@ def test_a_late_write_is_dated_by_the_end_of_its_lease_and_not_by_its_arrival() 
 def test_a_run_that_prevents_an_anomaly_states_its_figure_as_zero() -> None:
     script = Script()
     script.hold("holder/0-1", 1000, 1100)
-    first, *_ = script.account({"anomaly": "mutualExclusionViolated", "preventedBy": "lease=8s"}).figures
+    first, *_ = script.build_section(
+        {"anomaly": "mutualExclusionViolated", "preventedBy": "lease=8s"}
+    ).figures
     assert (first.name, first.value) == ("twoHolders.redlock", 0)
 
 
 def test_an_older_run_does_not_mistake_the_release_for_the_end_of_the_lease() -> None:
-    for sentence in given_away().account(without="Evidence").timed:
+    for sentence in given_away().build_section(without="Evidence").timed:
         assert "lease was still valid." in sentence.text
 
 
@@ -156,7 +158,7 @@ def test_a_refused_write_names_both_tokens_and_the_value_that_survived() -> None
     script = Script()
     script.hold("holder/0-1", 1000, 7000, lease=2000, token=33)
     script.hold("clients/0-1", 3100, 3200, token=34)
-    assert script.account().headline == (
+    assert script.build_section().headline == (
         Mentioning(
             "redlock",
             "7.0 s",
@@ -184,7 +186,7 @@ def test_waiting_counts_through_retries_even_behind_a_valid_lease(outcome: Event
         script.call(process, "acquire", None, (200 + 1000 * turn, 1150 + 1000 * turn), outcome)
     script.hold("clients/0-1", 6800, 6900, asked=6200)
     script.hold("clients/0-2", 10_000, 10_100)  # nobody wanted it in between
-    summary = script.account({"anomaly": "staleWriteAccepted", "preventedBy": "lease=8s"})
+    summary = script.build_section({"anomaly": "staleWriteAccepted", "preventedBy": "lease=8s"})
     assert_mentions(summary.parts[0].happened, "3 holds", "34 %", "6.6 s")
     assert summary.parts[0].why == "prevented by lease=8s"
     assert summary.headline == (
@@ -197,7 +199,7 @@ def test_a_client_that_is_cut_off_waits_although_the_lock_is_available() -> None
     for turn in range(10):
         script.hold(f"holder/0-{turn}", 500 * turn, 500 * turn + 20)
     script.call("clients", "acquire", None, (100, 4600), "fail")
-    summary = script.account()
+    summary = script.build_section()
     assert_mentions(summary.parts[0].happened, "10 holds", "100 %", "4.5 s")
     assert_mentions(summary.headline[0], "without the lock", "4.5 s", "holder", "9 times")
 
@@ -208,7 +210,7 @@ def test_the_page_shows_the_holders_that_the_guard_sees() -> None:
         LocksStatus(system="locks", member="paused", backend="etcd", holding=(Holding(0, "x", 3),)),
         LocksStatus(system="guard", member="guard", shows={"etcd": seen}),
     )
-    (shown,) = build_holder_views(
-        "id", 0, {each.member: MemberView(each.member, True, each) for each in statuses}
+    (holder_view,) = build_holder_views(
+        "id", 0, {status.member: MemberView(status.member, True, status) for status in statuses}
     )
-    assert shown.holds == (Hold("etcd", "clients", 2, 4, lease_left_ms=1200),)
+    assert holder_view.holds == (Hold("etcd", "clients", 2, 4, lease_left_ms=1200),)

@@ -26,7 +26,7 @@ GUARD = "locks-guard-0"
 
 
 class Locks:
-    """A run in which etcd and Redis were held in turn; tests have more happen."""
+    """A run in which the locks of etcd and Redis were held in turn. Tests add further events."""
 
     def __init__(self) -> None:
         spec = {"backends": [{"type": "redis"}, {"type": "etcd"}]}
@@ -62,7 +62,7 @@ class Locks:
         self._process += 1
 
     def kept(self, lock: str, opened: list[str], fenced: list[str]) -> None:
-        """Read in the end."""
+        """Records the lock's final read."""
         registers = {"open": opened, "fenced": fenced}
         contents = {
             name: {"value": ledger[-1], "writes": len(ledger), "ledger": ledger}
@@ -115,17 +115,17 @@ def test_the_proof_of_two_holders_shows_only_the_two_that_clash(tmp_path: Path) 
         locks.guard_says("Overlap", 503 + 100 * turn, f"redis clients/1-{turn} holder/0-1")
     verdict = locks.judged(tmp_path, {"anomaly": "mutualExclusionViolated", "of": "redis"})
     (proof,) = extract_proofs(verdict.checks, 0)
-    bars = [(each.member, each.from_ms, each.to_ms) for each in proof.operations]
+    bars = [(operation.member, operation.from_ms, operation.to_ms) for operation in proof.operations]
     assert bars == [("holder", 401, 6000), ("clients", 501, 551)]
     assert_mentions(proof.why, "Both", "50 ms")
     assert len(verdict.checks[0].evidence["window"]) <= 4
     # This guard reports no ends, like those of earlier releases, so the replay takes them from the history.
     began, ended, *_ = (
-        each for each in build_replay(tmp_path).changes if isinstance(each, Mark) and each.clash
+        change for change in build_replay(tmp_path).changes if isinstance(change, Mark) and change.clash
     )
     assert (began.event, ended.event, ended.at_ms - began.at_ms) == ("Overlap", "OverlapEnded", 48)
     assert began.clash is not None
-    assert [each.member for each in began.clash.holders] == ["holder", "clients"]
+    assert [holder.member for holder in began.clash.holders] == ["holder", "clients"]
 
 
 def test_two_judges_that_differ_prove_nothing(tmp_path: Path) -> None:

@@ -1,5 +1,4 @@
-"""A comparison of locks: who belongs to it, how its clients are told, and what its status makes of what they
-say."""
+"""A LockComparison: its members, its clients' configuration, and the status derived from their reports."""
 
 from datetime import UTC, datetime
 from types import SimpleNamespace
@@ -80,7 +79,7 @@ def test_a_redlock_with_delayed_restarts_configures_all_its_clients() -> None:
     backend = {"type": "redlock", "servers": 3, "restarts": "delayed"}
     made = build_client_children(comparison(backends=[backend]), "image")
     configs = [
-        msgspec.json.decode(each["data"]["config.json"]) for each in made if each["kind"] == "ConfigMap"
+        msgspec.json.decode(child["data"]["config.json"]) for child in made if child["kind"] == "ConfigMap"
     ]
     assert len(configs) == 2
     for config in configs:
@@ -93,7 +92,7 @@ def test_the_status_says_of_each_lock_what_the_guard_counted() -> None:
     shows = {"redis": {"holds": 1234567, "overlaps": 1, "staleAccepted": 2, "availablePercent": 81.5}}
     guard = LocksStatus(system="guard", member="cmp-guard-0", ready=True, shows=shows)
     clients = LocksStatus(system="locks", member="cmp-redis-clients", backend="redis", acquire_p50_ms=1.5)
-    views = {each.member: MemberView(each.member, True, each) for each in (guard, clients)}
+    views = {status.member: MemberView(status.member, True, status) for status in (guard, clients)}
     pods = dict.fromkeys(SYSTEM.members(manifest(backends=[{"type": "redis"}, {"type": "etcd"}])), True)
     status = build_comparison_status(made, pods, views, None, NOW)
     assert has_condition(status.conditions, "Ready")
@@ -187,7 +186,7 @@ def test_a_crowd_that_grows_is_reported_step_by_step() -> None:
     )
 
 
-def test_a_step_in_which_nobody_got_the_lock_is_said_in_words() -> None:
+def test_a_step_in_which_nobody_got_the_lock_is_described_in_a_sentence() -> None:
     def asked(lock: str, turn: int, outcome: Any, client: int) -> Operation:
         times = turn * 10_000_000, turn * 10_000_000 + 2_000_000
         result = [f"pod/{client}-{turn}", None]
@@ -203,14 +202,14 @@ def test_a_step_in_which_nobody_got_the_lock_is_said_in_words() -> None:
             asked("redis", turn, "ok", 0),
         ]
     settings = {"steps": {"clients": [1, 2], "every": "1s"}}
-    account = SYSTEM.display.account(
+    section = SYSTEM.display.account(
         SystemRun(settings, ("redis", "redlock", "raft"), (), (), (), operations)
     )
-    assert account.headline == (
+    assert section.headline == (
         Mentioning("no competing client", "redlock", "2 clients"),
         Mentioning("2 clients", "raft", "most", "1.00", "redis", "least", "0.50"),
     )
-    assert [round(each.value) for each in account.figures if each.unit == "perSecond"] == [101, 0, 101]
+    assert [round(figure.value) for figure in section.figures if figure.unit == "perSecond"] == [101, 0, 101]
 
 
 async def test_each_overlap_and_each_late_write_becomes_one_event() -> None:
@@ -221,21 +220,21 @@ async def test_each_overlap_and_each_late_write_becomes_one_event() -> None:
         )
 
     remembered = [seen(1, "Overlap", 0), seen(2, "Overlap", 1), seen(3, "Started", 2)]
-    make_event = []
+    posted = []
 
     class Services:
         clock = SimpleNamespace(now=lambda: NOW)  # the first was seen before
         members = SimpleNamespace(subscribe=lambda _, hear: [hear(event) for event in remembered].clear)
 
-        async def post_event(self, _key: Key, news: Any, uid: str) -> None:
-            make_event.append((uid, *news))
+        async def post_event(self, _key: Key, event: Any, uid: str) -> None:
+            posted.append((uid, *event))
 
-    news, key = LockEventPublisher(Services()), Key("LockComparison", "lab", "locks")
-    await news.post(key, "1")
-    await news.post(key, "1")
+    publisher, key = LockEventPublisher(Services()), Key("LockComparison", "lab", "locks")
+    await publisher.post(key, "1")
+    await publisher.post(key, "1")
     remembered.append(seen(4, "StaleWrite", 3))
-    await news.post(key, "1")
-    assert make_event == [
+    await publisher.post(key, "1")
+    assert posted == [
         ("1", "Warning", "Overlap", "locks-guard-0 sees 2, at 2026-01-01T00:00:01.000000Z"),
         ("1", "Warning", "StaleWrite", "locks-guard-0 sees 4, at 2026-01-01T00:00:03.000000Z"),
     ]

@@ -21,15 +21,15 @@ def event(facts):
     return RunEvent(0, "", "member", facts.EVENTS[0], "x", subject="a", facts=facts.as_json())
 
 
-def told(*operations, events=(), expect=(), **settings):
+def build_section(*operations, events=(), expect=(), **settings):
     return build_report_section(SystemRun(settings, (), expect, (), events, operations))
 
 
-def test_the_final_counter_stands_beside_the_increments():
+def test_the_final_counter_is_shown_beside_the_increments():
     increments = op("incr", 1), op("incr", 2), op("incr", 3), op("incr", 4, outcome="info")
-    found = told(op("read", 0, 0), *increments, op("read", 10, 2), op("read", 11, 2, "b"))
+    found = build_section(op("read", 0, 0), *increments, op("read", 10, 2), op("read", 11, 2, "b"))
     assert found.headline == (Mentioning("ended at 2", "3 acknowledged", 1, "unknown"),)
-    assert {each.name: each.value for each in found.figures} == {
+    assert {figure.name: figure.value for figure in found.figures} == {
         "counterTotal": 2,
         "incrementsAcknowledged": 3,
     }
@@ -37,13 +37,13 @@ def test_the_final_counter_stands_beside_the_increments():
 
 @pytest.mark.parametrize("final", [(), (op("read", 10, 1), op("read", 11, 2, "b"))])
 def test_a_counter_has_no_final_value_if_it_was_not_read_or_the_sites_disagree(final):
-    found = told(op("incr", 1), op("incr", 2), *final)
+    found = build_section(op("incr", 1), op("incr", 2), *final)
     assert (found.headline, found.figures) == ((), ())
 
 
 def test_conflicts_are_a_remark_only_if_the_scenario_is_about_them():
     events = [event(Conflicts((ConflictingWrite("n", "counter", 1, "b", 0),))), event(ReplicaState(behind=2))]
-    assert told(events=events, expect=[{"anomaly": "writesConflicted"}]).headline == (
+    assert build_section(events=events, expect=[{"anomaly": "writesConflicted"}]).headline == (
         Mentioning("merged", "conflicting"),
     )
-    assert told(events=events).headline == (Mentioning("held writes back"),)
+    assert build_section(events=events).headline == (Mentioning("held writes back"),)

@@ -68,19 +68,21 @@ def run(*operations, promoted=(("a", -1), ("b", 10))):
     ("replicas", "replication", "waits_for"),
     [(3, "async", ""), (3, "sync", "FIRST 1"), (3, "quorum", "ANY 1"), (5, "quorum", "ANY 2")],
 )
-def test_server_and_keeper_agree_on_what_a_commit_waits_for(replicas, replication, waits_for):
+def test_server_and_failover_agent_agree_on_what_a_commit_waits_for(replicas, replication, waits_for):
     spec = store(replicas=replicas, replication=replication).spec
     method, _, members = build_server_settings(spec, "demo")["synchronous_standby_names"].partition(" (")
     assert (method, members.count("demo-db-")) == (waits_for, replicas if waits_for else 0)
     assert msgspec.convert(build_plan(spec).settings, FailoverAgentSettings).acks == int(waits_for[-1:] or 0)
 
 
-def test_the_server_is_the_container_that_faults_hit_and_shares_its_user_with_the_keeper():
+def test_the_server_is_the_container_that_faults_hit_and_shares_its_user_with_the_failover_agent():
     files, _, members, _ = build_group_children(store(), build_plan(store().spec, "demo"), "lab:1")
     pod = members["spec"]["template"]["spec"]
-    server, keeper = pod["containers"]
-    assert (server["image"], keeper["image"]) == ("postgres:18-bookworm", "lab:1")
-    assert [[port["containerPort"] for port in each["ports"]] for each in (server, keeper)] == [
+    server, failover_agent = pod["containers"]
+    assert (server["image"], failover_agent["image"]) == ("postgres:18-bookworm", "lab:1")
+    assert [
+        [port["containerPort"] for port in container["ports"]] for container in (server, failover_agent)
+    ] == [
         [7000],
         [7001, 7002],
     ]
@@ -128,9 +130,9 @@ def test_a_leader_is_deposed_only_for_writes_that_began_after_the_next_promotion
 
 def test_the_report_says_what_each_leader_lacks():
     writes = append(1, 1), append(2, 11), append(3, 12, "b"), append(4, 13, "b")
-    told = build_report_section(run(*writes, read([1, 2], 20), read([1, 3, 4], 20, "b")))
-    assert_mentions(told.story[1], "a lacks 2", "b lacks 1")
-    assert [table.rows for table in told.tables] == [
+    section = build_report_section(run(*writes, read([1, 2], 20), read([1, 3, 4], 20, "b")))
+    assert_mentions(section.story[1], "a lacks 2", "b lacks 1")
+    assert [table.rows for table in section.tables] == [
         (("a", "2", "2", "'3' in l, at 12.0 s"), ("b", "3", "1", "'2' in l, at 11.0 s"))
     ]
 
@@ -169,10 +171,10 @@ def test_a_stall_takes_a_write_that_waits_and_not_just_an_idle_load():
 
 def test_the_report_counts_reads_that_miss_the_same_clients_write():
     strangers = msgspec.structs.replace(read([], 3, "c"), process=7)
-    told = build_report_section(
+    section = build_report_section(
         run(append(1, 1), read([], 2, "c"), strangers, read([1], 4, "c"), read([1], 20))
     )
-    assert_mentions(told.story[0], "1 read", "replica", "missed", "own")
+    assert_mentions(section.story[0], "1 read", "replica", "missed", "own")
 
 
 def figures(outcome):
@@ -218,23 +220,23 @@ def test_the_time_between_two_split_brains_is_not_counted():
     )
 
 
-def test_fencing_and_copying_are_told_from_facts():
+def test_fencing_and_copying_are_reported_from_facts():
     reported = [
         ("FencingRequested", Fencing(("a",))),
         ("Fenced", Fencing(("a",))),
         ("DataReplaced", DataReplaced("c")),
     ]
     events = [RunEvent(0, "", "member", kind, "x", S, "b", facts=facts.as_json()) for kind, facts in reported]
-    told = build_report_section(run()._replace(events=events))
-    assert [sentence.text for sentence in told.timed] == [
+    section = build_report_section(run()._replace(events=events))
+    assert [sentence.text for sentence in section.timed] == [
         Mentioning("b won", "1.0 s", "a fenced"),
         Mentioning("1.0 s", "pod of a", "ended"),
         Mentioning("1.0 s", "b", "copy", "c"),
     ]
-    assert told.headline == (Mentioning("promoted", "a was fenced", "pod"),)
+    assert section.headline == (Mentioning("promoted", "a was fenced", "pod"),)
 
 
-def test_a_keeper_reports_its_progress_for_the_picture_when_it_changes_and_at_most_twice_a_second():
+def test_a_failover_agent_reports_changed_progress_for_the_diagram_at_most_twice_a_second():
     narrator = EventReporter(
         FailoverAgent("a", ["a"], FailoverAgentSettings(), DurableState(), 0), FailoverAgentSettings()
     )

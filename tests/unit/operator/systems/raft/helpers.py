@@ -19,7 +19,9 @@ COMMIT = 4000
 
 
 class FakeRaft:
-    """Takes one step towards what the leader was told with each time that it is told."""
+    """A fake cluster that takes one step towards the requested membership each time that its leader gets the
+    request.
+    """
 
     def __init__(self, members: Sequence[FakeMember], voters: int) -> None:
         self.members = {member.name: member for member in members}
@@ -30,7 +32,7 @@ class FakeRaft:
         self.term = 1
         self.leader = self.voters[0]
         self.behind: dict[str, int] = {}
-        """By name: entries that a member lacks; a learner gets no vote while it lacks any."""
+        """The number of entries that each member lacks. A learner gets no vote while it lacks any."""
         self.orders: list[MembershipRequest] = []
         self.transfers: list[str | None] = []
         self.refuses_to_transfer = False
@@ -41,14 +43,17 @@ class FakeRaft:
         self.show()
 
     def lead(self, name: str) -> None:
-        """Another leader, in a later term."""
+        """Makes the member the leader, in a later term."""
         self.leader, self.term = name, self.term + 1
         self.show()
 
     def show(self) -> None:
-        """Has all members that are in the configuration say so."""
+        """Updates every member's status to the present configuration and leader."""
         configuration = configured(self.index, self.voters, outgoing=self.outgoing, learners=self.learners)
-        known = {each.partition("#")[0]: each for each in (*self.outgoing, *self.voters, *self.learners)}
+        known = {
+            member_id.partition("#")[0]: member_id
+            for member_id in (*self.outgoing, *self.voters, *self.learners)
+        }
         for name, member in self.members.items():
             inside = name in known
             member.configuration = configuration if inside else None
@@ -80,7 +85,7 @@ class FakeRaft:
         configuration = self.members[self.leader].configuration
         assert configuration is not None
         wanted = {peer.name for peer in order.members}
-        reached = {each.name for each in configuration.voters} == wanted and not (
+        reached = {voter.name for voter in configuration.voters} == wanted and not (
             configuration.learners or configuration.outgoing
         )
         return (200 if reached else 202), MembershipReply(
@@ -95,27 +100,29 @@ class FakeRaft:
         return 200, TransferReply(self.leader)
 
     def _step(self, order: MembershipRequest) -> bool:
-        """One change; whether the leader handed over instead."""
+        """Makes one change of the configuration. Returns whether the leader handed over instead."""
         self.index += 1
         wanted = [peer.name for peer in order.members]
         if self.outgoing:
             self.outgoing = []
             return False
-        lost = [each for each in (*self.voters, *self.learners) if each in order.replace]
+        lost = [member_id for member_id in (*self.voters, *self.learners) if member_id in order.replace]
         if lost:
             if self.leader == lost[0].partition("#")[0]:
-                self.lead(next(each for each in self.voters if each not in lost).partition("#")[0])
+                self.lead(next(voter for voter in self.voters if voter not in lost).partition("#")[0])
                 return True
-            self.voters = [each for each in self.voters if each not in lost]
-            self.learners = [each for each in self.learners if each not in lost]
+            self.voters = [voter for voter in self.voters if voter not in lost]
+            self.learners = [learner for learner in self.learners if learner not in lost]
             return False
-        here = {each.partition("#")[0] for each in (*self.voters, *self.learners)}
+        here = {member_id.partition("#")[0] for member_id in (*self.voters, *self.learners)}
         if missing := [name for name in wanted if name not in here]:
             self.learners += [f"{name}#{self.index}" for name in missing]
             return False
-        if any(self.behind.get(each.partition("#")[0], 0) for each in self.learners):
+        if any(self.behind.get(learner.partition("#")[0], 0) for learner in self.learners):
             return False
-        after = [each for each in (*self.voters, *self.learners) if each.partition("#")[0] in wanted]
+        after = [
+            member_id for member_id in (*self.voters, *self.learners) if member_id.partition("#")[0] in wanted
+        ]
         if after == self.voters:
             return False
         if self.leader not in wanted:

@@ -69,7 +69,7 @@ def view(
 
 def views(configuration: ConfigurationStatus, *changed: MemberView) -> dict[str, MemberView]:
     found = {name: view(name, configuration) for name in map_names_to_ids(configuration)}
-    return found | {each.name: each for each in changed}
+    return found | {member_view.name: member_view for member_view in changed}
 
 
 def pod(name: str, code: int | None = None, *, running: bool = False, refused_as: str = "") -> dict[str, Any]:
@@ -143,7 +143,7 @@ def test_pods_of_whoever_is_named_stay_and_evictions_cost_no_majority(
 
 
 def test_the_last_one_keeps_its_pod_while_it_is_replaced() -> None:
-    """Its name is in no configuration for a moment, just after one in which nobody else had a part."""
+    """The member is briefly in no configuration, just after one that had no other member."""
     assert plan_membership(cluster(), configured(5, ["demo-0", "demo-1"]), 3, shrink=True).pods == 3
 
 
@@ -271,10 +271,10 @@ def test_events_tell_each_step_once() -> None:
         status_with(configured(7, [*THREE, "demo-3#4", "demo-4#4"]), "AllMembersVote"),
         status_with(configured(7, [*THREE, "demo-3#4", "demo-4#4"]), "AllMembersVote"),
     ]
-    news = [
-        each.reason for before, after in pairwise(steps) for each in derive_membership_events(before, after)
+    reasons = [
+        event.reason for before, after in pairwise(steps) for event in derive_membership_events(before, after)
     ]
-    assert news == ["ScalingUp", "MembershipChanged"]
+    assert reasons == ["ScalingUp", "MembershipChanged"]
     assert derive_membership_events(RaftClusterStatus(), steps[0]) == [], "a first leader is no news"
 
 

@@ -24,7 +24,7 @@ async def lab(members: list[Any]) -> AsyncIterator[Lab]:
 
 
 def elect(members: list[Any], leader: int, term: int) -> None:
-    """All members follow `leader`, and tell of it."""
+    """Makes all members follow `leader`, and report it."""
     for index, member in enumerate(members):
         member.term, member.leader, member.ready = term, members[leader].name, True
         member.role = "leader" if index == leader else "follower"

@@ -65,7 +65,10 @@ def pod(
 def view(
     name: str, *, reachable: bool = True, ready: bool = True, leader: str | None = LEADER, behind: int = 0
 ) -> MemberView:
-    """The member `demo-0` leads; `behind` is how far the leader knows `demo-1` to be."""
+    """Returns a member's view in a cluster that `demo-0` leads.
+
+    `behind` is how far the leader knows `demo-1` to lag.
+    """
     role = "leader" if name == leader else "follower"
     peers = {
         "demo-1": PeerProgress(COMMIT - behind, 0, "replicate"),
@@ -90,11 +93,15 @@ def view(
 
 
 def views(*changed: MemberView) -> dict[str, MemberView]:
-    return {name: view(name) for name in NAMES} | {one.name: one for one in changed}
+    return {name: view(name) for name in NAMES} | {
+        changed_view.name: changed_view for changed_view in changed
+    }
 
 
 def pods(*changed: dict[str, Any], template: str = OLD) -> list[dict[str, Any]]:
-    found = {name: pod(name, template) for name in NAMES} | {one["metadata"]["name"]: one for one in changed}
+    found = {name: pod(name, template) for name in NAMES} | {
+        changed_pod["metadata"]["name"]: changed_pod for changed_pod in changed
+    }
     return list(found.values())
 
 
@@ -238,14 +245,14 @@ class Story:
         )
         members = observe_members(NAMES, found, wanted, seen)
         after = build_cluster_status(self.cluster, summarise(seen), members, outcome, now=NOW)
-        news = derive_rollout_event(before, after)
-        if news is not None:
-            self.events.append(news.reason)
+        event = derive_rollout_event(before, after)
+        if event is not None:
+            self.events.append(event.reason)
         self.cluster.status = after
         return after
 
     def condition(self, kind: str) -> tuple[str, str, str]:
-        condition = next(each for each in self.cluster.status.conditions if each.type == kind)
+        condition = next(candidate for candidate in self.cluster.status.conditions if candidate.type == kind)
         return condition.status, condition.reason, condition.message
 
 

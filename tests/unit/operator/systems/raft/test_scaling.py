@@ -1,5 +1,7 @@
-"""Members come and go: what the leader is told, what pods, volumes and the status become. The protocol is a
-fake; the API server is the embedded one."""
+"""Members come and go: what is sent to the leader, and what becomes of pods, volumes and the status.
+
+The protocol is a fake; the API server is the embedded one.
+"""
 
 import hashlib
 import hmac
@@ -72,15 +74,17 @@ def pods_wanted(lab: Lab) -> int:
 
 
 def claims(lab: Lab) -> list[str]:
-    return sorted(each["metadata"]["name"] for each in lab.registry.list("persistentvolumeclaims", NAMESPACE))
+    return sorted(
+        claim["metadata"]["name"] for claim in lab.registry.list("persistentvolumeclaims", NAMESPACE)
+    )
 
 
 def messages(lab: Lab, reason: str) -> list[str]:
-    return [message for each, message in lab.events("demo") if each == reason]
+    return [message for event_reason, message in lab.events("demo") if event_reason == reason]
 
 
 def refuse(lab: Lab, pod: str, code: int = EXIT_DATA) -> None:
-    """Its process ended so, and is not started again at once."""
+    """Reports that the pod's process ended with this exit code, and is not started again at once."""
     ended = {
         "exitCode": code,
         "reason": "Error",
@@ -145,7 +149,7 @@ async def test_no_pod_is_made_under_an_id_that_may_be_lost_with_its_leader(lab: 
 
 
 @pytest.mark.slow
-async def test_pods_go_only_once_their_members_have_no_part_and_their_volumes_go_with_them(
+async def test_pods_go_only_once_their_members_have_left_and_their_volumes_go_with_them(
     lab: Lab, five: list[Any]
 ) -> None:
     raft = FakeRaft(five, 5)

@@ -20,7 +20,7 @@ from tests.unit.operator.fake_members import FakeMember
 
 
 class FakeStore:
-    """What all nodes together know."""
+    """A fake of the state that all nodes of a store share."""
 
     def __init__(self, nodes: Sequence[FakeMember], count: int) -> None:
         self.nodes = {node.name: node for node in nodes}
@@ -28,7 +28,7 @@ class FakeStore:
         self.leader: str | None = nodes[0].name
         self.orders: list[StoreSettings] = []
         self.slow = 0
-        """So often `POST /settings` answers that it is not reached yet."""
+        """How many more times `POST /settings` replies that the settings are not reached yet."""
         self.load = 100.0
         self.moves: tuple[MoveStatus, ...] = ()
         self.hot_keys: tuple[KeyLoad, ...] = ()
@@ -61,13 +61,13 @@ class FakeStore:
             max_to_mean=1.2345,
             nodes=tuple(
                 NodeStatus(
-                    each, leads=1, holds=3, operations_per_second=self.load, leaving=each not in wanted
+                    node, leads=1, holds=3, operations_per_second=self.load, leaving=node not in wanted
                 )
-                for each in self.known
+                for node in self.known
             ),
             shards=tuple(
-                ShardStatus(number, (each,), each, "0-99", self.load)
-                for number, each in enumerate(self.known, 1)
+                ShardStatus(number, (node,), node, "0-99", self.load)
+                for number, node in enumerate(self.known, 1)
             ),
             moves=self.moves,
             hot_keys=self.hot_keys,

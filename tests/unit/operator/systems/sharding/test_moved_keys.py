@@ -15,16 +15,19 @@ from faultlab_operator.systems.sharding.report_section import build_report_secti
 from tests.support.sentences import assert_mentions
 
 KEYS = ("foo", "bar", "hello", "a")
-"""Their slots are 12182, 5061, 866 and 15495. The first and third have the same remainder by 3 and by 4."""
+"""The keys' slots are 12182, 5061, 866 and 15495.
+
+The first and third have the same remainder by 3 and by 4.
+"""
 
 
-def said(member: str, kind: str, facts: Facts) -> RunEvent:
+def make_event(member: str, kind: str, facts: Facts) -> RunEvent:
     return RunEvent(0, "2026-01-01T00:00:00Z", "member", kind, "x", subject=member, facts=facts.as_json())
 
 
 def owns(member: str, move: int, group: int, start: str, end: str | None) -> list[RunEvent]:
     handover = Handover(move, group, group, ((start, end),))
-    return [said(member, "ShardLed", GroupLed(group)), said(member, "Took", handover)]
+    return [make_event(member, "ShardLed", GroupLed(group)), make_event(member, "Took", handover)]
 
 
 THREE = [*owns("n-0", 0, 1, "", "2000"), *owns("n-1", 0, 2, "2000", "3000"), *owns("n-2", 0, 3, "3000", None)]
@@ -39,7 +42,7 @@ def run_of(events: list[RunEvent], **settings: Any) -> SystemRun:
 def test_both_shares_are_stated_even_if_an_old_handover_is_reported_again() -> None:
     found = build_report_section(run_of([*THREE, *JOIN, *THREE]))
     assert_mentions(found.headline[0], "3 to 4 nodes", "25%", "4 keys", "hash % n", "50%")
-    assert [(each.name, each.value) for each in found.figures[:2]] == [
+    assert [(figure.name, figure.value) for figure in found.figures[:2]] == [
         ("keysMoved", 0.25),
         ("keysMovedByModulo", 0.5),
     ]
@@ -56,4 +59,4 @@ def test_both_shares_are_stated_even_if_an_old_handover_is_reported_again() -> N
 )
 def test_no_share_is_stated_where_it_would_mean_nothing(run: SystemRun) -> None:
     assert measure_keys_moved(run).number is None
-    assert "keysMoved" not in {each.name for each in build_report_section(run).figures}
+    assert "keysMoved" not in {figure.name for figure in build_report_section(run).figures}

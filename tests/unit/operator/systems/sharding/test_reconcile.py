@@ -62,7 +62,9 @@ def change(lab: Lab, spec: dict[str, Any]) -> None:
 
 
 def claims(lab: Lab) -> list[str]:
-    return sorted(each["metadata"]["name"] for each in lab.registry.list("persistentvolumeclaims", NAMESPACE))
+    return sorted(
+        claim["metadata"]["name"] for claim in lab.registry.list("persistentvolumeclaims", NAMESPACE)
+    )
 
 
 async def begin(lab: Lab, spec: dict[str, Any]) -> None:
@@ -240,7 +242,7 @@ async def test_what_happens_in_the_store_becomes_events(lab: Lab, nodes: list[An
     assert lab.services.members.get_views(Key("ShardedStore", NAMESPACE, "demo"))
 
 
-async def test_a_node_that_does_not_start_is_named_with_its_trouble(lab: Lab, nodes: list[Any]) -> None:
+async def test_a_node_that_does_not_start_is_named_with_its_error(lab: Lab, nodes: list[Any]) -> None:
     FakeStore(nodes, 4)
     await begin(lab, {})
     await nodes[3].stop()

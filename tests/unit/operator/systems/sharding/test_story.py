@@ -7,12 +7,15 @@ from tests.support.sentences import Mentioning, assert_mentions, find_mention
 from tests.unit.operator.judge.sample import MS, SPEC, S, Sample, at
 from tests.unit.operator.judge.short_run import judged, recounted, short_run
 
-PLACES = {1: ["", "2000"], 2: ["2000", None]}
+TOKEN_RANGES = {1: ["", "2000"], 2: ["2000", None]}
 """The key b is in shard 1, and a in shard 2."""
 
 
 def store() -> Sample:
-    """demo-3 is paused. The key b cannot be written until 1.6 s, and a until the fault ends."""
+    """Returns a run in which demo-3 is paused.
+
+    The key b cannot be written until 1.6 s, nor a until the fault ends.
+    """
     until = {"a": 3 * S, "b": 1600 * MS}
     pause = {"action": "pause", "does": "pauses demo-3", "onsets": {"demo-3": at(S)}}
     made = short_run(lambda op: S <= op.time < until[str(op.key)], **pause)
@@ -22,7 +25,7 @@ def store() -> Sample:
 
 def assign(made: Sample, time_ns: int, shard: int, group: int, node: str) -> None:
     made.say("ShardLed", time_ns - MS, subject=node, term=1, detail=f"group {group}")
-    handover = {"move": 0, "group": group, "shard": shard, "places": [PLACES[shard]]}
+    handover = {"move": 0, "group": group, "shard": shard, "places": [TOKEN_RANGES[shard]]}
     made.say("Took", time_ns, subject=node, detail=json.dumps(handover))
 
 
@@ -56,6 +59,6 @@ def test_a_move_counts_only_if_it_leaves_a_node_that_was_hit(tmp_path: Path) -> 
 def test_a_store_that_is_older_than_the_run_is_described_from_samples(tmp_path: Path) -> None:
     made = store()
     for time_ns, node in ((900 * MS, "demo-3"), (1900 * MS, "demo-1")):
-        picture = {"nodes": {node: 1}, "shards": {"shard 1": 1}, "led": {"shard 1": node}}
-        made.say("LoadSeen", time_ns, subject="demo-0", detail=json.dumps(picture))
+        sample = {"nodes": {node: 1}, "shards": {"shard 1": 1}, "led": {"shard 1": node}}
+        made.say("LoadSeen", time_ns, subject="demo-0", detail=json.dumps(sample))
     find_mention(judged(made, tmp_path).story, "Shard 1:", "demo-1", "from demo-3", "by 1.9 s")

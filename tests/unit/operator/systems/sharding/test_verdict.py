@@ -1,4 +1,4 @@
-"""What a run of a ShardedStore is held against, and what is told of it: pure functions of its events."""
+"""The checks and the report section of a ShardedStore's run, which are pure functions of its events."""
 
 from collections.abc import Sequence
 from itertools import count
@@ -26,9 +26,14 @@ numbers = count(1)
 
 
 def handover(
-    kind: str, move: int, group: int, at: float, places: tuple[str, str | None] = ("00", "10"), **fields: Any
+    kind: str,
+    move: int,
+    group: int,
+    at: float,
+    token_range: tuple[str, str | None] = ("00", "10"),
+    **fields: Any,
 ) -> RunEvent:
-    detail = msgspec.json.encode(Handover(move, group, group, (places,))).decode()
+    detail = msgspec.json.encode(Handover(move, group, group, (token_range,))).decode()
     time = f"2026-01-01T00:00:{at:09.6f}Z"
     return with_earlier_facts(
         RunEvent(
@@ -42,7 +47,7 @@ def owners(*events: RunEvent) -> tuple[int, str | None]:
     return looked_at, None if finding is None else finding[0]
 
 
-def test_places_that_are_given_before_they_are_taken_have_one_owner() -> None:
+def test_tokens_that_are_given_before_they_are_taken_have_one_owner() -> None:
     assert owners(
         handover("Took", 0, 1, 0, ("00", None)),
         handover("Gave", 1, 1, 5),
@@ -73,7 +78,7 @@ def test_places_that_are_given_before_they_are_taken_have_one_owner() -> None:
         ),
     ],
 )
-def test_places_that_two_groups_own_at_once_are_found(events: Sequence[RunEvent]) -> None:
+def test_tokens_that_two_groups_own_at_once_are_found(events: Sequence[RunEvent]) -> None:
     assert "owned twice" in str(owners(*events)[1])
 
 
@@ -93,7 +98,7 @@ def test_what_a_new_leader_reports_may_have_happened_before_it_led() -> None:
     assert owners(*before, handover("Gave", 1, 1, 7))[1], "it led all the time"
 
 
-def test_who_leads_on_and_never_gives_a_place_still_owns_it() -> None:
+def test_who_leads_on_and_never_gives_a_token_still_owns_it() -> None:
     def make_event(kind: str, at: float, **fields: Any) -> RunEvent:
         time = f"2026-01-01T00:00:{at:09.6f}Z"
         return with_earlier_facts(
@@ -109,18 +114,18 @@ def test_who_leads_on_and_never_gives_a_place_still_owns_it() -> None:
     assert owners(*taken) == (2, None), "it may have died just then"
     assert owners(*taken, make_event("HotSpotGone", 6))[1]
     seen = msgspec.json.encode(LoadSample({"demo-1": 5.0}, {}, {})).decode()
-    pictures = [
+    samples = [
         msgspec.structs.replace(make_event("LoadSeen", at, detail=seen), subject="demo-0", incarnation="b")
         for at in (6, 7, 8, 9)
     ]
-    assert owners(*taken, *pictures)[1], "another node knows its load"
-    assert owners(*taken, *pictures[:2])[1] is None, "which may be that of before"
+    assert owners(*taken, *samples)[1], "another node knows its load"
+    assert owners(*taken, *samples[:2])[1] is None, "which may be that of before"
     assert owners(*taken, handover("Gave", 7, 1, 4.9), make_event("LoadSeen", 6)) == (3, None)
     late = make_event("ShardLed", 4.5, term=2, detail="group 1")
     assert owners(*taken, late, make_event("LoadSeen", 6)) == (2, None), "who led before may have given it"
 
 
-def test_a_place_that_comes_back_was_given_meanwhile() -> None:
+def test_a_token_that_comes_back_was_given_meanwhile() -> None:
     assert owners(
         handover("Took", 0, 1, 1),
         handover("Took", 1, 2, 3),
@@ -156,10 +161,10 @@ def test_a_map_with_thousands_of_pieces_is_judged_at_once() -> None:
     slots = [f"{slot:04x}" for slot in range(16_384)]
     events = []
     for group in range(64):
-        places = tuple(
+        token_ranges = tuple(
             (slot, slots[number + 1]) for number, slot in enumerate(slots[:-1]) if number % 64 == group
         )
-        detail = msgspec.json.encode(Handover(0, group, group, places)).decode()
+        detail = msgspec.json.encode(Handover(0, group, group, token_ranges)).decode()
         events.append(
             with_earlier_facts(
                 RunEvent(group, f"2026-01-01T00:00:{group:02}Z", "member", "Took", "", detail=detail)
@@ -169,30 +174,20 @@ def test_a_map_with_thousands_of_pieces_is_judged_at_once() -> None:
 
 
 def loaded(loads: Sequence[Sequence[float]], *decisions: tuple[float, str, str]) -> SystemRun:
-    """A run whose nodes had these loads, second by second."""
-    events = [
-        with_earlier_facts(
-            RunEvent(
-                second,
-                "",
-                "member",
-                "LoadSeen",
-                "",
-                time_ns=second * S,
-                detail=msgspec.json.encode(
-                    LoadSample(
-                        {f"demo-{index}": load for index, load in enumerate(each)},
-                        {f"shard {index + 1}": load for index, load in enumerate(each)},
-                        {f"shard {index + 1}": f"demo-{index}" for index in range(len(each))},
-                    )
-                ).decode(),
-            )
+    """Returns a run whose nodes had these loads, second by second."""
+    events: list[RunEvent] = []
+    for second, node_loads in enumerate(loads, 1):
+        sample = LoadSample(
+            {f"demo-{index}": load for index, load in enumerate(node_loads)},
+            {f"shard {index + 1}": load for index, load in enumerate(node_loads)},
+            {f"shard {index + 1}": f"demo-{index}" for index in range(len(node_loads))},
         )
-        for second, each in enumerate(loads, 1)
-    ]
+        detail = msgspec.json.encode(sample).decode()
+        event = RunEvent(second, "", "member", "LoadSeen", "", time_ns=second * S, detail=detail)
+        events.append(with_earlier_facts(event))
     events += [
-        with_earlier_facts(RunEvent(99, "", "member", kind, f"demo-0 {make_event}", round(at * S), "demo-0"))
-        for at, kind, make_event in decisions
+        with_earlier_facts(RunEvent(99, "", "member", kind, f"demo-0 {message}", round(at * S), "demo-0"))
+        for at, kind, message in decisions
     ]
     operations = [
         Operation(at, 0, f, "a", None, None, "ok", round(at * S), round(at * S) + 1)
@@ -208,18 +203,18 @@ LAST = [(5000, 0, 0, 0)] * 5
 
 
 def test_balance_is_that_of_the_loads_last_seconds() -> None:
-    value, make_event, *_ = SYSTEM_MEASURES["balanced"].by.take(loaded(HOT + COOL + LAST))
+    value, message, *_ = SYSTEM_MEASURES["balanced"].by.take(loaded(HOT + COOL + LAST))
     assert value == pytest.approx(1.1)
-    assert_mentions(make_event, "last 5 s", "demo-0", 330, "mean", "4 nodes", 300)
+    assert_mentions(message, "last 5 s", "demo-0", 330, "mean", "4 nodes", 300)
     assert SYSTEM_MEASURES["balanced"].by.take(loaded([]))[:2] == (None, "no node reported any load")
 
 
 def test_the_final_read_makes_no_hot_spots() -> None:
     found = (23.0, "HotSpotFound", "finds a hot range, shard 1: the busiest node has 4.0 times the mean")
-    account = SYSTEM.account(loaded(COOL + COOL + LAST, found))
-    assert account.timed == ()
-    assert max(value or 0 for row in account.heat_maps[0].rows for value in row.values) == 330
-    assert account.heat_maps[0].marks == ()
+    section = SYSTEM.account(loaded(COOL + COOL + LAST, found))
+    assert section.timed == ()
+    assert max(value or 0 for row in section.heat_maps[0].rows for value in row.values) == 330
+    assert section.heat_maps[0].marks == ()
 
 
 def test_what_was_refused_counts_in_the_loads_last_seconds() -> None:
@@ -258,23 +253,23 @@ def test_a_run_reports_how_the_load_lay_before_and_after_and_what_was_done() -> 
         "CureApplied",
         "decides: shard 1 is split, as one half of its keys takes as much as the other",
     )
-    account = SYSTEM.account(
+    section = SYSTEM.account(
         loaded(
             HOT + COOL,
             (8.0, "HotSpotFound", "finds a hot node, demo-2: the busiest has 3.0 times the mean load."),
             cured,
         )
     )
-    nodes, shards = account.tables
+    nodes, shards = section.tables
     assert nodes.rows[0] == ("demo-0", "900", "330", "1", "1")
     assert nodes.rows[-1] == ("max/mean", "3.00", "1.10", "", "")
     assert shards.rows[0] == ("shard 1", "900", "330")
-    assert len(account.heat_maps) == 1
-    assert account.headline == (
+    assert len(section.heat_maps) == 1
+    assert section.headline == (
         Mentioning("9.2 s", "Shard 1", "split", "half"),
         Mentioning("3.0 times", "first", "1.1 times", "end"),
     )
-    assert {each.name: round(each.value, 2) for each in account.figures} == {
+    assert {figure.name: round(figure.value, 2) for figure in section.figures} == {
         "imbalanceBefore": 3.0,
         "imbalanceAfter": 1.1,
         "shardMoves": 0,

@@ -38,8 +38,8 @@ class Story(NamedTuple):
     ended: float | None = None
 
     def entries(self):
-        for number, each in enumerate(self.effects.split(), 1):
-            effect, _, at = each.partition("@")
+        for number, timed_effect in enumerate(self.effects.split(), 1):
+            effect, _, at = timed_effect.partition("@")
             at_us = ns(float(at or self.at + number / 100)) // 1000
             yield Entry(f"p-{self.name}", effect, 1, PRICES[self.item], at_us)
 
@@ -58,7 +58,7 @@ class Story(NamedTuple):
 
 def net(stories, effect, weight):
     signs = {effect: 1, UNDONE_BY[effect]: -1}
-    return sum(signs.get(entry.effect, 0) * weight(entry) for each in stories for entry in each.entries())
+    return sum(signs.get(entry.effect, 0) * weight(entry) for story in stories for entry in story.entries())
 
 
 def event(kind, at, facts=None, member="shop-inventory-0", incarnation="a"):
@@ -67,13 +67,13 @@ def event(kind, at, facts=None, member="shop-inventory-0", incarnation="a"):
 
 
 def run(*stories, faults=(), events=(), expect=(), **settings):
-    """`faults`: start, end and the member that each hit."""
-    operations = [each.placement(index) for index, each in enumerate(sorted(stories, key=lambda s: s.at))]
-    for customer in dict.fromkeys(each.customer for each in stories):
-        own = [each for each in stories if each.customer == customer]
+    """Returns a run of the orders. Each of `faults` has its start, its end and the member that it hit."""
+    operations = [story.placement(index) for index, story in enumerate(sorted(stories, key=lambda s: s.at))]
+    for customer in dict.fromkeys(story.customer for story in stories):
+        own = [story for story in stories if story.customer == customer]
         books = Books(
-            [each.row() for each in own if each.state],
-            [entry for each in own for entry in each.entries()],
+            [story.row() for story in own if story.state],
+            [entry for story in own for entry in story.entries()],
             net(own, "charged", lambda entry: entry.price),
             net(stories, "reserved", lambda entry: entry.units),
             net(stories, "shipped", lambda entry: entry.units),
@@ -85,15 +85,17 @@ def run(*stories, faults=(), events=(), expect=(), **settings):
 
 
 def check(name, recorded):
-    return next(each for each in CHECKS if each.name == name).by.run(recorded)
+    return next(check for check in CHECKS if check.name == name).by.run(recorded)
 
 
 def figures(found):
-    return {each.name: each.value for each in found.figures}
+    return {figure.name: figure.value for figure in found.figures}
 
 
 def table(recorded, title):
-    return next(each for each in build_report_section(recorded).tables if each.title.startswith(title))
+    return next(
+        candidate for candidate in build_report_section(recorded).tables if candidate.title.startswith(title)
+    )
 
 
 def test_a_piano_that_would_be_declined_anyway_costs_nobody_anything():
@@ -239,14 +241,14 @@ def test_the_way_is_that_of_the_outbox_row_in_the_remark():
     assert_mentions(table(recorded, "The history of o1").rows[-1][2], "published", "row 3", "row 40")
 
 
-def test_a_replaced_projector_is_said_to_have_read_the_log_again():
+def test_a_replaced_projector_is_reported_to_have_read_the_log_again():
     events = [
         event("ModelAt", 2, ModelCheckpoint(50, 1, "ignoresCancellations"), "shop-projector-0"),
         event("ModelAt", 9, ModelCheckpoint(25, 2, "correct"), "shop-projector-0", "b"),
     ]
-    told = build_report_section(run(Story("o1", "confirmed", WHOLE), events=events, readModel={}))
-    assert_mentions(told.headline[0], "shop-projector-0", "bug", "cancellations")
-    assert "at least 50 events" in told.timed[0].text
+    section = build_report_section(run(Story("o1", "confirmed", WHOLE), events=events, readModel={}))
+    assert_mentions(section.headline[0], "shop-projector-0", "bug", "cancellations")
+    assert "at least 50 events" in section.timed[0].text
 
 
 def test_blocking_is_dated_by_the_doubt_and_told_apart_from_other_failures():

@@ -21,7 +21,9 @@ def children(**spec):
     metadata = {"name": "shop", "namespace": "lab", "uid": "u"}
     shop = OrderProcessing.parse({"kind": "OrderProcessing", "metadata": metadata, "spec": spec})
     files, _, *sets, _ = build_group_children(shop, build_plan(shop.spec), "lab:1")
-    return files["data"], {each["metadata"]["name"][5:]: each["spec"]["template"] for each in sets}
+    return files["data"], {
+        stateful_set["metadata"]["name"][5:]: stateful_set["spec"]["template"] for stateful_set in sets
+    }
 
 
 @pytest.mark.parametrize(

@@ -218,7 +218,7 @@ WRONG: dict[str, list[tuple[Answer, str]]] = {
 
 
 def filled_in(name: str, answer: Answer) -> str:
-    """The stub, as a student would complete it."""
+    """Returns the exercise's stub, as a student would complete it."""
     code = EXERCISES[name].stub
     for body in [answer] if isinstance(answer, str) else answer:
         code = code.replace("    raise NotImplementedError", textwrap.indent(body, "    "), 1)
@@ -249,14 +249,14 @@ def test_the_stub_fails_and_points_to_the_line_to_write(name: str) -> None:
     assert check(name, stub.replace("raise NotImplementedError", "pass")).outcome in ("error", "disaster")
 
 
-@pytest.mark.parametrize(("name", "answer"), [(name, each) for name in RIGHT for each in RIGHT[name]])
+@pytest.mark.parametrize(("name", "answer"), [(name, answer) for name in RIGHT for answer in RIGHT[name]])
 def test_a_right_answer_in_other_words_passes(name: str, answer: Answer) -> None:
     result = check(name, filled_in(name, answer))
     assert result.outcome == "passed", result.message
 
 
 @pytest.mark.parametrize(
-    ("name", "answer", "invariant"), [(name, *each) for name in WRONG for each in WRONG[name]]
+    ("name", "answer", "invariant"), [(name, *case) for name in WRONG for case in WRONG[name]]
 )
 def test_a_wrong_answer_gets_a_small_disaster(name: str, answer: Answer, invariant: str) -> None:
     result = check(name, filled_in(name, answer))

@@ -57,7 +57,7 @@ def test_a_fault_of_the_majority_stops_a_decision_until_it_ends(fault: dict[str,
     assert float(healed["undecided_s"]) >= 0.045
 
 
-def test_a_crash_waits_for_its_moment() -> None:
+def test_a_crash_waits_for_its_failpoint() -> None:
     run = run_experiment(with_fault(kind="crash", members=["proposer-0"], moment="prepared"), 1)
     crash = next(step for step in run.steps if step.members[0].state == "down")
     assert [member.caption for member in crash.members].count("promised 1.0") >= 2
@@ -134,7 +134,7 @@ def test_a_late_message_is_not_shown_with_its_round() -> None:
 
 
 def test_lost_messages_are_named_by_who_misses_them() -> None:
-    arrows = [Message(source=one, target=to, label="M", lost=to == "y") for one in "ab" for to in "xy"]
+    arrows = [Message(source=source, target=to, label="M", lost=to == "y") for source in "ab" for to in "xy"]
     assert_mentions(describe_exchange(arrows), "a and b", "M", "x and y", "Nothing", "y")
 
 

@@ -24,16 +24,20 @@ def run_of(name: str, **settings: Value) -> Run:
 
 
 def step_with(run: Run, words: str) -> Step:
-    """The last step that says this."""
+    """Returns the last step whose text contains the words."""
     return [step for step in run.steps if words in step.text][-1]
 
 
 def panel(step: Step, kind: type[PanelT]) -> PanelT:
-    return next(each for each in step.state if isinstance(each, kind))
+    return next(candidate for candidate in step.state if isinstance(candidate, kind))
 
 
 def column(step: Step, heading: str) -> dict[str, Cell]:
-    table = next(each for each in step.state if isinstance(each, Table) and heading in each.columns[1:])
+    table = next(
+        candidate
+        for candidate in step.state
+        if isinstance(candidate, Table) and heading in candidate.columns[1:]
+    )
     return {row.name: row.cells[table.columns.index(heading, 1) - 1] for row in table.rows}
 
 
@@ -42,7 +46,9 @@ def texts(step: Step, heading: str) -> dict[str, str]:
 
 
 def quorum(step: Step, *words: str) -> Quorum:
-    (found,) = [each for each in panel(step, Quorums).quorums if all(word in each.name for word in words)]
+    (found,) = [
+        quorum for quorum in panel(step, Quorums).quorums if all(word in quorum.name for word in words)
+    ]
     return found
 
 
@@ -74,28 +80,28 @@ def test_reading_the_state_changes_nothing_of_a_run(
 
 @pytest.fixture
 def checked_members(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    """Compares each picture of Raft with the simulator's own record of what each member has written."""
-    take_picture, compared = stage.Stage.take_snapshot, []
+    """Compares each snapshot of Raft with the simulator's own record of what each member has written."""
+    take_snapshot, compared = stage.Stage.take_snapshot, []
 
     def checked(self: RaftStage) -> Any:
-        picture = take_picture(self)
-        step = Step(at_ms=0, text="", members=picture.members, state=picture.state)
+        snapshot = take_snapshot(self)
+        step = Step(at_ms=0, text="", members=snapshot.members, state=snapshot.state)
         logs = {log.name: log for log in panel(step, Logs).logs}
         for process in self.simulation.list_processes():
             name, core = process.machine.name, process.node.core
-            shown = {
+            entries = {
                 index: entry for entry in logs[name].entries for index in range(entry.first, entry.last + 1)
             }
-            assert list(shown) == list(range(1, core.last_index + 1))
-            assert [index for index, entry in shown.items() if entry.settled] == list(
+            assert list(entries) == list(range(1, core.last_index + 1))
+            assert [index for index, entry in entries.items() if entry.settled] == list(
                 range(1, core.commit + 1)
             )
             assert logs[name].position == f"commit {core.commit}"
             assert texts(step, "term")[name] == str(core.term)
             for index in range(1, core.synced_index + 1):
-                assert shown[index].term == core.view.log.term(index)
+                assert entries[index].term == core.view.log.term(index)
             compared.append(name)
-        return picture
+        return snapshot
 
     monkeypatch.setattr(RaftStage, "take_snapshot", checked)
     yield
@@ -119,7 +125,7 @@ def test_a_box_says_candidate_only_once_the_text_does() -> None:
     run = run_of("leader-cut-off")
     for words, role in (("(PreVote)", "pre-candidate"), ("becomes a candidate", "candidate")):
         step = step_with(run, words)
-        assert [each.role for each in step.members if step.text.startswith(each.name)] == [role]
+        assert [member.role for member in step.members if step.text.startswith(member.name)] == [role]
     assert "RequestVote" in {message.label for step in run.steps for message in step.messages}
     assert {step.routine for step in run.steps if "heartbeat" in step.text} == {True}
 
@@ -168,7 +174,7 @@ def test_paxos_shows_the_promise_that_binds_the_second_proposer(rules: str, prop
 
 def test_a_fork_shows_two_quorums_that_share_only_liars() -> None:
     step = step_with(run_of("byzantine-failure"), "decides")
-    one, other = (answers(each) for each in panel(step, Quorums).quorums)
+    one, other = (answers(quorum) for quorum in panel(step, Quorums).quorums)
     assert len(one) == len(other) == 3
     assert {one[member] for member in one.keys() & other.keys()} == {"liar"}
     assert len(set(texts(step, "decided").values())) == 2
@@ -287,7 +293,7 @@ def test_a_projector_reads_its_log_again_from_offset_zero() -> None:
     for words, offset in (("starts again", 0), ("at offset 1", 2), ("The run ends", 4)):
         (log,) = panel(step_with(run, words), Logs).logs
         assert log.position == f"offset {offset}"
-        assert [entry.settled for entry in log.entries] == [place < offset for place in range(4)]
+        assert [entry.settled for entry in log.entries] == [index < offset for index in range(4)]
 
 
 def test_a_log_names_a_numbered_write_by_its_client() -> None:
@@ -304,7 +310,7 @@ def test_a_leader_that_steps_down_says_why(name: str, reason: str) -> None:
     assert reason in step_with(run_of(name), "stops leading").text
 
 
-def test_a_second_delivery_is_told_as_one() -> None:
+def test_a_second_delivery_is_narrated_as_one() -> None:
     deliveries = [step.text for step in run_of("delivery").steps if "delivers the message" in step.text]
     assert [text.endswith(" again.") for text in deliveries] == [False, True]
 

@@ -98,7 +98,9 @@ def test_a_seed_decides_the_whole_run() -> None:
 def test_a_step_shows_the_copies_the_cut_and_the_lost_message() -> None:
     step = next(step for step in run_of("eventual", "none", 1).steps if any(m.lost for m in step.messages))
     assert [member.caption for member in step.members[:3]] == ["price = 12", "price = 12", "price = 10"]
-    assert [(each.source, each.target) for each in step.messages if each.lost] == [("node-0", "node-2")]
+    assert [(message.source, message.target) for message in step.messages if message.lost] == [
+        ("node-0", "node-2")
+    ]
     assert {("node-0", "node-2"), ("node-2", "node-1")} <= set(step.cut)
     assert ("node-0", "node-1") not in step.cut
 

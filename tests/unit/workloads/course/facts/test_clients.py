@@ -13,7 +13,7 @@ MS = 1_000_000
 
 
 def history(*rows: tuple[Any, ...]) -> list[Operation]:
-    """Each row is an operation on x: function, value, start and end in ms, and any outcome but ok."""
+    """Builds operations on x from rows of function, value, start and end in ms, and any outcome but ok."""
     events = []
     for process, (f, value, start_ms, end_ms, *rest) in enumerate(rows):
         outcome, error = (*rest, None)[:2] if rest else ("ok", None)

@@ -38,8 +38,8 @@ def test_a_lessons_run_shows_its_point(name, value, expected, step):
     lesson = catalogue.load(name)
     run = run_experiment(lesson.build_experiment({lesson.settings[0].name: value}), lesson.seed)
     assert {fact: run.facts[fact] for fact in expected} == expected
-    assert any(step in each.text for each in run.steps)
-    assert not any("-db-" in member.name for each in run.steps for member in each.members)
+    assert any(step in run_step.text for run_step in run.steps)
+    assert not any("-db-" in member.name for run_step in run.steps for member in run_step.members)
 
 
 @pytest.mark.slow

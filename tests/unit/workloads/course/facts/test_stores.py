@@ -61,9 +61,9 @@ def test_a_broken_lamport_clock_is_noticed() -> None:
     assert stores.compute_clock_facts(stamps)["lamport_inversions"] == 1
 
 
-def test_the_busiest_node_is_found_over_all_pictures() -> None:
-    pictures = [LoadSample({"a": 6, "b": 0}, {}, {}), LoadSample({"a": 0, "b": 2}, {}, {})]
-    assert stores.compute_load_facts(pictures) == {"busiest_share": 75, "even_share": 50}
+def test_the_busiest_node_is_found_over_all_samples() -> None:
+    samples = [LoadSample({"a": 6, "b": 0}, {}, {}), LoadSample({"a": 0, "b": 2}, {}, {})]
+    assert stores.compute_load_facts(samples) == {"busiest_share": 75, "even_share": 50}
     assert stores.compute_load_facts([LoadSample({"a": 0}, {}, {})]) == {}
 
 

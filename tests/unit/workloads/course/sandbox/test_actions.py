@@ -21,9 +21,9 @@ def leaders(actions: str, **settings: Value) -> list[str]:
 
 
 def test_any_raft_member_takes_writes_and_reads() -> None:
-    shown = played("raft", "write node-3, wait 200, read node-4, wait 200")
-    assert answers(shown) == ["OK", "1"]
-    assert shown.verdict.result == "valid"
+    view = played("raft", "write node-3, wait 200, read node-4, wait 200")
+    assert answers(view) == ["OK", "1"]
+    assert view.verdict.result == "valid"
 
 
 @pytest.mark.parametrize("fault", ["crash", "isolate"])
@@ -33,11 +33,11 @@ def test_a_lost_leader_is_replaced(fault: str) -> None:
 
 
 def test_a_crash_leaves_a_write_unknown_and_the_disk_keeps_it() -> None:
-    shown = played(
+    view = played(
         "raft", "write node-0, crash node-0, wait 1500, restart node-0, wait 500, read node-0, wait 200"
     )
-    assert answers(shown) == ["unknown: connection lost", "1"]
-    assert shown.verdict.result == "valid"
+    assert answers(view) == ["unknown: connection lost", "1"]
+    assert view.verdict.result == "valid"
 
 
 def test_a_paused_leader_believes_that_it_leads_until_it_resumes() -> None:
@@ -48,15 +48,15 @@ def test_a_paused_leader_believes_that_it_leads_until_it_resumes() -> None:
 
 
 def test_the_flood_after_a_long_pause_hides_no_important_message() -> None:
-    shown = played("raft", "pause node-1, wait 9000, resume node-1, write node-0", members=3)
-    assert len(shown.flights) == MAX_FLIGHTS
-    assert [flight.target for flight in shown.flights if flight.label == "entry 2"] == ["node-1", "node-2"]
+    view = played("raft", "pause node-1, wait 9000, resume node-1, write node-0", members=3)
+    assert len(view.flights) == MAX_FLIGHTS
+    assert [flight.target for flight in view.flights if flight.label == "entry 2"] == ["node-1", "node-2"]
 
 
 def test_a_log_of_many_terms_shows_its_end_and_who_is_behind() -> None:
     elections = ",".join(f"timeout node-{1 - number % 2}, wait 100" for number in range(10))
-    shown = played("raft", f"crash node-2, {elections}", members=3, pre_vote=False, check_quorum=False)
-    panel = shown.state[0]
+    view = played("raft", f"crash node-2, {elections}", members=3, pre_vote=False, check_quorum=False)
+    panel = view.state[0]
     assert isinstance(panel, Logs)
     assert [entry.term for entry in panel.logs[0].entries] == [None, 7, 8, 9, 10, 11]
     assert [entry.text for entry in panel.logs[2].entries] == ["to 1"]
@@ -69,9 +69,9 @@ def test_pre_vote_protects_a_leader_from_a_timeout() -> None:
 
 
 def test_a_local_read_at_an_isolated_follower_is_not_linearizable() -> None:
-    shown = played("raft", "read node-0, isolate node-1, write node-0, wait 100, read node-1", reads="stale")
-    assert (shown.verdict.result, broken(shown)) == ("invalid", [])
-    assert [request.blamed for request in shown.requests] == [False, True, True]
+    view = played("raft", "read node-0, isolate node-1, write node-0, wait 100, read node-1", reads="stale")
+    assert (view.verdict.result, broken(view)) == ("invalid", [])
+    assert [request.blamed for request in view.requests] == [False, True, True]
 
 
 def test_added_members_count_towards_the_majority() -> None:
@@ -85,14 +85,14 @@ def test_added_members_count_towards_the_majority() -> None:
 def test_a_removed_leader_hands_over_and_can_be_added_again() -> None:
     removal = "write node-0, remove node-0, wait 1000"
     assert sorted(roles(played("raft", removal, members=3)).values()) == ["follower", "leader"]
-    shown = played("raft", f"{removal}, add node-0, wait 1000, read node-0, wait 200", members=3)
-    assert (roles(shown)["node-0"], answers(shown)) == ("follower", ["OK", "1"])
+    view = played("raft", f"{removal}, add node-0, wait 1000, read node-0, wait 200", members=3)
+    assert (roles(view)["node-0"], answers(view)) == ("follower", ["OK", "1"])
 
 
 @pytest.mark.parametrize("pause_ms", range(100, 400, 50))
 def test_a_member_that_is_added_soon_after_its_removal_runs(pause_ms: int) -> None:
-    shown = played("raft", f"remove node-2, wait {pause_ms}, add node-2, wait 1000", members=3)
-    assert roles(shown) == {"node-0": "leader", "node-1": "follower", "node-2": "follower"}
+    view = played("raft", f"remove node-2, wait {pause_ms}, add node-2, wait 1000", members=3)
+    assert roles(view) == {"node-0": "leader", "node-1": "follower", "node-2": "follower"}
 
 
 def test_a_dropped_message_never_arrives_and_a_delayed_one_is_overtaken() -> None:
@@ -111,8 +111,8 @@ def test_a_cut_loses_only_what_arrives_while_it_lasts() -> None:
 
 
 def test_reconnecting_a_member_leaves_another_isolated() -> None:
-    shown = played("quorum", "isolate node-0, isolate node-1, reconnect node-0")
-    assert [(wire.one, wire.other) for wire in shown.wires if not wire.cut] == [("node-0", "node-2")]
+    view = played("quorum", "isolate node-0, isolate node-1, reconnect node-0")
+    assert [(wire.one, wire.other) for wire in view.wires if not wire.cut] == [("node-0", "node-2")]
 
 
 def test_a_write_needs_its_quorum_and_a_sloppy_one_takes_substitutes() -> None:
@@ -125,11 +125,11 @@ def test_a_write_needs_its_quorum_and_a_sloppy_one_takes_substitutes() -> None:
 
 def test_vector_clocks_keep_concurrent_writes_until_a_reader_replaces_them() -> None:
     read = "wait 100, read node-2, wait 100"
-    shown = played(
+    view = played(
         "quorum", f"write node-0, write node-1, {read}, write node-2, {read}", versions="vectorClocks"
     )
-    assert answers(shown) == ["OK", "OK", "1 and 2", "OK", "3"]
-    assert shown.verdict.result == "valid"
+    assert answers(view) == ["OK", "OK", "1 and 2", "OK", "3"]
+    assert view.verdict.result == "valid"
 
 
 @pytest.mark.parametrize(("reader", "result"), [(1, "valid"), (2, "invalid")])
@@ -137,8 +137,8 @@ def test_writes_that_nobody_has_seen_do_not_stop_the_checker(reader: int, result
     # node-0 has 40 writes that nobody has acknowledged, and node-2 misses the one that is acknowledged.
     actions = "isolate node-0, " + "write node-0, " * 40 + "wait 100, isolate node-2, mend node-0 node-1, "
     actions += f"write node-1, wait 50, read node-{reader}"
-    shown = played("quorum", actions, versions="vectorClocks", r=1)
-    assert shown.verdict.result == result
+    view = played("quorum", actions, versions="vectorClocks", r=1)
+    assert view.verdict.result == result
 
 
 def test_the_checker_says_when_it_gives_up() -> None:
@@ -155,8 +155,8 @@ def test_paxos_keeps_its_choice_unless_the_rule_is_off() -> None:
 
 
 def test_a_proposers_timeout_starts_a_higher_ballot() -> None:
-    shown = played("paxos", "write proposer-0, timeout proposer-0")
-    assert {flight.text for flight in shown.flights if not flight.routine} == {"Prepare 1.0", "Prepare 2.0"}
+    view = played("paxos", "write proposer-0, timeout proposer-0")
+    assert {flight.text for flight in view.flights if not flight.routine} == {"Prepare 1.0", "Prepare 2.0"}
 
 
 @pytest.mark.parametrize(
@@ -183,7 +183,7 @@ def test_an_action_that_cannot_apply_says_why(system: str, actions: str, reason:
 def test_no_action_breaks_a_system_whose_rules_are_on(
     system: str, settings: dict[str, Value], seed: int
 ) -> None:
-    rng, shown = Random(seed), played(system, **settings)
+    rng, view = Random(seed), played(system, **settings)
     for _ in range(120):
-        shown = commands.act(shown.link, random_action(rng, shown))
-    assert (shown.verdict.result, broken(shown)) == ("valid", []), shown.link
+        view = commands.act(view.link, random_action(rng, view))
+    assert (view.verdict.result, broken(view)) == ("valid", []), view.link

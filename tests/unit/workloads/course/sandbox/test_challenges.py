@@ -10,7 +10,7 @@ from faultlab.course.sandbox.engine import commands
 from tests.support.sentences import assert_mentions
 from tests.unit.workloads.course.sandbox.playing import broken, story
 
-MOST_CLICKS = 35
+MAX_CLICKS = 35
 
 pytestmark = pytest.mark.slow
 for_each_challenge = pytest.mark.parametrize(
@@ -23,9 +23,9 @@ def attempt(name: str, *actions: str) -> View:
     return commands.show(link(Start(system=system, challenge=name, actions=actions)))
 
 
-def task(shown: View) -> Task:
-    assert shown.task is not None
-    return shown.task
+def task(view: View) -> Task:
+    assert view.task is not None
+    return view.task
 
 
 @for_each_challenge
@@ -49,36 +49,36 @@ def test_waiting_reaches_no_goal(challenge: Challenge) -> None:
 @for_each_challenge
 def test_the_solution_takes_few_clicks(challenge: Challenge) -> None:
     # An action on a member takes two: the member, and the button. So does waiting: play, and stop.
-    assert sum(1 if action == "step" else 2 for action in challenge.solution_actions) <= MOST_CLICKS
+    assert sum(1 if action == "step" else 2 for action in challenge.solution_actions) <= MAX_CLICKS
 
 
 @for_each_challenge
-def test_a_replay_tells_each_part_of_the_solution_and_ends_solved(challenge: Challenge) -> None:
-    shown = commands.show(task(attempt(challenge.name)).solution_link)
-    guides = [task(shown).guide]
-    assert not task(shown).solved
-    while shown.position < shown.end:
-        shown = commands.step(shown.link)
-        guides.append(task(shown).guide)
+def test_a_replay_narrates_each_part_of_the_solution_and_ends_solved(challenge: Challenge) -> None:
+    view = commands.show(task(attempt(challenge.name)).solution_link)
+    guides = [task(view).guide]
+    assert not task(view).solved
+    while view.position < view.end:
+        view = commands.step(view.link)
+        guides.append(task(view).guide)
     assert list(dict.fromkeys(guides)) == [move.note for move in challenge.solution]
-    assert task(shown).solved
+    assert task(view).solved
 
 
 def test_the_students_own_actions_are_not_called_the_solution_even_if_they_equal_it() -> None:
     challenge = load_challenges()[0]
     assert not task(attempt(challenge.name, *challenge.solution_actions)).guide
 
-    shown = commands.show(task(attempt(challenge.name)).solution_link)
+    view = commands.show(task(attempt(challenge.name)).solution_link)
     for action in challenge.solution_actions:
-        shown = commands.act(shown.link, action)
-    assert task(shown).solved
-    assert not task(shown).guide
+        view = commands.act(view.link, action)
+    assert task(view).solved
+    assert not task(view).guide
 
 
 def test_going_back_takes_a_goal_back() -> None:
-    shown = attempt("no-majority", "isolate node-0", "write node-0")
-    assert task(shown).goals[0].reached
-    assert not task(commands.back(shown.link)).goals[0].reached
+    view = attempt("no-majority", "isolate node-0", "write node-0")
+    assert task(view).goals[0].reached
+    assert not task(commands.back(view.link)).goals[0].reached
 
 
 def test_another_way_than_the_solution_counts() -> None:
@@ -89,22 +89,22 @@ def test_another_way_than_the_solution_counts() -> None:
         *("drop node-0 node-2", "drop node-0 node-3", "restart node-4"),
         *("timeout node-4", "wait 100", "timeout node-4", "wait 100"),
     ]
-    shown = attempt("figure-8", *crash_as_in_the_paper)
-    assert task(shown).solved
-    assert not task(shown).guide
+    view = attempt("figure-8", *crash_as_in_the_paper)
+    assert task(view).solved
+    assert not task(view).guide
 
 
 def test_a_leader_that_has_lost_its_majority_is_not_healthy() -> None:
-    shown = attempt("disruptive-member", "isolate node-0", "wait 1000", "heal", "wait 300")
-    assert "node-0 steps down" in story(shown)
-    assert not task(shown).goals[-1].reached
+    view = attempt("disruptive-member", "isolate node-0", "wait 1000", "heal", "wait 300")
+    assert "node-0 steps down" in story(view)
+    assert not task(view).goals[-1].reached
 
 
 def test_a_write_that_was_never_acknowledged_is_not_lost() -> None:
-    shown = attempt(
+    view = attempt(
         "stale-candidate", "isolate node-0", "write node-0", "timeout node-1", "wait 100", "heal", "wait 500"
     )
-    assert [goal.reached for goal in task(shown).goals] == [False, False, False]
+    assert [goal.reached for goal in task(view).goals] == [False, False, False]
 
 
 @for_each_challenge
@@ -113,13 +113,13 @@ def test_nothing_is_broken_before_the_student_acts(challenge: Challenge) -> None
 
 
 def test_a_leader_that_commits_alone_breaks_the_invariant_with_the_students_write() -> None:
-    shown = attempt("no-majority", "isolate node-0", "write node-0")
-    assert_mentions(story(shown), "“commitment”: node-0", "term 1", "entry 2")
+    view = attempt("no-majority", "isolate node-0", "write node-0")
+    assert_mentions(story(view), "“commitment”: node-0", "term 1", "entry 2")
 
 
-def test_each_election_of_an_isolated_member_is_told_once() -> None:
-    told = story(attempt("disruptive-member", "isolate node-2", "wait 2000"))
-    assert [told.count(f"node-2 starts an election for term {term},") for term in (2, 3, 4)] == [1, 1, 1]
+def test_each_election_of_an_isolated_member_is_narrated_once() -> None:
+    text = story(attempt("disruptive-member", "isolate node-2", "wait 2000"))
+    assert [text.count(f"node-2 starts an election for term {term},") for term in (2, 3, 4)] == [1, 1, 1]
 
 
 @for_each_challenge

@@ -127,12 +127,12 @@ def test_a_damaged_link_opens_or_is_refused_in_a_short_sentence(seed: int) -> No
             end = rng.choice((start, start + 1, *(border for border in borders if border > start)))
             fragment = fragment[:start] + rng.choice(("", "", rng.choice(SCRAPS))) + fragment[end:] or "#"
         try:
-            shown = commands.show(fragment)
+            view = commands.show(fragment)
         except CourseError as error:
             refusals.append(str(error))
         else:
             opened += 1
-            parse_link(shown.link)
+            parse_link(view.link)
     assert opened > 10
     assert len(refusals) > 100
     assert [text for text in refusals if len(text) > 250 or not text.isprintable()] == []

@@ -25,27 +25,27 @@ pytestmark = pytest.mark.slow
 @pytest.mark.parametrize("seed", seeds(2))
 @pytest.mark.parametrize("system", SYSTEMS)
 def test_a_session_that_jumps_about_shows_what_its_link_shows(system: str, seed: int) -> None:
-    rng, shown = Random(seed), played(system)
+    rng, view = Random(seed), played(system)
     for _ in range(6):
-        control = rng.choice(shown.controls)
+        control = rng.choice(view.controls)
         try:
-            shown = commands.configure(shown.link, control.name, rng.choice(control.options).spelled)
+            view = commands.configure(view.link, control.name, rng.choice(control.options).spelled)
         except CourseError:
             continue  # N, W and R do not fit together.
     for _ in range(3):
         for _ in range(40):
-            shown = commands.act(shown.link, random_action(rng, shown))
-        shown = commands.go(shown.link, rng.randrange(shown.end // 2, shown.end))
+            view = commands.act(view.link, random_action(rng, view))
+        view = commands.go(view.link, rng.randrange(view.end // 2, view.end))
         for command in rng.choices((commands.back, commands.step), k=4):
-            shown = command(shown.link)
-    assert shown == replayed(shown)
+            view = command(view.link)
+    assert view == replayed(view)
 
 
 def test_an_action_in_the_past_replaces_what_followed() -> None:
-    shown = played("raft", "write node-0, wait 1000, crash node-0, wait 1000")
-    earlier = commands.go(shown.link, 2)
-    assert (roles(earlier)["node-0"], answers(earlier), earlier.end) == ("leader", ["waiting"], shown.end)
-    assert commands.go(earlier.link, shown.end) == shown
+    view = played("raft", "write node-0, wait 1000, crash node-0, wait 1000")
+    earlier = commands.go(view.link, 2)
+    assert (roles(earlier)["node-0"], answers(earlier), earlier.end) == ("leader", ["waiting"], view.end)
+    assert commands.go(earlier.link, view.end) == view
 
     other = commands.act(earlier.link, "crash node-1")
     assert other.link == "#sandbox=raft&do=write+node-0,wait+10,crash+node-1"
@@ -53,50 +53,50 @@ def test_an_action_in_the_past_replaces_what_followed() -> None:
 
 
 def test_back_and_step_stop_at_the_events_inside_a_wait() -> None:
-    shown = played("raft", "write node-0, wait 1000")
-    shown = commands.back(shown.link)
-    assert_mentions(shown.notes[-1].text, "node-0 acknowledges", "x = 1")
-    shown = commands.back(shown.link)
-    assert answers(shown) == ["waiting"]
-    assert answers(commands.step(shown.link)) == ["OK"]
+    view = played("raft", "write node-0, wait 1000")
+    view = commands.back(view.link)
+    assert_mentions(view.notes[-1].text, "node-0 acknowledges", "x = 1")
+    view = commands.back(view.link)
+    assert answers(view) == ["waiting"]
+    assert answers(commands.step(view.link)) == ["OK"]
 
 
 def test_playing_makes_one_wait_and_a_replay_shows_each_action() -> None:
-    shown = played("paxos", "write proposer-0, heal")
+    view = played("paxos", "write proposer-0, heal")
     for _ in range(3):
-        shown = commands.play(shown.link, 10)
-    assert shown.link.endswith("do=write+proposer-0,heal,wait+300")
-    shown, positions = commands.go(shown.link, 0), []
+        view = commands.play(view.link, 10)
+    assert view.link.endswith("do=write+proposer-0,heal,wait+300")
+    view, positions = commands.go(view.link, 0), []
     for _ in range(4):
-        shown = commands.play(shown.link, 10)
-        positions.append(shown.position)
+        view = commands.play(view.link, 10)
+        positions.append(view.position)
     assert positions == [1, 2, 12, 22]
 
 
 def test_another_setting_runs_the_same_actions_and_other_members_start_again() -> None:
-    shown = played("raft", "isolate node-0, write node-0")
-    assert answers(shown) == ["waiting"]
-    changed = commands.configure(shown.link, "rule", "commitWithoutMajority")
+    view = played("raft", "isolate node-0, write node-0")
+    assert answers(view) == ["waiting"]
+    changed = commands.configure(view.link, "rule", "commitWithoutMajority")
     assert answers(changed) == ["OK"]
-    assert commands.configure(changed.link, "rule", "none") == shown
-    assert commands.configure(shown.link, "members", "3").link == "#sandbox=raft&members=3"
+    assert commands.configure(changed.link, "rule", "none") == view
+    assert commands.configure(view.link, "members", "3").link == "#sandbox=raft&members=3"
 
 
 def test_a_refused_action_changes_nothing() -> None:
-    shown = played("quorum", ",".join(["heal"] * 999 + ["wait 10"]))
+    view = played("quorum", ",".join(["heal"] * 999 + ["wait 10"]))
     with pytest.raises(CourseError, match=r"1000 actions.*go back"):
-        commands.act(shown.link, "step")
-    assert commands.show(shown.link) == shown
-    assert commands.play(shown.link, 1).now_ms == shown.now_ms + 10
+        commands.act(view.link, "step")
+    assert commands.show(view.link) == view
+    assert commands.play(view.link, 1).now_ms == view.now_ms + 10
 
 
 def test_steps_cannot_go_beyond_the_time_limit(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("faultlab.course.sandbox.engine.playground.MAX_TIME_MS", 1200)
-    shown = played("quorum", "step, step, step, step, wait 100", n=2)
-    assert shown.now_ms == 1200
+    view = played("quorum", "step, step, step, step, wait 100", n=2)
+    assert view.now_ms == 1200
     with pytest.raises(CourseError, match="are over; go back"):
-        commands.step(shown.link)
-    assert commands.back(shown.link).now_ms == 1000
+        commands.step(view.link)
+    assert commands.back(view.link).now_ms == 1000
 
 
 def test_going_back_late_in_a_run_replays_little(monkeypatch: pytest.MonkeyPatch) -> None:
