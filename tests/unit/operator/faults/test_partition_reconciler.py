@@ -69,7 +69,7 @@ async def test_without_an_operator_the_cut_ends_with_its_lease(lab: Lab) -> None
     outside = next(name for name in MEMBERS if name not in before)
     await until(lambda: not lab.agents.is_cut(inside, outside), within_s=4.0)
 
-    # The next operator makes it again for the rest of its time, and says that it did not stand throughout.
+    # The next operator makes it again for the rest of its time, and says that it was interrupted.
     async with driven(lab, key):
         await until(lambda: lab.conditions(key).get("Interrupted") == "True")
         await until(lambda: lab.agents.is_cut(inside, outside))

@@ -52,7 +52,7 @@ def test_what_is_called_cut_off_is_what_the_grudge_cuts_off(seed: int) -> None:
         selection = chosen(topology, seed=seed)
         inside = set(selection.cut_off)
         assert 1 <= len(inside) <= 2
-        # Nobody of the side is deaf to another of it, and each is deaf to somebody outside.
+        # No member of the side drops another's packets, and each drops those of somebody outside.
         for name in inside:
             assert selection.grudge[name]
             if topology["type"] != "isolate":

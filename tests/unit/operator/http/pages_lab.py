@@ -34,7 +34,7 @@ class FakeHub:
         self._hearing: list[Callable[[MemberEvent], None]] = []
         self.fast_poll_requests: list[tuple[object, ...]] = []
         self.sent: list[LabUpdate] = []
-        """What the load was told of the lab."""
+        """The lab's events that were sent to the load."""
         self.accepts_events = True
 
     def lead(self, member: str, *, term: int) -> None:

@@ -82,7 +82,7 @@ async def test_finished_runs_appear_newest_first_with_links_to_their_files(
     assert "a write was lost" in found.visible_text
     assert "2.4 KiB" in found.visible_text
     assert "v1/runs/old/artifacts/report.html" in found.links
-    # A prefix may stand before the page's address.
+    # A prefix may precede the page's address.
     assert not [link for link in found.links if link.startswith("/")]
 
 

@@ -71,7 +71,7 @@ async def test_no_route_serves_a_secret(page: aiohttp.ClientSession, lab: Lab) -
                     served.add(path)
         assert {"/runs", "/v1/lab", "/metrics", "/v1/namespaces/lab/scenarios/run/live"} <= served
 
-        # A fault outlives its Scenario for a moment.
+        # A fault briefly outlives its Scenario.
         lab.cache.drop(scenario("run", "one", "Fault"))
         while not isinstance(change, Gone):
             _, change = await anext(updates)

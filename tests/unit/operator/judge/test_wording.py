@@ -1,6 +1,6 @@
 """Documents of the first release: what they leave unsaid is known.
 
-`released/member.ndjson` is what a member of that release told, one event of each type, and
+`released/member.ndjson` is what a member of that release reported, one event of each type, and
 `released/events.ndjson` what an operator of that release made of it in a run's file.
 """
 

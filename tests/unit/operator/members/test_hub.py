@@ -1,4 +1,4 @@
-"""Following members: no event is lost or told twice, and views are what members last said."""
+"""Following members: no event is lost or delivered twice, and views are what members last reported."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -139,7 +139,7 @@ async def test_a_subscriber_that_fails_does_not_keep_events_from_others(
 async def test_a_change_of_leader_is_reported_at_once(
     hub: MembersHub, members: list[Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    # So that only the event can bring the news, not the next poll.
+    # So that only the event can bring the change, not the next poll.
     monkeypatch.setattr("faultlab_operator.members.follower.SLOW_POLL_S", 3600.0)
     changes: list[Key] = []
     hub.listen(changes.append)

@@ -1,4 +1,4 @@
-"""Members that tell no events: what they go through is known by asking them."""
+"""Members that report no events: their changes are found by polling them."""
 
 import asyncio
 from collections.abc import AsyncIterator

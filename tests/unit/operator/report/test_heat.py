@@ -1,4 +1,4 @@
-"""Heat maps: true to what a store's nodes told, bounded, and readable in a report and in a terminal."""
+"""Heat maps: true to what a store's nodes reported, bounded, and readable in a report and in a terminal."""
 
 import re
 import time
@@ -66,7 +66,7 @@ def test_rows_are_in_the_order_of_their_numbers_and_the_coolest_of_many_shards_s
 
 def test_an_hour_is_no_wider_than_a_minute() -> None:
     heat = made(hot_store(mitigated=False, shards=4, until_s=3600, hot_from_s=1800))
-    assert heat.column_ns == 31 * S  # it took 3640 s, as each picture came a little late
+    assert heat.column_ns == 31 * S  # it took 3640 s, as each sample came a little late
     hot = values(heat)["store-3"]
     assert MAX_COLUMNS - 3 < len(hot) <= MAX_COLUMNS
     assert hot[0] == pytest.approx(152, abs=1)

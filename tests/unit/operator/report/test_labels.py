@@ -1,4 +1,4 @@
-"""Labels of faults and operations: at their place, whole, and true."""
+"""Labels of faults and operations: in the right position, whole, and true."""
 
 import re
 from itertools import combinations

@@ -72,7 +72,7 @@ async def test_a_failover_is_watched_and_something_is_done_about_it(
     await chromium.until("document.querySelector('.panel pre').innerText === 'kind: Example'")
     assert [(order["source"], order["target"]) for order in lab.orders] == [("demo-0", "demo-1")]
 
-    # Last, because the picture moves while the history arrives again, and a click would miss its line.
+    # Last, because the diagram moves while the history arrives again, and a click would miss its line.
     await chromium.run("[...document.querySelectorAll('.timeline button')].at(-1).click()")
 
     async def all_is_asked_for() -> bool:
@@ -115,7 +115,7 @@ async def test_two_runs_are_chosen_and_compared_on_one_axis(lab: ExampleLab, chr
     assert await chromium.run("location.search") == "?run=one&with=two"
     differences = await chromium.run("document.querySelector('.differences').innerText")
     assert re.search(r"1\.2 s\s+5\.7 s[^$]*demo\.preVote\s+true\s+false", differences)
-    # Though a day lies between them, one click shows the same moment of both.
+    # Though a day lies between them, one click shows the same point of both runs.
     await chromium.run(SEEK % (lab.fault["beganMs"] + 5000))
     leaders = "[...document.querySelectorAll('.status')].map(each => each.innerText).join()"
     await chromium.until(f"{leaders} === 'demo-2 leads in term 2,demo-2 leads in term 2'")

@@ -134,7 +134,7 @@ async def test_a_primary_leads_those_that_replicate_it_until_another_is_promoted
     found = await agreed(asked, addresses, "redis-0")
     assert [status.role for status in found.values()] == ["master", "slave", "slave"]
     assert {status.leader for status in found.values()} == {"redis-0"}
-    # The old primary is told nothing, like one that is cut off.
+    # The old primary gets no command, like one that is cut off.
     await send_commands(addresses["redis-2"], port, ("REPLICAOF", "NO", "ONE"))
     await send_commands(addresses["redis-1"], port, ("REPLICAOF", addresses["redis-2"], str(port)))
     old = (await agreed(asked, addresses, "redis-2"))["redis-0"]

@@ -1,4 +1,4 @@
-"""A Redis Cluster as an ExistingSystem: its shards, the targets of faults, and the account of a failover."""
+"""A Redis Cluster as an ExistingSystem: its shards, the targets of faults, and the report on a failover."""
 
 import random
 from datetime import UTC, datetime

@@ -204,7 +204,7 @@ async def test_a_successor_waits_for_what_an_earlier_cluster_leaves_and_inherits
     lab.apply("RaftCluster", "demo", {})
     await ready(lab)
     lab.registry.delete("raftclusters.faultlab.dev", NAMESPACE, "demo")
-    lab.apply("RaftCluster", "demo", {})  # in the same moment
+    lab.apply("RaftCluster", "demo", {})  # at the same time
     reason = lambda: lab.condition("RaftCluster", "demo", "Ready").get("reason")  # noqa: E731
     await until(lambda: reason() == "WaitingForPredecessor")
     assert lab.services.members.get_views(Key("RaftCluster", NAMESPACE, "demo")) == {}

@@ -370,7 +370,7 @@ async def test_a_leader_that_does_not_hand_over_is_restarted_all_the_same(lab: L
     await until(lambda: len(lab.deleted_pods) == 3)
     assert lab.deleted_pods[-1] == "demo-0"
     assert raft.transfers
-    # It is told once the pod is gone, so a moment later.
+    # It is reported once the pod is gone, so slightly later.
     await until(lambda: any("did not hand over" in text for text in messages(lab, "MemberRestarted")))
 
 

@@ -83,7 +83,7 @@ def test_tokens_that_two_groups_own_at_once_are_found(events: Sequence[RunEvent]
 
 
 def test_what_a_new_leader_reports_may_have_happened_before_it_led() -> None:
-    """Who led group 1 at first gave the place, and died before anybody heard of it."""
+    """The first leader of group 1 gave the tokens away, and died before anybody heard of it."""
 
     def led(term: int, at: float) -> RunEvent:
         time = f"2026-01-01T00:00:{at:09.6f}Z"
