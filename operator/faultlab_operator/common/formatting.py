@@ -4,13 +4,13 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import assert_never
 
 from faultlab.contract.summary import Unit
-from faultlab.text import join_names
+from faultlab.text import join_names, pluralize
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 
 
 def join_names_with_was(subjects: Sequence[str]) -> str:
     """Joins the names and adds the matching verb: `demo-0 was`, `demo-0 and demo-1 were`."""
-    return f"{join_names(subjects)} {'was' if len(subjects) == 1 else 'were'}"
+    return f"{join_names(subjects)} {pluralize(len(subjects), 'was', 'were')}"
 
 
 def label_with_containers(pods: Iterable[str], containers: Mapping[str, str]) -> list[str]:

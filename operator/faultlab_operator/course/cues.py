@@ -9,7 +9,7 @@ from faultlab.contract.run import FaultRecord, RunEvent
 from faultlab.course.run import Message
 from faultlab.course.texts import format_duration
 from faultlab.history.operations import CAS_MISMATCH, Operation
-from faultlab.text import format_count, join_names
+from faultlab.text import format_count, join_names, pluralize
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.course.step_builder import StepBuilder
 from faultlab_operator.judge.causality.order import CausalOrder
@@ -83,7 +83,8 @@ def _select_member_events(run: FinishedRun, teaching: Teaching, step_builder: St
 def _narrate_ending(run: FinishedRun, specific_cues: Sequence[Cue], end_ns: int) -> Iterator[Cue]:
     """Yields a cue with the final read's result, or else a plain end unless a specific cue ends the run."""
     if (lost := run.get_figure("writesLost")) is not None:
-        missing = f"{format_count(round(lost), 'acknowledged write')} {'is' if lost == 1 else 'are'} missing"
+        verb = pluralize(round(lost), "is", "are")
+        missing = f"{format_count(round(lost), 'acknowledged write')} {verb} missing"
         finding = missing if lost else "no acknowledged write is missing"
         is_of_a_queue = any(operation.f == "dequeue" for operation in run.operations)
         scope = "all remaining messages" if is_of_a_queue else "every key once more"
@@ -213,7 +214,7 @@ def _narrate_tally(operations: Sequence[Operation], from_ns: int, until_ns: int)
         messages.append(Message(source=member, target=CLIENTS, label=label))
     if failed:
         clauses.append(
-            f"{_format_counts(failed)} {'gets' if failed.total() == 1 else 'get'} an error or no answer"
+            f"{_format_counts(failed)} {pluralize(failed.total(), 'gets', 'get')} an error or no answer"
         )
     text = "; ".join(clauses) or "no request is answered"
     yield Cue(

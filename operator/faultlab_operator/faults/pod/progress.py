@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from datetime import datetime, timedelta
 from typing import Final
 
-from faultlab.text import join_names
+from faultlab.text import join_names, pluralize
 from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.common.containers import list_container_statuses
 from faultlab_operator.common.formatting import join_names_with_was
@@ -135,7 +135,7 @@ def _describe_gone(status: PodFaultStatus) -> list[str]:
     gone = [pod for pod in status.pods if pod.gone_at]
     if not gone:
         return []
-    return [f"{_format_names(gone)} {'is' if len(gone) == 1 else 'are'} gone"]
+    return [f"{_format_names(gone)} {pluralize(len(gone), 'is', 'are')} gone"]
 
 
 def find_unready(status: PodFaultStatus, workload: Workload) -> list[Unready]:

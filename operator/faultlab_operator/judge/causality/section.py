@@ -8,7 +8,7 @@ from typing import Final
 
 from faultlab.contract.clocks import host_labels
 from faultlab.contract.run import TableRecord
-from faultlab.text import format_count, join_names
+from faultlab.text import format_count, join_names, pluralize
 from faultlab_operator.common.formatting import format_duration
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.causality.order import CausalOrder, Inversion, StampedEvent
@@ -34,7 +34,7 @@ def build_section(order: CausalOrder, since_ns: int) -> ReportSection:
     else:
         wrong = len(order.wall_clock_inversions)
         by_wall = (
-            f"Sorted by wall clock, {wrong:,} of the members' {total} {'comes' if wrong == 1 else 'come'} "
+            f"Sorted by wall clock, {wrong:,} of the members' {total} {pluralize(wrong, 'comes', 'come')} "
             f"before a cause: {describe_inversion(inversion)}."
         )
     wrong = len(order.lamport_inversions)

@@ -18,7 +18,7 @@ from faultlab.contract.run import CheckRecord
 from faultlab.contract.summary import Damage, Figure
 from faultlab.history.operations import Operation
 from faultlab.history.totals import compute_totals
-from faultlab.text import format_count, join_names
+from faultlab.text import format_count, join_names, pluralize
 from faultlab_operator.common.formatting import format_duration, format_history_time
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import Window
@@ -177,11 +177,11 @@ class DurabilityChecks:
         text = [self._describe_missing(durability.lost)] if durability.lost else []
         deletes = sum(write.f == "delete" for write in durability.lost)
         if 0 < deletes < len(durability.lost):
-            text.append(f"{deletes:,} of these {'is a delete' if deletes == 1 else 'are deletes'}")
+            text.append(f"{deletes:,} of these {pluralize(deletes, 'is a delete', 'are deletes')}")
         if self.run.covered_losses:
             text.append(_describe_hidden_losses(self.run.covered_losses, besides=bool(durability.lost)))
         if dropped := len(self.run.dropped_writes):
-            text.append(f"{dropped:,} more {'was' if dropped == 1 else 'were'} dropped on arrival")
+            text.append(f"{dropped:,} more {pluralize(dropped, 'was', 'were')} dropped on arrival")
         if durability.lost and durability.excused:
             text.append(f"{_describe_excused(durability.excused)} missing too")
         if durability.lost_increments:
@@ -259,7 +259,7 @@ def _describe_excused(count: int) -> str:
 
 
 def _is_or_are(count: int) -> str:
-    return "is" if count == 1 else "are"
+    return pluralize(count, "is", "are")
 
 
 def _describe_hidden_losses(covered: Sequence[OverwrittenMiss], *, besides: bool) -> str:

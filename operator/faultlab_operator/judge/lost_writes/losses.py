@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 
 from faultlab.contract.summary import Damage, Figure
 from faultlab.history.operations import Operation
-from faultlab.text import format_count, join_names
+from faultlab.text import format_count, join_names, pluralize
 from faultlab_operator.judge.lost_writes.key_types import KINDS
 from faultlab_operator.systems.damage import sample_onsets
 
@@ -43,7 +43,7 @@ class Losses(NamedTuple):
             format_count(count, f"acknowledged {noun}"),
             *(format_count(other_count, other) for other, other_count in others),
         ]
-        clause = f"{join_names(amounts)} {'was' if self.total == 1 else 'were'} lost"
+        clause = f"{join_names(amounts)} {pluralize(self.total, 'was', 'were')} lost"
         return Damage(
             self.total,
             "count",

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 
 from faultlab.contract.replacement import RemovedPod, Replacement, SuccessorPod
 from faultlab.contract.run import FaultRecord
-from faultlab.text import join_names
+from faultlab.text import join_names, pluralize
 from faultlab_operator.common.formatting import format_duration, format_history_time
 from faultlab_operator.common.workloads import summarize_pods
 from faultlab_operator.judge.availability import Window
@@ -56,7 +56,7 @@ def describe_succession(
         time_ns = max(gone.values())
         yield Sentence(time_ns, f"By {format_history_time(time_ns)}, {_format_pods_were(list(gone))} gone.")
     if ready := {pod: to_history_ns(record, pod.ready_at) for pod in replacement.successors if pod.ready_at}:
-        time_ns, role = max(ready.values()), "a successor" if len(ready) == 1 else "successors"
+        time_ns, role = max(ready.values()), pluralize(len(ready), "a successor", "successors")
         yield Sentence(
             time_ns, f"By {format_history_time(time_ns)}, {_format_pods_were(list(ready))} Ready as {role}."
         )
@@ -67,7 +67,7 @@ def describe_succession(
 def _format_pods_were(pods: Sequence[RemovedPod | SuccessorPod]) -> str:
     """Returns the pods' names followed by "was" or "were"."""
     workloads = {pod.name: pod.workload for pod in pods}
-    return f"{summarize_pods(sorted(workloads), workloads)} {'was' if len(workloads) == 1 else 'were'}"
+    return f"{summarize_pods(sorted(workloads), workloads)} {pluralize(len(workloads), 'was', 'were')}"
 
 
 def _get_refused_pods(replacement: Replacement) -> set[str]:
@@ -76,4 +76,4 @@ def _get_refused_pods(replacement: Replacement) -> set[str]:
 
 def _format_budgets(replacement: Replacement) -> str:
     budgets = sorted({refusal.budget for refusal in replacement.refused})
-    return f"the PodDisruptionBudget{'s' if len(budgets) > 1 else ''} {join_names(budgets)}"
+    return f"the {pluralize(len(budgets), 'PodDisruptionBudget')} {join_names(budgets)}"

@@ -6,7 +6,7 @@ from types import MappingProxyType
 from typing import Final
 
 from faultlab.contract.run import CutEdge
-from faultlab.text import join_names
+from faultlab.text import join_names, pluralize
 from faultlab_operator.common.reachability import Reachability
 from faultlab_operator.common.workloads import MAX_NAMED, abbreviate_names, summarize_pods
 
@@ -37,7 +37,7 @@ def describe_partition(
     groups, format_pods = reachability.find_groups(), partial(describe_pods, workloads=workloads)
     if groups is not None and len(groups) == 2:
         small, large = sorted(groups, key=len)
-        verb = "was" if len(small) == 1 else "were"
+        verb = pluralize(len(small), "was", "were")
         return f"{format_pods(small)} {verb} cut off from {format_pods(large)} {lasted}"
     if groups is not None:
         listing = "; ".join(format_pods(group) if len(group) > 1 else f"{group[0]} alone" for group in groups)

@@ -10,7 +10,7 @@ from faultlab.contract.facts.common import ReplicaState
 from faultlab.contract.run import TableRecord
 from faultlab.contract.summary import Damage, Figure
 from faultlab.history.operations import Operation
-from faultlab.text import format_count, join_names
+from faultlab.text import format_count, join_names, pluralize
 from faultlab_operator.common.formatting import format_history_time
 from faultlab_operator.systems.checks import CheckOutcome, Violation
 from faultlab_operator.systems.contract import ReportSection, SystemRun
@@ -108,7 +108,7 @@ def _describe_resolutions(conflicting: Sequence[ConflictOutcome]) -> str:
     clauses: list[str] = []
     for outcome, text in _OUTCOMES.items():
         if count := counts[outcome]:
-            verb = "was " if count == 1 else "were "
+            verb = pluralize(count, "was ", "were ")
             if outcome in ("won", "lost"):
                 verb = ""
             clauses.append(f"{count:,} {verb}{text}")

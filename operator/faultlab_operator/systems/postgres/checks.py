@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 
 from faultlab.contract.summary import Damage, Figure
 from faultlab.history.operations import Operation
-from faultlab.text import format_count, join_names
+from faultlab.text import format_count, join_names, pluralize
 from faultlab_operator.common.formatting import format_duration, format_history_time
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.systems.checks import Check, CheckOutcome, OfHistory, Violation
@@ -156,7 +156,7 @@ def check_observed_writes_kept(run: SystemRun) -> CheckOutcome:
     write, read = pairs[0]
     clause = (
         f"{format_count(len(pairs), 'write')} that clients had read "
-        f"{'was' if len(pairs) == 1 else 'were'} lost"
+        f"{pluralize(len(pairs), 'was', 'were')} lost"
     )
     message = (
         f"{clause}; {read.last_member} returned {format_appended_value(write)} in {read.key} at "

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import NamedTuple
 
-from faultlab.text import format_count, join_names
+from faultlab.text import format_count, join_names, pluralize
 from faultlab_operator.common.formatting import format_duration, format_history_time
 from faultlab_operator.systems.contract import Sentence, SystemRun
 from faultlab_operator.systems.sharding.leaders import ShardHistory, ShardLeader
@@ -65,7 +65,7 @@ def narrate_failovers(shard_failovers: Sequence[ShardFailover]) -> Iterator[Sent
     for failover in shard_failovers:
         led.setdefault((failover.fault[0], failover.old.node), []).append(str(failover.shard))
     for (start_ns, node), shards in led.items():
-        shards_text = f"shard{'s' if len(shards) > 1 else ''} {join_names(shards)}"
+        shards_text = f"{pluralize(len(shards), 'shard')} {join_names(shards)}"
         yield Sentence(start_ns, f"{node} led {shards_text} when the fault began.")
     for failover in shard_failovers:
         old, new = failover.old, failover.new

@@ -9,7 +9,7 @@ from faultlab.contract.facts.shop import OffsetJump, Work
 from faultlab.contract.shop import SERVICES
 from faultlab.course.mechanism import Cell, Lane, Panel, Span, Table, Timeline, make_row
 from faultlab.course.run import Value
-from faultlab.text import format_count, join_names
+from faultlab.text import format_count, join_names, pluralize
 from faultlab_operator.systems.course import Cue, FinishedRun
 from faultlab_operator.systems.course_lanes import (
     find_last_end_ns,
@@ -144,7 +144,7 @@ def _draw_fault_lanes(run: FinishedRun, at_ns: int) -> Iterator[Lane]:
         targets = list(record.cut_off or record.pods or record.onsets)
         state = "cut off" if record.cut_off else _STATES.get(record.action or "")
         if targets and state and fault.start_ns <= at_ns:
-            name = f"{join_names(targets)} {'is' if len(targets) == 1 else 'are'} {state}"
+            name = f"{join_names(targets)} {pluralize(len(targets), 'is', 'are')} {state}"
             spans.setdefault(name, []).append(make_span(fault.start_ns, min(fault.end_ns, at_ns)))
     return (Lane(name=name, spans=tuple(lane_spans), tone="warn") for name, lane_spans in spans.items())
 

@@ -11,7 +11,7 @@ from faultlab.checker.shop_audit import BOOKS
 from faultlab.contract.shop import FINAL
 from faultlab.contract.summary import Damage, Figure, Unit
 from faultlab.history.operations import Operation
-from faultlab.text import format_count, join_names
+from faultlab.text import format_count, join_names, pluralize
 from faultlab_operator.common.formatting import format_dollars, format_duration
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.systems.shop import observations
@@ -29,7 +29,7 @@ class Cost(NamedTuple):
 
 
 def _format_count_with_was(count: int, noun: str) -> str:
-    return f"{format_count(count, noun)} {'was' if count == 1 else 'were'}"
+    return f"{format_count(count, noun)} {pluralize(count, 'was', 'were')}"
 
 
 def _make_harm_figure(name: str, label: str, value: float, unit: Unit = "count") -> Figure:

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from faultlab.contract.member import ConfigurationStatus, RaftStatus
+from faultlab.text import pluralize
 from faultlab_operator.children.status_types import ConditionValue, StatusEvent
 from faultlab_operator.resources.base import Condition
 from faultlab_operator.systems.raft.children import Membership
@@ -145,7 +146,7 @@ def _describe_learners(configuration: ConfigurationStatus, leader: RaftStatus | 
 
 def _describe_leaving(configuration: ConfigurationStatus, desired: Iterable[str]) -> list[str]:
     leaving = sorted(get_names((*configuration.voters, *configuration.outgoing)) - set(desired))
-    return [f"{', '.join(leaving)} {'is' if len(leaving) == 1 else 'are'} to go"] if leaving else []
+    return [f"{', '.join(leaving)} {pluralize(len(leaving), 'is', 'are')} to go"] if leaving else []
 
 
 def _describe_voters(members: Iterable[str]) -> str:
