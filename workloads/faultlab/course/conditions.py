@@ -94,6 +94,7 @@ def _collect_names(node: ast.AST) -> set[str]:
 
 
 def _evaluate(node: ast.expr, values: Mapping[str, Value]) -> Any:
+    """Returns the value of a condition's expression. Raises MissingFact for a name that `values` lacks."""
     match node:
         case ast.Constant(value):
             return value

@@ -97,7 +97,7 @@ def _shrink(student: Student, failure: _Failure) -> _Failure:
     """Returns the failure with as few moves as shrinking finds that still break the same invariant."""
     steps = failure.steps
 
-    def fails(moves: list[Move]) -> bool:
+    def still_fails(moves: list[Move]) -> bool:
         """Returns whether the moves break the same invariant in no more steps.
 
         Fewer moves can mean more steps, if they leave more for the harness's `finish` to do.
@@ -110,7 +110,7 @@ def _shrink(student: Student, failure: _Failure) -> _Failure:
         steps = harness.steps_taken
         return True
 
-    moves = shrink_list(failure.moves, fails, _SHRINK_ATTEMPTS)
+    moves = shrink_list(failure.moves, still_fails, _SHRINK_ATTEMPTS)
     return failure._replace(moves=moves, steps=steps)
 
 

@@ -16,7 +16,7 @@ from .adapters.requests import ReplySlot, decode_reply
 from .experiment import ALL, ANY, Client, ms_to_ns
 
 _DEFINITE_ERRORS = ("-NOTLEADER", "-BUSY", "-MOVED", "-ERR")
-"""The errors after which nothing has happened."""
+"""The prefixes of the errors which guarantee that the request had no effect."""
 
 
 class HistoryOperation(NamedTuple):
@@ -33,9 +33,13 @@ class Call:
 
     client: str
     words: list[str]
+    """The command and its arguments."""
     targets: Sequence[str]
+    """The members to which the request is sent."""
     scripted: bool
+    """Whether the request is a line of the client's `script`, and not one of its repeated commands."""
     start_ns: int
+    """The simulated time of the first attempt."""
     attempts: int = 0
     outcome: EventType = "invoke"
     """`ok`; `fail` if it certainly had no effect; `info` if the client cannot know."""
@@ -44,7 +48,7 @@ class Call:
     result: Any = None
     """The answer, with bytes decoded."""
     results: dict[str, Result] = field(default_factory=dict)
-    """All answers but errors, by member."""
+    """The answers that are not errors, by member."""
 
     @property
     def command(self) -> str:
@@ -53,7 +57,7 @@ class Call:
 
 
 class Service(Protocol):
-    """The interface of a system that clients use. `Stage` explains each method."""
+    """What the clients need from the system under test. `Stage` implements and explains each method."""
 
     simulation: Simulation[Any]
 
@@ -87,6 +91,8 @@ class Clients:
 
 
 class _Client:
+    """One client. It schedules its next request when the previous request has ended."""
+
     def __init__(self, clients: Clients, name: str, plan: Client) -> None:
         self._all, self._name, self._plan = clients, name, plan
         self._service, self._simulation = clients.service, clients.service.simulation
@@ -124,6 +130,7 @@ class _Client:
         self._attempt(call)
 
     def _attempt(self, call: Call) -> None:
+        """Sends a request to its targets, for the first time or as a retry, and starts its timeout."""
         call.attempts += 1
         self._service.on_request(call)
         for target in call.targets:
@@ -131,12 +138,14 @@ class _Client:
         self._simulation.loop.after(ms_to_ns(self._plan.timeout_ms), self._time_out, call)
 
     def _time_out(self, call: Call) -> None:
+        """Retries an unanswered request, or ends it with an unknown outcome if no retry is left."""
         if call.outcome == "invoke" and call.attempts <= self._plan.retries:
             self._attempt(call)
         else:
             self._end(call, "info")
 
     def _choose_targets(self, words: list[str], member: str) -> Sequence[str]:
+        """Returns the recipients of a command. `any` moves to the next member after each failed request."""
         serving = self._service.get_serving_members(words)
         if member == ALL:
             return serving
@@ -156,6 +165,8 @@ class _Client:
             self._simulation.loop.at(at_ns, arrive)
 
     def _arrive(self, call: Call, member: str) -> None:
+        """Submits a request that has reached a member, and sends the answer back over the network."""
+
         def answer(result: Result) -> None:
             if self._simulation.network.can_hear(self._name, member):
                 self._transmit(member, self._name, self._on_answer, call, member, result)
@@ -182,6 +193,7 @@ class _Client:
             self._end(call, "ok")
 
     def _end(self, call: Call, outcome: EventType) -> None:
+        """Records a request's outcome, unless it has one already, and schedules the next request."""
         if call.outcome != "invoke":
             return
         call.outcome = outcome
@@ -189,6 +201,7 @@ class _Client:
         answers_with_value = outcome == "ok" and operation.f not in ("write", "append")
         self._record(call, call.result if answers_with_value else operation.value)
         if outcome == "info":
+            # The request may still take effect, so the history continues with a new process.
             self._process = next(self._all.processes)
         if outcome != "ok":
             self._failures += 1
@@ -197,6 +210,7 @@ class _Client:
         self.plan_next()
 
     def _record(self, call: Call, value: Any) -> None:
+        """Records a request's invocation or completion, in the history and in the simulator's trace."""
         f, key, _ = self._service.to_history_operation(call.words)
         now, member = self._simulation.loop.now, call.member or call.targets[0]
         self._all.history.append(

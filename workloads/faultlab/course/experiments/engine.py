@@ -35,11 +35,13 @@ class Engine:
         return run
 
     def take_snapshot(self) -> Snapshot:
-        """Returns the members, the clients, the cut links and the panels as they are now."""
+        """Returns the current state of the members, the clients, the cut links and the panels."""
         members = (*map(self.show_member, self.adapter.names), *self.show_clients())
         names = [member.name for member in members]
-        hears = self.simulation.network.can_hear
-        cut = tuple((source, target) for source, target in product(names, names) if not hears(target, source))
+        can_hear = self.simulation.network.can_hear
+        cut = tuple(
+            (source, target) for source, target in product(names, names) if not can_hear(target, source)
+        )
         return Snapshot(members, cut, self.build_panels())
 
     # What a subclass must provide.
@@ -71,7 +73,10 @@ class Engine:
     # Hooks that a subclass may override.
 
     def on_trace_event(self, event: TraceEvent) -> None:
-        """Called for all that the simulator records. Follows the frames between members."""
+        """Called for each event of the simulator's trace.
+
+        Passes each frame that arrives or is lost to `on_frame`.
+        """
         if event.kind == "sent":
             self._in_flight[event.number] = event
         elif event.kind in ("received", "dropped") and event.number in self._in_flight:

@@ -65,12 +65,16 @@ class Client(Table, frozen=True, kw_only=True):
     repeat: tuple[str, ...] = ()
     """Commands that it sends in turn."""
     every_ms: Annotated[float, Meta(ge=1, le=60_000)] = 50
-    """The mean pause between an answer and the next of `repeat`; the seed varies it."""
+    """The mean pause between an answer and the next command of `repeat`; the seed varies it."""
     from_ms: Milliseconds = 0
     until_ms: Milliseconds = 60_000
+    """The time at which the commands of `repeat` stop. They start at `from_ms`."""
     timeout_ms: Annotated[float, Meta(ge=1, le=60_000)] = 250
     retries: Annotated[int, Meta(ge=0, le=5)] = 0
-    """How often it sends a request again after a timeout. The history has one operation for all of it."""
+    """How often the client resends a request after a timeout.
+
+    All attempts are one operation in the history.
+    """
 
 
 class Fault(Table, frozen=True, kw_only=True):
@@ -99,12 +103,12 @@ class Fault(Table, frozen=True, kw_only=True):
     others: tuple[str, ...] = ()
     """The other ends of the links; by default all other members. Clients are affected only if named."""
     direction: Literal["both", "send", "receive"] = "both"
-    """Which of the links, as `members` see it."""
+    """The direction of the affected messages, as seen from `members`."""
     amount: Annotated[float, Meta(ge=-1e9, le=1e9)] = 0
     moment: str = ""
     """A failpoint. A crash waits from `at_ms` on until the member reaches this point of its protocol."""
     text: Annotated[str, Meta(max_length=200)] = ""
-    """Replaces the sentence of the step in which it begins."""
+    """Replaces the text of the step in which the fault begins."""
 
 
 class Experiment(Table, frozen=True, kw_only=True):
@@ -132,7 +136,7 @@ class Experiment(Table, frozen=True, kw_only=True):
 
 
 def decode(table: Mapping[str, Any], shape: type[Shape], field_path: str = "simulated") -> Shape:
-    """Converts plain values to `shape`; raises ExperimentError."""
+    """Converts plain values to the type `shape`. Raises ExperimentError, which names `field_path`."""
     try:
         return msgspec.convert(table, shape)
     except msgspec.ValidationError as error:

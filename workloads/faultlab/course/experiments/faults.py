@@ -1,4 +1,4 @@
-"""The faults that every system knows. Each is applied to machines or links, and described in a sentence."""
+"""The faults that apply to every system. Each acts on machines or links, and is described in a sentence."""
 
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, NamedTuple
@@ -98,6 +98,7 @@ class _Bottleneck:
         self._free_ns = 0
 
     def __call__(self, arrival_ns: int, size: int, _repeatable: bool) -> Iterable[int]:
+        """Returns the frame's one arrival time, after the earlier frames and its own `size` bytes."""
         self._free_ns = max(self._free_ns, arrival_ns) + int(size / self._bytes_per_s * 1e9)
         return (self._free_ns,)
 
@@ -116,6 +117,7 @@ def _limit_bandwidth(target: FaultTarget) -> ActiveFault:
 
 
 def _stop(target: FaultTarget) -> ActiveFault:
+    """Ends the members' processes, by a crash or a power loss. Undoing the fault starts them again."""
     power = target.fault.kind == "power"
     for member in target.members:
         target.simulation.end_process(member, power=power, reason=target.fault.kind)
@@ -160,15 +162,15 @@ def _drift(target: FaultTarget) -> ActiveFault:
 
 
 def _jump(target: FaultTarget) -> ActiveFault:
-    def jump(by_ms: float) -> None:
+    def shift(by_ms: float) -> None:
         for member in target.members:
             target.simulation.machines[member].clock.jump(ms_to_ns(by_ms))
 
     by_ms = target.fault.amount
-    jump(by_ms)
+    shift(by_ms)
     clock = f"The clock of {target.format_members()}"
     text = f"{clock} is set {abs(by_ms):g} ms {'ahead' if by_ms > 0 else 'back'}."
-    return ActiveFault(text, lambda: jump(-by_ms), f"{clock} is corrected.")
+    return ActiveFault(text, lambda: shift(-by_ms), f"{clock} is corrected.")
 
 
 LINK_FAULTS: dict[str, Callable[[FaultTarget], ActiveFault]] = {

@@ -27,6 +27,7 @@ from .storyboard import Storyboard
 
 _MAX_CAPTION_LENGTH = 16
 _DELAYS_IN_A_ROUND = 4
+"""A round of messages is taken to last at most this many times the longest link and disk delay."""
 _TONES: dict[str, Tone] = {"ok": "good", "fail": "bad", "info": "warn"}
 
 
@@ -34,9 +35,9 @@ class Stage(Engine):
     """One run of an experiment whose clients and faults act at fixed times."""
 
     topics: ClassVar[tuple[str, ...]] = ()
-    """The values that `show` may have."""
+    """The values that the experiment's `show` may have."""
     own_faults: ClassVar[tuple[str, ...]] = ()
-    """The kinds of fault that `inject` adds."""
+    """The kinds of fault that this system's `inject` supports besides the common ones."""
 
     @classmethod
     def run(cls, table: Mapping[str, Any], seed: int) -> Run:
@@ -112,7 +113,7 @@ class Stage(Engine):
             self.show_answer(call)
 
     def on_lost_answer(self, call: Call, member: str) -> None:
-        """Called when a partition swallows a member's answer."""
+        """Called when a partition drops a member's answer to a client."""
         if call.scripted:
             arrow = Message(source=member, target=call.client, label="answer", lost=True)
             self.story.add(
@@ -138,7 +139,10 @@ class Stage(Engine):
         return (LINK_FAULTS | MACHINE_FAULTS)[target.fault.kind](target)
 
     def arm_failpoint(self, member: str, failpoint: str, strike: Callable[[], None]) -> None:
-        """Calls `strike` when a member next reaches a failpoint of its protocol."""
+        """Calls `begin_fault` when a member next reaches a failpoint.
+
+        Raises ExperimentError for an unknown one.
+        """
         del member, strike
         raise ExperimentError(f"{self.experiment.system} has no moment {failpoint!r}")
 
@@ -167,7 +171,7 @@ class Stage(Engine):
         else:
             self.story.add(f"{call.member} answers {call.client}'s {call.command} with an error.", [arrow])
 
-    # The parts of `Engine`.
+    # The methods that `Engine` calls.
 
     def perform(self) -> Sequence[Operation]:
         experiment, simulation = self.experiment, self.simulation
@@ -213,6 +217,7 @@ class Stage(Engine):
         return clients
 
     def _resolve_target(self, fault: Fault) -> FaultTarget:
+        """Resolves a fault's member names as of now. Its `others` default to all the remaining members."""
         members = [self.resolve(name) for name in fault.members]
         others = [self.resolve(name) for name in fault.others] or self.names
         return FaultTarget(self.simulation, fault, members, [name for name in others if name not in members])
@@ -226,6 +231,7 @@ class Stage(Engine):
             self._begin(target)
 
     def _begin(self, target: FaultTarget) -> None:
+        """Injects a fault, adds its step, and schedules its end."""
         loop, for_ms = self.simulation.loop, target.fault.for_ms
         self.changes_ns.append(loop.now)
         injected = self.inject(target)

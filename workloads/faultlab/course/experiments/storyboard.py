@@ -23,6 +23,8 @@ class Snapshot(NamedTuple):
 
 @dataclass
 class _Draft:
+    """A step that can still change, or be left out."""
+
     at_ns: int
     text: str
     essential: bool
@@ -51,7 +53,7 @@ class Storyboard:
             self._snapshot_soon(self._drafts[-1])
 
     def add_at_once(self, text: str, arrows: Iterable[Message]) -> None:
-        """Adds an inessential step whose snapshot does not yet show what the arrows cause."""
+        """Adds an inessential step and takes its snapshot now, before the receivers handle the messages."""
         if self._loop.now >= self._from_ns:
             self._drafts.append(
                 _Draft(self._loop.now, text, False, arrows=list(arrows), snapshot=self._take_snapshot())
@@ -74,7 +76,8 @@ class Storyboard:
     ) -> None:
         """Adds an arrow to the one step that shows its round, such as a broadcast or its replies.
 
-        `describe` builds the step's text from all arrows of the round so far.
+        `round_` is any key that identifies the round. `describe` builds the step's text from all arrows of
+        the round so far.
         """
         if self._loop.now < self._from_ns:
             return

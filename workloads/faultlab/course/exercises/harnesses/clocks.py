@@ -120,6 +120,9 @@ class VectorClocks(_ClockHarness):
             self._compare(event, earlier)
 
     def _compare(self, first: _Event, second: _Event) -> None:
+        """Reports a violation if the stamps and the true causes disagree on whether `first` precedes
+        `second`.
+        """
         claims_before = first.stamp.happened_before(second.stamp)
         if claims_before == (first.name in second.causes):
             return

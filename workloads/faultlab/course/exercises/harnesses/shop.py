@@ -246,6 +246,7 @@ class IdempotentConsumer(_ShopHarness):
         ]
 
     def _check_account(self) -> None:
+        """Raises Disaster if the customer's balance does not match the ledger's charges and refunds."""
         effects = [effect for _, effect in self._read_ledger().elements()]
         due = PRICES["lamp"] * (effects.count("charged") - effects.count("refunded"))
         ((paid,),) = self.query("payments", "SELECT 0 - coalesce(sum(balance), 0) FROM accounts")
@@ -258,6 +259,11 @@ class IdempotentConsumer(_ShopHarness):
         self.add_consequence(f"The service crashes {when}.")
 
     def _consume(self, message: str, text: str) -> None:
+        """Lets the payment service handle a delivery, and ends a step with `text` and the effects it
+        committed.
+
+        An effect that has now happened more than once is a violation.
+        """
         before = self._read_ledger()
         self.add_arrow("broker", "payments", message)
         for _ in range(self._POLL_TICKS):

@@ -34,7 +34,7 @@ class MessageContent(NamedTuple):
 class Adapter:
     """One system in a simulation. The constructor builds the simulation, and starts no member.
 
-    Members' clocks do not drift unless a fault says so.
+    Members' clocks do not drift unless a fault makes them.
     """
 
     simulation: Simulation[Any]
@@ -56,16 +56,16 @@ class Adapter:
         raise NotImplementedError
 
     def build_panels(self) -> tuple[Panel, ...]:
-        """Returns the panels that show the state behind the members' behaviour."""
+        """Returns the panels that show the members' internal state, such as their logs."""
         raise NotImplementedError
 
-    # What a system in the sandbox adds.
+    # What a system must also provide to run in the sandbox.
 
     def describe_message(self, message: Any) -> MessageContent:
         """Describes any message of the protocol, in the protocol's own terms."""
         raise NotImplementedError
 
-    # What a key-value store adds, for scripts. Only `check_command` is required.
+    # What a key-value store provides for scripts. Only `check_command` is required.
 
     def check_command(self, words: Sequence[str]) -> None:
         """Raises ExperimentError for a command that the store does not accept."""
@@ -77,31 +77,34 @@ class Adapter:
         return None
 
     def wait_until_serving(self) -> None:
-        """Lets time pass until the members, which have just started, take requests."""
+        """Advances the simulation until the members, which have just started, accept requests."""
 
     def describe_changes(self) -> str:
-        """Returns a sentence on what the members have done by themselves since the last call, if anything."""
+        """Describes what the members did on their own since the last call, such as an election.
+
+        May be empty.
+        """
         return ""
 
     def before_traffic(self) -> None:
-        """Called before the first request of some traffic."""
+        """Called before the first request of a script's `Traffic` action."""
 
     def after_traffic(self) -> None:
-        """Called when the last request of some traffic has been sent, while its load can be measured."""
+        """Called after the last request of a `Traffic` action is sent, while its load is still measurable."""
 
     def resize(self, by: int) -> str:
-        """Adds or drains a member, and returns a sentence about that."""
+        """Adds a member if `by` is 1, or drains one if it is -1. Returns a sentence about the change."""
         raise ExperimentError(f"this store cannot change its size by {by}; only a sharded store can")
 
     def compute_facts(self) -> dict[str, Value]:
         """Returns the facts that the clients' history does not show."""
         return {}
 
-    # What is the same for most systems.
+    # Defaults that suit most systems.
 
     @property
     def names(self) -> tuple[str, ...]:
-        """The members so far."""
+        """The names of the members, including those that have been added since the start."""
         return tuple(self.simulation.machines)
 
     def start(self) -> None:
@@ -110,7 +113,7 @@ class Adapter:
             self.simulation.start(name)
 
     def show_member(self, name: str) -> Member:
-        """Returns a member as a diagram shows it, also if it is paused or down."""
+        """Returns a member as a diagram shows it, whether it is running, paused or down."""
         machine = self.simulation.machines[name]
         if machine.process is None:
             return Member(name=name, state="down")
@@ -129,7 +132,7 @@ class Adapter:
         return None
 
     def run_until(self, end_ns: int) -> None:
-        """Lets time pass, also after a violation, at which the simulator would stop."""
+        """Advances the simulation to `end_ns`, even past a violation, at which the simulator would stop."""
         loop = self.simulation.loop
         loop.run(end_ns)
         while loop.stopped:  # Each round handles at least one event.
@@ -137,7 +140,10 @@ class Adapter:
             loop.run(end_ns)
 
     def wait_for(self, reached: Callable[[], object], goal: str) -> None:
-        """Lets time pass until `reached()`. Raises ExperimentError if that takes too long."""
+        """Advances the simulation until `reached()` is true.
+
+        Raises ExperimentError if that takes too long. `goal` names the awaited state in its message.
+        """
         loop = self.simulation.loop
         deadline_ns = loop.now + _MAX_WAIT_NS
         while not reached():

@@ -8,7 +8,7 @@ from .hosted import HostedAdapter
 
 
 class ByzantineAdapter(HostedAdapter):
-    """Replicas of which some lie."""
+    """The adapter of a group of replicas in which some members lie."""
 
     @property
     def liars(self) -> tuple[str, ...]:

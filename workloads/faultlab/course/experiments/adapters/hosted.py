@@ -21,7 +21,7 @@ from .adapter import Adapter
 
 
 class HostedAdapter(Adapter):
-    """A hosted protocol. A subclass says how its members and messages are shown."""
+    """The base class of adapters for hosted protocols. A subclass describes the members and messages."""
 
     simulation: HostedSimulation
 

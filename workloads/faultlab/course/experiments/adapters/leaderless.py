@@ -34,7 +34,7 @@ class RepairObserver(Observer):
 
 
 class LeaderlessAdapter(HostedAdapter):
-    """A store with quorums."""
+    """The adapter of the leaderless store, whose reads and writes wait for a quorum."""
 
     def __init__(
         self,
@@ -47,7 +47,8 @@ class LeaderlessAdapter(HostedAdapter):
         shows_clocks: bool,
         substitute_role: str = "substitute",
     ) -> None:
-        """Shows the copies of `keys`, or without any the Merkle trees.
+        """Builds the simulation. Diagrams show the copies of `keys`, or the Merkle trees if there are no
+        keys.
 
         `substitute_role` is the role shown for a member that keeps only a hint.
         """

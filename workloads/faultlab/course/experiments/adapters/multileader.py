@@ -17,12 +17,12 @@ from .hosted import HostedAdapter
 
 
 class MultiLeaderAdapter(HostedAdapter):
-    """A store in which every site takes writes."""
+    """The adapter of the multi-leader store, in which every site accepts writes."""
 
     def __init__(
         self, simulated: Simulated, options: Options, seed: int, trace: Trace, *, keys: Sequence[str]
     ) -> None:
-        """Shows each site's copy of `keys`."""
+        """Builds the simulation. Diagrams show each site's copy of `keys`."""
         super().__init__(simulated, options, seed, trace)
         self.has_siblings = self.simulation.settings.conflicts == "keepBoth"
         self._keys = keys

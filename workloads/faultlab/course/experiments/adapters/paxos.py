@@ -17,9 +17,10 @@ from .hosted import HostedAdapter
 
 
 class _PacedProposer(Proposer):
-    """The real proposer, with another pause between its ballots."""
+    """The real proposer, with a configurable pause between its ballots."""
 
     pause_ticks: Sequence[int]
+    """The shortest and the longest pause, in ticks."""
 
     def prepare(self) -> None:
         before = self.durable.ballot
@@ -29,7 +30,7 @@ class _PacedProposer(Proposer):
 
 
 class PaxosAdapter(HostedAdapter):
-    """Proposers, acceptors and learners."""
+    """The adapter of single-decree Paxos, with its proposers, acceptors and learners."""
 
     def __init__(
         self,
@@ -83,9 +84,9 @@ class PaxosAdapter(HostedAdapter):
         return MessageContent("", "a question for the accepted value", routine=True)
 
     def _is_repeated(self, proposer: str, accepted: Accepted) -> bool:
-        """Returns whether the proposer has this reply already.
+        """Returns whether the proposer has already received this reply.
 
-        It keeps asking while it knows no chosen value.
+        Replies repeat because a proposer keeps asking until it knows the chosen value.
         """
         return bool(self.simulation.protocols[proposer].accepted.get(accepted.sender) == accepted.ballot)
 

@@ -53,7 +53,7 @@ class _FixedTimeoutStreams(RandomStreams):
 
 
 class RaftAdapter(Adapter):
-    """One replicated log."""
+    """The adapter of one Raft cluster with its key-value store."""
 
     simulation: RaftSimulation
 
@@ -70,15 +70,15 @@ class RaftAdapter(Adapter):
     ) -> None:
         """Builds the simulation. Raises ValueError for an unknown `rule`, the safety rule to break.
 
-        `format_caption` gives the text below a member. `fixed_timeouts` has the members whose election
-        timeout is not random, and where in its range it lies. With `keep_events`, members report events.
+        `format_caption` returns the text below a member. `fixed_timeouts` maps a member to its fixed election
+        timeout, as a share of the range that is otherwise random. With `keep_events`, members report events.
         """
         streams = _FixedTimeoutStreams(seed, fixed_timeouts or {})
         self.simulation = RaftSimulation(
             streams, replace(options, drift=0.0), parse_rule(rule), trace, keep_events=keep_events
         )
         self.labels: Mapping[str, str] = {}
-        """What the logs show in place of a write, by key."""
+        """The label that the log panels show in place of a write, by the write's key."""
         self._format_caption = format_caption
         self._reported_leader = f"{options.prefix}0"
 
@@ -109,7 +109,7 @@ class RaftAdapter(Adapter):
         )
 
     def build_panels(self, names: Sequence[str] | None = None) -> tuple[Panel, ...]:
-        """Returns the panels of these members; by default of all that have ever run."""
+        """Returns the panels of the members in `names`; by default of all members that have ever run."""
         return build_raft_panels(self.simulation, names, self.labels)
 
     def describe_changes(self) -> str:

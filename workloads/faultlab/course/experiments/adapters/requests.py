@@ -1,4 +1,4 @@
-"""What the clients of lessons and of the sandbox share: how they read, write and receive a reply."""
+"""Builds commands and decodes replies, for the clients of lessons and of the sandbox."""
 
 from collections.abc import Callable
 from typing import Any, NamedTuple
@@ -12,7 +12,7 @@ class ReplySlot(NamedTuple):
     on_reply: Callable[[Result], None]
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """Takes the member's reply."""
+        """Passes the member's reply to `on_reply`."""
         del member, term
         self.on_reply(result)
 

@@ -44,14 +44,14 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     shards: Annotated[int, msgspec.Meta(ge=1, le=16)] = 4
     replicas: Annotated[int, msgspec.Meta(ge=1, le=3)] = 1
     directory: Annotated[int, msgspec.Meta(ge=1, le=3)] = 1
-    """How many nodes keep the map."""
+    """How many nodes keep the shard map."""
     mitigator: MitigatorMode = "off"
     shows: Literal["keys", "load"] = "keys"
     """What a node's caption shows: its number of keys, or its share of the requests."""
 
 
 class _HotKeySimulation(ShardsSimulation):
-    """Serves hot keys as a real process does."""
+    """A simulation whose nodes apply the hot-key rules from their start, as real processes do."""
 
     def start(self, name: str) -> bool:
         is_new = self.machines[name].process is None
@@ -68,7 +68,7 @@ class _Options(Options, frozen=True, kw_only=True):
 
 
 class ShardsAdapter(Adapter):
-    """A store in shards, with one spare machine for a node that joins."""
+    """The adapter of the sharded store. Its simulation has one spare machine for a node that joins."""
 
     simulation: _HotKeySimulation
 

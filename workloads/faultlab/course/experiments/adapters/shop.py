@@ -21,9 +21,9 @@ from .hosted import HostedAdapter
 
 
 class ShopAdapter(HostedAdapter):
-    """Services with their databases, and a coordinator, a broker or projectors.
+    """The adapter of the shop: services with their databases, and a coordinator, a broker or projectors.
 
-    What the members do not remember, the caller enters in `tracker`, `projectors` and `customers`.
+    The caller fills `tracker`, `projectors` and `customers`, because the members do not keep that data.
     """
 
     def __init__(
@@ -36,7 +36,7 @@ class ShopAdapter(HostedAdapter):
         rule: str | None,
         topics: Collection[str],
     ) -> None:
-        """`topics` choose among the panels."""
+        """Builds the simulation. `topics` selects the panels to show."""
         super().__init__(simulated, options, seed, trace, rule=rule)
         self.tracker = ShopTracker(self.simulation, topics)
         self.projectors: dict[str, Projector] = {}

@@ -52,7 +52,8 @@ class ScriptClients:
     def send(self, client: str, member: str, key: str, command: Command) -> Call:
         """Sends a command about `key`. Raises ExperimentError if the store does not accept it."""
         self._store.check_command(command.words)
-        # A process of a history ends at its first timeout, so each request is one. The session joins them.
+        # A history's process ends at its first timeout, so each request gets a process of its own. The
+        # session links the requests of one client.
         invocation = Event(
             len(self.history),
             "invoke",
@@ -73,6 +74,7 @@ class ScriptClients:
         return call
 
     def _complete(self, call: Call, result: Any) -> None:
+        """Records a request's result in `call` and in the history, unless the request has already ended."""
         if call.outcome != "invoke":
             return
         invocation, error = call.invocation, None

@@ -125,7 +125,7 @@ class Experiment(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     store: Literal["leaderless", "multileader", "raft", "shards"]
     members: Annotated[int, msgspec.Meta(ge=2, le=8)] = 3
     settings: dict[str, Any] = {}
-    """The store's own settings; `stores.py` says which there are."""
+    """The store's own settings, as `stores.py` decodes them."""
     script: Annotated[tuple[Line, ...], msgspec.Meta(max_length=60)]
     variant: str = ""
     """Selects among the actions that have `only`."""

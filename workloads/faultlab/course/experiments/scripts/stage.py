@@ -200,6 +200,7 @@ class ScriptStage(Engine):
     # Clients.
 
     def _send_request(self, action: s.Read | s.Write | s.Increment | s.Query) -> None:
+        """Sends one client's request, waits for its outcome, and adds the steps that show it."""
         client, member, key = action.client, self._get_member_name(action.at), action.key
         note = ""
         match action:
@@ -258,6 +259,7 @@ class ScriptStage(Engine):
         return f" {invocation.member} has asked {format_count(call.shards[0], 'shard')}."
 
     def _send_traffic(self, traffic: s.Traffic) -> None:
+        """Sends a `Traffic` action's requests at a steady rate, and adds one step that sums them up."""
         targets = [self._get_member_name(number) for number in traffic.at] or self.adapter.names
         running = [name for name in targets if self.simulation.machines[name].process is not None]
         if not running:

@@ -20,7 +20,7 @@ from ..mechanisms.values import format_caption, format_values
 from .script import Experiment, SetClock
 
 _NETWORK = NetworkOptions(delay_ns=MS // 2, asymmetry=1.0)
-"""One data centre. Scripts add the distance."""
+"""The network of one data centre. A script adds longer distances with `Delay`."""
 
 
 class _RaftSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

@@ -16,6 +16,7 @@ from .script import Action, Experiment, Request, Traffic
 CROWD = "clients"
 """The name under which all clients of a `Traffic` action are drawn."""
 _SLICE_NS = MS // 4
+"""How far the simulation advances at a time while a request is under way."""
 _QUIET_NS = 2 * MS
 """Messages that arrive closer together than this share a step."""
 _MAX_EXCHANGES = 8
@@ -60,7 +61,7 @@ class ScriptStoryboard:
         self._arrived_ns = self._loop.now
 
     def run(self, until_ns: int, done: Callable[[], bool] = lambda: False) -> None:
-        """Lets time pass until `until_ns`, or until `done()`."""
+        """Advances the simulation to `until_ns`, or until `done()` is true, and adds the exchanges' steps."""
         loop = self._loop
         slice_ns = _SLICE_NS if isinstance(self._action, Request) else _QUIET_NS
         while loop.now < until_ns and not done() and not loop.stopped:

@@ -1,6 +1,6 @@
-"""What the page asks of the sandbox. Each command takes the link of a view, and returns the next view.
+"""The commands that the page sends to the sandbox. Each takes the link of a view, and returns the next view.
 
-So the link is the only state that matters: the latest session is kept only to save replaying it. All commands
+The link is the only state that matters: the latest session is kept only to avoid replaying it. All commands
 raise CourseError for a bad link or action, and then change nothing.
 """
 
@@ -25,7 +25,7 @@ _latest: dict[str, Session] = {}
 
 
 def show(link: str) -> View:
-    """Opens a link."""
+    """Returns the view that a link describes."""
     return _run(link, lambda _: None)
 
 
@@ -35,7 +35,7 @@ def act(link: str, action: str) -> View:
 
 
 def step(link: str) -> View:
-    """Goes on to the next event."""
+    """Advances to the next event."""
     return _run(link, Session.step)
 
 
@@ -50,7 +50,7 @@ def play(link: str, ticks: int) -> View:
 
 
 def go(link: str, position: int) -> View:
-    """Goes to any position."""
+    """Goes to a position among the recorded actions."""
     return _run(link, lambda session: session.seek(position))
 
 
@@ -60,7 +60,10 @@ def forget(link: str) -> View:
 
 
 def configure(link: str, name: str, value: str) -> View:
-    """Runs the same actions with another setting. With other members, it starts without actions."""
+    """Replays the same actions with one setting changed.
+
+    If that changes the members, it drops the actions.
+    """
     start = parse_link(link)
     before = resolve_setup(start)
     after = resolve_setup(replace(start, settings=start.settings | {name: value}))
@@ -81,7 +84,7 @@ def _run(link: str, command: Callable[[Session], None]) -> View:
         while _latest:
             _latest.popitem()[1].close()
         _latest[link] = Session(start)
-    # After any other exception than a refusal the session might be half changed, so it is not kept.
+    # An exception other than CourseError might leave the session half changed, so it is then discarded.
     session = _latest.pop(link)
     try:
         command(session)

@@ -1,4 +1,4 @@
-"""The student's reads and writes, and what the lab's checker says of them."""
+"""Records the student's reads and writes, and checks them with the lab's checker."""
 
 from dataclasses import dataclass
 from typing import Any, Final
@@ -12,7 +12,10 @@ from faultlab.sim.loop import MS, Loop
 
 KEY: Final = "x"
 _CHECK_LIMIT_MB: Final = 2
-"""Enough unless many writes overlap. Unlike a limit on time, it gives every machine the same verdict."""
+"""The checker's memory limit, which suffices unless many writes overlap.
+
+Unlike a time limit, it gives the same verdict on every machine.
+"""
 _MAX_REQUESTS_SHOWN: Final = 20
 _TONES: Final[dict[EventType, Tone]] = {"invoke": "plain", "ok": "good", "fail": "warn", "info": "warn"}
 
@@ -23,9 +26,9 @@ class Call:
 
     member: str
     text: str
-    """Such as `write x = 1`."""
+    """The request as the student sees it, such as `write x = 1`."""
     words: list[str]
-    """The command."""
+    """The command and its arguments."""
     f: str
     value: Any = None
     """`f` and `value` are what the history records."""
@@ -35,7 +38,7 @@ class Call:
     outcome: EventType = "invoke"
     answer: str = "waiting"
     observer_context: Any = None
-    """What the system's observer wants back with the answer."""
+    """What the system's observer returned for the request. It is passed back with the answer."""
 
     @property
     def written(self) -> str | None:
@@ -53,7 +56,7 @@ class History:
         self._events: list[tuple[Any, ...]] = []
         """The fields of each Event. Tuples make a checkpoint quicker."""
         self._values_read: set[str] = set()
-        """The values that answers have shown."""
+        """The values that successful reads and proposals have returned."""
         self._blamed: set[int] = set()
         self._has_new_results = False
 
@@ -79,8 +82,8 @@ class History:
     def judge(self) -> None:
         """Updates `result`. Later requests cannot repair a history, so only a valid one is checked again.
 
-        A write without an acknowledgement is left out until an answer has shown its value. It explains
-        nothing before that, and each such write would double the orders that the checker has to try.
+        An unacknowledged write is left out until an answer has returned its value. Until then it cannot
+        explain any answer, and each such write would double the number of orders that the checker has to try.
         """
         if self._has_new_results and self.result == "valid":
             relevant = {

@@ -26,7 +26,7 @@ Fate = Literal["received", "queued", "ignored", "lost"]
 
 @dataclass
 class Frame:
-    """A frame on its way."""
+    """A frame in flight between two members."""
 
     number: int
     source: str
@@ -39,7 +39,10 @@ class Frame:
 
 
 class HeldTransport(Transport):
-    """Holds each frame for HOP_MS. As in the simulator, a cut drops the frames that arrive while it lasts."""
+    """A transport that delays each frame by HOP_MS.
+
+    As in the simulator, a cut drops the frames that arrive while it lasts.
+    """
 
     def __init__(
         self,
@@ -92,6 +95,7 @@ class HeldTransport(Transport):
     def _arrive(
         self, link: SimLink, life: int, number: int, channel: int, payload: bytes, carried: CarriedClocks
     ) -> None:
+        """Puts a frame in flight for HOP_MS, where the simulator's transport would deliver it at once."""
         source, target, now_ns = link.process.machine.name, link.machine.name, self._loop.now
         content = self._describe(channel, payload)
         frame = Frame(number, source, target, channel, payload, content, now_ns, now_ns + HOP_MS * MS)
@@ -99,6 +103,7 @@ class HeldTransport(Transport):
         self._loop.at(frame.due_ns, self._deliver, frame, link, life, carried)
 
     def _deliver(self, frame: Frame, link: SimLink, life: int, carried: CarriedClocks) -> None:
+        """Delivers a frame that is due. A dropped frame is ignored, and a delayed one is scheduled again."""
         if frame.number not in self._held:
             return
         if frame.due_ns > self._loop.now:
@@ -114,7 +119,7 @@ class HeldTransport(Transport):
 
 
 class Links:
-    """Cuts and mends links, always in both directions."""
+    """Cuts and restores the links between members, always in both directions."""
 
     def __init__(self, simulation: Simulation[Any]) -> None:
         self._network = simulation.network
@@ -130,7 +135,7 @@ class Links:
         self._set(first, second, cuts=1)
 
     def mend(self, first: str, second: str) -> None:
-        """Mends one link, after which neither end is isolated."""
+        """Restores one link. Afterwards neither end counts as isolated."""
         self._isolated -= {first, second}
         self._set(first, second, cuts=0)
 
@@ -142,21 +147,21 @@ class Links:
                 self.cut(name, other)
 
     def reconnect(self, name: str) -> None:
-        """Mends a member's links, except those to members that have been isolated themselves."""
+        """Restores a member's links, except those to members that have been isolated themselves."""
         self._isolated.discard(name)
         for other in self.list_mendable(name):
             self.mend(name, other)
 
     def is_isolated(self, name: str) -> bool:
-        """Returns whether `isolate` has cut a member's links, and none has been mended since."""
+        """Returns whether `isolate` has cut a member's links, and none has been restored since."""
         return name in self._isolated
 
     def list_mendable(self, name: str) -> list[str]:
-        """Returns the members to which `reconnect` would mend the link."""
+        """Returns the members to which `reconnect` would restore the link."""
         return [other for other in self._names if other not in self._isolated and self.is_cut(name, other)]
 
     def heal(self) -> None:
-        """Mends all links."""
+        """Restores all links."""
         for pair in combinations(self._names, 2):
             self.mend(*pair)
 

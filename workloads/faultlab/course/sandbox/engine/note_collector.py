@@ -1,4 +1,4 @@
-"""Collects what happens during one action, and puts it into sentences."""
+"""Collects what happens during one action, and describes it in notes for the student."""
 
 from collections import defaultdict
 from typing import Final, NamedTuple
@@ -45,7 +45,7 @@ class NoteCollector:
         self._action = _Sentence(at_ms, text, "plain")
 
     def add_arrival(self, at_ms: int, frame: Frame, fate: Fate) -> None:
-        """Adds a frame whose flight has ended."""
+        """Adds a frame that has arrived or is lost."""
         self._arrivals.setdefault((frame.content.text, fate), []).append(_Arrival(at_ms, frame))
 
     def add_event(self, at_ms: int, text: str, tone: Tone) -> None:

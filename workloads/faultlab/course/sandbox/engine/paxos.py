@@ -13,7 +13,10 @@ from .hosted import HostedPlayground
 
 _ONE_VALUE: Final = "one value"
 _PAUSE_TICKS: Final = (40, 80)
-"""Longer than a proposer's usual 50 to 150 ms between ballots, which would often end a ballot of 80 ms."""
+"""The range of a proposer's pause between ballots.
+
+The usual 50 to 150 ms would often interrupt a ballot, which takes 80 ms in the sandbox.
+"""
 
 
 class PaxosPlayground(HostedPlayground):

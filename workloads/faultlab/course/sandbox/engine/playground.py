@@ -26,9 +26,9 @@ from .note_collector import NoteCollector
 MAX_STEP_MS: Final = 500
 _SEED: Final = 1
 _SETTLE_NS: Final = 10_000
-"""Lets the disk finish what an action has begun, so that the messages that follow are seen to leave."""
+"""How long time advances after an action, so that disk writes finish and the resulting messages are sent."""
 _WAVE_NS: Final = MS // 2
-"""A step goes on for this long after its event, and so includes the rest of a broadcast."""
+"""How long a step continues after its event, so that it includes the rest of a broadcast."""
 _ANSWERED_WITH_OK: Final = ("write", "update")
 _DEFINITE_ERRORS: Final = ("-NOTLEADER", "-BUSY", "-ERR", "-UNAVAILABLE")
 _REASONS: Final = {"-NOTLEADER": "no leader", "-UNAVAILABLE": "no quorum"}
@@ -38,13 +38,13 @@ class Playground:
     """One simulated system, which carries out a student's actions and reports what follows."""
 
     invariants: ClassVar[Mapping[str, str]]
-    """What the system's observer checks: each name with its rule."""
+    """The invariants that the system's observer checks: each name with its rule in a sentence."""
 
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
         self.note_collector = NoteCollector()
         self.outcomes: set[str] = set()
-        """What has happened so far, of all that a challenge can ask for."""
+        """The outcomes that have occurred so far, out of those that a challenge's goals can name."""
         self.broken: dict[str, str] = {}
         """The first violation of each invariant."""
         self.origin_ns = 0
@@ -73,7 +73,7 @@ class Playground:
 
     @property
     def model(self) -> str:
-        """The checker's model for its history."""
+        """The consistency model against which the history is checked."""
         return "siblings" if self.adapter.has_siblings else "register"
 
     def start(self) -> None:
@@ -109,15 +109,17 @@ class Playground:
         return list(self.simulation.machines)
 
     def get_left_column(self) -> tuple[str, ...]:
-        """Returns one of two sides, if messages only go from one side to the other."""
+        """Returns the members to draw on the left, if messages only pass between two sides; otherwise
+        nothing.
+        """
         return ()
 
     def read_timers(self) -> dict[str, float]:
-        """Returns what is left of each running timer, from 1 to 0."""
+        """Returns the remaining share of each member's running timer, from 1 down to 0."""
         return {}
 
     def on_event(self, event: TraceEvent) -> None:
-        """Called for all that the simulator records, except frames and violations."""
+        """Called for each event of the simulator's trace, except frames and violations."""
 
     def on_send(self, name: str) -> None:
         """Called when a member sends a frame."""
@@ -213,10 +215,12 @@ class Playground:
         return ""
 
     def _act_on_process(self, verb: str, name: str) -> str:
+        """Crashes, restarts, pauses or resumes a member, and returns a sentence about it."""
         machine = self.simulation.machines[name]
         if verb == "crash":
             machine.down_reasons["until the student restarts it"] = None
-            # Without power, its peers are not told that the connections have closed. They must time out.
+            # After a power loss, the peers get no notice that the connections have closed. They must time
+            # out.
             self.simulation.end_process(name, power=True, reason="crash")
             return f"You crash {name}. Only what is on its disk survives."
         if verb == "restart":
@@ -231,6 +235,7 @@ class Playground:
         return f"You resume {name}."
 
     def _act_on_frame(self, verb: str, frame: Frame) -> str:
+        """Drops or delays a frame, and returns a sentence about it."""
         message = f"{frame.content.text} from {frame.source} to {frame.target}"
         if verb == "drop":
             self.transport.drop(frame)
@@ -239,6 +244,7 @@ class Playground:
         return f"You delay {message} by {DELAY_MS} ms."
 
     def _act_on_links(self, action: Action) -> str:
+        """Cuts or restores links, and returns a sentence about it."""
         match action:
             case Action("cut", (one, other)):
                 self.links.cut(one, other)
@@ -266,7 +272,7 @@ class Playground:
 
     @property
     def is_over(self) -> bool:
-        """Whether all the time that a sandbox has is used up."""
+        """Whether the sandbox has reached its time limit, `MAX_TIME_MS`."""
         return self.now_ms >= MAX_TIME_MS
 
     def _advance(self, duration_ns: int) -> None:
@@ -283,7 +289,7 @@ class Playground:
         elif not self.is_over:
             self.add_note(f"{MAX_STEP_MS} ms pass with only routine messages.")
 
-    # What happens.
+    # Events and notes.
 
     def add_note(self, text: str, tone: Tone = "plain") -> None:
         """Reports something that a student should see. A step stops there."""
@@ -352,6 +358,10 @@ class Playground:
             self.add_note(f"{call.member} answers “{call.text}” with {answer}.", "good")
 
     def _fail(self, call: Call, reason: str, *, certain: bool) -> None:
+        """Ends a request that did not succeed.
+
+        Unless the failure is `certain`, a write's outcome is unknown.
+        """
         if certain or call.f == "read":
             self.history.end(call, "fail", f"failed: {reason}", call.value)
             self.add_note(f"“{call.text}” fails at {call.member}: {reason}.", "warn")
@@ -362,13 +372,14 @@ class Playground:
     # What a student sees.
 
     def _judge(self) -> None:
+        """Checks the history, and adds a note when it first becomes invalid."""
         before = self.history.result
         self.history.judge()
         if self.history.result == "invalid" != before:
             self.add_note("The history is no longer linearizable.", "bad")
 
     def build_verdict(self) -> Verdict:
-        """Returns what the checkers say of the run so far."""
+        """Returns the verdict on the run so far: the history's result and the state of each invariant."""
         names = dict.fromkeys([*self.invariants, *self.broken])
         checks = tuple(
             Check(name=name, rule=self.invariants.get(name, ""), broken=self.broken.get(name, ""))

@@ -18,9 +18,9 @@ _BROKEN_BY_MARK: Final = {
     "read went back": ("monotonic reads", "a read has returned less than an earlier one"),
     _DISCARDED: ("writes in order", "a write got a lower timestamp than one acknowledged before it began"),
 }
-"""The invariant and description for each mark of the simulator.
+"""The invariant that each of the simulator's marks breaks, and a description.
 
-It only marks these where the settings allow them, but a student wants to see them all the same.
+Where the settings allow these anomalies, the simulator only marks them. The sandbox reports them anyway.
 """
 
 

@@ -16,19 +16,22 @@ from .playground import MAX_STEP_MS, Playground
 from .tape import TICK, Tape
 
 _WORK_BETWEEN_CHECKPOINTS: Final = 150
-"""The work is counted in the simulator's events.
+"""The work between two checkpoints, counted in the simulator's events.
 
-Going back replays at most this many, and those of one more action.
+Going back replays at most this many events, plus those of one more action.
 """
 _WORK_OF_AN_ACTION: Final = 15
 """The work charged for the checks that follow an action, in addition to its events."""
 _WORK_BY_VERB: Final = {"wait": 0, "restart": _WORK_BETWEEN_CHECKPOINTS}
-"""A restart reads the member's whole log, which should never have to be repeated."""
+"""The work charged for these verbs instead.
+
+A restart reads the member's whole log, so a checkpoint always follows it.
+"""
 _POSITION = attrgetter("position")
 
 
 class Session:
-    """All that a student has done in one sandbox."""
+    """One sandbox: the student's actions, the current position among them, and the state at that position."""
 
     def __init__(self, start: Start) -> None:
         """Runs all actions of a valid `start`, and then goes to its position."""
@@ -38,7 +41,7 @@ class Session:
         self.position = 0
         self.playground = _create_playground(self.setup)
         self._notes: list[Note] = []
-        """The notes of the whole tape, as far as `_reached`."""
+        """The notes of the tape up to `_reached`, the furthest position that has been simulated."""
         self._reached = self._work = 0
         self._prepare()
         self._checkpoints = {0: Checkpoint(self.playground)}
@@ -85,7 +88,10 @@ class Session:
         self._reached = self.position
 
     def step(self) -> None:
-        """Goes to the next position at which something happens: on the tape, if that goes on."""
+        """Goes to the next position at which something happens.
+
+        At the tape's end, it adds a `step` action.
+        """
         if self.position == self.tape.end:
             self.act(Action("step"))
             return
@@ -99,9 +105,9 @@ class Session:
         self.seek(self._notes[earlier - 1].position if earlier else 0)
 
     def play(self, ticks: int) -> None:
-        """Lets up to `ticks` ticks pass.
+        """Advances by up to `ticks` ticks of waiting.
 
-        On the tape, any other action is played alone, so that each can be seen.
+        In a replay, an action other than a wait is played alone, so that the student sees each one.
         """
         if self.position == self.tape.end:
             self.act(Action("wait", number=ticks * TICK_MS))
@@ -127,6 +133,7 @@ class Session:
         self.playground.simulation.close()
 
     def _advance(self) -> None:
+        """Applies the tape's next action, keeps its notes, and takes a checkpoint if enough work was done."""
         action, loop = self.tape.get_action_after(self.position), self.playground.simulation.loop
         steps_before = loop.steps
         self.playground.apply(action)

@@ -1,4 +1,7 @@
-"""A student's actions, by position: each action counts as one, and so do 10 ms of waiting."""
+"""Records a student's actions by position.
+
+Each action takes one position, and so does each 10 ms of waiting.
+"""
 
 from bisect import bisect_right
 from collections.abc import Iterable
@@ -15,7 +18,7 @@ class Tape:
     def __init__(self, actions: Iterable[Action] = ()) -> None:
         self.actions: list[Action] = []
         self.texts: list[str] = []
-        """Each action as a link spells it. Every view needs them all."""
+        """Each action as a link spells it. They are kept because every view's link contains them all."""
         self._ends: list[int] = []
         for action in actions:
             self.append(action)

@@ -19,7 +19,7 @@ _MAX_NOTES: Final = 40
 
 
 def build_view(session: Session) -> View:
-    """Returns the session at its current position."""
+    """Returns the view of a session at its current position."""
     setup, playground, start = session.setup, session.playground, session.to_start()
     verbs = [verb for verb in setup.verbs if verb in MEMBER_VERBS]
     return View(
