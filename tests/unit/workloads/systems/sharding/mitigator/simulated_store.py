@@ -138,7 +138,7 @@ class SimulatedStore:
         self.map = shard_map
         self.maps.append((self.now_s, shard_map))
         self.find = shard_map.make_shard_finder()
-        self.tokens = {}
+        self.shard_and_token = {}
         self.rules = {rule.key: rule for rule in shard_map.rules if not isinstance(rule, Scattered)}
         self.scattered = [rule for rule in shard_map.rules if isinstance(rule, Scattered)]
 
@@ -175,9 +175,9 @@ class SimulatedStore:
 
     def token_of(self, name):
         """Returns the shard and the token of a key."""
-        if name not in self.tokens:
-            self.tokens[name] = self.find(name), self.map.space.token_of(name)
-        return self.tokens[name]
+        if name not in self.shard_and_token:
+            self.shard_and_token[name] = self.find(name), self.map.space.token_of(name)
+        return self.shard_and_token[name]
 
     def at_leader(self, key, name, reads):
         """Serves an operation at the leader, or at a follower that also serves reads."""
