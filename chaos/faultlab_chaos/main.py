@@ -137,6 +137,7 @@ async def _serve(
     node: str,
     heals_at_end: Callable[[], Awaitable[bool]],
 ) -> None:
+    """Serves the agent's HTTP API until SIGTERM or SIGINT arrives."""
     with fast_imports():
         from aiohttp import web
 

@@ -33,6 +33,7 @@ def value(kind: int, data: bytes) -> bytes:
 
 
 def expression(name: str, *attributes: bytes) -> bytes:
+    """Encodes one expression of a rule, such as `meta` or `immediate`, with its attributes."""
     return nested(1, attribute(1, name), nested(2, *attributes))
 
 
@@ -70,10 +71,12 @@ def drop() -> bytes:
 
 
 def _verdict(code: int) -> bytes:
+    """Encodes an expression that sets the packet's nftables verdict to `code`."""
     return expression("immediate", number(1, _VERDICT_REGISTER), nested(2, nested(2, number(1, code))))
 
 
 def message(family: int, kind: int, table: str, *attributes: bytes, flags: int = CREATE) -> Message:
+    """Builds an nftables request about `table`, which asks the kernel for an acknowledgement."""
     body = HEADER.pack(family, 0, 0) + attribute(1, table) + b"".join(attributes)
     return Message(SUBSYSTEM << 8 | kind, body, ACK | flags)
 

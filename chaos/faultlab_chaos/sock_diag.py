@@ -79,6 +79,7 @@ def _encode_request(family: int, socket_id: bytes, states: int = 0) -> bytes:
 
 
 def _parse(entry: bytes) -> TcpSocket:
+    """Decodes one socket's entry in a sock_diag reply."""
     family, state, socket_id, unread, unsent, inode = _ENTRY.unpack_from(entry)
     own_port, peer_port, own, peer = _ID.unpack(socket_id)
     attributes = dict(parse_attributes(entry[_ENTRY.size :]))

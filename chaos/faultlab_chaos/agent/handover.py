@@ -63,6 +63,7 @@ class ApiServer:
     namespace: str
     daemon_set: str
     account: Path
+    """The directory with the service account's files, such as its token."""
 
     @classmethod
     def from_environment(

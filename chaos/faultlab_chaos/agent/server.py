@@ -82,6 +82,7 @@ class Agent:
         self._collector = Metrics()
 
     def app(self) -> web.Application:
+        """Builds the aiohttp application that serves the agent's routes."""
         app = web.Application(
             middlewares=[self._count_responses, self._guard], client_max_size=MAX_BODY_BYTES
         )

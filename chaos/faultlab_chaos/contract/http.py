@@ -35,9 +35,9 @@ class HttpMatch(msgspec.Struct, frozen=True, rename="camel"):
 
     method: str | None = None
     path: str | None = None
-    """`*` stands for any characters, also slashes. The query is compared only if the pattern has a `?`."""
+    """`*` matches any characters, also slashes. The query is compared only if the pattern has a `?`."""
     headers: dict[str, str] = {}
-    """Names in any case, and values in which `*` stands for any characters. `host` is also `:authority`."""
+    """Names in any case, and values in which `*` matches any characters. `host` is also `:authority`."""
     callers: tuple[str, ...] | None = None
     """IP addresses or ranges. None means every caller, and an empty tuple means nobody."""
     probes: bool = False

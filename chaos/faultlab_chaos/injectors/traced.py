@@ -40,7 +40,8 @@ def check_trigger(trigger: Trigger | None) -> None:
     """Raises RequestRefused if the trigger's failpoint name or count is invalid."""
     if trigger is not None and (trigger.nth < 1 or not 0 < len(trigger.moment) <= MAX_FAILPOINT_LENGTH):
         raise RequestRefused(
-            f"a trigger needs a moment of 1 to {MAX_FAILPOINT_LENGTH} characters and an nth of 1 or more"
+            f"a trigger needs a failpoint name of 1 to {MAX_FAILPOINT_LENGTH} characters "
+            "and an nth of 1 or more"
         )
 
 
@@ -126,6 +127,7 @@ class TracedInjector(Generic[InjectionT]):
             check_pod(pod)
 
     def apply(self, owner: str, injections: Sequence[InjectionT]) -> list[InjectionState]:
+        """Starts or renews the effect on each requested pod, and ends the owner's other effects."""
         wanted: dict[tuple[str, str, str], tuple[InjectionT, PodRef]] = {}
         for injection in injections:
             for pod in injection.pods:

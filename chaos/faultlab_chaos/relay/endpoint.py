@@ -111,6 +111,7 @@ class Endpoint:
             self.socket.close()
 
     def _read(self) -> None:
+        """Reads once from the socket into the peer's inbox, and records an end of stream or an error."""
         peer = self._peer
         try:
             data = self.socket.recv(BUFFER_BYTES)

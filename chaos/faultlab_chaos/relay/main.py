@@ -26,6 +26,7 @@ _SPARE_DESCRIPTORS: Final = 32
 
 
 async def _serve(listeners: list[socket.socket]) -> None:
+    """Runs the relay without privileges, and answers the agent's requests until its input ends."""
     loop = asyncio.get_running_loop()
     requests, replies = await asyncio.open_unix_connection(sock=socket.socket(fileno=0), limit=_MAX_REQUEST)
     if not (line := await requests.readline()):

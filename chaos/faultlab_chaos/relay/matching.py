@@ -29,7 +29,7 @@ def to_origin_form(target: bytes) -> bytes:
 
 
 class Glob:
-    """A pattern in which `*` stands for any bytes. Unlike a regular expression, it never backtracks."""
+    """A pattern in which `*` matches any bytes. Unlike a regular expression, it never backtracks."""
 
     def __init__(self, pattern: str) -> None:
         self._literals = pattern.encode().split(b"*")

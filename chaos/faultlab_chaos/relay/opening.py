@@ -22,6 +22,7 @@ class ProtocolDetector(Session):
         self._deadline: float | None = None
 
     def step(self) -> Session | None:
+        """Returns the session for the protocol that the first bytes reveal, or None if more are needed."""
         link = self._link
         request, greeting = link.caller.inbox, link.server.inbox
         if request.startswith(PREFACE):

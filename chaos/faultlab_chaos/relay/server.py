@@ -69,6 +69,7 @@ class Relay:
                 connection.step()
 
     def _accept(self, listener: socket.socket, at_most: int) -> None:
+        """Accepts up to `at_most` waiting connections, and resets those that the relay cannot take."""
         counts = self._rules.counts
         for _ in range(at_most):
             try:

@@ -103,6 +103,7 @@ class Forwarder:
         self._read(_RING_BYTES // _FRAME_BYTES)
 
     def _read(self, at_most: int) -> None:
+        """Takes up to `at_most` frames from the ring, and hands the diverted packets to the pipeline."""
         ring = self._ring
         for _ in range(at_most):
             start = self._position

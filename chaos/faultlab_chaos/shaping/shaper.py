@@ -128,7 +128,7 @@ class Shaper:
         for detour_key in sorted(wanted, key=lambda candidate: candidate not in self._pods):
             own_leases, is_new = wanted[detour_key], detour_key not in self._pods
             if is_new and len(self._pods) >= pods_before + _MIN_NEW_PODS and time.monotonic() > deadline:
-                waiting = "its turn has not come: the node's packet shaper is still preparing other pods"
+                waiting = "it is queued: the node's packet shaper is still preparing other pods"
                 failures += _make_failed_states(owner, own_leases, waiting)
                 continue
             try:
@@ -243,6 +243,7 @@ def _forward(forwarder: Forwarder) -> None:
 
 
 def main() -> None:
+    """Runs the shaper in a network namespace of its own, until the agent closes its socket."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the agent, which then closes the socket.
     with suppress(PermissionError):
         os.nice(-10)

@@ -165,6 +165,7 @@ class Attachment:
             raise KernelRefused(f"cannot map an executable page into process {process}: {error}")
 
     def _edit(self, **request: object) -> str:
+        """Asks the worker to change a stopped process's memory. Returns the error, or an empty string."""
         self.renew(_get_brief_lease_ms(self._timeout_s))
         return self._worker.call(self._timeout_s, **request)
 

@@ -247,6 +247,7 @@ class Tracer:
         return now < due
 
     def _resume(self, thread: int, status: int) -> None:
+        """Resumes a stopped thread, after applying the effects to a system call that it is entering."""
         if thread in self._entering:
             call, call_effects = self._entering.pop(thread)
             if call_effects:

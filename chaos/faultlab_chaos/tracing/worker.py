@@ -53,7 +53,7 @@ class _Lease:
     def problem(self) -> str:
         if self.active:
             return self.effect.problem
-        return f"it has reached the moment {self.failpoint} {self.reached} of {self.nth} times"
+        return f"it has reached the failpoint {self.failpoint} {self.reached} of {self.nth} times"
 
 
 class _Watchdog:
@@ -116,6 +116,7 @@ class Worker:
         tracer.step()  # Delivers the signals at which threads were held.
 
     def _handle(self, request: dict[str, Any]) -> None:
+        """Executes one request of the agent, resets the watchdog, and replies if the request has a number."""
         error = ""
         try:
             if "start" in request:
@@ -137,6 +138,10 @@ class Worker:
             _send(answer=request["request"], error=error)
 
     def _start(self, request: dict[str, Any]) -> Effect:
+        """Creates the requested effect, and begins it unless it waits for a failpoint.
+
+        Raises EffectRefused.
+        """
         if self._exit_seen:
             raise EffectRefused("the container has ended")
         self._watchdog.set(time.monotonic() + request["lease"] + GRACE_S)

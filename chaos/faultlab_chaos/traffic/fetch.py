@@ -36,6 +36,7 @@ async def fetch(client: socket.socket, request: Fetch) -> Fetched:
 
 
 def _exchange(client: socket.socket, request: Fetch) -> Fetched:
+    """Sends one HTTP request over `client`, and returns the response or the kind of failure."""
     try:
         client.connect((request.address, request.port))
     except OSError:

@@ -270,6 +270,7 @@ class TrafficService:
         return (await sent)[0]
 
     async def _resolve(self, query: traffic.Query, wait_ms: int) -> tuple[ProbeOutcome, str]:
+        """Sends a DNS query from a pod to its name server. Returns the outcome and the first IPv4 address."""
         resolver = await asyncio.to_thread(lambda: dns.read_resolver(self._find_container(query.pod).pid))
         if not resolver.servers:
             raise RequestRefused(f"pod {query.pod.name} has no name server in its /etc/resolv.conf")

@@ -91,6 +91,7 @@ def _reset(segment: bytes, layout: packets.Layout, at: float) -> Output:
 
 class DnsStage(Stage[effects.Dns]):
     def admit(self, packet: bytes, at: float) -> Output:
+        """Drops, resets or rewrites a DNS response that the fault hits, and passes other packets on."""
         layout = packets.parse_layout(packet)
         length_prefix = 2 if layout.protocol == packets.TCP else 0
         message = packet[layout.payload + length_prefix : layout.end]

@@ -81,6 +81,10 @@ class _Router:
         return await self._dispatch(request, request.match_info["group"], request.match_info["version"])
 
     async def _dispatch(self, request: web.Request, group: str, version: str) -> web.StreamResponse:
+        """Routes a request to the handler of its resource or subresource.
+
+        Raises NotFound if there is none.
+        """
         target = parse_target(self._catalog, group, version, request.match_info["tail"])
         resource, subresource = target.resource, target.subresource
         if subresource in (None, "status") and (subresource is None or resource.has_status):

@@ -158,6 +158,7 @@ class ObjectHandlers:
         return self._reply_with_object(request, target, response_format, created, write, status=201)
 
     async def _replace(self, request: web.Request, target: Target) -> web.StreamResponse:
+        """Handles a PUT, which replaces the whole object or its status."""
         response_format = negotiate_format(request)
         obj = _complete_from_url(target, await read_body(request, expected=target.resource.kind))
         current = self._registry.get_record(_get_storage_key(target), target.namespace, _get_name(target))
@@ -182,6 +183,7 @@ class ObjectHandlers:
         return self._reply_with_object(request, target, response_format, updated, write)
 
     async def _patch(self, request: web.Request, target: Target) -> web.StreamResponse:
+        """Handles a PATCH of any type, including a server-side apply."""
         response_format = negotiate_format(request)
         write = parse_write_options(request)
         if request.content_type == APPLY_PATCH:
@@ -208,6 +210,7 @@ class ObjectHandlers:
     async def _apply(
         self, request: web.Request, target: Target, response_format: ResponseFormat, write: WriteOptions
     ) -> web.StreamResponse:
+        """Handles a server-side apply, which creates the object if it does not exist."""
         if not request.query.get("fieldManager"):
             error = FieldError.required("fieldManager", "is required for apply patch")
             raise Invalid.of("PatchOptions", "meta.k8s.io", "", [error])

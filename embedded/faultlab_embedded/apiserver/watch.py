@@ -94,6 +94,7 @@ class WatchStream:
             self._idle_timeout.reschedule(asyncio.get_running_loop().time())
 
     async def _follow(self, response: web.StreamResponse, watcher: Watcher, timeout_s: float) -> None:
+        """Streams changes and bookmarks until the timeout, an error, a stop or the client's disconnect."""
         loop = asyncio.get_running_loop()
         end = loop.time() + timeout_s
         next_bookmark = loop.time() + self._bookmark_s

@@ -58,7 +58,7 @@ class AccountsReconciler:
 def _map_to_namespace_if_named(name: str) -> Any:
     """Returns a key function that enqueues an object's namespace if the object has this name."""
 
-    def keys(_event: str, obj: Object) -> list[Key]:
+    def map_to_keys(_event: str, obj: Object) -> list[Key]:
         return [("", obj["metadata"]["namespace"])] if obj["metadata"]["name"] == name else []
 
-    return keys
+    return map_to_keys

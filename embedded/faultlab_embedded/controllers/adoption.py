@@ -64,7 +64,7 @@ def map_to_owner_or_adopters(
     """
     map_to_owner = map_to_controller(kind)
 
-    def keys(event: str, obj: Object) -> Iterable[Key]:
+    def map_to_keys(event: str, obj: Object) -> Iterable[Key]:
         if get_controller_of(obj) is not None or event == "DELETED":
             return map_to_owner(event, obj)
         labels = obj["metadata"].get("labels") or {}
@@ -75,4 +75,4 @@ def map_to_owner_or_adopters(
                 adopters += map_to_self(event, candidate)
         return adopters
 
-    return keys
+    return map_to_keys

@@ -167,6 +167,7 @@ class DeploymentReconciler:
             self._roll(obj, new, old, desired, strategy.get("rollingUpdate") or {})
 
     def _recreate(self, obj: Object, new: Object, old: Sequence[Object], desired: int) -> None:
+        """Scales the old ReplicaSets to zero, and scales the new one up once their pods are gone."""
         for outdated in old:
             self._set_replicas(obj, outdated, 0)
         if not any(pods.list_owned_pods(self._registry, outdated) for outdated in old):
@@ -175,6 +176,7 @@ class DeploymentReconciler:
     def _roll(
         self, obj: Object, new: Object, old: Sequence[Object], desired: int, rolling: Mapping[str, Any]
     ) -> None:
+        """Makes one step of a rolling update, within maxSurge and maxUnavailable."""
         surge = _get_max_surge(obj)
         unavailable = resolve_int_or_percent(rolling.get("maxUnavailable"), desired, "25%", up=False)
         if not surge and not unavailable:

@@ -149,13 +149,13 @@ def map_to_self(_event: str, obj: Object) -> Iterable[Key]:
 def map_to_controller(kind: str) -> Callable[[str, Object], Iterable[Key]]:
     """Returns a key function that maps an object to its controller, if that is of this `kind`."""
 
-    def keys(_event: str, obj: Object) -> Iterable[Key]:
+    def map_to_keys(_event: str, obj: Object) -> Iterable[Key]:
         owner = get_controller_of(obj)
         if owner is not None and owner["kind"] == kind:
             return [(obj["metadata"].get("namespace", ""), owner["name"])]
         return []
 
-    return keys
+    return map_to_keys
 
 
 def get_controller_of(obj: Object) -> Object | None:

@@ -60,6 +60,10 @@ class ImageClient:
         return result.value
 
     async def _request(self, request: str, on_pulling: Callable[[], None]) -> Image:
+        """Sends a request to the image service and waits for the image.
+
+        Calls `on_pulling` if it is fetched.
+        """
         ours, theirs = socket.socketpair()
         with theirs:
             socket.send_fds(self._service, [request.encode()], [theirs.fileno()])

@@ -49,6 +49,7 @@ class MavenRepository:
         record_jars(jars, prefix)
 
     def _download(self, jar: Jar, deadline: float) -> bytearray:
+        """Downloads a jar before the monotonic time `deadline`. Raises ImageError."""
         failure, data = f"cannot fetch {jar.name} from {self._url}", bytearray()
         try:
             request = urllib.request.Request(f"{self._url}/{jar.path}", headers={"User-Agent": "faultlab"})

@@ -184,6 +184,7 @@ class Resolver:
         return offered is None or search.choose_best() is None or search.is_improved_by(offered)
 
     def _fetch(self, search: _Search, progress: Progress, *, only_fitting: bool = False) -> None:
+        """Fetches the program from Maven or conda-forge, and adds the build or the problem to `search`."""
         name, package = search.program.name, search.program.package
         if search.program.maven:
             self._fetch_jars(search, search.program.maven, progress)

@@ -34,6 +34,7 @@ def start(settings: ImageSettings, inherited: Iterable[int]) -> tuple[int, int]:
 
 
 def _fork(work: Callable[[], None], close: Iterable[int]) -> int:
+    """Runs `work` in a child process that first closes the descriptors `close`. Returns the child's pid."""
     if pid := os.fork():
         return pid
     try:

@@ -81,11 +81,11 @@ def _make_path_cell(text: str, convert: Callable[[Any], Any] = _format_text) -> 
     """Returns a cell function that converts the first match of a JSONPath, or gives None."""
     find = compile_path(text)
 
-    def value(obj: Object) -> Any:
+    def get_cell(obj: Object) -> Any:
         found = find(obj)
         return convert(found[0]) if found and found[0] is not None else None
 
-    return value
+    return get_cell
 
 
 def _make_int_cell(path: str) -> CellFunction:
@@ -242,7 +242,7 @@ def _make_ready_cell(desired_path: str, ready_path: str) -> CellFunction:
 def _make_subjects_cell(kind: str) -> CellFunction:
     """Returns a cell function that lists a binding's subjects of one kind; ServiceAccounts with namespace."""
 
-    def value(obj: Object) -> str:
+    def get_cell(obj: Object) -> str:
         subjects = [subject for subject in obj.get("subjects") or () if subject["kind"] == kind]
         return ", ".join(
             f"{subject.get('namespace', '')}/{subject['name']}"
@@ -251,7 +251,7 @@ def _make_subjects_cell(kind: str) -> CellFunction:
             for subject in subjects
         )
 
-    return value
+    return get_cell
 
 
 AGE = make_age_column()

@@ -136,6 +136,7 @@ class Bridge:
             pool.release(address)
 
     def _build(self, sandbox: Sandbox, hostname: str) -> None:
+        """Creates a pod's namespaces and connects it to the bridge. Moves the calling thread into them."""
         with contextlib.ExitStack() as stack:
             outside = stack.enter_context(IPRoute())
             sc.unshare(sc.CLONE_NEWNET | sc.CLONE_NEWUTS | sc.CLONE_NEWIPC)

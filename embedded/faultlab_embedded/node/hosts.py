@@ -90,6 +90,7 @@ class HostsFileWriter:
                 _write_in_place(entry.path, self._render(entry))
 
     def _render(self, entry: _PodHostsFile) -> str:
+        """Returns the text of a pod's /etc/hosts, with its aliases, the Services and its own names."""
         lines = names.build_service_lines(self._endpoints.values(), entry.namespace, self._cluster_ips)
         api = (self._node_address, names.list_dns_names("kubernetes", "default", entry.namespace))
         # On a cluster the hosts file comes before DNS, so an alias hides a Service of the same name.

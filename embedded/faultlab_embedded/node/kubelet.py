@@ -120,14 +120,14 @@ class Kubelet:
         self._context.proxy.on_service_event("endpoints", event, obj)
 
     def _make_source_handler(self, resource: str) -> Handler:
-        def changed(event: str, obj: Object) -> None:
+        def on_change(event: str, obj: Object) -> None:
             if event == "DELETED":
                 return
             for worker in list(self._workers.values()):
                 if worker.namespace == obj["metadata"]["namespace"]:
                     worker.on_source_changed(resource, obj["metadata"]["name"])
 
-        return changed
+        return on_change
 
     def _on_pod_event(self, event: str, pod: Object) -> None:
         meta = pod["metadata"]

@@ -192,7 +192,7 @@ class PodWorker:
         except Exception:
             log.exception("pod %s/%s", self.namespace, self.name)
             self._context.recorder.warning(
-                self._pod, "Failed", "the node gave the pod up; see the world's log"
+                self._pod, "Failed", "the node stopped the pod after an internal error; see the world's log"
             )
             for runner in (*self._init, *self._main):
                 runner.kill()

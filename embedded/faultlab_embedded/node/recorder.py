@@ -61,6 +61,7 @@ class EventRecorder:
     def _create(
         self, obj: Object, namespace: str, kind: str, reason: str, message: str, field_path: str
     ) -> str:
+        """Stores a new Event of the type `kind` about `obj`, and returns the Event's name."""
         meta = obj["metadata"]
         involved = {
             "apiVersion": obj.get("apiVersion", "v1"),

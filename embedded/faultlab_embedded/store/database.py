@@ -1,7 +1,7 @@
 """Persists objects across restarts: one SQLite file, or nothing.
 
 WAL with synchronous=NORMAL: a write is safe from the death of the process as soon as it returns, and from a
-loss of power within moments. Every write also moves the version, in the same transaction, so that
+loss of power soon afterwards. Every write also moves the version, in the same transaction, so that
 resourceVersions survive a restart.
 """
 

@@ -47,6 +47,7 @@ class _SelectorParser:
         self._position = 0
 
     def parse(self) -> Iterator[Requirement]:
+        """Yields the selector's comma-separated requirements. Raises BadRequest for a syntax error."""
         while self._peek():
             if not self._starts_requirement():
                 raise BadRequest(f"found '{self._peek()}', expected: !, identifier, or 'end of string'")

@@ -387,6 +387,7 @@ class Registry:
     # How a write is done
 
     def _create(self, kind: Resource, obj: Object, write: WriteOptions) -> Object:
+        """Fills in a new object's defaults, validates it, and stores it unless the write is a dry run."""
         meta = obj["metadata"]
         namespace = meta["namespace"] if kind.namespaced else ""
         self._check_container(kind, namespace, str(meta.get("name", "")))

@@ -209,7 +209,7 @@ _CLUSTER = {
         unsupported={
             "deprecated deprecationWarning": Unsupported("clients get no warning"),
             "selectableFields subresources": Unsupported(
-                "those of the storage version hold for all versions", _differs_from_storage_version
+                "those of the storage version apply to all versions", _differs_from_storage_version
             ),
         },
     ),

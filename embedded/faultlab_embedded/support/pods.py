@@ -174,9 +174,9 @@ TYPES: dict[str, FieldSupport] = {
         no_effect={"imagePullPolicy": _NO_PULLS, "resizePolicy": "pods/resize is not served"},
         unsupported={
             "restartPolicy": Unsupported(
-                "the pod's policy holds; only `Always` in an init container counts", _is_not_sidecar
+                "the pod's policy applies; only `Always` in an init container counts", _is_not_sidecar
             ),
-            "restartPolicyRules": Unsupported("the pod's restartPolicy holds"),
+            "restartPolicyRules": Unsupported("the pod's restartPolicy applies"),
             "volumeDevices": Unsupported("there are no block devices; use volumeMounts"),
         },
     ),

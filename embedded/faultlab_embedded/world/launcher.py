@@ -131,6 +131,7 @@ def _start(
     ip_families: Sequence[str],
     front: str,
 ) -> WorldInfo:
+    """Starts the world's supervisor process, and waits for its startup report."""
     # Imported here, because it loads the C library in a way that Windows does not have.
     from faultlab_embedded.node.runtime.syscalls import memfd_create
 
@@ -191,7 +192,7 @@ def _check_startup_report(home: WorldHome, report: dict[str, Any], timeout_s: fl
         info = home.read_info()
         if info is not None:
             return info
-        report = {"error": "it said that it was ready and left no world.json"}
+        report = {"error": "it reported that it was ready but wrote no world.json"}
     terminate_world(home)
     if report.get("kind") == "namespaces":
         raise NamespacesForbidden(str(report["error"]))

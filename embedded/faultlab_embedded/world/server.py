@@ -82,6 +82,9 @@ class _World:
         self._info: WorldInfo | None = None
 
     async def run(self) -> None:
+        """Starts the network, the node, the controllers and the API, and shuts them down when the world
+        stops.
+        """
         loop = asyncio.get_running_loop()
         loop.add_reader(
             self._lifeline_fd, os._exit, 1
@@ -137,6 +140,7 @@ class _World:
             await self._stop.wait()
 
     def _persist(self) -> None:
+        """Makes a temporary world persistent, so that it outlives its holders."""
         self._home.temporary.unlink(missing_ok=True)
         self._write_info(True)
 

@@ -97,6 +97,7 @@ class ClockInjector:
             )
 
     def apply(self, owner: str, injections: Sequence[ClockInjection]) -> list[InjectionState]:
+        """Shifts the requested pods' clocks or arms their failpoints, and ends the owner's other shifts."""
         with self._lock:
             targets: list[tuple[ClockInjection, PodRef]] = []
             for injection in injections:

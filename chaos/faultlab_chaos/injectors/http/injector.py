@@ -76,6 +76,7 @@ class HttpInjector:
             raise RequestRefused(f"{injection.id}: {error}") from error
 
     def apply(self, owner: str, injections: Sequence[HttpInjection]) -> list[InjectionState]:
+        """Gives the owner's leases to their pods' relays, and withdraws its leases from other relays."""
         now_s = time.monotonic()
         targets: dict[_PodPort, RelayedPod] = {}
         wanted: dict[_PodPort, dict[LeaseKey, Lease]] = {}

@@ -93,6 +93,7 @@ class LieInjector:
             )
 
     def apply(self, owner: str, injections: Sequence[LieInjection]) -> list[InjectionState]:
+        """Gives or renews an order to lie for each requested pod, and ends the owner's other orders."""
         wanted: set[tuple[str, PodRef]] = set()
         for injection in injections:
             wanted.update((injection.id, pod) for pod in injection.pods)

@@ -65,6 +65,7 @@ class Page:
         os.pwrite(self._descriptor, _NUMBER.pack(now_ms() + lease_ms), UNTIL_MS)
 
     def revoke(self) -> None:
+        """Ends the current order at once, by setting its deadline to zero."""
         with suppress(OSError):  # Then the lease ends it.
             os.pwrite(self._descriptor, _NUMBER.pack(0), UNTIL_MS)
 

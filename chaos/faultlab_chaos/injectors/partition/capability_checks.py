@@ -36,6 +36,7 @@ def _make_drop_attempt(create: _Factory, source: str) -> Callable[[], None]:
     rule = DropRule(POD, (), (source,)) if ipv6 else DropRule(POD, (source,))
 
     def attempt() -> None:
+        """Cuts and heals a link in a throwaway network. Raises KernelRefused unless both take effect."""
         enter_new_network()
         with IPRoute() as route:
             route.link("set", index=_LOOPBACK_INDEX, state="up")

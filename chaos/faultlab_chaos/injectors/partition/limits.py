@@ -12,7 +12,7 @@ MAX_TABLES_PER_POD: Final = 64
 
 def check_partition(injection: PartitionInjection) -> None:
     """Raises RequestRefused if the partition has too many drop rules or addresses, or an invalid pod name."""
-    check_count(f"deaf pods of {injection.id}", len(injection.deaf), MAX_DROP_RULES)
+    check_count(f"drop rules of {injection.id}", len(injection.deaf), MAX_DROP_RULES)
     for rule in injection.deaf:
         check_pod(rule.pod)
         check_count(f"sources of {injection.id}", len(all_sources(rule)), MAX_SOURCES)

@@ -103,6 +103,7 @@ class ProcessInjector:
             raise RequestRefused(f"signal {injection.signal} of {injection.id}: expected 1 to {MAX_SIGNAL}")
 
     def apply(self, owner: str, injections: Sequence[ProcessInjection]) -> list[InjectionState]:
+        """Pauses or kills the requested containers, renews their leases, and releases the owner's others."""
         wanted: dict[_Key, ProcessInjection] = {}
         for injection in injections:
             for pod in (*injection.killed, *injection.held):
@@ -227,7 +228,7 @@ class ProcessInjector:
         if isinstance(container, ContainerNotFound):
             target.pid = 0
             if target.is_waiting:
-                target.error = "its container ended before it reached the moment"
+                target.error = "its container ended before it reached the failpoint"
             return
         target.pid = container.pid
         if needs_tracer and (target.attachment is None or target.attachment.ended):

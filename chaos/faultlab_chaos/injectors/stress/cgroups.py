@@ -43,7 +43,7 @@ class Cgroups:
         """Raises KernelRefused on a node without cgroups."""
         if not any((self._root / hierarchy / "cgroup.procs").exists() for hierarchy in ("", "memory")):
             raise KernelRefused(
-                "pods here have no cgroups (the embedded world has none), so no memory limit would hold: "
+                "pods here have no cgroups (the embedded world has none), so no memory limit would apply: "
                 "run memory stress on a Kubernetes cluster"
             )
 

@@ -66,6 +66,7 @@ class Direction:
         self.release()
 
     def pass_body(self, body: Body) -> Steps:
+        """Moves a body unchanged from the source to the sink. Raises InputEnded if it is cut short."""
         source, sink = self.source, self.sink
         while not body.done:
             if source.inbox and not sink.full:

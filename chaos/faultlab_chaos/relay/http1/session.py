@@ -100,6 +100,7 @@ class Http1(Session):
         self._responses.close()
 
     def _carry_requests(self) -> Steps:
+        """Relays the caller's requests one by one, and passes on unparsed whatever follows the last one."""
         link, up = self._link, self._up
         try:
             while self._reading:
@@ -122,6 +123,7 @@ class Http1(Session):
             yield
 
     def _carry_request(self, head: Head) -> Steps:
+        """Relays one request to the server, unless a rule delays, changes or ends it."""
         link, up = self._link, self._up
         body = make_body(head)
         plan, response_plan = link.rules.admit(link.address, head.method, head.target, head.fields)
@@ -202,6 +204,7 @@ class Http1(Session):
         return self._withholding or not self._down.alarm.is_due(self._withheld_until)
 
     def _carry_responses(self) -> Steps:
+        """Relays the responses to the caller, in the order of their requests."""
         link, down = self._link, self._down
         server = link.server
         try:
@@ -273,6 +276,7 @@ class Http1(Session):
     def _new_response_body(
         self, head: Head, body: Body, plan: Plan, has_body: bool
     ) -> Generator[None, None, bytes | None]:
+        """Returns the body that the plan substitutes for the response's, or None if the body stays."""
         change = plan.decide_body_change(possible=has_body)
         if change is None:
             return None

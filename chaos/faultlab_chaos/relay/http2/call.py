@@ -114,6 +114,7 @@ class Call:
         yield from _discard(caller)
 
     def _carry_response(self, server: Stream, plan: Plan | None) -> Steps:
+        """Relays the server's response to the caller, with the plan's fault if there is a plan."""
         while server.head is None:
             if server.reset_code is not None:
                 raise _Abort(server.reset_code)
@@ -220,6 +221,7 @@ class Call:
             self._wake(self)  # The request's task may be waiting for the server's window.
 
     def _forward(self, source: Stream, sink: Stream, head: Headers | None) -> Steps:
+        """Copies `head`, data and trailers from `source` to `sink`, until the sink is finished or reset."""
         if head is not None:
             sink.send_headers(head, end=source.ended and not source.data and source.trailers is None)
         while not sink.finished and sink.reset_code is None:

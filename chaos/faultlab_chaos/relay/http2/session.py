@@ -1,7 +1,7 @@
 """Carries an HTTP/2 connection: hands each frame to its call, and passes on what concerns the connection.
 
 Pings travel from end to end, so a server that hangs still fails its callers' keepalives. Priorities and
-unknown frames are dropped, and the server is told not to push.
+unknown frames are dropped, and the server gets a setting that disables push.
 
 A fault can make a busy connection look idle to the server, which must not become a second fault. So the relay
 answers the pings that the server would count as abuse, and reconnects if the server closes the connection.
@@ -201,6 +201,9 @@ class Http2(Session):
             raise Reset if server.broken and not self._reconnecting else Close
 
     def _read(self, leg: Leg) -> None:
+        """Reads the frames that have arrived on one leg, and dispatches each to its call or to the
+        connection.
+        """
         if not leg.peer.inbox:
             return
         calls = self._calls[leg]

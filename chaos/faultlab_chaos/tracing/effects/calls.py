@@ -49,6 +49,7 @@ class FileCalls(Effect):
         self._credit, self._threshold = 0.0, self._random.random()
 
     def selects(self, call: Call) -> bool:
+        """Returns whether to disturb this call. Picks the configured share of the calls that match."""
         if not matches_path(call.path, self._path) or not (
             call.number in self._requested_calls or call.syncs
         ):

@@ -82,6 +82,7 @@ class Throttle(Effect):
             self._active[0]._take_lead()
 
     def wake(self, now: float) -> None:
+        """Ends the stopped phase of a throttling period, or else counts the period and begins the next."""
         if self.holding:
             # On a busy node a thread may not even get the CPU to stop; it does not run then either.
             self._held_s = now - self._period_began

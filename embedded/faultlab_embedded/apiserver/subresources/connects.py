@@ -44,6 +44,7 @@ class ConnectHandlers:
         self._open_count = 0
 
     async def handle(self, request: web.Request, target: Target) -> web.StreamResponse:
+        """Serves a pod's exec, attach or portforward subresource over WebSocket or SPDY."""
         if request.method not in ("GET", "POST"):
             raise MethodNotAllowed
         pod = self._registry.get("pods", target.namespace, target.name or "")
@@ -131,6 +132,7 @@ async def _open_wire(
 
 
 async def _forward(request: web.Request, pod: ForwardablePod) -> web.StreamResponse:
+    """Upgrades the connection to the port-forward protocol that the client offers, and forwards its ports."""
     if not _is_upgrade_to(request, "websocket"):
         response, multiplexer = await _upgrade_to_spdy(request, (PORT_FORWARD,))
         await SpdyForwarder(multiplexer, pod).run()

@@ -37,6 +37,7 @@ class PodHandlers:
         raise MethodNotAllowed
 
     async def _log(self, request: web.Request, target: Target) -> web.StreamResponse:
+        """Streams a container's log to the client."""
         query = request.query
         pod = self._registry.get("pods", target.namespace, target.name or "")
         container = choose_container(pod, query.get("container") or None)
@@ -60,6 +61,7 @@ class PodHandlers:
         return response
 
     async def _evict(self, request: web.Request, target: Target) -> web.Response:
+        """Handles an Eviction: deletes the pod if its PodDisruptionBudget allows that."""
         body = await read_body(request, expected="Eviction")
         name = target.name or ""
         pod = self._registry.get("pods", target.namespace, name)

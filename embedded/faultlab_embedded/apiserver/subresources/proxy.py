@@ -154,6 +154,7 @@ class Proxy:
         return f"http://{f'[{host}]' if ':' in host else host}:{port}"
 
     async def _forward(self, request: web.Request, address: str) -> web.StreamResponse:
+        """Sends the request on to the URL `address`, and streams the response back."""
         assert self._client is not None  # set while the application runs
         headers = CIMultiDict(
             (key, value) for key, value in request.headers.items() if key.lower() not in _NOT_FORWARDED

@@ -30,6 +30,7 @@ class ScaleHandlers:
         self._registry = registry
 
     async def handle(self, request: web.Request, target: Target) -> web.Response:
+        """Reads or changes an object's replicas through its scale subresource."""
         response_format = negotiate_format(request)
         name = target.name or ""
         current = build_scale(

@@ -141,6 +141,7 @@ class BuildContext:
         return found
 
     def _walk(self, path: str, tree: Tree, ancestors: tuple[Path, ...]) -> None:
+        """Adds the file or directory at `path` to `tree`, recursively. Skips what is ignored or unsafe."""
         ignored = bool(path) and self._is_ignored(path)
         if (ignored and not self._has_exceptions(path)) or posixpath.basename(path) in _NEVER_COPIED:
             return

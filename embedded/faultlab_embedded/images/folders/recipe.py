@@ -152,6 +152,10 @@ class _DockerfileInterpreter:
         """The stages so far, by name and by number."""
 
     def apply(self, instruction: Instruction) -> None:
+        """Applies one Dockerfile instruction to the current stage.
+
+        Raises ValueError for an unknown keyword.
+        """
         self._check(instruction)
         stage, keyword, text = self._stage, instruction.keyword, instruction.text
         if keyword == "FROM":
@@ -306,6 +310,7 @@ class _DockerfileInterpreter:
             stage.add_directory(path)
 
     def _run(self, instruction: Instruction) -> None:
+        """Interprets a RUN instruction without executing it, and records the commands that were skipped."""
         stage, words = self._stage, instruction.parse_exec_form()
         script = instruction.text if words is None else shlex.join(words)
         if instruction.heredoc is not None and re.fullmatch(r"<<\S+", script):
@@ -321,6 +326,7 @@ class _DockerfileInterpreter:
             self._skip(f"RUN {', '.join(skipped)}", instruction)
 
     def _mount(self, shell: Shell, mount: Mapping[str, str]) -> None:
+        """Applies one `--mount` option of a RUN instruction to its shell."""
         stage, kind = self._stage, mount.get("type", "bind")
         named_target = mount.get("target") or mount.get("dst") or mount.get("destination")
         target = to_absolute(stage.working_dir, named_target or ".")
@@ -342,6 +348,7 @@ class _DockerfileInterpreter:
                 )
 
     def _copy(self, instruction: Instruction) -> None:
+        """Applies a COPY or ADD instruction to the stage's files."""
         stage, keyword, options = self._stage, instruction.keyword, dict(instruction.options)
         paths = self._parse_paths(instruction)
         if len(paths) < 2:

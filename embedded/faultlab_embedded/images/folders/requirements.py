@@ -50,6 +50,7 @@ class PipInputs:
         return [top or "/" for top in found]
 
     def _follow(self, text: str, parent: str) -> None:
+        """Records a requirements file's packages and indexes, and adds the local files that it refers to."""
         for option, value in parse_entries(text):
             self.variables.update(VARIABLE.findall(value))
             source = indexes.get_canonical_option(option)

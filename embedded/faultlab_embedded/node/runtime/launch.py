@@ -283,7 +283,7 @@ async def _read(fd: int, data: bytearray, until: bytes | None = None) -> None:
     done: asyncio.Future[None] = loop.create_future()
     os.set_blocking(fd, False)
 
-    def readable() -> None:
+    def on_readable() -> None:
         try:
             chunk = os.read(fd, _CHUNK_BYTES)
         except BlockingIOError:
@@ -292,7 +292,7 @@ async def _read(fd: int, data: bytearray, until: bytes | None = None) -> None:
         if (not chunk or (until and until in data)) and not done.done():
             done.set_result(None)
 
-    loop.add_reader(fd, readable)
+    loop.add_reader(fd, on_readable)
     try:
         await done
     finally:
@@ -304,7 +304,7 @@ def _read_stream(fd: int, name: str, output: OutputCallback) -> None:
     loop = asyncio.get_running_loop()
     os.set_blocking(fd, False)
 
-    def readable() -> None:
+    def on_readable() -> None:
         try:
             chunk = os.read(fd, _CHUNK_BYTES)
         except BlockingIOError:
@@ -316,4 +316,4 @@ def _read_stream(fd: int, name: str, output: OutputCallback) -> None:
             os.close(fd)
         output(name, chunk)
 
-    loop.add_reader(fd, readable)
+    loop.add_reader(fd, on_readable)

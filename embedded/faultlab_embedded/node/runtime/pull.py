@@ -52,6 +52,7 @@ class ImagePuller:
         return image
 
     async def _find(self, name: str, volumes: Sequence[str], on_pulling: Callable[[], None]) -> Image:
+        """Returns the image from the fixed table, or else from the image service. Raises UnknownImage."""
         try:
             return self._fixed.find(name)
         except UnknownImage:

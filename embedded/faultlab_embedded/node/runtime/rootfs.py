@@ -163,6 +163,7 @@ def build(staging: str, layout: RootLayout, *, read_only: bool, privileged: bool
 
 
 def _populate(source: str, target: str, layout: RootLayout) -> None:
+    """Mirrors the host directory `source` in `target` with bind mounts and symbolic links."""
     with os.scandir(source) as entries:
         for entry in entries:
             if entry.path in OWN_DIRECTORIES or entry.path in layout.omit:
@@ -194,6 +195,7 @@ def _make_mount_point(path: str, directory: bool) -> None:
 
 
 def _protect_host(staging: str, read_only: bool) -> None:
+    """Makes the host's mounts read-only. The root, /run and /tmp stay writable unless `read_only` is set."""
     try:
         sc.set_read_only(staging)
         if not read_only:

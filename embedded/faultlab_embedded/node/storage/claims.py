@@ -71,6 +71,7 @@ class ClaimStorage:
                 shutil.rmtree(directory, ignore_errors=True)
 
     def _bind(self, claim: Object) -> None:
+        """Gives a claim a volume name, and marks it as Bound."""
         meta, spec = claim["metadata"], claim["spec"]
         size = ((spec.get("resources") or {}).get("requests") or {}).get("storage", "1Gi")
         status = {

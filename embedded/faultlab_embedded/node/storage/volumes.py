@@ -158,6 +158,7 @@ class PodVolumes:
         return path
 
     def _prepare(self, pod: Object, volume: Object) -> Path:
+        """Creates or finds one of the pod's volumes, and returns its path on the host. Raises ConfigError."""
         name: str = volume["name"]
         if "hostPath" in volume:
             return _prepare_host_path(volume["hostPath"])
