@@ -56,7 +56,7 @@ RENAMED: Final = {
     "faultlab_operator.systems.checks": {"Outcome": "CheckOutcome"},
     "faultlab_operator.systems.contract": {"Account": "ReportSection"},
 }
-"""For each module, the current name for each earlier name."""
+"""Maps each module to its renamed names, as {earlier name: current name}."""
 
 
 def add_released_names(module_name: str) -> None:

@@ -29,6 +29,7 @@ class Intervals:
         return cls(zip(firsts, lasts, strict=True))
 
     def add(self, value: int) -> None:
+        """Adds a value, and merges the ranges that it joins."""
         firsts, lasts = self._firsts, self._lasts
         index = bisect_right(firsts, value)
         if index and value <= lasts[index - 1]:

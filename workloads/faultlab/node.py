@@ -285,8 +285,8 @@ PROGRAMS: Final = {
         run=_run_shards,
     ),
     "keeper": Program(
-        summary="the keeper of one PostgreSQL server of a ReplicatedStore",
-        description="Decides with the other keepers which server leads, and promotes or attaches its own.",
+        summary="the failover agent of one PostgreSQL server of a ReplicatedStore",
+        description="Elects a primary with the other failover agents, and promotes or attaches its server.",
         add_arguments=_add_failover_agent_arguments,
         run=_run_failover_agent,
     ),

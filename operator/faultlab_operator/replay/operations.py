@@ -178,7 +178,7 @@ class _TickBuilder:
 def _update_tenures(held: dict[tuple[str, str], Hold], event: Event, since_ms: int) -> None:
     """Adds or removes a lock's tenure in `held` for an acquire or release event.
 
-    Such an event's value is `[HOLD, TOKEN]`; see contract/locks.py.
+    Such an event's value is `[ID, TOKEN]`; see contract/locks.py.
     """
     value: Any = event.value
     if event.f not in ("acquire", "release") or event.key is None or not isinstance(value, list) or not value:

@@ -104,25 +104,25 @@ def check(
         searched = search_in_memory(implementation, operations, deadline, memory_limit_mb << 20)
     finding, keys = searched.finding, searched.keys
 
-    def result(verdict: Verdict, message: str) -> CheckResult:
+    def build_result(verdict: Verdict, message: str) -> CheckResult:
         return CheckResult(verdict, model, count, keys, _ms_since(started), message)
 
     where = f"at {finding.name}" + (f" ({_NOT_BY_LINES})" if finding.doubtful else "")
     if finding.kind == "invalid":
         return _build_invalid_result(implementation, searched, count, started, deadline)
     if finding.kind == "out of memory":
-        return result("unknown", f"out of memory: more than {memory_limit_mb} MiB, {where}")
+        return build_result("unknown", f"out of memory: more than {memory_limit_mb} MiB, {where}")
     if finding.kind != "ordered":
-        return result("unknown", f"out of time after {round(time_limit_s, 2):g} s, {where}")
+        return build_result("unknown", f"out of time after {round(time_limit_s, 2):g} s, {where}")
     if finding.coarse:
-        return result("unknown", _TOO_COARSE.format(", ".join(finding.coarse[:5])))
+        return build_result("unknown", _TOO_COARSE.format(", ".join(finding.coarse[:5])))
     message = _describe_valid(count, keys)
     if release := searched.release:
         message += (
             f", but process {release.process} released a lock that it had not acquired (event "
             f"{release.index}); mutex allows that, so check with owner-aware-mutex if your lock does not"
         )
-    return result("valid", message)
+    return build_result("valid", message)
 
 
 def _describe_valid(count: int, keys: int) -> str:

@@ -193,7 +193,9 @@ def _format_window_table(result: CheckResult) -> list[str]:
         )
     lines.append("")
     if result.window_from_start:
-        lines.append("order: position in the longest valid order found; - means that it has no place there.")
+        lines.append(
+            "order: position in the longest valid order found; - means that it is not in that order."
+        )
     else:
         lines.append("What went before is left out: no state at all before these operations explains them.")
     return lines

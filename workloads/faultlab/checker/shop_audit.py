@@ -79,9 +79,9 @@ def check_stock_conserved(audit: Audit) -> Iterator[AuditProblem]:
         if audit.net_count(order, "reserved") != audit.net_count(order, "shipped")
     ]
     for order in mismatched:
-        reserved, parcels = audit.net_count(order, "reserved"), audit.net_count(order, "shipped")
+        reserved, shipped = audit.net_count(order, "reserved"), audit.net_count(order, "shipped")
         yield AuditProblem(
-            order, f"{strip_load_prefix(order)} has {reserved} reservations and {parcels} parcels"
+            order, f"{strip_load_prefix(order)} has {reserved} reservations and {shipped} parcels"
         )
     if not mismatched and books.units_taken != books.units_shipped:
         yield AuditProblem(

@@ -5,7 +5,7 @@ clients of one lock; beside `/status` and `/events` on ADMIN_PORT they serve on 
 does (contract/load.py): `/faultlab/status`, `/faultlab/finish` and `/faultlab/history`.
 
 In that history each *tenure* of a lock is an `acquire` and a `release`, on the key that names its backend.
-The tenure's value is `[HOLD, TOKEN]`: its name, and its fencing token or None. A tenure that was not released
+The tenure's value is `[ID, TOKEN]`: its name, and its fencing token or None. A tenure that was not released
 in time ends when its lease did, since from then on nobody relies on it. The other operations are:
 
 - `enter` announces a tenure to the guard, by its name.

@@ -78,7 +78,7 @@ def _decompress_zstd(stream: io.BufferedReader) -> BinaryIO:
             " install backports.zstd"
         ) from error
 
-    def pieces() -> Iterator[bytes]:
+    def iter_chunks() -> Iterator[bytes]:
         try:
             with zstd.open(stream) as unpacked:
                 while piece := unpacked.read(_CHUNK_BYTES):
@@ -86,7 +86,7 @@ def _decompress_zstd(stream: io.BufferedReader) -> BinaryIO:
         except zstd.ZstdError as error:
             raise HistoryError(f"the compressed file is cut off or damaged: {error}") from error
 
-    return _chunks_to_stream(pieces())
+    return _chunks_to_stream(iter_chunks())
 
 
 def _detect_encoding(head: bytes) -> tuple[str, int]:

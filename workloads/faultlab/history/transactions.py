@@ -59,6 +59,7 @@ def parse_transaction_records(lines: Iterable[tuple[int, bytes]]) -> Iterator[tu
 
 
 def _parse(lines: Iterable[tuple[int, bytes]]) -> list[_Transaction]:
+    """Groups numbered lines in Plume's or AWDIT's format into transactions. Raises HistoryError."""
     transactions: dict[tuple[object, ...], _Transaction] = {}
     sizes: Counter[int] = Counter()  # of each transaction as an event, by its first line
     sessions = separators = 0

@@ -25,8 +25,8 @@ CAUSE_PHRASES: Final = {
     "spec": "by a change of its LoadTest",
     "lab": "by the warm-up",
     "machine": "by its machine",
-    "plan": "as its spec has it",
-    "file": "at the wish of its locustfile",
+    "plan": "according to its spec",
+    "file": "at the request of its locustfile",
 }
 
 _Rates = tuple[float | None, float | None]

@@ -109,11 +109,11 @@ class FaultsTab:
             return Response(msgspec.json.encode(events), mimetype="application/json")
 
         @app.post("/faultlab/lab")
-        def add_news() -> Response:
+        def receive_lab_update() -> Response:
             if (request.content_length or 0) > MAX_LAB_UPDATE_BYTES:
                 return Response(f"at most {MAX_LAB_UPDATE_BYTES} bytes at a time\n", status=413)
             try:
                 self._timeline.add_lab_events(msgspec.json.decode(request.get_data(), type=LabUpdate))
             except msgspec.DecodeError as error:
-                return Response(f"not a LabNews: {error}\n", status=400)
+                return Response(f"not a LabUpdate: {error}\n", status=400)
             return Response("{}", status=202, mimetype="application/json")

@@ -120,7 +120,7 @@ def _find_keys_problem(keys: Keys) -> str | None:
     if not 1 <= keys.hot_keys <= keys.count:
         return f"hotKeys must be at least 1, and at most count, which is {keys.count}"
     if not (0 <= keys.hot_reads <= 1 and 0 <= keys.hot_writes <= 1):
-        return "hotReads and hotWrites are parts of the operations: at least 0 and at most 1"
+        return "hotReads and hotWrites are shares of the operations: at least 0 and at most 1"
     if keys.move_every_ms < 1:
         return "moveEveryMs must be at least 1"
     if keys.distribution == "sequential" and keys.count > MAX_SEQUENTIAL_KEYS:

@@ -68,7 +68,7 @@ def find_plan_problem(shape: Shape | None, stop: Stop | None) -> str | None:
         if any(element.times <= 0 for element in elements):
             return "shape: times must be above 0"
         if any(stage.duration_ms is None for stage in shape.steps[:-1]):
-            return "shape: only the last step may go on for ever; give the others a durationMs"
+            return "shape: only the last step may run forever; give the others a durationMs"
         if any(pattern is not None and pattern.every_ms < 1 for pattern in (shape.spikes, shape.waves)):
             return "shape: everyMs must be at least 1"
     if stop is not None and stop == Stop():

@@ -108,6 +108,7 @@ class ProcessHost:
             self._reaper.finish()
 
     def start(self, node: str) -> None:
+        """Starts a node's process and watches its output. Raises OptionError if it cannot be started."""
         pipe = subprocess.PIPE
         try:
             process = subprocess.Popen(
@@ -158,6 +159,7 @@ class ProcessHost:
         return bytes(self._children[node].unfinished)
 
     def advance(self, until_ns: int) -> None:
+        """Runs timers and exchanges data with the nodes, in real time, until `until_ns`."""
         loop = self.loop
         while True:
             # One write to each node per iteration, however many messages it got.

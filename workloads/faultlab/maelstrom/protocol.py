@@ -136,7 +136,7 @@ def read_body(node: str, body: bytes) -> dict[str, Any]:
 def read_reply(node: str, rpc: Rpc, body: dict[str, Any]) -> Reply:
     """Checks a reply against the kind of its request. Raises NodeError."""
 
-    def mismatch_error(why: str) -> NodeError:
+    def build_mismatch_error(why: str) -> NodeError:
         expected = format_value(rpc.example_reply | {"in_reply_to": body["in_reply_to"]})
         sentence = (
             f"{node} answered {rpc.type} with {format_value(body)}, {why}: a reply looks like {expected}"
@@ -154,15 +154,15 @@ def read_reply(node: str, rpc: Rpc, body: dict[str, Any]) -> Reply:
         outcome: Literal["fail", "info"] = "fail" if error_code.definite or not rpc.changes else "info"
         return Reply(outcome, None, code, f"error {code} ({error_code.name}){text}")
     if body.get("type") != f"{rpc.type}_ok":
-        raise mismatch_error(f"whose type is not {rpc.type}_ok")
+        raise build_mismatch_error(f"whose type is not {rpc.type}_ok")
     allowed = {"in_reply_to", "msg_id", *rpc.example_reply}
     if extra := [format_value(key, 30) for key in body if key not in allowed]:
-        raise mismatch_error(f"which must not have {format_list(extra)}")
+        raise build_mismatch_error(f"which must not have {format_list(extra)}")
     if rpc.answer is None:
         return Reply("ok")
     if rpc.answer.name not in body:
-        raise mismatch_error(f'which lacks "{rpc.answer.name}"')
+        raise build_mismatch_error(f'which lacks "{rpc.answer.name}"')
     try:
         return Reply("ok", msgspec.convert(body[rpc.answer.name], rpc.answer.type))
     except msgspec.ValidationError as error:
-        raise mismatch_error(f'whose "{rpc.answer.name}" has the wrong form ({error})') from None
+        raise build_mismatch_error(f'whose "{rpc.answer.name}" has the wrong form ({error})') from None

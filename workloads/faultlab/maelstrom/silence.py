@@ -115,7 +115,7 @@ def _explain_stuck_call(
             )
         if reply and call is last:
             return SilenceExplanation(
-                f"{called}, which replied, but {node} printed nothing more. Check that it goes on reading "
+                f"{called}, which replied, but {node} printed nothing more. Check that it keeps reading "
                 "stdin while it waits for a reply.",
                 [call, reply],
             )

@@ -159,6 +159,7 @@ class AdminServer(Generic[EventT]):
         return after
 
     async def _stream(self, response: web.StreamResponse, after: int) -> None:
+        """Sends the events with an id above `after` as server-sent events, until the server stops."""
         events = self._member.events
         encode = msgspec.json.Encoder().encode
         stopping: asyncio.Future[Any] = asyncio.ensure_future(self._stopping.wait())

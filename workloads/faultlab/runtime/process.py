@@ -81,6 +81,7 @@ def run(make: Callable[[], Member]) -> None:
 
 
 async def _run(make: Callable[[], Member]) -> None:
+    """Runs a member until SIGTERM or SIGINT, then lets it hand over and stops it."""
     loop = asyncio.get_running_loop()
     stop = asyncio.Event()
     for signal_number in (signal.SIGTERM, signal.SIGINT):

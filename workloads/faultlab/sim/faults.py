@@ -31,6 +31,9 @@ class Faults:
         self.has_ended = True
 
     def _begin(self, action: Action) -> None:
+        """Applies an action of the plan, or records that it was skipped, and schedules its undoing if it has
+        a duration.
+        """
         if self.has_ended:
             return
         name = self._resolve_target(action)

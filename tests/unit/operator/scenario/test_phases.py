@@ -346,7 +346,9 @@ def test_a_machine_that_is_behind_is_offered_less_before_anything_is_broken() ->
 def test_a_load_that_ends_by_itself_in_the_warm_up_is_a_reason_at_once() -> None:
     def ended(world: SimulatedWorld) -> None:
         if (status := world.observed.load.status) is not None and status.phase == "running":
-            status = msgspec.structs.replace(status, phase="finishing", ended="at the wish of its locustfile")
+            status = msgspec.structs.replace(
+                status, phase="finishing", ended="at the request of its locustfile"
+            )
             world.observed = replace(world.observed, load=replace(world.observed.load, status=status))
 
     reasons = SimulatedWorld(bend=ended).run().progress.reasons

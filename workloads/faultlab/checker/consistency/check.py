@@ -132,23 +132,23 @@ def check_consistency(
     """
     model, started = get_model(consistency), time.monotonic()
 
-    def result(verdict: Verdict, message: str) -> ConsistencyResult:
+    def build_result(verdict: Verdict, message: str) -> ConsistencyResult:
         elapsed_ms = round((time.monotonic() - started) * 1000, 3)
         return ConsistencyResult(verdict, consistency, len(operations), elapsed_ms, message)
 
     try:
         if model.check is None:
-            return result("valid", check_eventual(operations, healed_ns, settle_s))
+            return build_result("valid", check_eventual(operations, healed_ns, settle_s))
         budget = Budget(started + time_limit_s, memory_limit_mb << 20)
         if model.check is check_sequential and (reads := prove_sequential(operations, budget)) is not None:
-            return result("valid", _describe_no_violation(reads))
+            return build_result("valid", _describe_no_violation(reads))
         history = ResolvedHistory(operations, budget)
         model.check(history)
     except Undecided as reason:
-        return result("unknown", str(reason))
+        return build_result("unknown", str(reason))
     except (Cycle, Violation) as error:
         proof = explain(error, model.anomaly) if isinstance(error, Cycle) else error
-        invalid = result("invalid", f"{proof.anomaly}: {proof}")
+        invalid = build_result("invalid", f"{proof.anomaly}: {proof}")
         return msgspec.structs.replace(
             invalid,
             anomaly=proof.anomaly,
@@ -158,8 +158,8 @@ def check_consistency(
             diverged_keys=proof.diverged_keys,
         )
     if history.doubt:
-        return result("unknown", history.doubt)
-    return result("valid", _describe_no_violation(sum(len(node.reads) for node in history.nodes)))
+        return build_result("unknown", history.doubt)
+    return build_result("valid", _describe_no_violation(sum(len(node.reads) for node in history.nodes)))
 
 
 def _describe_no_violation(reads: int) -> str:

@@ -160,6 +160,7 @@ class ResolvedHistory:
         return ResolvedHistory(self._operations, self.budget, self)
 
     def _add(self, operation: Operation, operation_steps: list[Step]) -> Node:
+        """Creates the node of an operation, and registers it as a writer of each key that it writes."""
         node = Node(operation)
         for f, name, value in operation_steps:
             key = self.keys.get(name) or self.keys.setdefault(name, Key(name))

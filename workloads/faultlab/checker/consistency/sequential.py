@@ -122,7 +122,7 @@ def _guess_write_order(key: Key, readers: _Readers) -> list[int]:
             chain.append(following)
         chains.append(chain)
 
-    def zone(chain: list[int]) -> float:
+    def locate_zone(chain: list[int]) -> float:
         operations = [key.writers[number].operation for number in chain]
         for number in chain:
             operations += [read.node.operation for read in readers.get((key, number), ())]
@@ -130,7 +130,7 @@ def _guess_write_order(key: Key, readers: _Readers) -> list[int]:
         return first_return + max([op.start for op in operations])
 
     order: list[int] = []
-    for numbers in (chains[0], *sorted(chains[1:], key=zone), tied):
+    for numbers in (chains[0], *sorted(chains[1:], key=locate_zone), tied):
         order += numbers
     return order
 

@@ -81,7 +81,7 @@ def _read_transactions(path: Path) -> Transactions:
     texts: list[tuple[bytes, bytes | None]] = []
 
     @cache
-    def operation(number: int) -> Operation:
+    def decode_operation(number: int) -> Operation:
         events = [_decode_event(text) for text in texts[number] if text]
         index, completion = transactions.invocations[number], transactions.completions[number]
         return msgspec.structs.replace(
@@ -97,7 +97,7 @@ def _read_transactions(path: Path) -> Transactions:
         transactions.invocations.append(index)
         transactions.completions.append(number)
 
-    transactions, decode = Transactions(operation), msgspec.json.Decoder(_Line).decode
+    transactions, decode = Transactions(decode_operation), msgspec.json.Decoder(_Line).decode
     opened: dict[int, tuple[int, _Line, bytes]] = {}
     earliest: dict[int, int] = {}
     with open_plain(path) as stream:

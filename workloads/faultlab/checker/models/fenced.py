@@ -2,7 +2,7 @@
 
 | f | value | result |
 |---|---|---|
-| acquire | | TOKEN, or [HOLD, TOKEN]: needs the lock free, and a token above the last |
+| acquire | | TOKEN, or [ID, TOKEN]: needs the lock free, and a token above the last |
 | release | that same | needs this hold to have the lock |
 
 A token of null is compared with nothing, so holds of [HOLD, null] make this `mutex` with owners.
@@ -44,11 +44,11 @@ class FencedMutexModel:
     def keys(self, operation: Operation) -> Sequence[str | None]:
         """Validates the operation and returns the lock's key, which is null if there is only one lock."""
         keys = lock_keys(self.name, operation)
-        hold = operation.result if operation.f == "acquire" else operation.value
-        token = hold[-1] if isinstance(hold, list) and len(hold) == 2 else hold
+        tenure = operation.result if operation.f == "acquire" else operation.value
+        token = tenure[-1] if isinstance(tenure, list) and len(tenure) == 2 else tenure
         if not (token is None or isinstance(token, int)):
             raise build_operation_error(
-                operation, f"a hold is TOKEN or [HOLD, TOKEN] with a whole number, not {hold!r}"
+                operation, f"a tenure is TOKEN or [ID, TOKEN] with a whole number, not {tenure!r}"
             )
         return keys
 
@@ -93,10 +93,10 @@ class FencedMutexModel:
 
 def _to_lock_call(operation: Operation) -> _LockCall:
     acquires = operation.f == "acquire"
-    hold = operation.result if acquires else operation.value
-    if hold is None:
+    tenure = operation.result if acquires else operation.value
+    if tenure is None:
         return _LockCall(acquires, None, None)
-    return _LockCall(acquires, freeze(hold), hold[-1] if isinstance(hold, list) else hold)
+    return _LockCall(acquires, freeze(tenure), tenure[-1] if isinstance(tenure, list) else tenure)
 
 
 def _step(state: Any, kind: Any) -> Hashable | None:

@@ -288,7 +288,7 @@ def _without_unseen_values(kinds: Sequence[KvCommand], slack: int) -> list[KvCom
         observed.update(value for value in _observed_values(kind) if value is not None)
     numbers = sorted({found for value in observed if (found := parse_number(value)) is not None})
 
-    def stand_in(value: str) -> str:
+    def choose_substitute(value: str) -> str:
         if value in observed:
             return value
         written = parse_number(value)
@@ -300,20 +300,20 @@ def _without_unseen_values(kinds: Sequence[KvCommand], slack: int) -> list[KvCom
 
     known: dict[str, str] = {}
 
-    def written(value: str) -> str:
+    def substitute(value: str) -> str:
         if value not in known:
-            known[value] = stand_in(value)
+            known[value] = choose_substitute(value)
         return known[value]
 
     result: list[KvCommand] = []
     for kind in kinds:
         argument = kind.argument
         if kind.f == "set":
-            argument = SetArguments(written(argument.value), argument.nx, argument.xx, argument.get)
+            argument = SetArguments(substitute(argument.value), argument.nx, argument.xx, argument.get)
         elif kind.f == "cas":
-            argument = (argument[0], written(argument[1]))
+            argument = (argument[0], substitute(argument[1]))
         elif kind.f == "mset":
-            argument = tuple(map(written, argument))
+            argument = tuple(map(substitute, argument))
         result.append(kind._replace(argument=argument))
     return result
 

@@ -34,6 +34,7 @@ def with_earlier_facts(event: _Event) -> _Event:
 
 
 def _parse(event_type: str, detail: str | None, message: str) -> dict[str, Any] | None:
+    """Returns the facts in an earlier release's event, as JSON data; None if it has none."""
     if event_type in sharding.Notice.EVENTS:
         return _parse_notice(event_type, detail, message).as_json()
     if detail is None:

@@ -108,13 +108,13 @@ def find_secret_options(sources: Iterable[str]) -> set[str] | None:
 def mask_source(masker: Masker, source: str) -> str:
     """Returns Python code without its secrets, which include the defaults of secret options."""
 
-    def without_default(call: re.Match[str]) -> str:
+    def mask_default(call: re.Match[str]) -> str:
         if not any(map(masker.is_secret, _OPTION.findall(call[0]))):
             return call[0]
         return _DEFAULT.sub(lambda match: match[1] + masker.hide(match[3]) + match[4], call[0], count=1)
 
     in_file = masker.for_a_file()
-    return _mask_literals(in_file, _mask_in_chunks(in_file, _ARGUMENT.sub(without_default, source), "python"))
+    return _mask_literals(in_file, _mask_in_chunks(in_file, _ARGUMENT.sub(mask_default, source), "python"))
 
 
 def _mask_literals(masker: Masker, source: str) -> str:

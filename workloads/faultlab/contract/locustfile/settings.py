@@ -109,4 +109,4 @@ def describe_ignored_settings(names: Iterable[str]) -> str:
     for name in names:
         instead = _INSTEAD.get(LAB_VARIABLES.get(name, name))
         phrases.append(f"{name} ({instead})" if instead else name)
-    return f"the lab controls these Locust settings and sets yours aside: {', '.join(phrases)}"
+    return f"the lab controls these Locust settings and ignores yours: {', '.join(phrases)}"

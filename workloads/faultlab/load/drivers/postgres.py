@@ -186,6 +186,7 @@ class PostgresConnection:
                 )
 
     def _begin(self, reads_only: bool, keys: tuple[str, ...], deadline: float) -> Reply:
+        """Begins a transaction, on a read server if it only reads. Raises NotSent if it did not begin."""
         settings = self._config.transactions or TransactionSettings()
         self._locking = settings.for_update and not reads_only
         begin = sql.begin(settings.isolation, reads_only=reads_only)

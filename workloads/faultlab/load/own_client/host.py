@@ -161,6 +161,11 @@ class ClientHost:
         return value
 
     def _classify(self, client: Any, method: str, error: BaseException, timeout_s: float) -> tuple[str, Any]:
+        """Returns (kind, details) for an error of the user's client.
+
+        The kind is `mistake`, `assertion`, `failed` (the client says that the call had no effect) or
+        `unknown`.
+        """
         if isinstance(error, ClientContractError):
             return "mistake", str(error)
         if isinstance(error, _CallTimedOut):

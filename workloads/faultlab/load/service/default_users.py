@@ -44,6 +44,7 @@ def create_default_user_class(config: LoadConfig, take_turn: Callable[[], bool])
     class ConnectUser(User):
         @task
         def connect(self) -> None:
+            """Opens and closes one connection, with TLS if configured, and reports it to Locust."""
             scheduled, error = take_turn(), None
             began = time.perf_counter()
             try:

@@ -101,6 +101,7 @@ class LoadEnding:
         self._conclusion.join()
 
     def _conclude(self, others_are_over: Callable[[], bool]) -> None:
+        """Waits for the load to stop, calls the listeners within a time limit, and records the exit code."""
         try:
             if not self._await_stop():
                 self._log.cut_off_after_s = ENDING_LIMIT_S

@@ -159,6 +159,10 @@ class RequestRecorder(HistoryRecorder):
         super().close()
 
     def _write(self, until: int) -> None:
+        """Writes the buffered events before `until`.
+
+        Those that are too late for their position go to the late file.
+        """
         self._process_ended()
         if self._file is None or self._late_path is None:
             return

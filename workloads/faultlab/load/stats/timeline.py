@@ -111,6 +111,7 @@ class Timeline:
             self._add(msgspec.structs.replace(resource, at_ms=lab.at_ms))
 
     def _add(self, change: Change) -> None:
+        """Appends a change unless it repeats the current state, and evicts old changes if full."""
         key = _state_key(change)
         if isinstance(change, Gone):
             for known in [known for known in self._current_state if known[1] == change.id]:

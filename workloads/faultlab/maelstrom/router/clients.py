@@ -119,6 +119,7 @@ class Client:
             self._send(step)
 
     def _send(self, request: Request) -> None:
+        """Sends a request to this client's node, records it if there is a history, and starts its timeout."""
         self._open_request, self._reply_without_id = request, None
         self._msg_id += 1
         kind, history = request.rpc.type, self._history
@@ -145,6 +146,10 @@ class Client:
             self._complete(self._open_request, reply or timeout)
 
     def _receive(self, message: Message) -> None:
+        """Completes the open request if the message replies to it.
+
+        Replies to earlier requests are ignored.
+        """
         body = read_body(message.origin, message.body)
         in_reply_to = body.get("in_reply_to")
         if type(in_reply_to) is not int or not 1 <= in_reply_to <= self._msg_id:

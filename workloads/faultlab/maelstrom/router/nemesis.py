@@ -62,6 +62,7 @@ class Nemesis:
             self._heal(injection)
 
     def _inject(self, fault: Fault, end_ns: int) -> None:
+        """Chooses the nodes or links that a fault affects, starts it, and heals it at `end_ns`."""
         loop = self._host.loop
         rng = Random(f"{self._seed}/{fault.kind}/{fault.nth_last}")
         sent = self._network.sent_to_peers

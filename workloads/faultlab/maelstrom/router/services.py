@@ -137,6 +137,10 @@ class SequentialStore(Store):
         self._answered_from_oldest = set()
 
     def run(self, sender: str, key: bytes, request: Body) -> tuple[Body, str]:
+        """Serves a request from a possibly stale state, unless it changes the value.
+
+        Returns (reply, journal note).
+        """
         state = max(self._last_state_by_sender.get(sender, 0), self._newest - len(self._changes))
         request_key = (sender, key, request["type"])
         if self._answered_from_oldest is not None and request_key not in self._answered_from_oldest:

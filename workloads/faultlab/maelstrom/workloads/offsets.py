@@ -74,6 +74,7 @@ class Commits:
 
 
 def judge(record: Record) -> Finding:
+    """Checks that every listed offset was committed, and that the final listings keep the commits."""
     commits = Commits()
     for commit in record.get_operations("commit_offsets"):
         commits.add(commit.value, commit.outcome, commit.start, commit.end or _NEVER, commit)

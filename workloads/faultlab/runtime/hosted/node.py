@@ -178,7 +178,7 @@ class HostedNode:
         If the queue is full, only replies and calls are kept.
         """
         if isinstance(message, Moment) and message.name not in self._system.moments:
-            raise ValueError(f"the moment {message.name!r} is not listed in HostedSystem.moments")
+            raise ValueError(f"the failpoint {message.name!r} is not listed in HostedSystem.moments")
         if isinstance(message, Call) and message.to not in self._servers:
             raise ValueError(f"cannot call {message.to!r}: its role is not in HostedSystem.drivers")
         if len(self._messages) < MAX_WAITING_MESSAGES or isinstance(message, Answer | Call):

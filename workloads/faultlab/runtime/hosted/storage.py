@@ -79,6 +79,7 @@ class Storage:
         self._lock.release()
 
     def _open(self) -> None:
+        """Loads the state and the table from disk, or creates them. Raises DamagedDataError."""
         # A member that has lost its table must not pass for the one that acknowledged the rows.
         lost_table = self._system.table is not None and not self._files.exists(self._log)
         if self._files.exists(self._state_file):

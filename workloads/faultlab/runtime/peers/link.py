@@ -258,6 +258,10 @@ class PeerLink:
             self.reconnects += 1
 
     async def _connect(self, connector: Connector) -> "_OutgoingConnection":
+        """Connects to the peer and completes the handshake.
+
+        If connecting fails, the next attempt uses the next address.
+        """
         loop = asyncio.get_running_loop()
         addresses = await self._resolve()
         family, address = addresses[self._address_index % len(addresses)]

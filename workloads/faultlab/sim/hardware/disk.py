@@ -74,6 +74,10 @@ class SimDiskQueue:
         self._loop.after(latency_ns, self._finish)
 
     def _finish(self) -> None:
+        """Runs the oldest job, starts the next and calls the job's callback.
+
+        An OSError ends the disk's work.
+        """
         if self._ended:
             return
         job, done = self._jobs.popleft()

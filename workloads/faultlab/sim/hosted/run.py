@@ -61,6 +61,7 @@ class _HostedFaults(Faults):
     _simulation: HostedSimulation
 
     def stop(self, action: Action, name: str, power: bool) -> Undo | None:
+        """Stops a machine. A crash that names a failpoint waits until the member reaches it."""
         if action.kind != "crash" or not action.detail:
             return super().stop(action, name, power)
         restarts: list[Undo | None] = []
@@ -249,13 +250,13 @@ def formatter_of(system: HostedSystem, states: Mapping[str, str], routine: type[
     """Describes messages by kind and fields; traces omit `routine` ones. See TraceFormatter for `states`."""
     decode = msgspec.msgpack.Decoder(list[system.messages]).decode  # type: ignore[name-defined]
 
-    def frame(event: TraceEvent) -> str:
+    def format_frame(event: TraceEvent) -> str:
         return "; ".join(format_message(message) for message in decode(event.data))
 
     def is_routine(event: TraceEvent) -> bool:
         return all(isinstance(message, routine) for message in decode(event.data))
 
-    return TraceFormatter(frame, is_routine, states)
+    return TraceFormatter(format_frame, is_routine, states)
 
 
 add_released_names(__name__)

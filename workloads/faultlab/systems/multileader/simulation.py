@@ -127,8 +127,8 @@ class Invariants(Observer):
                     lacks.append(repr(fact))
             return f"a read of {key.decode()} at {reply.member} misses {min(lacks)}" if lacks else ""
 
-        shown, implied = (by_site[reply.member] for by_site in reply.remembered)
-        if problem := describe_missing(shown):
+        exposed, implied = (by_site[reply.member] for by_site in reply.remembered)
+        if problem := describe_missing(exposed):
             self.violated(reply.member, f"monotonic site: {problem}, which the site had shown before")
         elif problem := describe_missing(implied.union(*(self._causes.get(value, ()) for value in values))):
             if self._settings.delivery == "causal":

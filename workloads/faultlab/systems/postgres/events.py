@@ -99,6 +99,7 @@ class EventReporter:
     def _emit(
         self, kind: str, text: str, weight: Weight = "news", facts: Facts | None = None, **fields: Any
     ) -> None:
+        """Adds a member event, and logs it unless it is a checkpoint. `text` follows the member's name."""
         message = f"{self._agent.name} {text}"
         if weight != "checkpoint":
             self.latest = message

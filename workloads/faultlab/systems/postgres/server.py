@@ -112,6 +112,7 @@ class LocalServer:
         )
 
     async def perform(self, action: Action) -> None:
+        """Carries out the failover agent's action on the PostgreSQL server."""
         self._idle_since = None
         match action:
             case Create():

@@ -139,5 +139,5 @@ def collect_counters(node: RaftNode) -> dict[str, tuple[str, float]]:
             "Snapshots from a leader that did not match their checksum, since the start.",
             node.core.snapshots_refused,
         ),
-        "snapshot_parts_sent": ("Parts of snapshots sent to followers.", node.snapshots.chunks_sent),
+        "snapshot_parts_sent": ("Snapshot chunks sent to followers.", node.snapshots.chunks_sent),
     }

@@ -175,8 +175,8 @@ class LockClientsProcess:
         metrics = await asyncio.to_thread(importlib.import_module, "faultlab.runtime.metrics")
         recorder = self._recorder
         counters = {
-            "holds": ("Completed holds.", recorder.holds),
-            "holds_lost": ("Holds whose lease expired before they were released.", recorder.lost),
+            "holds": ("Times that a client held the lock and released it.", recorder.holds),
+            "holds_lost": ("Times that a client's lease expired before it released the lock.", recorder.lost),
             "acquisitions_refused": ("Attempts that found the lock held.", recorder.refused),
             "acquisitions_unsure": ("Attempts with an unknown outcome.", recorder.unsure),
         }

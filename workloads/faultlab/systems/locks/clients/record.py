@@ -105,6 +105,7 @@ class Recorder:
         return round_percentile(sorted(self.acquired_ms), percent)
 
     def _add(self, process: int, type_: Any, f: str, value: Any, at_ns: int, error: str | None) -> None:
+        """Appends an event to the history, or counts it as missed if the history is full."""
         if len(self._events) >= MAX_EVENTS:
             self.missed += 1
             return

@@ -103,7 +103,7 @@ class Reporter:
             self._send(ClientsReport(self._pod, first_call, calls, users, finished, *self._usage()))
         except OSError as error:
             if not self._is_failing:
-                log.info("Locust's dashboard does not answer (%s); the clients go on", error)
+                log.info("Locust's dashboard does not answer (%s); the clients continue", error)
             self._is_failing = True
             return False
         self._is_failing = False

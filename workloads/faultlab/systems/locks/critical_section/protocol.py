@@ -165,17 +165,17 @@ class Guard(ProtocolRole[NoState]):
         counts = self._counts()
         return {
             "lock_overlaps": (
-                "Holds that began while another could still rely on its lease.",
+                "Times that a client entered while another holder's lease was still valid.",
                 "lock",
                 {lock: count.overlaps for lock, count in counts.items()},
             ),
             "lock_stale_writes": (
-                "Writes of a hold after which a later one had entered: a register without a check took them.",
+                "Writes by a superseded holder that a register without a token check accepted.",
                 "lock",
                 {lock: count.stale_accepted for lock, count in counts.items()},
             ),
             "lock_stale_writes_refused": (
-                "Of these, those that a register refused which compares tokens.",
+                "Writes by a superseded holder that a register with a token check refused.",
                 "lock",
                 {lock: count.stale_refused for lock, count in counts.items()},
             ),
@@ -242,6 +242,7 @@ class Guard(ProtocolRole[NoState]):
         return int(self._now() * 1000)
 
     def _enter(self, lock: str, section: Section, name: str, token: int | None, until_ms: int) -> str:
+        """Records the start of a tenure, and reports an overlap if another holder's lease is still valid."""
         now_ms = self._now_ms
         # A client that enters after its own lease has expired knows that, so this is not an overlap.
         inside = [tenure for tenure in section.inside.values() if min(tenure.until_ms, until_ms) > now_ms]

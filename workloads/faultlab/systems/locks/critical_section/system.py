@@ -18,23 +18,23 @@ SYSTEM = HostedSystem(
                 "enter",
                 5,
                 Kind.WRITE,
-                "LOCK HOLD TOKEN UNTIL_MS: the hold begins, and its lease ends then; TOKEN may be empty.",
+                "LOCK TENURE TOKEN UNTIL_MS: begins a tenure whose lease ends then; TOKEN may be empty.",
             ),
             GUARD,
         ),
         "WRITE": Command(
             CommandSpec(
-                "write", 4, Kind.WRITE, "LOCK HOLD VALUE: 1 or 0 for the open and for the fenced register."
+                "write", 4, Kind.WRITE, "LOCK TENURE VALUE: 1 or 0 for the open and for the fenced register."
             ),
             GUARD,
         ),
         "EXTEND": Command(
-            CommandSpec("extend", 4, Kind.WRITE, "LOCK HOLD UNTIL_MS: the hold's lease ends later."), GUARD
+            CommandSpec("extend", 4, Kind.WRITE, "LOCK TENURE UNTIL_MS: extends the lease."), GUARD
         ),
         "CLOCK": Command(
             CommandSpec("clock", 1, Kind.READ, "The guard's clock in ms, by which leases end."), GUARD
         ),
-        "LEAVE": Command(CommandSpec("leave", 3, Kind.WRITE, "LOCK HOLD: the hold is over."), GUARD),
+        "LEAVE": Command(CommandSpec("leave", 3, Kind.WRITE, "LOCK TENURE: ends the tenure."), GUARD),
         "CONTENTS": Command(
             CommandSpec("contents", 2, Kind.READ, "LOCK: both registers and their ledgers, as JSON."), GUARD
         ),

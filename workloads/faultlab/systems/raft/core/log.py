@@ -272,7 +272,7 @@ def _check_indexes(entries: list[Entry], snapshot: SnapshotMeta) -> list[Entry]:
     first = entries[0].index
     if not 1 <= first <= snapshot.index + 1:
         raise BadState(
-            f"the log begins with entry {first} behind a snapshot up to {snapshot.index}; expected no gap"
+            f"the log begins with entry {first} after a snapshot up to {snapshot.index}; expected no gap"
         )
     for position, entry in enumerate(entries, start=first):
         if entry.index != position:

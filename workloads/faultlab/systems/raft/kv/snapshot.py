@@ -326,7 +326,7 @@ def _load_deadlines(data: Data, expires: dict[bytes, int], frame: list[Any]) -> 
 def _extend_list(data: Data, key: bytes | None, frame: list[Any]) -> None:
     value = None if key is None else data[key]
     if not isinstance(value, ListValue):
-        raise BadState("the snapshot goes on with a list that it did not begin; it is damaged")
+        raise BadState("the snapshot continues a list that it did not begin; it is damaged")
     more = _check_all_bytes(frame[1:])
     value.items += more
     value.size += size_of(more)

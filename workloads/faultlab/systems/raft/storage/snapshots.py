@@ -136,7 +136,7 @@ class IncomingSnapshot:
             self._begin(meta)
         assert self._writer is not None
         if offset != self._writer.size:
-            raise ValueError(f"a part at byte {offset} of a snapshot of which {self._writer.size} are here")
+            raise ValueError(f"a snapshot chunk begins at byte {offset}; expected {self._writer.size}")
         self._writer.write(data)
 
     def finish(self, meta: SnapshotMeta) -> None:

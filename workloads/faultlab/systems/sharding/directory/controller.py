@@ -125,7 +125,7 @@ class Controller:
             return
         counts: list[Result] = []
 
-        def answered(result: Result) -> None:
+        def on_reply(result: Result) -> None:
             counts.append(result)
             if len(counts) < len(groups):
                 return
@@ -137,7 +137,7 @@ class Controller:
                 on_done(OTHER_CHANGE)
 
         for group in groups:
-            self._send(group, Kind.READ, steps.encode_count(*keys[0], False), answered)
+            self._send(group, Kind.READ, steps.encode_count(*keys[0], False), on_reply)
 
     def _create_first_map(self) -> None:
         """Creates the store's first map, unless another leader already has."""
@@ -177,11 +177,11 @@ class Controller:
                 )
 
     def _make_founded_callback(self, group: GroupId) -> Callable[[Result], None]:
-        def answered(result: Result) -> None:
+        def on_reply(result: Result) -> None:
             if result == "+OK":
                 self._founded.add(group)
 
-        return answered
+        return on_reply
 
     def _require_map_versions(self, current: ShardMap) -> None:
         """Makes the shards of sub-sharded counters record the map version that introduced the rule."""
@@ -196,11 +196,11 @@ class Controller:
                 )
 
     def _make_version_callback(self, group: GroupId, since: int) -> Callable[[Result], None]:
-        def answered(result: Result) -> None:
+        def on_reply(result: Result) -> None:
             if result == "+OK":
                 self._required_map_versions[group] = since
 
-        return answered
+        return on_reply
 
     def _drive_move(self, move: Move) -> None:
         """Starts the move at the source, polls its progress, and records the outcome."""
@@ -209,7 +209,7 @@ class Controller:
                 move.target_group, Kind.WRITE, steps.encode_refuse(move.id), lambda _: None
             )
 
-        def answered(result: Result) -> None:
+        def on_reply(result: Result) -> None:
             if not isinstance(result, list):
                 return
             self._begun.add(move.id)
@@ -219,10 +219,10 @@ class Controller:
                 self._end_move(move, changes.abort_move, "MoveCancelled", "was cancelled")
 
         if move.id in self._begun:
-            self._send_unless_busy(move.source_group, Kind.READ, steps.encode_state_query(move.id), answered)
+            self._send_unless_busy(move.source_group, Kind.READ, steps.encode_state_query(move.id), on_reply)
         else:
             command = steps.encode_begin(move.id, move.places, move.target_group)
-            self._send_unless_busy(move.source_group, Kind.WRITE, command, answered)
+            self._send_unless_busy(move.source_group, Kind.WRITE, command, on_reply)
 
     def _end_move(
         self, move: Move, change_map: Callable[[ShardMap, Move], ShardMap], event: str, outcome: str
@@ -250,11 +250,11 @@ class Controller:
             return
         self._in_flight.add(group)
 
-        def answered(result: Result) -> None:
+        def on_reply(result: Result) -> None:
             self._in_flight.discard(group)
             on_result(result)
 
-        self._send(group, kind, command, answered)
+        self._send(group, kind, command, on_reply)
 
 
 def describe_move(move: Move) -> str:

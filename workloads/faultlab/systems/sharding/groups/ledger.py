@@ -77,7 +77,7 @@ class Ledger(dict[GroupId, GroupState]):
             if write.founding is not None:
                 self[write.group] = GroupState(write.founding)
             if write.group not in self:
-                raise ValueError(f"a part of group {write.group}, which was never created here")
+                raise ValueError(f"a write of group {write.group}, which was never created here")
             self[write.group].replay.apply_group(write.body)
 
     def freeze(self) -> list[GroupWrite]:
@@ -107,7 +107,7 @@ def decode_batch(data: bytes) -> list[GroupWrite]:
         return _batch_decoder.decode(data)
     except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
         raise BadState(
-            f"the node's log has an entry that is not a batch of groups' parts: {error}"
+            f"the node's log has an entry that is not a batch of groups' writes: {error}"
         ) from error
 
 
@@ -131,8 +131,8 @@ def read_frames(blocks: Iterable[bytes]) -> Iterator[GroupWrite]:
             try:
                 yield _write_decoder.decode(memoryview(buffer)[offset : offset + length])
             except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
-                raise BadState(f"the node's snapshot has a part that cannot be read: {error}") from error
+                raise BadState(f"the node's snapshot has a frame that cannot be read: {error}") from error
             offset += length
         del buffer[:offset]
     if buffer:
-        raise BadState(f"the node's snapshot ends {len(buffer)} bytes into a part")
+        raise BadState(f"the node's snapshot ends {len(buffer)} bytes into a frame")

@@ -26,7 +26,7 @@ _MITIGATION_NAMES: dict[MitigationKind, str] = {
     "split": "a split",
     "cache": "caching a key",
     "readReplicas": "reads by followers",
-    "subShard": "counting in parts",
+    "subShard": "splitting a counter",
     "scatter": "a hash prefix for new keys",
 }
 

@@ -268,7 +268,7 @@ class Mover:
         Without a reply the command is simply sent again.
         """
 
-        def answered(response: list[Result] | None) -> None:
+        def on_response(response: list[Result] | None) -> None:
             if response is None:
                 return
             if response[0] == b"taking":
@@ -276,7 +276,7 @@ class Mover:
             else:
                 self._progress = None
 
-        self._request(lambda reply: self._channels.send_to_group(giving.to, command, reply), answered)
+        self._request(lambda reply: self._channels.send_to_group(giving.to, command, reply), on_response)
 
     def _collect_changes(self, giving: OutgoingMove, since: int) -> tuple[list[Item], int, bool]:
         """Collects up to one batch of the keys that changed after index `since`, oldest first.
@@ -307,7 +307,7 @@ class Mover:
     def _send_to_target(self, giving: OutgoingMove, command: bytes) -> None:
         """Sends a step to the target, and acts on the state of the move that it replies with."""
 
-        def answered(response: list[Result] | None) -> None:
+        def on_response(response: list[Result] | None) -> None:
             progress = self._progress
             if response is None or progress is None:
                 # The outcome is unknown: query the target's progress.
@@ -325,7 +325,7 @@ class Mover:
             elif response[1] != self._batch_number:
                 self._progress = None
 
-        self._request(lambda reply: self._channels.send_to_group(giving.to, command, reply), answered)
+        self._request(lambda reply: self._channels.send_to_group(giving.to, command, reply), on_response)
 
     def _submit_local(self, command: bytes) -> None:
         """Submits a step to this group, whose state then determines the next step."""
@@ -340,7 +340,7 @@ class Mover:
         """
         token = self._pending_request = object()
 
-        def answered(result: Result) -> None:
+        def on_reply(result: Result) -> None:
             if self._pending_request is not token:
                 return
             self._pending_request = None
@@ -352,4 +352,4 @@ class Mover:
             if self._pending_request is None:
                 self._continue()
 
-        submit(answered)
+        submit(on_reply)

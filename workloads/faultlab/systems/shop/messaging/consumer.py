@@ -40,6 +40,7 @@ class Consumer:
         member.tasks.spawn(self._run())
 
     async def _run(self) -> None:
+        """Declares the topology, and then fetches messages whenever there is room for more."""
         member = self._member
         member.record_poll("consumer", idle=False)
         await member.set_up(self._server, build_topology(member.settings))
@@ -94,6 +95,7 @@ class Consumer:
         self._member.tasks.spawn(self._process(delivery))
 
     async def _process(self, delivery: Delivery) -> None:
+        """Handles a delivery, and acknowledges it before or afterwards, as the settings say."""
         # If the broker does not get an acknowledgement, it delivers the message again.
         with suppress(Unavailable):
             if self._member.settings.acknowledge == "first":

@@ -76,6 +76,7 @@ class FakePostgres(Fake):
         return self._drawn - 1 if remainder == 0 else self._drawn
 
     def _install(self, statements: Sequence[str]) -> None:
+        """Creates the schema, with triggers that report each inserted or updated row."""
         for statement in statements:
             if not statement.startswith("CREATE SEQUENCE"):
                 self._db.execute(statement)

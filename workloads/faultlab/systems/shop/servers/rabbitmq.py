@@ -37,6 +37,7 @@ class RabbitMQ:
         self._closing: set[asyncio.Task[None]] = set()
 
     async def execute(self, command: Declare | Publish | Fetch | Acknowledge) -> Any:
+        """Runs a command, connecting first if necessary. Any error drops the connection."""
         async with self._connecting:
             if self._session is None:
                 connection = await aio_pika.connect(host=self._server.host, port=self._server.client_port)
@@ -155,6 +156,7 @@ class _Session:
             await messages[-1].ack(multiple=True)
 
     async def _subscribe(self, fetch: Fetch) -> AbstractChannel:
+        """Starts consuming from a queue, or from a log at the fetch's offset, and returns the channel."""
         offset = fetch.offset
         # Late deliveries of an earlier subscription go to that one's dictionary.
         received = self._received = {}

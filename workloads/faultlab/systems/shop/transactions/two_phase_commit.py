@@ -96,6 +96,7 @@ class Coordinator:
             member.tasks.spawn(self._commit(name))
 
     async def _begin(self, begin: Begin) -> None:
+        """Coordinates one transaction: collects the votes, and then aborts or commits it."""
         member = self._member
         name = f"{member.name} {member.rng.getrandbits(48):x} {begin.request} {begin.order.id}"
         participants = [member.group[service][0] for service in SERVICES]

@@ -234,7 +234,7 @@ def test_an_incoming_snapshot_goes_on_where_it_stopped_and_begins_anew_for_anoth
     storage, _ = open_(place)
     meta, data = received()
     storage.incoming.write(meta, 0, data[:1500])
-    with pytest.raises(ValueError, match="1500 are here"):
+    with pytest.raises(ValueError, match="expected 1500"):
         storage.incoming.write(meta, 2000, data[2000:])
     storage.incoming.write(meta, 1500, data[1500:3000])
     newer, newer_data = received(600)

@@ -310,7 +310,7 @@ COMMANDS = (
         "Expires a key at a Unix time in milliseconds.",
         partial(_prepare_expire, "pexpireat", _AT, 1),
     ),
-    _define_write("PERSIST", 2, "Has a key stay.", prepare_keys(Op.PERSIST)),
+    _define_write("PERSIST", 2, "Removes a key's expiry.", prepare_keys(Op.PERSIST)),
     _define_ttl_read("TTL", "In how many seconds a key expires.", 1000, False),
     _define_ttl_read("PTTL", "In how many milliseconds a key expires.", 1, False),
     _define_ttl_read("EXPIRETIME", "The Unix time in seconds at which a key expires.", 1000, True),

@@ -122,8 +122,8 @@ class InstrumentedStorage:
         state, self._state = self._state, None
         installed, self._installed = self._installed, None
 
-        def synced() -> None:
+        def on_synced() -> None:
             self._on_synced(entries, state, installed)
             done()
 
-        self._storage.start_sync(disk, synced)
+        self._storage.start_sync(disk, on_synced)

@@ -14,7 +14,7 @@ MARKS = MappingProxyType(
         "entry of an earlier term committed": "A leader committed older entries along with one of its own.",
         "read lost with the leadership": "A read waited for its round when the leader stepped down.",
         "lease read served": "A leader answered a read on its lease.",
-        "lease expired by a pause": "A leader went on after a pause that had outlasted its lease.",
+        "lease expired by a pause": "A leader resumed after a pause that had outlasted its lease.",
         "follower read served": "A follower received a read index.",
         "request forwarded": "A follower passed a request on to the leader.",
         "busy": "A client was asked to retry later.",

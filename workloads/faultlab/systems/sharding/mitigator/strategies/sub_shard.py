@@ -50,5 +50,5 @@ def propose_sub_shards(spot: HotSpot, snapshot: LoadSnapshot, settings: Mitigati
         cost=SUB_SHARD_COST,
         reason=f"{formatting.format_share(hot.writes / snapshot.measured[spot.node])} of it is writes to the "
         f"counter"
-        f" {formatting.format_key(hot.key)}, so it is counted in {parts} places and added up when it is read",
+        f" {formatting.format_key(hot.key)}, so it is split into {parts} sub-counters, which a read adds up",
     )

@@ -35,7 +35,7 @@ _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(list).decode
 
 _UNSUPPORTED_COMMAND = error_line(
-    "BUSY this counter is kept in parts while it is hot, and takes GET, EXISTS, INCR, DECR, SET and DEL;"
+    "BUSY this counter is split while it is hot, and accepts only GET, EXISTS, INCR, DECR, SET and DEL;"
     " nothing happened, try again later"
 )
 
