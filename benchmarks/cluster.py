@@ -127,7 +127,7 @@ def partitions(
 ) -> list[dict[str, float]]:
     """Each round's seconds from `apply` to EffectObserved and from the planned end to HealVerified; a round
     without its proofs is reported and left out."""
-    cluster = kube.resource("raftclusters").path(namespace, "bench")
+    cluster = kube.find_resource("raftclusters").build_path(namespace, "bench")
     proofs = Proofs(kube, namespace)
     results = []
     for number in range(rounds):
@@ -363,7 +363,7 @@ def measure(options: argparse.Namespace) -> dict[str, Any]:
             results[label] = {key: figures([timings[key] for timings in rounds]) for key in keys}
             results[label]["missed"] = options.rounds - len(rounds)
             print(f"{label}: {results[label]}", flush=True)
-        kube.delete(kube.resource("raftclusters").path(namespace, "bench"), wait_s=TIMEOUT_S)
+        kube.delete(kube.find_resource("raftclusters").build_path(namespace, "bench"), wait_s=TIMEOUT_S)
         if options.demo:
             out = Path(cleaning.enter_context(tempfile.TemporaryDirectory()))
             results["demo"] = demo(kube, operator, namespace, options.demo, out)

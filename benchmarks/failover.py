@@ -20,7 +20,7 @@ from rich.console import Console
 
 from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_cli import lab
-from faultlab_cli.cluster.kube import Kube, connect, pod_proxy_path
+from faultlab_cli.cluster.kube import Kube, build_pod_proxy_path, connect
 from faultlab_cli.runs.run import run_scenario
 from faultlab_cli.runs.scenario_file import load_scenario
 
@@ -66,14 +66,14 @@ def elections_under_load(kube: Kube, seconds: int) -> dict[str, Any]:
     }
     kube.apply(cluster, NAMESPACE)
     kube.apply(load, NAMESPACE)
-    status_path = pod_proxy_path(NAMESPACE, "steady-load", 8089, "/faultlab/status")
+    status_path = build_pod_proxy_path(NAMESPACE, "steady-load", 8089, "/faultlab/status")
     before_load = _await(lambda: _load_status(kube, status_path), "the load")
     before = _await(lambda: _highest_term(kube), "a leader")
     time.sleep(seconds)
     after = _await(lambda: _highest_term(kube), "a leader")
     after_load = _await(lambda: _load_status(kube, status_path), "the load")
     for kind, name in (("loadtests", "steady"), ("raftclusters", "steady")):
-        kube.delete(kube.resource(kind).path(NAMESPACE, name), wait_s=20)
+        kube.delete(kube.find_resource(kind).build_path(NAMESPACE, name), wait_s=20)
     operations = after_load["ok"] - before_load["ok"]
     return {
         "seconds": seconds,
@@ -96,7 +96,7 @@ def _highest_term(kube: Kube) -> int | None:
     terms = []
     for number in range(5):
         try:
-            status = kube.get(pod_proxy_path(NAMESPACE, f"steady-{number}", 7002, "/status"))
+            status = kube.get(build_pod_proxy_path(NAMESPACE, f"steady-{number}", 7002, "/status"))
         except Exception as error:
             print(f"  waiting for steady-{number}: {error}", flush=True)
             return None

@@ -60,7 +60,10 @@ class Bench:
 
     def create(self, kind: str, spec: Document, name: str = "") -> str:
         """Returns the new object's path."""
-        name, collection = name or f"n{next(self._numbers)}", self.kube.resource(kind).path(self.namespace)
+        name, collection = (
+            name or f"n{next(self._numbers)}",
+            self.kube.find_resource(kind).build_path(self.namespace),
+        )
         body = {"apiVersion": API_VERSION, "kind": kind, "metadata": {"name": name}, "spec": spec}
         self.kube.request("POST", collection, json=body)
         return f"{collection}/{name}"

@@ -87,7 +87,7 @@ class Bench:
 
     def create(self, manifest: Document) -> str:
         """Returns the new object's path."""
-        collection = self.kube.resource(manifest["kind"]).path(self.namespace)
+        collection = self.kube.find_resource(manifest["kind"]).build_path(self.namespace)
         self.kube.request("POST", collection, json=manifest)
         return f"{collection}/{manifest['metadata']['name']}"
 

@@ -48,7 +48,7 @@ def one_round() -> dict[str, float]:
     operator = time.monotonic()
     kube.apply(CLUSTER, NAMESPACE)
     applied = time.monotonic()
-    path = kube.resource("raftclusters").path(NAMESPACE, "bench")
+    path = kube.find_resource("raftclusters").build_path(NAMESPACE, "bench")
     while not _ready(kube, path):
         if time.monotonic() - applied > READY_TIMEOUT_S:
             raise SystemExit(f"the cluster was not Ready within {READY_TIMEOUT_S:.0f} s")

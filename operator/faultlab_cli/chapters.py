@@ -29,7 +29,7 @@ CHAPTERS: Final[Mapping[str, str]] = {
 OTHER: Final = "Other"
 
 
-def chapter_of(scenario: str) -> str:
+def find_chapter(scenario: str) -> str:
     """Returns the title of the chapter that the scenario of this name belongs to."""
     matches: list[tuple[int, str]] = []
     for chapter, patterns in CHAPTERS.items():

@@ -9,7 +9,7 @@ from typing import Any, Final
 import typer
 
 from faultlab_cli.library import FAULTS, SCENARIOS, ManifestLibrary
-from faultlab_kube.crds import crd_folder
+from faultlab_kube.crds import find_crd_folder
 
 BUILT_IN_KINDS: Final = (
     "all",
@@ -58,7 +58,7 @@ def complete_pods(ctx: typer.Context, incomplete: str) -> list[str]:
 
 
 def _complete_from_library(shelf: ManifestLibrary, incomplete: str) -> list[str]:
-    return [name for name in shelf.names() if name.startswith(incomplete)]
+    return [name for name in shelf.list_names() if name.startswith(incomplete)]
 
 
 def _read_own_kinds() -> Iterator[str]:
@@ -66,7 +66,7 @@ def _read_own_kinds() -> Iterator[str]:
 
     Only the head of each CRD is searched, because parsing them whole takes seconds.
     """
-    for file in crd_folder().glob("*.yaml"):
+    for file in find_crd_folder().glob("*.yaml"):
         head, _, _ = file.read_text(encoding="utf-8").partition("  versions:")
         for plural, short_name in _CRD_NAMES.findall(head):
             yield plural or short_name
@@ -81,8 +81,8 @@ def _complete_object_names(kind: str, ctx: typer.Context, incomplete: str) -> li
 
     try:
         kube = connect_existing(None, None, None)
-        path = kube.resource(kind).path(params.get("namespace") or kube.namespace)
-        names = [manifest["metadata"]["name"] for manifest in kube.items(path)]
+        path = kube.find_resource(kind).build_path(params.get("namespace") or kube.namespace)
+        names = [manifest["metadata"]["name"] for manifest in kube.list_objects(path)]
     except CliError:
         return []
     return [name for name in names if name.startswith(incomplete)]

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from faultlab_cli.docs.pages import manual_folder
+from faultlab_cli.docs.pages import find_manual_folder
 
 PAGE: Final = "concepts.md"
 _OPTIONAL_ENDINGS: Final = frozenset(
@@ -34,14 +34,14 @@ class Concept:
         return any(normalize_term(term) == normalize_term(phrase) for term in self.terms)
 
 
-def concepts_page_path() -> Path:
-    return manual_folder() / PAGE
+def get_concepts_page_path() -> Path:
+    return find_manual_folder() / PAGE
 
 
 def read_concepts() -> list[Concept]:
     """Returns the concepts in the order of the page."""
     parsed_concepts = []
-    for section in concepts_page_path().read_text(encoding="utf-8").split("\n## ")[1:]:
+    for section in get_concepts_page_path().read_text(encoding="utf-8").split("\n## ")[1:]:
         title, _, body = section.partition("\n")
         for paragraph in re.split(r"\n *- |\n\n", body):
             text = " ".join(paragraph.removeprefix("- ").split())

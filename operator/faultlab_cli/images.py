@@ -10,7 +10,7 @@ from rich.console import Console
 from rich.text import Text
 
 from faultlab.masking import Masker, can_be_secret, is_secret_name
-from faultlab_cli.chapters import PUBLISHED_FINDINGS, chapter_of
+from faultlab_cli.chapters import PUBLISHED_FINDINGS, find_chapter
 from faultlab_cli.errors import CliError
 from faultlab_cli.library import SCENARIOS
 from faultlab_cli.manifest_files import read_documents
@@ -54,7 +54,7 @@ def list_library_images(*, with_findings: bool = False) -> list[str]:
             if scenario:
                 file_images.update(list_scenario_images(scenario))
         names |= file_images
-        if chapter_of(file.stem) == PUBLISHED_FINDINGS:
+        if find_chapter(file.stem) == PUBLISHED_FINDINGS:
             findings_images |= file_images
     return sorted(names if with_findings else names - findings_images)
 
@@ -82,7 +82,7 @@ def prefetch(scenario: Mapping[str, Any], console: Console) -> None:
             if folder := resolver.folders.find(name):
                 build_folder(resolver, name, folder, console)
                 continue
-            with progress_bar(name, console) as progress:
+            with show_progress_bar(name, console) as progress:
                 image = resolver.resolve(name, progress)
             warn_of_substitution(image.substitution, console)
     _install_requirements(scenario, console)
@@ -111,7 +111,7 @@ def _install_requirements(scenario: Mapping[str, Any], console: Console) -> None
             return  # A Secret may name the index, and only the node can read it.
         request = requirements_request(code.requirements or (), code.index_url, code.env or {})
         if requirements := parse_package_request(INSTALLER, {REQUIREMENTS_VARIABLE: request}):
-            with suppress(ImageError), progress_bar("requirements", console) as progress:
+            with suppress(ImageError), show_progress_bar("requirements", console) as progress:
                 install(resolver.cache, requirements, progress)
 
 
@@ -121,7 +121,7 @@ def build_folder(resolver: "Resolver", name: str, folder: "Folder", console: Con
 
     masker = build_masker(folder.build_args)
     try:
-        with progress_bar(name, console) as progress:
+        with show_progress_bar(name, console) as progress:
             built = build(
                 resolver.settings, name, folder, lambda step, *sizes: progress(masker.mask(step), *sizes)
             )
@@ -144,7 +144,7 @@ def warn_of_substitution(substitution: str, console: Console) -> None:
 
 
 @contextmanager
-def progress_bar(name: str, console: Console) -> Iterator[Progress]:
+def show_progress_bar(name: str, console: Console) -> Iterator[Progress]:
     """Shows a bar on a terminal, and a line for each step elsewhere."""
     from rich import progress as bars
 

@@ -12,20 +12,20 @@ from faultlab_cli.lab_manifests import (
     OPERATOR,
     OPERATOR_PORT,
     SYSTEM_NAMESPACE,
-    initial_objects,
+    build_initial_objects,
+    build_static_pods,
     read_crds,
-    static_pods,
 )
 from faultlab_embedded import world
 from faultlab_embedded.world.home import WorldHome
 
-_HOLD_ATTEMPTS = 3
+_MAX_START_ATTEMPTS = 3
 _PORT_ATTEMPTS = 3
 PAGES_PORT = 8088
 """The port on which the pages are served if it is free. Otherwise any free port is used."""
 
 
-def home() -> Path:
+def get_home() -> Path:
     """Returns the embedded world's state directory: FAULTLAB_HOME, else the user's state directory."""
     if configured := os.environ.get("FAULTLAB_HOME"):
         return Path(configured).absolute()
@@ -33,7 +33,7 @@ def home() -> Path:
     return Path(state) / "faultlab"
 
 
-def ip_families() -> list[str]:
+def read_ip_families() -> list[str]:
     """Returns the pods' address families: FAULTLAB_IP_FAMILIES, as `IPv6` or `IPv4,IPv6`, else IPv4."""
     setting = os.environ.get("FAULTLAB_IP_FAMILIES") or "IPv4"
     known = {"ipv4": "IPv4", "ipv6": "IPv6"}
@@ -78,13 +78,13 @@ def _add_remedy(refusal: world.NamespacesForbidden) -> str:
 def _start_at(port: int, persist: bool) -> world.WorldInfo:
     """Starts the embedded world with the lab in it, and its pages on this port."""
     return world.up(
-        home(),
-        initial_objects(),
-        static_pods(f"http://127.0.0.1:{port}"),
+        get_home(),
+        build_initial_objects(),
+        build_static_pods(f"http://127.0.0.1:{port}"),
         world.make_default_table("faultlab/faultlab:*", INSTALLER),
         persist=persist,
         pages_port=port,
-        ip_families=ip_families(),
+        ip_families=read_ip_families(),
         front=f"{SYSTEM_NAMESPACE}/{OPERATOR}:{OPERATOR_PORT}",
         definitions=read_crds(),
     )
@@ -97,36 +97,36 @@ def keep_running() -> Iterator[world.WorldInfo]:
     If it had to be started, it ends with its last user.
     """
     with ExitStack() as stack:
-        yield _start_and_hold(stack)
+        yield _start_and_register(stack)
 
 
-def _start_and_hold(stack: ExitStack) -> world.WorldInfo:
+def _start_and_register(stack: ExitStack) -> world.WorldInfo:
     """Starts the world and registers as its user. Retries if the world that was found was about to end."""
-    for _ in range(_HOLD_ATTEMPTS):
+    for _ in range(_MAX_START_ATTEMPTS):
         start(persist=False)
         try:
-            return stack.enter_context(world.hold(home()))
+            return stack.enter_context(world.hold(get_home()))
         except world.NotRunning:
             continue
         except world.WorldError as error:
             raise CliError(str(error)) from error
-    raise CliError(f"the world in {home()} keeps exiting; see {home() / 'world.log'}")
+    raise CliError(f"the world in {get_home()} keeps exiting; see {get_home() / 'world.log'}")
 
 
 def find_running() -> world.WorldInfo | None:
     """Returns the info of the embedded world, or None if it is not running."""
-    return world.status(home())
+    return world.status(get_home())
 
 
 def has_state() -> bool:
     """Returns whether the world has stored objects, which it finds again at its next start."""
-    return WorldHome(home()).database.exists()
+    return WorldHome(get_home()).database.exists()
 
 
 def stop(*, purge: bool) -> bool:
     """Stops the world, and returns whether one was running."""
     try:
-        return world.down(home(), purge=purge)
+        return world.down(get_home(), purge=purge)
     except world.WorldError as error:
         raise CliError(str(error)) from error
 

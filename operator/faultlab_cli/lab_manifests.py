@@ -12,7 +12,7 @@ from typing import Any
 from faultlab import __version__
 from faultlab_cli.library import SCENARIOS
 from faultlab_cli.namespaces import DEFAULT_NAMESPACE
-from faultlab_kube.crds import crd_folder
+from faultlab_kube.crds import find_crd_folder
 
 Document = dict[str, Any]
 
@@ -34,36 +34,36 @@ _INHERITED_VARIABLES = ("FAULTLAB_KEEP_BYTES",)
 """Settings of the operator that come from the environment in which the world is started."""
 
 
-def initial_objects() -> list[Document]:
+def build_initial_objects() -> list[Document]:
     """Returns the objects to apply at the world's start, in order."""
     from faultlab.contract.labels import CHAOS
 
     return [
-        _namespace(SYSTEM_NAMESPACE, {"pod-security.kubernetes.io/enforce": "privileged"}),
-        _namespace(DEFAULT_NAMESPACE, {CHAOS: "enabled"}),
-        _service_account(OPERATOR),
-        _service_account("faultlab-agent"),
-        _claim(ARTIFACTS, "4Gi"),
+        _build_namespace(SYSTEM_NAMESPACE, {"pod-security.kubernetes.io/enforce": "privileged"}),
+        _build_namespace(DEFAULT_NAMESPACE, {CHAOS: "enabled"}),
+        _build_service_account(OPERATOR),
+        _build_service_account("faultlab-agent"),
+        _build_volume_claim(ARTIFACTS, "4Gi"),
     ]
 
 
 def read_crds() -> list[str]:
     """Returns the YAML of each CRD."""
-    return [file.read_text(encoding="utf-8") for file in sorted(crd_folder().glob("*.yaml"))]
+    return [file.read_text(encoding="utf-8") for file in sorted(find_crd_folder().glob("*.yaml"))]
 
 
-def static_pods(pages_url: str) -> list[Document]:
+def build_static_pods(pages_url: str) -> list[Document]:
     """Returns the pods of the operator and the agent."""
-    return [operator_pod(pages_url), agent_pod()]
+    return [build_operator_pod(pages_url), build_agent_pod()]
 
 
-def operator_proxy_url(pages_url: str, port: int) -> str:
+def build_operator_proxy_url(pages_url: str, port: int) -> str:
     """Returns the URL below `pages_url` that proxies to a port of the operator, without a trailing slash."""
     pods = f"{pages_url}/api/v1/namespaces/{SYSTEM_NAMESPACE}/pods"
     return f"{pods}/{OPERATOR}:{port}/proxy"
 
 
-def operator_pod(pages_url: str) -> Document:
+def build_operator_pod(pages_url: str) -> Document:
     spec = {
         "serviceAccountName": OPERATOR,
         "restartPolicy": "Always",
@@ -74,15 +74,18 @@ def operator_pod(pages_url: str) -> Document:
                 "image": IMAGE,
                 "command": [OPERATOR],
                 "env": [
-                    _field_variable("POD_NAME", "metadata.name"),
-                    _field_variable("POD_UID", "metadata.uid"),
-                    _field_variable("POD_NAMESPACE", "metadata.namespace"),
+                    _build_field_variable("POD_NAME", "metadata.name"),
+                    _build_field_variable("POD_UID", "metadata.uid"),
+                    _build_field_variable("POD_NAMESPACE", "metadata.namespace"),
                     {"name": "FAULTLAB_WORLD", "value": "embedded"},
                     {"name": "FAULTLAB_SINGLE_USER", "value": "true"},
                     {"name": "FAULTLAB_IMAGE", "value": IMAGE},
                     {"name": "FAULTLAB_PAGES_URL", "value": pages_url},
                     {"name": "FAULTLAB_SCENARIOS", "value": str(SCENARIOS.folder)},
-                    {"name": "FAULTLAB_LOCUST_URL", "value": operator_proxy_url(pages_url, LOCUST_PORT)},
+                    {
+                        "name": "FAULTLAB_LOCUST_URL",
+                        "value": build_operator_proxy_url(pages_url, LOCUST_PORT),
+                    },
                     *(
                         {"name": name, "value": os.environ[name]}
                         for name in _INHERITED_VARIABLES
@@ -105,10 +108,10 @@ def operator_pod(pages_url: str) -> Document:
             {"name": "tmp", "emptyDir": {}},
         ],
     }
-    return _pod(OPERATOR, spec)
+    return _build_pod(OPERATOR, spec)
 
 
-def agent_pod() -> Document:
+def build_agent_pod() -> Document:
     spec = {
         "serviceAccountName": "faultlab-agent",
         "restartPolicy": "Always",
@@ -133,31 +136,31 @@ def agent_pod() -> Document:
             {"name": "runtime", "hostPath": {"path": RUNTIME_ROOT}},
         ],
     }
-    return _pod("faultlab-agent", spec)
+    return _build_pod("faultlab-agent", spec)
 
 
-def _pod(name: str, spec: Document) -> Document:
+def _build_pod(name: str, spec: Document) -> Document:
     labels = {"app.kubernetes.io/name": name, "app.kubernetes.io/part-of": "faultlab"}
     metadata = {"name": name, "namespace": SYSTEM_NAMESPACE, "labels": labels}
     spec = {**spec, "enableServiceLinks": False}
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
 
 
-def _namespace(name: str, labels: dict[str, str]) -> Document:
+def _build_namespace(name: str, labels: dict[str, str]) -> Document:
     return {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": labels}}
 
 
-def _service_account(name: str) -> Document:
+def _build_service_account(name: str) -> Document:
     metadata = {"name": name, "namespace": SYSTEM_NAMESPACE}
     return {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata}
 
 
-def _claim(name: str, size: str) -> Document:
+def _build_volume_claim(name: str, size: str) -> Document:
     metadata = {"name": name, "namespace": SYSTEM_NAMESPACE}
     spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}}
     return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": spec}
 
 
-def _field_variable(name: str, path: str) -> Document:
+def _build_field_variable(name: str, path: str) -> Document:
     """Returns an environment variable whose value is the pod's field at `path`."""
     return {"name": name, "valueFrom": {"fieldRef": {"fieldPath": path}}}

@@ -26,7 +26,7 @@ class ManifestLibrary:
         installed = PACKAGE_FOLDER / "manifests" / self.plural
         return installed if installed.is_dir() else PACKAGE_FOLDER.parents[1] / "chaos" / self.plural
 
-    def names(self) -> list[str]:
+    def list_names(self) -> list[str]:
         return sorted(file.stem for file in self.folder.glob("*.yaml"))
 
     def read_text(self, name: str) -> str:
@@ -65,7 +65,7 @@ class ManifestLibrary:
         for suffix in SUFFIXES:
             if (local_file := name_or_path.with_name(name_or_path.name + suffix)).is_file():
                 return local_file
-        if name_or_path.name in self.names():
+        if name_or_path.name in self.list_names():
             return self.folder / f"{name_or_path.name}.yaml"
         raise CliError(
             f"there is no file {name_or_path} here, and no {self.singular} of that name in the library; "
@@ -73,7 +73,7 @@ class ManifestLibrary:
         )
 
     def _suggest_names(self, name: str) -> str:
-        similar = difflib.get_close_matches(name, self.names(), n=2)
+        similar = difflib.get_close_matches(name, self.list_names(), n=2)
         suggestion = f"did you mean {' or '.join(similar)}? " if similar else ""
         return f"{suggestion}`faultlab {self.plural}` lists them"
 

@@ -11,7 +11,7 @@ from typing import Any, Final
 import yaml
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.terminal.escaping import single_line
+from faultlab_cli.terminal.escaping import escape_to_one_line
 from faultlab_kube import parsing
 from faultlab_kube.errors import InputError, UnknownTag
 from faultlab_kube.schema import check_types
@@ -99,7 +99,7 @@ def _read(file: Path | None) -> tuple[str, list[Any]]:
     except InputError as error:
         if is_compose_tag(error) or (file and _COMPOSE_NAME.fullmatch(file.name) and file.is_file()):
             raise compose_error(source) from error
-        raise CliError(single_line(str(error))) from error
+        raise CliError(escape_to_one_line(str(error))) from error
     if any(map(is_compose, documents)):
         raise compose_error(source)
     return text, documents

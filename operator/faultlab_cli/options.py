@@ -24,7 +24,7 @@ class RunWorld(StrEnum):
     simulation = "simulation"
 
 
-def output_option(document: str) -> Any:
+def make_output_option(document: str) -> Any:
     """Returns the option `--output`. `document` describes, for the help, what json or yaml prints."""
     return typer.Option("--output", "-o", help=f"json or yaml prints {document}.")
 

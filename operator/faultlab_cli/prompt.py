@@ -80,7 +80,7 @@ class StoreConnection:
                 self._connect(pod)
             except InvalidReply as error:
                 self.close()
-                raise self._pod_finder.wrong_protocol_error(pod) from error
+                raise self._pod_finder.make_wrong_protocol_error(pod) from error
             except (NoReply, OSError) as error:
                 problem = f"{pod} cannot be reached: {error}"
                 self.close()
@@ -114,11 +114,11 @@ class StoreConnection:
             self.close()
             return {}
         summaries = {}
-        for name, fields in _pairs(docs):
+        for name, fields in _list_map_entries(docs):
             command = "".join(format_raw_reply(name)).upper()
             if command not in LOCAL_COMMANDS:
                 summaries[command] = "".join(
-                    format_raw_reply([text for key, text in _pairs(fields) if key == b"summary"])
+                    format_raw_reply([text for key, text in _list_map_entries(fields) if key == b"summary"])
                 )
         return summaries if len(summaries) <= MAX_LISTED_COMMANDS else {}
 
@@ -134,7 +134,9 @@ class StoreConnection:
         self._failure = ""
         self._reader = hiredis.Reader(replyError=hiredis.ReplyError)
         port = self._resources.enter_context(
-            self._forwarder.port(PodName(self._namespace, pod), CLIENT_PORT, on_failure=self._note_failure)
+            self._forwarder.forward_port(
+                PodName(self._namespace, pod), CLIENT_PORT, on_failure=self._note_failure
+            )
         )
         self._socket = socket.create_connection(("127.0.0.1", port), timeout=REPLY_TIMEOUT_S)
         self._resources.callback(self._socket.close)
@@ -165,7 +167,7 @@ class StoreConnection:
         return reply
 
 
-def _pairs(reply: Any) -> list[tuple[Any, Any]]:
+def _list_map_entries(reply: Any) -> list[tuple[Any, Any]]:
     """Returns the entries of a map reply, which RESP2 sends as a flat list."""
     if isinstance(reply, dict):
         return list(reply.items())

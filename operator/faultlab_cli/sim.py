@@ -13,7 +13,7 @@ import typer
 from faultlab.systems import HOSTED
 from faultlab_cli.errors import CliError
 from faultlab_cli.lazy_commands import TYPER_SETTINGS
-from faultlab_cli.options import output_option
+from faultlab_cli.options import make_output_option
 from faultlab_cli.outputs import check_file, check_folder
 from faultlab_cli.terminal.documents import Output
 
@@ -86,7 +86,7 @@ def simulate(
     ] = None,
     output: Annotated[
         Output,
-        output_option("the statistics or, for a single run, its seed, violation, hash and folder"),
+        make_output_option("the statistics or, for a single run, its seed, violation, hash and folder"),
     ] = Output.table,
 ) -> None:
     """Runs the system that the command is named after."""

@@ -42,34 +42,34 @@ class StorePodFinder:
         Raises CliError if the system or the member does not exist, or needs another client.
         """
         path = f"/api/v1/namespaces/{self._namespace}/pods"
-        system_pods = self._kube.items(path, params={"labelSelector": f"{SYSTEM_NAME}={self._name}"})
+        system_pods = self._kube.list_objects(path, params={"labelSelector": f"{SYSTEM_NAME}={self._name}"})
         # A load's pod also has the label of its system, even if that system is not one of the lab's.
         if not any(map(_find_client_container, system_pods)):
-            raise self._external_system_error(member)
+            raise self._make_external_system_error(member)
         alive = {pod["metadata"]["name"]: pod for pod in system_pods if _is_running(pod)}
         running = {name: pod for name, pod in alive.items() if _find_client_container(pod)}
         if member is not None and member not in running:
             if member in alive:
-                raise self._other_port_error(alive[member])
-            raise self._no_such_member_error(member, list(running))
+                raise self._make_other_port_error(alive[member])
+            raise self._make_no_such_member_error(member, list(running))
         names = [member] if member else [name for name, pod in running.items() if _serves_clients(pod)]
         redis_pods = [name for name in names if _find_client_container(running[name])["name"] != _SERVER]
         if names and not redis_pods:
-            raise self._own_client_error(running[names[0]])
+            raise self._make_own_client_error(running[names[0]])
         return redis_pods
 
-    def wrong_protocol_error(self, pod: str) -> CliError:
+    def make_wrong_protocol_error(self, pod: str) -> CliError:
         """Returns the error for a pod whose reply was not in Redis's protocol."""
         return CliError(
             f"{pod} does not speak Redis's protocol on port {CLIENT_PORT}. Connect its own client to "
-            f"127.0.0.1:{_LOCAL_PORT} after:\n  {self._port_forward_command(pod, CLIENT_PORT)}"
+            f"127.0.0.1:{_LOCAL_PORT} after:\n  {self._format_port_forward_command(pod, CLIENT_PORT)}"
         )
 
-    def _no_such_member_error(self, member: str, running: Sequence[str]) -> CliError:
+    def _make_no_such_member_error(self, member: str, running: Sequence[str]) -> CliError:
         running_names = ", ".join(running) or "none"
         return CliError(f"{member} is not a running member of {self._name}; running: {running_names}")
 
-    def _other_port_error(self, pod: Document) -> CliError:
+    def _make_other_port_error(self, pod: Document) -> CliError:
         """Returns the error for a member that does not listen on the lab's client port."""
         name = pod["metadata"]["name"]
         for container in pod["spec"]["containers"]:
@@ -78,22 +78,22 @@ class StorePodFinder:
                     return CliError(
                         f"{name} runs {container['image']}. Connect its own client to "
                         f"127.0.0.1:{_LOCAL_PORT} after:\n  "
-                        f"{self._port_forward_command(name, port['containerPort'])}"
+                        f"{self._format_port_forward_command(name, port['containerPort'])}"
                     )
         return CliError(f"{name} serves no clients: name another member, or leave --member out")
 
-    def _own_client_error(self, pod: Document) -> CliError:
+    def _make_own_client_error(self, pod: Document) -> CliError:
         """Returns the error for a pod that runs a public image, whose server needs its own client."""
         name, image = pod["metadata"]["name"], _find_client_container(pod)["image"]
         program = "sh"
-        if _serves_clients(pod) and self._find_protocol(_system_kind(pod)) == "postgres":
+        if _serves_clients(pod) and self._find_protocol(_get_system_kind(pod)) == "postgres":
             program = f"psql -h /tmp -p {CLIENT_PORT} -U postgres"
         return CliError(
             f"{name} runs {image}, which does not speak Redis's protocol. Use its own client in the pod:\n"
             f"  faultlab exec {name} -c {_SERVER}{self._cli_options} -- {program}"
         )
 
-    def _external_system_error(self, member: str | None) -> CliError:
+    def _make_external_system_error(self, member: str | None) -> CliError:
         """Returns the error for a name that is one of the user's own systems, or no system at all."""
         from faultlab_operator.systems import SYSTEMS
 
@@ -103,28 +103,30 @@ class StorePodFinder:
                 ports = [endpoint.client_port for endpoint in system.clients.endpoints(resource)]
                 members = system.topology.members(manifest)
                 if member is not None and member not in members:
-                    return self._no_such_member_error(member, members)
+                    return self._make_no_such_member_error(member, members)
                 candidates = members if member is None else (member,)
-                return self._port_forward_error(system.clients.speaks(resource), candidates, ports)
+                return self._make_port_forward_error(system.clients.speaks(resource), candidates, ports)
         return CliError(
             f"there is no store {self._name} in namespace {self._namespace}; `faultlab get faultlab -A` "
             "shows all. A scenario removes its systems when it ends, unless it is run with --keep"
         )
 
-    def _port_forward_error(self, protocol: str, members: Sequence[str], ports: Sequence[int]) -> CliError:
+    def _make_port_forward_error(
+        self, protocol: str, members: Sequence[str], ports: Sequence[int]
+    ) -> CliError:
         is_store = protocol not in ("http", "tcp")
         # A service's members include its database and its cache, and its port is that of a Service.
         pod, port = (members[0], ports[0]) if is_store and members and ports else ("POD", "PORT")
         lines = [
             f"{self._name} is not one of the lab's own systems, and speaks {protocol}. Forward a port of "
             f"one of its pods ({', '.join(members) or 'none is running'}), and use its own client:",
-            self._port_forward_command(pod, port),
+            self._format_port_forward_command(pod, port),
         ]
         if protocol in _CLIENTS:
             lines.append(_CLIENTS[protocol].format(port=_LOCAL_PORT))
         return CliError("\n  ".join(lines))
 
-    def _port_forward_command(self, pod: str, port: int | str) -> str:
+    def _format_port_forward_command(self, pod: str, port: int | str) -> str:
         return f"faultlab port-forward {pod} {_LOCAL_PORT}:{port}{self._cli_options}"
 
     def _find_protocol(self, kind: str) -> str:
@@ -150,14 +152,14 @@ def _parse_system(kind: str, manifest: Document) -> object:
         raise CliError(f"cannot read this {kind}: is the lab running another version of Faultlab?") from error
 
 
-def _system_kind(pod: Document) -> str:
+def _get_system_kind(pod: Document) -> str:
     return str((pod["metadata"].get("labels") or {}).get(SYSTEM_KIND))
 
 
 def _serves_clients(pod: Document) -> bool:
     from faultlab_operator.systems import SYSTEMS
 
-    system = SYSTEMS.get(_system_kind(pod))
+    system = SYSTEMS.get(_get_system_kind(pod))
     return system is None or system.clients.serves_clients(pod["metadata"]["name"])
 
 

@@ -9,7 +9,7 @@ import typer
 
 from faultlab_cli.errors import CliError
 from faultlab_cli.lazy_commands import TYPER_SETTINGS
-from faultlab_cli.options import output_option
+from faultlab_cli.options import make_output_option
 from faultlab_cli.terminal.documents import Output, print_document
 
 if TYPE_CHECKING:
@@ -35,7 +35,7 @@ Directory = Annotated[
     Path, typer.Argument(help="A member's data directory, or the directory of one id in it.")
 ]
 AsJson = Annotated[bool, typer.Option("--json", help="Same as --output json.")]
-OutputOfWal = Annotated[Output, output_option("a list with one object for each id")]
+OutputOfWal = Annotated[Output, make_output_option("a list with one object for each id")]
 
 
 @app.command()

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 
-def crd_folder() -> Path:
+def find_crd_folder() -> Path:
     """Returns the wheel's folder of CRDs, or the chart's in a checkout."""
     packages = Path(__file__).parents[1]
     installed = packages / "faultlab_operator" / "api" / "crds"
@@ -19,4 +19,4 @@ def load_crds() -> list[dict[str, Any]]:
     import yaml  # deferred: shell completion needs only the folder
 
     loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
-    return [yaml.load(file.read_bytes(), loader) for file in sorted(crd_folder().glob("*.yaml"))]
+    return [yaml.load(file.read_bytes(), loader) for file in sorted(find_crd_folder().glob("*.yaml"))]

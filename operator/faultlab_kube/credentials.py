@@ -59,7 +59,7 @@ class CredentialProvider:
         self._current = initial
         self._fetch_lock = threading.Lock()
 
-    def cached(self) -> Credential | None:
+    def get_cached(self) -> Credential | None:
         """Returns the credential without waiting; None if it has to be fetched first."""
         current = self._current
         return current if current is not None and time.time() < current.expires else None
@@ -71,10 +71,10 @@ class CredentialProvider:
         The call may take as long as a plugin does, and only one plugin runs at a time. Raises
         CredentialsError.
         """
-        if (current := self.cached()) and current != refused:
+        if (current := self.get_cached()) and current != refused:
             return current  # do not wait for a refresh that another caller has started
         with self._fetch_lock:
-            if (current := self.cached()) and current != refused:
+            if (current := self.get_cached()) and current != refused:
                 return current
             newer = self._fetch()
             if self._current is None or newer != Credential():
@@ -94,11 +94,11 @@ def create_credential_provider(
     may return instead of a token; `cluster` is for a plugin with `provideClusterInfo`.
     """
     if file := user.get("tokenFile"):
-        return CredentialProvider(lambda: Credential(_bearer_header(_read_token_file(Path(file)))))
+        return CredentialProvider(lambda: Credential(_build_bearer_header(_read_token_file(Path(file)))))
     if token := user.get("token"):
         return CredentialProvider(
-            lambda: Credential(_bearer_header(reread_user().get("token") or "")),
-            Credential(_bearer_header(token)),
+            lambda: Credential(_build_bearer_header(reread_user().get("token") or "")),
+            Credential(_build_bearer_header(token)),
         )
     if plugin := user.get("exec"):
         return CredentialProvider(lambda: _from_plugin(plugin, cluster or {}, context))
@@ -110,7 +110,7 @@ def create_credential_provider(
     return CredentialProvider(Credential)
 
 
-def _bearer_header(token: object) -> str | None:
+def _build_bearer_header(token: object) -> str | None:
     # HTTP clients would reject it too, but they quote the secret in their error.
     if not isinstance(token, str) or not (token.isascii() and token.strip().isprintable()):
         raise CredentialsError("the token must be one line of ASCII text")
@@ -137,7 +137,7 @@ def _from_plugin(config: Document, cluster: Document, context: ssl.SSLContext | 
     if not (token or certificate):
         raise CredentialsError(f"{command} returned no token and no certificate")
     expires = _parse_expiration(command, status.get("expirationTimestamp"))
-    return Credential(_bearer_header(token or ""), certificate or None, expires)
+    return Credential(_build_bearer_header(token or ""), certificate or None, expires)
 
 
 def _parse_expiration(command: str, timestamp: object) -> float:
@@ -150,7 +150,7 @@ def _parse_expiration(command: str, timestamp: object) -> float:
     raise CredentialsError(f"{command} returned an expirationTimestamp that is not like 2030-01-31T12:00:00Z")
 
 
-def impersonation_headers(user: Document) -> list[tuple[str, str]]:
+def build_impersonation_headers(user: Document) -> list[tuple[str, str]]:
     """Returns the headers for `as`, `as-uid`, `as-groups` and `as-user-extra`; a name may repeat.
 
     Every request needs them, or it has the rights of the account behind the context. Raises CredentialsError.

@@ -91,7 +91,9 @@ class KubeconfigFiles:
             return {}
 
 
-def service_account_context(environ: Mapping[str, str], files: Path = SERVICE_ACCOUNT) -> KubeContext | None:
+def build_service_account_context(
+    environ: Mapping[str, str], files: Path = SERVICE_ACCOUNT
+) -> KubeContext | None:
     """Builds a context from the pod's service account; None outside of pods that have it."""
     host, port = environ.get("KUBERNETES_SERVICE_HOST"), environ.get("KUBERNETES_SERVICE_PORT") or "443"
     token = files / "token"

@@ -252,23 +252,23 @@ class _JsonConverter:
         if isinstance(value, dict | list | tuple) and len(path) >= MAX_DEPTH:
             raise InputError(f"{self._source}: {_TOO_DEEP}")
         if isinstance(value, dict):
-            fields = ((self._key(key, path), inner) for key, inner in value.items())
+            fields = ((self._convert_key(key, path), inner) for key, inner in value.items())
             return {key: self.convert(inner, (*path, key)) for key, inner in fields}
         if isinstance(value, list | tuple):
             return [self.convert(inner, (*path, index)) for index, inner in enumerate(value)]
         if isinstance(value, bytes):  # !!binary
             value = value.decode(errors="surrogateescape")
-        if problem := _scalar_problem(value):
+        if problem := _describe_scalar_problem(value):
             field = "".join(f"[{step}]" if isinstance(step, int) else f".{step[:64]}" for step in path)
             raise InputError(f"{self._source}: {field.removeprefix('.') or 'the value'} {problem}")
         return value
 
-    def _key(self, key: Any, path: tuple[str | int, ...]) -> str:
+    def _convert_key(self, key: Any, path: tuple[str | int, ...]) -> str:
         key = self.convert(key, path)
         return key if isinstance(key, str) else json.dumps(key)
 
 
-def _scalar_problem(value: Any) -> str:
+def _describe_scalar_problem(value: Any) -> str:
     if isinstance(value, str):
         return "is not valid Unicode text" if not value.isascii() and _SURROGATE.search(value) else ""
     if isinstance(value, float):

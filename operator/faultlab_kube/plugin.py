@@ -35,7 +35,7 @@ def run_plugin(config: Document, cluster: Document) -> bytes:
     command = config["command"]
     spec: Document = {"interactive": _is_interactive(config)}
     if config.get("provideClusterInfo"):
-        spec["cluster"] = _cluster_info(cluster)
+        spec["cluster"] = _build_cluster_info(cluster)
     version = config.get("apiVersion") or "client.authentication.k8s.io/v1"
     request = json.dumps({"apiVersion": version, "kind": "ExecCredential", "spec": spec})
     variables = {variable["name"]: variable.get("value") or "" for variable in config.get("env") or []}
@@ -61,7 +61,7 @@ def _is_interactive(config: Document) -> bool:
     return mode != "Never" and os.isatty(0)
 
 
-def _cluster_info(cluster: Document) -> Document:
+def _build_cluster_info(cluster: Document) -> Document:
     info = {field: cluster[field] for field in _CLUSTER_FIELDS if cluster.get(field)}
     if "certificate-authority-data" not in info and (file := cluster.get("certificate-authority")):
         try:

@@ -10,7 +10,7 @@ APPLY: Final = "application/apply-patch+yaml"
 MERGE: Final = "application/merge-patch+json"
 
 
-def path(
+def build_path(
     api_version: str,
     plural: str,
     namespace: str | None = None,

@@ -27,7 +27,7 @@ import kopf
 
 from faultlab.contract.labels import SYSTEM_KIND, SYSTEM_NAME
 from faultlab_operator.core.cache import Cache, Object
-from faultlab_operator.core.keys import Key, key_of
+from faultlab_operator.core.keys import Key, get_object_key
 from faultlab_operator.core.queue import WorkQueue
 from faultlab_operator.errors import NotFound
 from faultlab_operator.faults import FAULTS
@@ -88,12 +88,12 @@ def _update_pod_addresses(cache: Cache, pod: Object, *, deleted: bool = False) -
     """
     finished = (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
     if deleted or finished or (pod.get("spec") or {}).get("hostNetwork"):
-        cache.pod_addresses.pop(key_of(pod), None)
+        cache.pod_addresses.pop(get_object_key(pod), None)
     elif addresses := get_addresses(pod):  # A list may be older than the watch.
-        cache.pod_addresses[key_of(pod)] = addresses
+        cache.pod_addresses[get_object_key(pod)] = addresses
 
 
-def keys_to_wake(key: Key, obj: Object, cache: Cache) -> set[Key]:
+def find_keys_to_wake(key: Key, obj: Object, cache: Cache) -> set[Key]:
     """Returns the keys to reconcile because `obj` changed or was deleted (step 3).
 
     They are the keys of:
@@ -134,7 +134,7 @@ def wake_on_changes(cache: Cache, queue: WorkQueue) -> None:
     def on_change(key: Key, old: Object | None, new: Object | None) -> None:
         obj = new if new is not None else old
         if obj is not None:
-            for affected_key in keys_to_wake(key, obj, cache):
+            for affected_key in find_keys_to_wake(key, obj, cache):
                 queue.wake(affected_key)
 
     cache.listen(on_change)
@@ -167,10 +167,10 @@ async def relist(cache: Cache, kube: KubeClient, served: tuple[str, ...], home: 
             for obj in objects:
                 if kind == "Pod":
                     _update_pod_addresses(cache, obj)
-                    unlisted_pods.discard(key_of(obj))
+                    unlisted_pods.discard(get_object_key(obj))
                 if should_cache(obj, cache):
                     cache.put(obj)
-                    listed_keys.add(key_of(obj))
+                    listed_keys.add(get_object_key(obj))
         for deleted_key in unlisted_pods:
             cache.pod_addresses.pop(deleted_key, None)
         for deleted_key in known_keys - listed_keys:

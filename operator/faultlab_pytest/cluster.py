@@ -84,20 +84,22 @@ class Cluster:
     @translate_errors
     def get(self, name: str, *, namespace: str | None = None) -> Document | None:
         """Returns the object `KIND/NAME`, or None if there is none."""
-        return self._kube.find(self._path(name, namespace))
+        return self._kube.find(self._build_path(name, namespace))
 
     @translate_errors
     def list(self, kind: str, selector: str = "", *, namespace: str | None = None) -> builtins.list[Document]:
         """Returns the objects of a kind, optionally only those with labels: `list("pods", "app=web")`."""
-        resource = self._resource(kind)
-        body = self._kube.get(resource.path(namespace or self.namespace), params={"labelSelector": selector})
+        resource = self._find_resource(kind)
+        body = self._kube.get(
+            resource.build_path(namespace or self.namespace), params={"labelSelector": selector}
+        )
         return [{"apiVersion": resource.api_version, "kind": resource.kind, **obj} for obj in body["items"]]
 
     @translate_errors
     def patch(self, name: str, changes: Mapping[str, Any], *, namespace: str | None = None) -> Document:
         """Changes an object by a merge patch, and returns it."""
         options = {"params": STRICT, "headers": {"Content-Type": wire.MERGE}, "json": dict(changes)}
-        patched: Document = self._kube.request("PATCH", self._path(name, namespace), **options).json()
+        patched: Document = self._kube.request("PATCH", self._build_path(name, namespace), **options).json()
         return patched
 
     @translate_errors
@@ -105,7 +107,7 @@ class Cluster:
         self, name: str, *, wait: bool = True, timeout_s: float = TIMEOUT_S, namespace: str | None = None
     ) -> None:
         """Deletes an object and waits until its finalizers have run. Its children are deleted afterwards."""
-        path = self._path(name, namespace)
+        path = self._build_path(name, namespace)
         uid = self._kube.get(path)["metadata"]["uid"]
         self._kube.delete(path)
         if wait:
@@ -153,7 +155,7 @@ class Cluster:
     @translate_errors
     def logs(self, pod: str, *, container: str | None = None, namespace: str | None = None) -> str:
         """Returns what a pod's container has printed."""
-        path = self._path(f"pod/{pod.removeprefix('pod/')}", namespace)
+        path = self._build_path(f"pod/{pod.removeprefix('pod/')}", namespace)
         return self._kube.request(
             "GET", f"{path}/log", params={"container": container} if container else {}
         ).text
@@ -172,7 +174,7 @@ class Cluster:
             raise FaultlabError(f"there is no pod {target.name} in namespace {target.namespace}")
         with (
             Forwarder(build_api_server(self._kube)) as forwarder,
-            forwarder.port(target, port, on_failure=print) as local,
+            forwarder.forward_port(target, port, on_failure=print) as local,
         ):
             yield local
 
@@ -201,14 +203,14 @@ class Cluster:
             self._kube.forget_kinds()
             return function(*arguments)
 
-    def _resource(self, kind: str) -> Resource:
-        return self._retry_with_discovery(self._kube.resource, kind)
+    def _find_resource(self, kind: str) -> Resource:
+        return self._retry_with_discovery(self._kube.find_resource, kind)
 
-    def _path(self, name: str, namespace: str | None) -> str:
+    def _build_path(self, name: str, namespace: str | None) -> str:
         kind, _, object_name = name.partition("/")
         if not kind or not object_name:
             raise FaultlabError(f"{name!r} is not KIND/NAME: write for example deployment/web")
-        return self._resource(kind).path(namespace or self.namespace, object_name)
+        return self._find_resource(kind).build_path(namespace or self.namespace, object_name)
 
     def _await(
         self,
@@ -222,7 +224,7 @@ class Cluster:
 
         `goal` describes the condition in the error's message.
         """
-        path, deadline = self._path(name, namespace), time.monotonic() + timeout_s
+        path, deadline = self._build_path(name, namespace), time.monotonic() + timeout_s
         while True:
             obstacle, obj, missing = self._find_obstacle(), self._kube.find(path), ""
             try:

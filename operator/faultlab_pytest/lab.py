@@ -109,8 +109,8 @@ class Lab:
         arguments += [f"--include={self._locate_pattern(pattern)}" for pattern in _as_list(include)]
         arguments += [f"--exclude={pattern}" for pattern in _as_list(exclude)]
         file = self._prepare_file(scenario, only)
-        source = self._source_arguments(scenario, only) or ["--", str(file)]
-        with self._results_folder(file) as folder:
+        source = self._build_source_arguments(scenario, only) or ["--", str(file)]
+        with self._create_results_folder(file) as folder:
             code, errors = self._run_command(["run", "--no-open", f"--out={folder}", *arguments, *source])
             document = read_verdict(folder)
         if document is None:
@@ -165,7 +165,9 @@ class Lab:
         fcntl.flock(lock, fcntl.LOCK_EX)
         self._has_cluster_lock = True
 
-    def _source_arguments(self, scenario: str | Path | Mapping[str, Any], only: str | None) -> list[str]:
+    def _build_source_arguments(
+        self, scenario: str | Path | Mapping[str, Any], only: str | None
+    ) -> list[str]:
         """Returns the arguments that pick a scenario from the test's own file, so that errors name its lines.
 
         The list is empty if `faultlab run --only` would refuse the file, for example because it has other
@@ -200,7 +202,7 @@ class Lab:
         return file
 
     @contextmanager
-    def _results_folder(self, scenario: Path) -> Iterator[Path]:
+    def _create_results_folder(self, scenario: Path) -> Iterator[Path]:
         """Yields a new folder, even if another worker runs the same scenario.
 
         Removes it if it stays empty.

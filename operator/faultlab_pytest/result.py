@@ -68,9 +68,9 @@ class Result:
 
     def __str__(self) -> str:
         """Returns the verdict with its reasons, the proof, and the report's path."""
-        return "\n".join(map(escape_controls, self._lines()))
+        return "\n".join(map(escape_controls, self._iter_lines()))
 
-    def _lines(self) -> Iterator[str]:
+    def _iter_lines(self) -> Iterator[str]:
         from faultlab_operator.judge.steady.catalog import AUDIT  # Slow to import.
         from faultlab_operator.runs.lead import format_quotes, read_quotes
 

@@ -76,11 +76,11 @@ def open_world(
     world ends with the block, or with this process.
     """
     with ExitStack() as stack:
-        yield _open(stack, folder.absolute(), [images] if isinstance(images, str) else images, beside)
+        yield _start_world(stack, folder.absolute(), [images] if isinstance(images, str) else images, beside)
 
 
 @translate_errors
-def _open(stack: ExitStack, folder: Path, images: Sequence[str], beside: Path) -> KubernetesWorld:
+def _start_world(stack: ExitStack, folder: Path, images: Sequence[str], beside: Path) -> KubernetesWorld:
     home = folder / "world"
     patterns = (normalize(name if ":" in name.rpartition("/")[2] else f"{name}:*") for name in images)
     table = embedded.ImageTable(

@@ -5,7 +5,7 @@ from typing import Any
 
 from faultlab.checker import check
 from faultlab.history import Event, read_events
-from faultlab_cli.cluster.kube import pod_proxy_path
+from faultlab_cli.cluster.kube import build_pod_proxy_path
 
 from tests.e2e.lab import Lab
 from tests.support.polling import wait_until
@@ -51,7 +51,7 @@ def scale(lab: Lab, namespace: str, replicas: int) -> None:
     kube = lab.kube()
     kube.request(
         "PATCH",
-        f"{kube.resource('raft').path(namespace, NAME)}/scale",
+        f"{kube.find_resource('raft').build_path(namespace, NAME)}/scale",
         headers={"Content-Type": "application/merge-patch+json"},
         json={"spec": {"replicas": replicas}},
     )
@@ -166,4 +166,4 @@ def assert_nothing_was_lost(lab: Lab, namespace: str, folder: Path, acknowledged
 
 
 def _load(namespace: str, path: str) -> str:
-    return pod_proxy_path(namespace, f"{NAME}-load", LOAD_PORT, path)
+    return build_pod_proxy_path(namespace, f"{NAME}-load", LOAD_PORT, path)

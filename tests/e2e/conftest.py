@@ -25,7 +25,7 @@ RUN_LAST = ("test_deletions.py", "test_kubectl.py", "test_refusals.py")
 
 def pytest_xdist_auto_num_workers() -> int:
     """Each worker has a world. Two cores carry a third one only if no world can starve the others."""
-    return 3 if Machine().cores() > 2 or can_share_cpu() else 2
+    return 3 if Machine().count_cores() > 2 or can_share_cpu() else 2
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

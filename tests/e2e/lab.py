@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 import yaml
 
-from faultlab_cli.cluster.kube import Kube, Resource, pod_proxy_path
+from faultlab_cli.cluster.kube import Kube, Resource, build_pod_proxy_path
 from faultlab_cli.errors import CliError
 
 from tests.support import ROOT
@@ -149,10 +149,12 @@ class Lab(ABC):
         return ended.returncode, json.loads(verdict.read_text()) if verdict.exists() else {}
 
     def object(self, kind: str, name: str, namespace: str = NAMESPACE) -> dict[str, Any] | None:
-        return self.kube().find(self._resource(kind).path(namespace, name))
+        return self.kube().find(self._resource(kind).build_path(namespace, name))
 
     def objects(self, kind: str, namespace: str, selector: str = "") -> list[dict[str, Any]]:
-        found = self.kube().get(self._resource(kind).path(namespace), params={"labelSelector": selector})
+        found = self.kube().get(
+            self._resource(kind).build_path(namespace), params={"labelSelector": selector}
+        )
         items: list[dict[str, Any]] = found["items"]
         return items
 
@@ -163,7 +165,7 @@ class Lab(ABC):
         """
         if kind not in self._resources:
             self.kube().forget_kinds()
-            self._resources[kind] = self.kube().resource(kind)
+            self._resources[kind] = self.kube().find_resource(kind)
         return self._resources[kind]
 
     def status_of(self, kind: str, name: str, namespace: str = NAMESPACE) -> dict[str, Any]:
@@ -173,7 +175,7 @@ class Lab(ABC):
     def member(self, name: str, namespace: str = NAMESPACE) -> dict[str, Any] | None:
         """A member's own /status, or None where it does not answer."""
         try:
-            answer: dict[str, Any] = self.kube().get(pod_proxy_path(namespace, name, 7002, "/status"))
+            answer: dict[str, Any] = self.kube().get(build_pod_proxy_path(namespace, name, 7002, "/status"))
         except CliError:
             return None
         return answer

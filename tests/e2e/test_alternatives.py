@@ -16,7 +16,7 @@ from tests.e2e.proof import RUN_TIMEOUT_S, passes
 pytestmark = [pytest.mark.e2e, pytest.mark.soak, pytest.mark.timeout(RUN_TIMEOUT_S + 60)]
 ALTERNATIVES = [
     pytest.param(name, index, id=f"{name}-{index + 1}")
-    for name in SCENARIOS.names()
+    for name in SCENARIOS.list_names()
     if "alternatives:" in SCENARIOS.read_text(name)
     for index in range(len(yaml.safe_load(SCENARIOS.read_text(name))["spec"]["alternatives"]))
 ]

@@ -104,7 +104,7 @@ def proven(lab: Lab, kind: str, name: str) -> Document:
 def acting(lab: Lab, converted: Path) -> Iterator[Document]:
     """Yields the fault's status once it is proven, and waits for its heal."""
     fault, kube = yaml.safe_load(converted.read_text()), lab.kube()
-    kind, path = fault["kind"], kube.resource(fault["kind"]).path(NAMESPACE, "chaos")
+    kind, path = fault["kind"], kube.find_resource(fault["kind"]).build_path(NAMESPACE, "chaos")
     kube.apply(fault, NAMESPACE)
     try:
         yield proven(lab, kind, "chaos")
@@ -165,7 +165,7 @@ def test_an_http_chaos_spoils_the_answers(shop: Lab, tmp_path: Path, effect: Doc
         assert witness(shop, original) == "confirmed"
         proven(shop, "HttpFault", "chaos")
     finally:
-        kube.delete(kube.resource("HttpFault").path(NAMESPACE, "chaos"), wait_s=10)
+        kube.delete(kube.find_resource("HttpFault").build_path(NAMESPACE, "chaos"), wait_s=10)
 
 
 def test_a_pod_kill_deletes_one_pod(shop: Lab, tmp_path: Path) -> None:

@@ -129,7 +129,7 @@ def _names_inside_the_cluster_or_nowhere_are_refused(lab: Lab, namespace: str) -
         status = lambda name=name: lab.status_of("NetworkFault", name, namespace)  # noqa: E731
         wait_until(lambda status=status: status().get("state") == "Refused", f"{host} is refused", 60)
         assert why in status()["message"]
-        lab.kube().delete(lab.kube().resource("NetworkFault").path(namespace, name), wait_s=10)
+        lab.kube().delete(lab.kube().find_resource("NetworkFault").build_path(namespace, name), wait_s=10)
 
 
 def _a_cut_to_everything_leaves_the_cluster_alone(lab: Lab, namespace: str) -> None:

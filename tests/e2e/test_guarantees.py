@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from faultlab_cli.cluster.kube import pod_proxy_path
+from faultlab_cli.cluster.kube import build_pod_proxy_path
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.contract import LEASE_MS
 
@@ -58,7 +58,7 @@ class Cluster:
         )
 
     def path(self, kind: str, name: str | None = "fault") -> str:
-        return self.kube.resource(kind).path(NAMESPACE, name)
+        return self.kube.find_resource(kind).build_path(NAMESPACE, name)
 
     def status(self, kind: str, name: str = "fault") -> dict[str, Any]:
         return self.kube.get(self.path(kind, name)).get("status", {})
@@ -90,7 +90,9 @@ class Cluster:
         return self.lab.effects(self.pods[member])
 
     def hours_ahead(self, member: str = "demo-0") -> int:
-        date = self.kube.request("GET", pod_proxy_path(NAMESPACE, member, 7002, "/status")).headers["Date"]
+        date = self.kube.request("GET", build_pod_proxy_path(NAMESPACE, member, 7002, "/status")).headers[
+            "Date"
+        ]
         return round((parsedate_to_datetime(date).timestamp() - time.time()) / 3600)
 
     def assert_heals_in_time(self) -> None:

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 import yaml
 
-from faultlab_cli.cluster.kube import pod_proxy_path
+from faultlab_cli.cluster.kube import build_pod_proxy_path
 from faultlab_embedded.world.credentials import make_certificates
 
 from tests.e2e.lab import NEEDS_A_CORE, Lab
@@ -87,7 +87,9 @@ def test_a_pooled_client_meets_the_fault_until_it_is_healed(world_lab: Lab, name
 
     def get(role: str, path: str) -> int:
         (pod,) = lab.objects("pod", namespace, f"app={role}")
-        return int(kube.request("GET", pod_proxy_path(namespace, pod["metadata"]["name"], 8080, path)).text)
+        return int(
+            kube.request("GET", build_pod_proxy_path(namespace, pod["metadata"]["name"], 8080, path)).text
+        )
 
     def status() -> dict[str, Any]:
         return lab.status_of("httpfault", "lost", namespace)

@@ -50,7 +50,7 @@ def fault(lab: Lab, kind: str, spec: dict[str, Any]) -> Iterator[dict[str, Any]]
         yield wait_until(decided, "the fault is proven or refused")
     finally:
         print(lab.status_of(kind, "fault", NAMESPACE).get("conditions"))
-        kube.delete(kube.resource(kind).path(NAMESPACE, "fault"), wait_s=10)
+        kube.delete(kube.find_resource(kind).build_path(NAMESPACE, "fault"), wait_s=10)
 
 
 def witness(lab: Lab, *arguments: str) -> str:

@@ -148,7 +148,9 @@ def test_a_partition_follows_the_pods_of_a_restarted_deployment(shop: Lab) -> No
         assert {*shop.status_of("partition", "cut", NAMESPACE)["cutOff"]} == after.keys()
         assert not shop.holds("partition", "cut", "Interrupted", NAMESPACE)
     finally:
-        shop.kube().delete(shop.kube().resource("NetworkPartition").path(NAMESPACE, "cut"), wait_s=10)
+        shop.kube().delete(
+            shop.kube().find_resource("NetworkPartition").build_path(NAMESPACE, "cut"), wait_s=10
+        )
 
 
 def test_a_budget_refuses_an_eviction_which_proves_it(shop: Lab) -> None:

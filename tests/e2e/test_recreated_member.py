@@ -24,13 +24,13 @@ def test_the_load_follows_a_primary_to_its_new_address(
     applied = world_lab.apply(tmp_path, namespace, service, servers, system, load)
     assert applied.returncode == 0, applied.stderr
     kube = world_lab.kube()
-    primary = kube.resource("pods").path(namespace, "valkey-0")
+    primary = kube.find_resource("pods").build_path(namespace, "valkey-0")
 
     def status(path: str) -> dict:
         return (kube.find(path) or {}).get("status") or {}
 
     def written() -> int:
-        return status(kube.resource("loadtests").path(namespace, "valkey")).get("ok", 0)
+        return status(kube.find_resource("loadtests").build_path(namespace, "valkey")).get("ok", 0)
 
     wait_until(lambda: written() > 100, "the load writes", 120)
     old_address = status(primary)["podIP"]

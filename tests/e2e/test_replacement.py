@@ -40,13 +40,13 @@ with found[0].open('r+b') as log:
 
 def _delete_pod(lab: Lab, namespace: str, name: str) -> None:
     kube = lab.kube()
-    kube.delete(kube.resource("pods").path(namespace, name))
+    kube.delete(kube.find_resource("pods").build_path(namespace, name))
 
 
 def _lose_volume(lab: Lab, namespace: str, member: str) -> None:
     """Deletes the member's volume claim and pod, as when a node's disk is lost, and waits for a new claim."""
     kube = lab.kube()
-    claim = kube.resource("persistentvolumeclaims").path(namespace, f"data-{member}")
+    claim = kube.find_resource("persistentvolumeclaims").build_path(namespace, f"data-{member}")
     before = kube.get(claim)["metadata"]["uid"]
     kube.delete(claim)
     _delete_pod(lab, namespace, member)

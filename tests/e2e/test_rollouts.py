@@ -166,7 +166,7 @@ def test_a_stateful_set_that_somebody_scaled_is_put_right_at_once(world_lab: Lab
     kube = world_lab.kube()
     kube.request(
         "PATCH",
-        kube.resource("statefulsets").path(namespace, NAME),
+        kube.find_resource("statefulsets").build_path(namespace, NAME),
         headers={"Content-Type": "application/merge-patch+json"},
         json={"spec": {"replicas": 1}},
     )

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from faultlab_cli.cluster.kube import pod_proxy_path
+from faultlab_cli.cluster.kube import build_pod_proxy_path
 
 from tests.e2e.clusters import (
     API,
@@ -65,7 +65,7 @@ def _hand_over(lab: Lab, namespace: str, to: str) -> None:
     leader = status(lab, namespace)["leader"]
     kube.request(
         "POST",
-        pod_proxy_path(namespace, leader, 7002, "/transfer"),
+        build_pod_proxy_path(namespace, leader, 7002, "/transfer"),
         headers={"X-Faultlab-Key": proof},
         json={"to": to},
     )
@@ -75,7 +75,7 @@ def _hand_over(lab: Lab, namespace: str, to: str) -> None:
 def _member_events(lab: Lab, namespace: str, member: str, changes: int) -> list[dict[str, Any]]:
     """Returns a member's events, until it has reported `changes` changes of configuration."""
     seen = []
-    with lab.kube().stream(pod_proxy_path(namespace, member, 7002, "/events"), timeout=10) as answer:
+    with lab.kube().stream(build_pod_proxy_path(namespace, member, 7002, "/events"), timeout=10) as answer:
         for line in answer.iter_lines():
             if line.startswith("data:"):
                 seen.append(json.loads(line[5:]))
@@ -165,7 +165,7 @@ def _begin_cut(lab: Lab, namespace: str, groups: list[list[str]]) -> None:
 
 def _heal(lab: Lab, namespace: str) -> None:
     kube = lab.kube()
-    kube.delete(kube.resource("networkpartition").path(namespace, "cut"), wait_s=20)
+    kube.delete(kube.find_resource("networkpartition").build_path(namespace, "cut"), wait_s=20)
 
 
 def test_scaling_waits_while_nobody_has_a_majority_and_finishes_after_the_heal(

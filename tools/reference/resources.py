@@ -208,4 +208,4 @@ def _fault_example(kind: Kind) -> str:
 
 @cache
 def _library_faults() -> dict[str, Document]:
-    return {name: parse_documents(FAULT_LIBRARY.read_text(name))[0] for name in FAULT_LIBRARY.names()}
+    return {name: parse_documents(FAULT_LIBRARY.read_text(name))[0] for name in FAULT_LIBRARY.list_names()}

@@ -4,7 +4,7 @@ import shlex
 from collections.abc import Iterable
 from typing import Any
 
-from faultlab_cli.chapters import CHAPTERS, OTHER, chapter_of
+from faultlab_cli.chapters import CHAPTERS, OTHER, find_chapter
 from faultlab_cli.library import SCENARIOS
 from faultlab_cli.reference.checks import read_library
 from faultlab_cli.reference.fields import load_kinds
@@ -14,7 +14,7 @@ from reference.markdown import blocks, code, prose, slug, text
 def page() -> str:
     sections = []
     for chapter in (*CHAPTERS, OTHER):
-        if names := [name for name in read_library() if chapter_of(name) == chapter]:
+        if names := [name for name in read_library() if find_chapter(name) == chapter]:
             sections += [f"## {chapter}", *map(_section, names)]
     return blocks(prose("scenarios"), *sections)
 

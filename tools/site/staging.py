@@ -20,7 +20,7 @@ import yaml
 from markdown_it import MarkdownIt
 from markdown_it.token import Token
 
-from faultlab_cli.docs.pages import EXPLICIT_ANCHOR, INDEX, AnchorGenerator, html_path
+from faultlab_cli.docs.pages import EXPLICIT_ANCHOR, INDEX, AnchorGenerator, to_html_path
 
 NAVIGATION = "navigation.yaml"
 MERMAID = PurePosixPath("assets/mermaid.js")
@@ -162,7 +162,7 @@ class Staging:
             if token.type in ("inline", "html_block"):
                 ids.update(EXPLICIT_ANCHOR.findall(token.content))
             if before and before.type == "heading_open":
-                before.attrs["id"] = anchor = anchors.next_anchor(_plain_text(token))
+                before.attrs["id"] = anchor = anchors.allocate_anchor(_plain_text(token))
                 ids.add(anchor)
             for child in token.children or ():
                 for attribute in {"href", "src"} & child.attrs.keys():
@@ -197,7 +197,7 @@ class Staging:
         if parts.fragment:
             self._anchor_links.append((page, target, unquote(parts.fragment)))
         staged_path = self._enqueue(target)
-        path = self._relative(page, html_path(staged_path) if staged_path.suffix == ".md" else staged_path)
+        path = self._relative(page, to_html_path(staged_path) if staged_path.suffix == ".md" else staged_path)
         return f"{path}#{parts.fragment}" if parts.fragment else path
 
     def _relative(self, page: Path, staged_path: PurePosixPath) -> str:

@@ -220,7 +220,7 @@ class Agent:
         status = await self._run_in_injection_thread(lambda: self._manager.put(desired))
         self._collector.record_apply(desired, status, time.monotonic() - began_s)
         self._start_capability_checks()
-        return _json_response(status)
+        return _make_json_response(status)
 
     async def _get_injections(self, _request: web.Request) -> web.Response:
         # Every fault polls this route. With one read for each request, a slow node's queue would grow until
@@ -228,19 +228,19 @@ class Agent:
         read = self._latest_read
         if read is None or read.running() or read.done():
             read = self._latest_read = self._injection_thread.submit(self._manager.read)
-        return _json_response(await asyncio.shield(asyncio.wrap_future(read)))
+        return _make_json_response(await asyncio.shield(asyncio.wrap_future(read)))
 
     async def _get_leftovers(self, _request: web.Request) -> web.Response:
-        return _json_response(await self._run_in_injection_thread(self._manager.leftovers))
+        return _make_json_response(await self._run_in_injection_thread(self._manager.leftovers))
 
     async def _open_probes(self, request: web.Request) -> web.Response:
-        return _json_response(await self._probes.open(await _decode_body(request, OpenProbes)))
+        return _make_json_response(await self._probes.open(await _decode_body(request, OpenProbes)))
 
     async def _send_probes(self, request: web.Request) -> web.Response:
-        return _json_response(await self._probes.send(await _decode_body(request, SendProbes)))
+        return _make_json_response(await self._probes.send(await _decode_body(request, SendProbes)))
 
     async def _collect_probes(self, request: web.Request) -> web.Response:
-        return _json_response(await self._probes.collect(await _decode_body(request, CollectProbes)))
+        return _make_json_response(await self._probes.collect(await _decode_body(request, CollectProbes)))
 
     async def _observe(self, request: Observe) -> msgspec.Struct:
         return await asyncio.to_thread(observe, self._finder, request)
@@ -259,7 +259,7 @@ class Agent:
         return await self._run_in_injection_thread(lambda: self._manager.counters(request.id))
 
     async def _get_capabilities(self, _request: web.Request) -> web.Response:
-        return _json_response(await asyncio.shield(self._start_capability_checks()))
+        return _make_json_response(await asyncio.shield(self._start_capability_checks()))
 
     async def _run_in_injection_thread(self, work: Callable[[], T]) -> T:
         return await asyncio.get_running_loop().run_in_executor(self._injection_thread, work)
@@ -269,7 +269,7 @@ def _make_handler(kind: type[T], serve: Callable[[T], Awaitable[msgspec.Struct]]
     """Returns a handler that decodes the body as `kind`, calls `serve`, and responds with its result."""
 
     async def handle(request: web.Request) -> web.Response:
-        return _json_response(await serve(await _decode_body(request, kind)))
+        return _make_json_response(await serve(await _decode_body(request, kind)))
 
     return handle
 
@@ -278,7 +278,7 @@ async def _decode_body(request: web.Request, kind: type[T]) -> T:
     return msgspec.json.decode(await request.read(), type=kind)
 
 
-def _json_response(value: Any) -> web.Response:
+def _make_json_response(value: Any) -> web.Response:
     return web.Response(body=msgspec.json.encode(value), content_type="application/json")
 
 

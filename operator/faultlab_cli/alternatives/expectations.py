@@ -87,12 +87,12 @@ def _find_entries(expect: list[Document], field: str, value: str) -> list[Docume
 
 def _get_expectations(spec: Document) -> list[Document]:
     """Returns `spec.expect`, or the default expectations of a service if the scenario has none."""
-    from faultlab_operator.scenario.expectation import default_expectations
+    from faultlab_operator.scenario.expectation import build_default_expectations
 
     if spec.get("expect") is not None:
         return get_list_entries(spec, "expect")
     has_faults = bool(spec.get("timeline") or spec.get("nemesis"))
-    return [expectation.wire() for expectation in default_expectations(has_faults=has_faults)]
+    return [expectation.wire() for expectation in build_default_expectations(has_faults=has_faults)]
 
 
 def _list_component_names(scenario: Document) -> set[str]:

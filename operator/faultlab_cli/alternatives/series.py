@@ -16,7 +16,7 @@ from faultlab_cli.runs import ci
 from faultlab_cli.runs.comparison import PAGE_FILE, compare_summaries
 from faultlab_cli.runs.outcome import Outcome
 from faultlab_cli.runs.runner import ScenarioRunner
-from faultlab_cli.runs.series import describe_worst, worst_exit_code
+from faultlab_cli.runs.series import describe_worst, pick_worst_exit_code
 from faultlab_cli.terminal.documents import Output
 from faultlab_cli.validation.destination import Destination
 from faultlab_cli.validation.running import check_alternatives
@@ -64,7 +64,7 @@ def run_variants(
         console.print(Text(f"\nRun {index + 1} of {len(variants)}: {variant.title}", style="bold"))
         try:
             results[index] = conclude(
-                run(variant.document, variant_folder(index, variant, out), ci.NO_REPORTS)
+                run(variant.document, build_variant_path(index, variant, out), ci.NO_REPORTS)
             )
         except CliError as error:
             if index == 0:
@@ -74,7 +74,7 @@ def run_variants(
     return results
 
 
-def variant_folder(index: int, variant: Variant, out: Path) -> Path:
+def build_variant_path(index: int, variant: Variant, out: Path) -> Path:
     """Returns the folder for a variant's results, such as `OUT/2-wait-for-a-quorum`."""
     words = re.findall(r"[a-z0-9]+", variant.title.lower())
     name = textwrap.shorten(" ".join([str(index + 1), *words]), _MAX_FOLDER_NAME_LENGTH, placeholder="")
@@ -99,10 +99,10 @@ def compare_variants(
             failures.append((variant.title, str(result)))
             codes.append(result.code)
         else:
-            judged.append((variant.title, variant_folder(index, variant, out)))
+            judged.append((variant.title, build_variant_path(index, variant, out)))
             codes.append(result)
     compare_summaries(
         judged, out / PAGE_FILE, console, without_verdict=failures, open_page=open_page, output=output
     )
     console.print(Text(f"\n{describe_worst(codes, 'run', simulated=simulated)}", "bold"))
-    return worst_exit_code(codes)
+    return pick_worst_exit_code(codes)

@@ -83,18 +83,18 @@ def apply_request(scenario: Document, request: RunRequest) -> Variant:
     alternative = _match_alternative(scenario, request.settings)
     document = apply_settings(scenario, request.settings)
     if alternative is None:
-        return Variant(_finalize(document, request))
+        return Variant(_apply_request(document, request))
     further_settings = tuple(setting for setting in request.settings if setting not in alternative["set"])
     causes = [
         setting
         for setting in further_settings
-        if _field_of_setting(setting).partition(".")[0] not in NEUTRAL_FIELDS
+        if _get_setting_field(setting).partition(".")[0] not in NEUTRAL_FIELDS
     ]
     alternative_fields = rewrite_expectations(
         alternative, document, scenario, further_settings=", ".join(causes)[:MAX_PREVENTED_BY_LENGTH]
     )
     return Variant(
-        _finalize(document, replace(request, settings=further_settings), alternative_fields),
+        _apply_request(document, replace(request, settings=further_settings), alternative_fields),
         alternative.get("title"),
     )
 
@@ -121,12 +121,12 @@ def _build_alternative(scenario: Document, alternative: Document, request: RunRe
         other = _find_other_scenario(alternative["scenario"], request)
         document = copy.deepcopy(other.load()[0])
         rewrite_expectations(alternative, document, document)
-        return _finalize(document, other)
+        return _apply_request(document, other)
     document = apply_settings(scenario, merge_settings(request.settings, alternative["set"]))
-    return _finalize(document, request, rewrite_expectations(alternative, document, scenario))
+    return _apply_request(document, request, rewrite_expectations(alternative, document, scenario))
 
 
-def _field_of_setting(setting: str) -> str:
+def _get_setting_field(setting: str) -> str:
     return setting.partition("=")[0]
 
 
@@ -135,7 +135,7 @@ def _match_alternative(scenario: Document, settings: Sequence[str]) -> Document 
 
     If several match, returns the one with the most settings.
     """
-    in_effect = {_field_of_setting(setting): setting for setting in settings}
+    in_effect = {_get_setting_field(setting): setting for setting in settings}
     if any(field.partition(".")[0] in ("expect", "alternatives") for field in in_effect):
         return None  # The user has said what to expect.
     matches = [
@@ -159,7 +159,7 @@ def _find_other_scenario(name: str, request: RunRequest) -> RunRequest:
     return RunRequest(Path(name), options=request.options)
 
 
-def _finalize(
+def _apply_request(
     document: Document, request: RunRequest, alternative_fields: Document | None = None
 ) -> Document:
     """Adds the user's client, Secrets and Locust file to the scenario, and returns the result.
@@ -205,14 +205,14 @@ def _finalize(
     }
     invocation = {field: value for field, value in invocation.items() if value}
     if spec.get("alternatives") and invocation:
-        if _fit_in_invocation([request.source, request.options, request.settings, *sources.values()]):
+        if _can_fit_in_invocation([request.source, request.options, request.settings, *sources.values()]):
             spec["invocation"] = invocation
         else:
             del spec["alternatives"]  # No advice is better than a command that lacks an argument.
     return document
 
 
-def _fit_in_invocation(argument_lists: Sequence[Sequence[str]]) -> bool:
+def _can_fit_in_invocation(argument_lists: Sequence[Sequence[str]]) -> bool:
     """Returns whether the API server would accept these lists of arguments in `spec.invocation`."""
     from faultlab_operator.scenario.alternatives.limits import MAX_ARGUMENT_LENGTH, MAX_ARGUMENTS
 

@@ -71,7 +71,7 @@ def _split_error_list(match: re.Match[str]) -> str:
 
 
 def _describe_expected_type(kind: str, path: str, expected: str) -> str:
-    schema = _schema_at(kind, _split_path(path))
+    schema = _find_field_schema(kind, _split_path(path))
     field_names = sorted(schema.get("properties", {}))
     if expected != "map" or not field_names:
         return f"{path}: write {_TYPE_HINTS[expected]}"
@@ -88,7 +88,7 @@ def _split_path(path: str) -> list[str]:
 def _suggest_field(kind: str, path: str) -> str:
     """Returns a hint for the unknown field at `path`: similar names, or the valid names. It may be empty."""
     *parents, unknown_name = _split_path(path)
-    field_names = sorted(_schema_at(kind, parents).get("properties", {}))
+    field_names = sorted(_find_field_schema(kind, parents).get("properties", {}))
     parent_path = ".".join(parents).replace(".[]", "[]") or kind
     similar = difflib.get_close_matches(unknown_name, field_names, n=2)
     if similar:
@@ -96,7 +96,7 @@ def _suggest_field(kind: str, path: str) -> str:
     return f"{parent_path} has {', '.join(field_names)}" if 0 < len(field_names) <= MAX_LISTED else ""
 
 
-def _schema_at(kind: str, path: list[str]) -> dict[str, Any]:
+def _find_field_schema(kind: str, path: list[str]) -> dict[str, Any]:
     """Returns the schema of the field at `path`, or an empty dict for an unknown kind or path."""
     from faultlab_cli.reference.fields import load_kinds  # deferred to keep start-up fast
 

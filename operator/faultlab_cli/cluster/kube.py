@@ -75,9 +75,9 @@ class Resource:
     def api_version(self) -> str:
         return f"{self.group}/{self.version}" if self.group else self.version
 
-    def path(self, namespace: str | None, name: str | None = None) -> str:
+    def build_path(self, namespace: str | None, name: str | None = None) -> str:
         namespace, name = (segment and quote(check_name(segment), safe=":@") for segment in (namespace, name))
-        return wire.path(self.api_version, self.plural, namespace if self.namespaced else None, name)
+        return wire.build_path(self.api_version, self.plural, namespace if self.namespaced else None, name)
 
 
 class Kube:
@@ -127,7 +127,7 @@ class Kube:
         except ValueError as error:
             raise CliError(f"{self.origin} did not answer {path} with JSON: is it an API server?") from error
 
-    def items(self, path: str, **options: Any) -> list[Document]:
+    def list_objects(self, path: str, **options: Any) -> list[Document]:
         """Returns the objects of the list at the path."""
         body = self.get(path, **options)
         if not isinstance(body, dict) or "items" not in body:
@@ -146,9 +146,11 @@ class Kube:
 
     def apply(self, document: Document, namespace: str | None = None) -> tuple[Document, str]:
         """Applies a manifest server-side. Returns the object, and `created`, `configured` or `unchanged`."""
-        resource = self.resource_of(document)
+        resource = self.find_manifest_resource(document)
         metadata = document["metadata"]
-        path = resource.path(metadata.get("namespace") or namespace or self.namespace, metadata.get("name"))
+        path = resource.build_path(
+            metadata.get("namespace") or namespace or self.namespace, metadata.get("name")
+        )
         before = self.find(path)
         after: Document = self.request(
             "PATCH",
@@ -225,7 +227,7 @@ class Kube:
             url = str(self._client.base_url).rstrip("/")
             raise Unreachable(refusals.explain_unreachable(url, self.origin, error)) from error
 
-    def resource(self, name: str) -> Resource:
+    def find_resource(self, name: str) -> Resource:
         """Returns the resource that a user calls `name`. Raises CliError, with suggestions, if there is none.
 
         The core kinds and the lab's own take precedence, as short names may occur twice in a cluster.
@@ -238,14 +240,14 @@ class Kube:
             known.add(resource.plural)
         raise CliError(f"there is no resource {name!r} here; {_suggest_resources(short_name, known)}")
 
-    def resources(self, name: str) -> list[Resource]:
+    def find_resources(self, name: str) -> list[Resource]:
         """Returns all resources of the category `name`, or else the one resource that a user calls `name`."""
         of_category = [
             resource for resource in self._discover_resources() if name.lower() in resource.categories
         ]
-        return of_category or [self.resource(name)]
+        return of_category or [self.find_resource(name)]
 
-    def resource_of(self, document: Document) -> Resource:
+    def find_manifest_resource(self, document: Document) -> Resource:
         """Returns the resource that a manifest belongs to. Raises CliError for an unknown kind."""
         api_version, kind = document.get("apiVersion"), document.get("kind")
         metadata = document.get("metadata")
@@ -339,7 +341,7 @@ def check_name(name: str) -> str:
     return name
 
 
-def pod_proxy_path(namespace: str, pod: str, port: int, path: str) -> str:
+def build_pod_proxy_path(namespace: str, pod: str, port: int, path: str) -> str:
     """Returns the API server path that proxies to `path` on a pod's HTTP port."""
     return f"/api/v1/namespaces/{namespace}/pods/{pod}:{port}/proxy/{path.lstrip('/')}"
 

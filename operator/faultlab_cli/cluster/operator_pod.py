@@ -80,16 +80,16 @@ class _PartialDownload:
         self._tag = ""
         self.file.unlink(missing_ok=True)
 
-    def size(self) -> int:
+    def get_size(self) -> int:
         return self.file.stat().st_size if self.file.exists() else 0
 
-    def headers(self) -> dict[str, str]:
+    def build_resume_headers(self) -> dict[str, str]:
         """Returns the request headers that resume the download if the file's version is unchanged.
 
         They rule out compression, because a compressed response cannot be resumed.
         """
         request_headers = {"Accept-Encoding": "identity"}
-        if self._tag and (size := self.size()):
+        if self._tag and (size := self.get_size()):
             request_headers |= {"Range": f"bytes={size}-", "If-Range": self._tag}
         return request_headers
 
@@ -137,7 +137,9 @@ class OperatorPod:
         """
         route = self._find_route()
         with self._translate_errors(route):
-            response = route.client.request("GET", route.path(path), headers=CLI_HEADERS, timeout=timeout_s)
+            response = route.client.request(
+                "GET", route.build_path(path), headers=CLI_HEADERS, timeout=timeout_s
+            )
             route.problem = ""
             return response
 
@@ -153,7 +155,7 @@ class OperatorPod:
         with (
             self._translate_errors(route),
             route.client.stream(
-                route.path(path), headers={**CLI_HEADERS, **headers}, timeout=timeout
+                route.build_path(path), headers={**CLI_HEADERS, **headers}, timeout=timeout
             ) as response,
         ):
             route.problem = ""
@@ -197,10 +199,10 @@ class OperatorPod:
         headers = {TOKEN_HEADER: token} if token else {}
         last_contact = time.monotonic()
         while True:
-            size_before = download.size()
+            size_before = download.get_size()
             try:
                 with self.stream(
-                    path, headers=headers | download.headers(), timeout=FETCH_TIMEOUT
+                    path, headers=headers | download.build_resume_headers(), timeout=FETCH_TIMEOUT
                 ) as response:
                     download.write_response(response)
                 download.file.rename(target)
@@ -210,7 +212,7 @@ class OperatorPod:
                     download.discard()
                 elif isinstance(error, ApiError) and not _is_transient(error):
                     raise
-                if download.size() > size_before:
+                if download.get_size() > size_before:
                     last_contact = time.monotonic()
                 if time.monotonic() - last_contact > FETCH_SILENCE_S:
                     raise CliError(f"{target.name} could not be fetched: {error}") from error
@@ -296,7 +298,7 @@ class OperatorPod:
         return _Observation(None, problem, f". {INSTALL_ADVICE}", is_permanent=True)
 
     def _list_pods(self, path: str) -> list[Document]:
-        return self._kube.items(path, params={"labelSelector": SELECTOR})
+        return self._kube.list_objects(path, params={"labelSelector": SELECTOR})
 
 
 def _is_transient(error: ApiError) -> bool:

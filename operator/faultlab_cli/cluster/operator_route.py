@@ -10,7 +10,7 @@ from typing import Final
 
 import httpx
 
-from faultlab_cli.cluster.kube import ApiError, Kube, Unreachable, pod_proxy_path
+from faultlab_cli.cluster.kube import ApiError, Kube, Unreachable, build_pod_proxy_path
 from faultlab_cli.errors import CliError
 
 PORT: Final = 8080
@@ -43,8 +43,8 @@ class OperatorRoute:
     def is_forwarded(self) -> bool:
         return self.client is not self._kube
 
-    def path(self, path: str) -> str:
-        return path if self.is_forwarded else pod_proxy_path(self._namespace, self.pod, PORT, path)
+    def build_path(self, path: str) -> str:
+        return path if self.is_forwarded else build_pod_proxy_path(self._namespace, self.pod, PORT, path)
 
     def describe_failure(self, error: CliError) -> str:
         """Explains a failed request.
@@ -66,7 +66,7 @@ class OperatorRoute:
         A refusal counts as a response: the next request gets the same refusal, and reports it.
         """
         try:
-            self.client.request("GET", self.path(_HEALTH_PATH), headers=CLI_HEADERS, timeout=timeout_s)
+            self.client.request("GET", self.build_path(_HEALTH_PATH), headers=CLI_HEADERS, timeout=timeout_s)
         except Unreachable:
             return False
         except ApiError as error:
@@ -85,7 +85,9 @@ class OperatorRoute:
         atexit.register(self.close)
         forwarder = self._resources.enter_context(Forwarder(build_api_server(self._kube)))
         pod = PodName(self._namespace, self.pod)
-        port = self._resources.enter_context(forwarder.port(pod, PORT, on_failure=self._note_forward_error))
+        port = self._resources.enter_context(
+            forwarder.forward_port(pod, PORT, on_failure=self._note_forward_error)
+        )
         client = httpx.Client(base_url=f"http://127.0.0.1:{port}", trust_env=False)
         self._resources.callback(client.close)
         self.client = Kube(client, self._kube.namespace, self._kube.origin)

@@ -12,8 +12,8 @@ from faultlab_cli.errors import CliError
 from faultlab_kube.credentials import (
     Credential,
     CredentialsError,
+    build_impersonation_headers,
     create_credential_provider,
-    impersonation_headers,
 )
 from faultlab_kube.remote.client import ApiServer, PodName, RemoteError, listen
 
@@ -50,7 +50,7 @@ def build_api_server(kube: Kube) -> ApiServer:
         log_in,
         context,
         proxy,
-        impersonation_headers(kube_context.user),
+        build_impersonation_headers(kube_context.user),
         renew=lambda: log_in(last_credential),
     )
 
@@ -75,7 +75,7 @@ class Forwarder:
         self._loop.close()
 
     @contextlib.contextmanager
-    def port(
+    def forward_port(
         self, pod: PodName, port: int, *, local_port: int = 0, on_failure: Callable[[str], None]
     ) -> Iterator[int]:
         """Yields a loopback port that leads to the pod's `port`.

@@ -10,9 +10,9 @@ from faultlab_cli.errors import CliError
 from faultlab_kube.credentials import (
     CredentialProvider,
     CredentialsError,
+    build_impersonation_headers,
     create_credential_provider,
     create_ssl_context,
-    impersonation_headers,
 )
 from faultlab_kube.kubeconfig import KubeContext
 
@@ -54,7 +54,8 @@ def create_http_client(kube_context: KubeContext) -> httpx.Client:
                 )
             ),
             headers=[
-                (name.encode(), value.encode()) for name, value in impersonation_headers(kube_context.user)
+                (name.encode(), value.encode())
+                for name, value in build_impersonation_headers(kube_context.user)
             ],
             timeout=TIMEOUT,
             trust_env=_trusts_environment(kube_context),

@@ -59,7 +59,7 @@ def chaos_mesh(
             continue
         title = _format_title(source)
         conversion = _convert_manifest(converter, source, title)
-        for identity in map(_identity, conversion.manifests):
+        for identity in map(_get_identity, conversion.manifests):
             if identity in identities:
                 conversion.notes.append(
                     f"applying it would replace an earlier {identity[0]} of this name: rename one"
@@ -102,7 +102,7 @@ def _format_title(found: "FoundManifest") -> str:
     return f"{found.document.get('kind') or 'manifest'} {name}"
 
 
-def _identity(fault: dict[str, Any]) -> tuple[str, str | None, str]:
+def _get_identity(fault: dict[str, Any]) -> tuple[str, str | None, str]:
     """Returns the kind, namespace and name of a manifest."""
     return fault["kind"], fault["metadata"].get("namespace"), fault["metadata"]["name"]
 

@@ -13,7 +13,7 @@ MAX_SEE_ALSO: Final = 4
 
 
 def _complete(incomplete: str) -> list[str]:
-    return topics.complete_topic(incomplete, pages.read_pages(pages.manual_folder()))
+    return topics.complete_topic(incomplete, pages.read_pages(pages.find_manual_folder()))
 
 
 def docs(
@@ -60,7 +60,7 @@ def docs(
         typer.echo(f"{display.build_url(anchor)}\nIf the browser cannot read it, add --serve.")
     else:
         display.print_markdown(anchor)
-        location = display.build_url(anchor) if has_site else pages.manual_folder() / anchor.page.path
+        location = display.build_url(anchor) if has_site else pages.find_manual_folder() / anchor.page.path
         typer.echo(f"\nFrom {location}", err=True)
     if others:
         typer.echo(f"See also: {', '.join(other.name for other in others[:MAX_SEE_ALSO])}", err=True)
@@ -68,7 +68,7 @@ def docs(
 
 def _find_anchors(topic: str) -> list[topics.Anchor]:
     """Returns where the manual covers the topic, best match first. Raises CliError if it does not."""
-    manual = pages.read_pages(pages.manual_folder())
+    manual = pages.read_pages(pages.find_manual_folder())
     if not topic.strip():
         return [topics.find_home(manual)]
     if len(topic) > topics.MAX_TOPIC_LENGTH:

@@ -4,14 +4,14 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from faultlab_cli.options import output_option
+from faultlab_cli.options import make_output_option
 from faultlab_cli.terminal.documents import Output, print_document
 
 if TYPE_CHECKING:
     from faultlab_embedded.world import WorldInfo
 
 OutputOfWorld = Annotated[
-    Output, output_option("`running` and, if it is true, page, api, kubeconfig, pid and startedAt")
+    Output, make_output_option("`running` and, if it is true, page, api, kubeconfig, pid and startedAt")
 ]
 
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from faultlab_cli.lazy_commands import TYPER_SETTINGS
-from faultlab_cli.options import output_option
+from faultlab_cli.options import make_output_option
 from faultlab_cli.terminal.documents import Output, print_document
 
 if TYPE_CHECKING:
@@ -22,7 +22,7 @@ app = typer.Typer(
     **TYPER_SETTINGS,
 )
 
-OutputOfList = Annotated[Output, output_option("a list of programs with `name`, `images` and `builds`")]
+OutputOfList = Annotated[Output, make_output_option("a list of programs with `name`, `images` and `builds`")]
 
 
 @app.command()
@@ -176,7 +176,7 @@ def pull(
                 built = images.build_folder(resolver, name, folder, console)
                 typer.echo(f"{name}: {built.to_image().description}")
                 continue
-            with images.progress_bar(name, console) as progress:
+            with images.show_progress_bar(name, console) as progress:
                 found = resolver.pull(name, progress, build=not no_build)
             typer.echo(f"{name}: {found.description}")
             images.warn_of_substitution(found.substitution, console)

@@ -177,5 +177,7 @@ def _take_lesson(name: str, overrides: dict[str, str], seed: int | None, *, live
         return
     progress.mark_done("lessons", name)
     lesson_flow.offer_variations(lesson, dialogue)
-    if next_name := listing.next_lesson(play.build_contents(), progress.read_done("lessons"), after=name):
+    if next_name := listing.find_next_lesson(
+        play.build_contents(), progress.read_done("lessons"), after=name
+    ):
         dialogue.suggest_command(f"Next: {catalogue.load(next_name).title}", f"faultlab learn {next_name}")

@@ -9,17 +9,17 @@ import typer
 from typer.core import TyperGroup
 
 from faultlab_cli import completion
-from faultlab_cli.chapters import CHAPTERS, OTHER, chapter_of
-from faultlab_cli.concepts import Concept, concepts_page_path, normalize_term, read_concepts, split_words
+from faultlab_cli.chapters import CHAPTERS, OTHER, find_chapter
+from faultlab_cli.concepts import Concept, get_concepts_page_path, normalize_term, read_concepts, split_words
 from faultlab_cli.errors import CliError
 from faultlab_cli.lazy_commands import TYPER_SETTINGS
 from faultlab_cli.library import FAULTS, SCENARIOS, ManifestLibrary
-from faultlab_cli.options import output_option
+from faultlab_cli.options import make_output_option
 from faultlab_cli.terminal import documents
 from faultlab_cli.terminal.documents import Output
 
 _WIDTH = 100
-_OUTPUT = output_option("a list of objects with `name`, `about` and, for scenarios, `chapter`")
+_OUTPUT = make_output_option("a list of objects with `name`, `about` and, for scenarios, `chapter`")
 
 
 class _SearchByDefault(TyperGroup):
@@ -57,10 +57,10 @@ def _search(shelf: ManifestLibrary, words: Sequence[str]) -> tuple[list[dict[str
     all_concepts = read_concepts() if shelf is SCENARIOS and words else []
     matching_concepts = [concept for concept in all_concepts if concept.explains(phrase)]
     entries = []
-    for name in shelf.names():
+    for name in shelf.list_names():
         entry = {"name": name, "about": shelf.read_summary(name)}
         if shelf is SCENARIOS:
-            entry["chapter"] = chapter_of(name)
+            entry["chapter"] = find_chapter(name)
         text = " ".join([*entry.values(), shelf.read_text(name)])
         if matching_concepts:
             matches = any(name in concept.scenarios for concept in matching_concepts) or _has_phrase(
@@ -82,7 +82,7 @@ def _search(shelf: ManifestLibrary, words: Sequence[str]) -> tuple[list[dict[str
 def _print_concepts(matching_concepts: Sequence[Concept], *, err: bool) -> None:
     for concept in matching_concepts:
         typer.echo(textwrap.fill(concept.text, _WIDTH, break_on_hyphens=False), err=err)
-        typer.echo(f'  More under "{concept.section}" in {concepts_page_path()}\n', err=err)
+        typer.echo(f'  More under "{concept.section}" in {get_concepts_page_path()}\n', err=err)
 
 
 def _print_table(entries: Sequence[dict[str, str]]) -> None:

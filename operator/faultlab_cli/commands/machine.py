@@ -11,7 +11,7 @@ from faultlab_cli.options import (
     Kubeconfig,
     LabNamespace,
     WorldOption,
-    output_option,
+    make_output_option,
 )
 from faultlab_cli.terminal.documents import Output, print_document
 
@@ -20,7 +20,9 @@ def doctor(
     as_json: Annotated[bool, typer.Option("--json", help="Same as --output json.")] = False,
     output: Annotated[
         Output,
-        output_option("`embeddedWorld` and the checks, each with its remedy; for a cluster, its `nodes`"),
+        make_output_option(
+            "`embeddedWorld` and the checks, each with its remedy; for a cluster, its `nodes`"
+        ),
     ] = Output.table,
     faults: Annotated[
         bool,
@@ -61,7 +63,7 @@ def doctor(
     raise typer.Exit(print_support(fetch_support(operator), PipedConsole(), output))
 
 
-def version(output: Annotated[Output, output_option("an object with `version`")] = Output.table) -> None:
+def version(output: Annotated[Output, make_output_option("an object with `version`")] = Output.table) -> None:
     """Print the version."""
     if output is not Output.table:
         print_document({"version": __version__}, output)

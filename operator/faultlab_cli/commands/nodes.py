@@ -7,7 +7,7 @@ from typing import Annotated, Any
 import typer
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.options import Out, output_option
+from faultlab_cli.options import Out, make_output_option
 from faultlab_cli.terminal.documents import Output
 
 
@@ -16,7 +16,7 @@ class Language(StrEnum):
     go = "go"
 
 
-def _option(name: str, metavar: str, help_text: str) -> Any:
+def _make_option(name: str, metavar: str, help_text: str) -> Any:
     return typer.Option(name, metavar=metavar, help=help_text)
 
 
@@ -27,10 +27,10 @@ def nodes_under_test(
             metavar="[ARGUMENT]...", help="For the node. Put -- before any that begin with a dash."
         ),
     ] = None,
-    program: Annotated[str | None, _option("--bin", "FILE", "The node's executable.")] = None,
+    program: Annotated[str | None, _make_option("--bin", "FILE", "The node's executable.")] = None,
     challenge: Annotated[
         str | None,
-        _option(
+        _make_option(
             "--challenge", "NAME", "A challenge of Gossip Glomers, from 1 to 6c: its options and bounds."
         ),
     ] = None,
@@ -59,29 +59,33 @@ def nodes_under_test(
             "--node-count", min=1, max=100, help="Run this many nodes: n0, n1, ... Overrides --nodes."
         ),
     ] = None,
-    nodes: Annotated[str | None, _option("--nodes", "A,B", "The nodes' names (default: n1 to n5).")] = None,
+    nodes: Annotated[
+        str | None, _make_option("--nodes", "A,B", "The nodes' names (default: n1 to n5).")
+    ] = None,
     time_limit: Annotated[
-        float | None, _option("--time-limit", "SECONDS", "How long the load runs (default: 60).")
+        float | None, _make_option("--time-limit", "SECONDS", "How long the load runs (default: 60).")
     ] = None,
     rate: Annotated[
-        float | None, _option("--rate", "N", "Operations per second, of all clients (default: 5).")
+        float | None, _make_option("--rate", "N", "Operations per second, of all clients (default: 5).")
     ] = None,
     concurrency: Annotated[
-        str | None, _option("--concurrency", "N", "Clients; 2n is two for each node (default: 1n).")
+        str | None, _make_option("--concurrency", "N", "Clients; 2n is two for each node (default: 1n).")
     ] = None,
     latency: Annotated[
-        float | None, _option("--latency", "MS", "The mean delay between servers (default: 0).")
+        float | None, _make_option("--latency", "MS", "The mean delay between servers (default: 0).")
     ] = None,
     latency_dist: Annotated[
-        str | None, _option("--latency-dist", "NAME", "constant (default), uniform or exponential.")
+        str | None, _make_option("--latency-dist", "NAME", "constant (default), uniform or exponential.")
     ] = None,
     nemesis: Annotated[
         list[str] | None,
-        _option("--nemesis", "A,B", "Faults: partition, one-way, loss, duplicate, reorder, pause, kill."),
+        _make_option(
+            "--nemesis", "A,B", "Faults: partition, one-way, loss, duplicate, reorder, pause, kill."
+        ),
     ] = None,
     nemesis_interval: Annotated[
         float | None,
-        _option(
+        _make_option(
             "--nemesis-interval",
             "SECONDS",
             "The length of a fault and of the gap before it (default: 10), at most half of the time limit.",
@@ -89,29 +93,29 @@ def nodes_under_test(
     ] = None,
     topology: Annotated[
         str | None,
-        _option(
+        _make_option(
             "--topology", "NAME", "For broadcast: grid (default), line, total, tree, tree2, tree3, tree4."
         ),
     ] = None,
     availability: Annotated[
         str | None,
-        _option("--availability", "SHARE", "total, or the fraction of operations that must succeed."),
+        _make_option("--availability", "SHARE", "total, or the fraction of operations that must succeed."),
     ] = None,
     consistency_models: Annotated[
         str | None,
-        _option(
+        _make_option(
             "--consistency-models", "A,B", "For transactions: their levels (default: strict-serializable)."
         ),
     ] = None,
     key_count: Annotated[
-        int | None, _option("--key-count", "N", "For transactions and kafka: live keys (default: 10).")
+        int | None, _make_option("--key-count", "N", "For transactions and kafka: live keys (default: 10).")
     ] = None,
     max_txn_length: Annotated[
         int | None,
-        _option("--max-txn-length", "N", "Steps of a transaction, or keys of a poll (default: 4)."),
+        _make_option("--max-txn-length", "N", "Steps of a transaction, or keys of a poll (default: 4)."),
     ] = None,
     max_writes_per_key: Annotated[
-        int | None, _option("--max-writes-per-key", "N", "Until a new key replaces it (default: 16).")
+        int | None, _make_option("--max-writes-per-key", "N", "Until a new key replaces it (default: 16).")
     ] = None,
     test_count: Annotated[
         int,
@@ -137,7 +141,8 @@ def nodes_under_test(
     ] = False,
     out: Out = None,
     output: Annotated[
-        Output, output_option("`verdict`, and `runs` with the verdict.json of each; with --list, `tests`")
+        Output,
+        make_output_option("`verdict`, and `runs` with the verdict.json of each; with --list, `tests`"),
     ] = (Output.table),
 ) -> None:
     """Test your own node, in any language, by Maelstrom's protocol: exit code 0 Pass, 1 Fail, 2 Inconclusive.

@@ -6,7 +6,7 @@ import typer
 
 from faultlab_cli import completion
 from faultlab_cli.errors import CliError
-from faultlab_cli.options import Context, Kubeconfig, Namespace, WorldOption, output_option
+from faultlab_cli.options import Context, Kubeconfig, Namespace, WorldOption, make_output_option
 from faultlab_cli.terminal.documents import Output, print_document
 
 
@@ -57,7 +57,7 @@ def apply(
         typer.Option("--filename", "-f", help="A file, a folder, or - for standard input; may be repeated."),
     ],
     namespace: Namespace = None,
-    output: Annotated[Output, output_option("a List of the applied objects")] = Output.table,
+    output: Annotated[Output, make_output_option("a List of the applied objects")] = Output.table,
     world: WorldOption = None,
     context: Context = None,
     kubeconfig: Kubeconfig = None,
@@ -131,7 +131,7 @@ def describe(
     ] = None,
     namespace: Namespace = None,
     output: Annotated[
-        Output, output_option("a List of the objects, each followed by its Events")
+        Output, make_output_option("a List of the objects, each followed by its Events")
     ] = Output.table,
     world: WorldOption = None,
     context: Context = None,
@@ -170,7 +170,7 @@ def logs(
     from faultlab_cli.resources import objects
 
     kube = connect_existing(world, kubeconfig, context)
-    objects.logs(
+    objects.print_logs(
         kube,
         pod,
         namespace=namespace or kube.namespace,

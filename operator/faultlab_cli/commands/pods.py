@@ -93,7 +93,7 @@ def port_forward(
     with Forwarder(build_api_server(kube)) as forwarder, contextlib.ExitStack() as stack:
         local_port = int(local or remote)
         try:
-            forward = forwarder.port(
+            forward = forwarder.forward_port(
                 target,
                 int(remote),
                 local_port=local_port,

@@ -22,12 +22,12 @@ from faultlab_cli.options import (
     RunWorldOption,
     Summary,
     WorldOption,
-    output_option,
+    make_output_option,
 )
 from faultlab_cli.terminal.documents import Output, print_document
 
 OutputOfRun = Annotated[
-    Output, output_option("the verdict, as in verdict.json; everything else goes to standard error")
+    Output, make_output_option("the verdict, as in verdict.json; everything else goes to standard error")
 ]
 Verbose = Annotated[
     bool,
@@ -192,7 +192,7 @@ def compare(
     ] = None,
     output: Annotated[
         Output,
-        output_option("the differences (`about`, `settings`, `numbers`) and the path of the `page`"),
+        make_output_option("the differences (`about`, `settings`, `numbers`) and the path of the `page`"),
     ] = Output.table,
 ) -> None:
     """Compare the settings and results of two runs, and draw both on one time axis."""
@@ -232,7 +232,7 @@ def report(
     summary: Summary = None,
     output: Annotated[
         Output,
-        output_option("the verdict or, without a name, `runs` as in the operator's GET /v1/runs"),
+        make_output_option("the verdict or, without a name, `runs` as in the operator's GET /v1/runs"),
     ] = Output.table,
     exit_code: Annotated[
         bool, typer.Option("--exit-code", help="Exit with the code of the latest attempt, as `run` does.")
@@ -344,9 +344,9 @@ def check(
         ),
     ] = None,
     as_json: Annotated[bool, typer.Option("--json", help="Same as --output json.")] = False,
-    output: Annotated[Output, output_option("the result, a message, and the operations that conflict")] = (
-        Output.table
-    ),
+    output: Annotated[
+        Output, make_output_option("the result, a message, and the operations that conflict")
+    ] = (Output.table),
 ) -> None:
     """Judge a history: exit code 0 valid, 1 invalid, 2 unknown.
 

@@ -13,7 +13,7 @@ from faultlab_cli.options import (
     Kubeconfig,
     LabNamespace,
     WorldOption,
-    output_option,
+    make_output_option,
 )
 from faultlab_cli.terminal import documents
 from faultlab_cli.terminal.documents import Output
@@ -36,7 +36,7 @@ def top(
     once: Annotated[bool, typer.Option("--once", help="Print the current state once and exit.")] = False,
     namespace: OnlyNamespace = None,
     output: Annotated[
-        Output, output_option("the lab's current state, as in the operator's GET /v1/lab")
+        Output, make_output_option("the lab's current state, as in the operator's GET /v1/lab")
     ] = Output.table,
     world: WorldOption = None,
     context: Context = None,
@@ -78,7 +78,7 @@ def events(
     namespace: OnlyNamespace = None,
     output: Annotated[
         EventsOutput,
-        output_option(
+        make_output_option(
             "each event as a `mark` of the operator's stream; json prints one per line. shiviz prints a file "
             "for ShiViz, with the events of systems that have logicalClocks: true"
         ),

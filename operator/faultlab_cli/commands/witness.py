@@ -11,12 +11,12 @@ from faultlab_cli.options import (
     LabNamespace,
     Namespace,
     WorldOption,
-    output_option,
+    make_output_option,
 )
 from faultlab_cli.terminal.documents import Output
 
 
-def _expectation_option(name: str, help_text: str, metavar: str | None = None) -> Any:
+def _make_expectation_option(name: str, help_text: str, metavar: str | None = None) -> Any:
     panel = "Expected from the first pod to the second (default: an undisturbed link)"
     return typer.Option(name, help=help_text, metavar=metavar, rich_help_panel=panel)
 
@@ -31,17 +31,19 @@ def witness(
         ),
     ],
     delay: Annotated[
-        str | None, _expectation_option("--delay", "One-way delay, such as 50ms.", "TIME")
+        str | None, _make_expectation_option("--delay", "One-way delay, such as 50ms.", "TIME")
     ] = None,
-    loss: Annotated[str | None, _expectation_option("--loss", "Packets lost.", "PERCENT")] = None,
+    loss: Annotated[str | None, _make_expectation_option("--loss", "Packets lost.", "PERCENT")] = None,
     duplicate: Annotated[
-        str | None, _expectation_option("--duplicate", "Packets duplicated.", "PERCENT")
+        str | None, _make_expectation_option("--duplicate", "Packets duplicated.", "PERCENT")
     ] = None,
-    corrupt: Annotated[str | None, _expectation_option("--corrupt", "Packets corrupted.", "PERCENT")] = None,
+    corrupt: Annotated[
+        str | None, _make_expectation_option("--corrupt", "Packets corrupted.", "PERCENT")
+    ] = None,
     rate: Annotated[
-        str | None, _expectation_option("--rate", "Such as 1Mbit; saturates the link for 2 s.", "RATE")
+        str | None, _make_expectation_option("--rate", "Such as 1Mbit; saturates the link for 2 s.", "RATE")
     ] = None,
-    partition: Annotated[bool, _expectation_option("--partition", "Nothing arrives.")] = False,
+    partition: Annotated[bool, _make_expectation_option("--partition", "Nothing arrives.")] = False,
     port: Annotated[
         int | None, typer.Option(min=1, max=65_535, help="Send from this port, for a fault on one port.")
     ] = None,
@@ -61,7 +63,7 @@ def witness(
         ),
     ] = None,
     output: Annotated[
-        Output, output_option("`verdict`, and `experiments` with their findings")
+        Output, make_output_option("`verdict`, and `experiments` with their findings")
     ] = Output.table,
     namespace: Namespace = None,
     world: WorldOption = None,

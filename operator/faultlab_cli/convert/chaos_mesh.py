@@ -6,7 +6,7 @@ import re
 from collections import Counter
 from typing import Final, NamedTuple
 
-from faultlab_cli.convert.cron import EVERY, interval_range_ms
+from faultlab_cli.convert.cron import EVERY, compute_interval_range_ms
 from faultlab_cli.convert.draft import Draft, NoEquivalent, format_ms
 from faultlab_cli.convert.experiments import (
     MAX_DURATION_MS,
@@ -114,7 +114,10 @@ class Converter:
             match choose_rounds(converted.schedule, converted.experiment, round_ms, draft.notes):
                 case Rounds.ON_SCHEDULE:
                     schedule = converted.schedule.times
-                    if min(round_ms, MAX_DURATION_MS) + _PER_FAULT_MS > interval_range_ms(schedule)[0]:
+                    if (
+                        min(round_ms, MAX_DURATION_MS) + _PER_FAULT_MS
+                        > compute_interval_range_ms(schedule)[0]
+                    ):
                         draft.notes.append("a time that comes before the last round has healed is skipped")
                 case Rounds.BACK_TO_BACK:
                     schedule = f"{EVERY}1s"  # Unlike `repeat`, this has no end.
@@ -194,7 +197,7 @@ def _derive_system_name(scenario: str) -> str:
 def _build_scenario_spec(timeline: Timeline, system: Document, notes: list[str]) -> Document:
     spec: Document = {
         "load": {"system": dict(system)},
-        "timeline": [entry.wire() for entry in timeline.entries],
+        "timeline": [entry.to_document() for entry in timeline.entries],
     }
     if timeline.final_wait_ms > _SETTLE_MS:
         spec["settle"] = format_ms(timeline.final_wait_ms)

@@ -76,7 +76,7 @@ def _normalize_field(field: str) -> str:
     return ",".join(terms) or field
 
 
-def interval_range_ms(schedule: str) -> tuple[float, float]:
+def compute_interval_range_ms(schedule: str) -> tuple[float, float]:
     """Returns the shortest and the longest interval between the times of a translated schedule."""
     if schedule.startswith("@"):
         times = [compute_next_time(schedule, _LEAP_YEAR, _LEAP_YEAR)]

@@ -82,7 +82,7 @@ def _convert_packet_effects(spec: Spec, draft: Draft) -> Document:
         draft.converted_paths.add("bandwidth.rate" if spec.action == "bandwidth" else "rate.rate")
         draft.notes.append("the rate limits each link, not a pod's total")
         effects["rate"] = f"{_format_decimal(round(claim.bits_per_s) / 1000)}kbit"
-    for name, amount in spec.adjusted_shares().items():
+    for name, amount in spec.compute_adjusted_shares().items():
         settings = amount.field.rpartition(".")[0]
         draft.converted_paths |= {f"{settings}.correlation", f"{settings}.gap"}
         percentage = f"{getattr(claim, name) * 100:.3g} %"

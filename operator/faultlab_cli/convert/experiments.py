@@ -14,7 +14,7 @@ from faultlab_cli.manifest_files import Document, check_fields
 from faultlab_cli.witness import manifests
 from faultlab_cli.witness.claims import parse_seconds
 from faultlab_cli.witness.sources import RENDER_ADVICE
-from faultlab_cli.witness.workflows import get_nested_spec, spec_field_name
+from faultlab_cli.witness.workflows import get_nested_spec, get_spec_field_name
 
 MAX_DURATION_MS: Final = 3_600_000
 """The longest duration that a fault can have."""
@@ -109,7 +109,7 @@ def unwrap_schedule(document: Document, draft: Draft) -> tuple[Document, Schedul
     if kind != "Workflow":
         check_kind(kind)
     inner = get_nested_spec(kind, spec)
-    del spec[spec_field_name(kind)]
+    del spec[get_spec_field_name(kind)]
     policy = spec.pop("concurrencyPolicy", "Forbid")
     if policy not in ("Forbid", "Allow"):
         raise CliError("spec.concurrencyPolicy must be Forbid or Allow")

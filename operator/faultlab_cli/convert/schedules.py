@@ -8,7 +8,7 @@ unless `startingDeadlineSeconds` has passed.
 import enum
 from dataclasses import dataclass
 
-from faultlab_cli.convert.cron import interval_range_ms
+from faultlab_cli.convert.cron import compute_interval_range_ms
 from faultlab_cli.convert.draft import NoEquivalent, format_ms
 from faultlab_cli.witness.manifests import Experiment
 
@@ -37,7 +37,7 @@ def choose_rounds(schedule: Schedule, experiment: Experiment, duration_ms: float
 
     Appends the differences to `notes`. Raises NoEquivalent if there is no such way.
     """
-    shortest_ms, longest_ms = interval_range_ms(schedule.times)
+    shortest_ms, longest_ms = compute_interval_range_ms(schedule.times)
     if experiment.kills or duration_ms < shortest_ms:  # In Chaos Mesh, a kill is over at once.
         return Rounds.ON_SCHEDULE
     advice = f"write a duration below {format_ms(shortest_ms)}"

@@ -21,7 +21,7 @@ def convert_target(experiment: Experiment, system: Document | None, draft: Draft
     spec, own_namespace = experiment.spec, experiment.metadata.namespace
     on_links = experiment.kind == "NetworkChaos"
     far = spec.target.selector if on_links and spec.target else None
-    namespaces = _shared_namespaces(spec.selector, far, own_namespace, draft)
+    namespaces = _find_shared_namespaces(spec.selector, far, own_namespace, draft)
     draft.namespace, draft.side = own_namespace, _convert_side(spec.selector)
     draft.mode_fields = _convert_mode(spec, spec.rounds_up, draft)
     if system is not None:
@@ -30,7 +30,7 @@ def convert_target(experiment: Experiment, system: Document | None, draft: Draft
             _choose_namespace(namespaces, own_namespace, draft),
         )
         return
-    labels = _required_labels(spec.selector) or (_required_labels(far) if far else {})
+    labels = _get_required_labels(spec.selector) or (_get_required_labels(far) if far else {})
     if not labels:
         raise NoEquivalent("a fault acts on one system, and no label selects one: pass --system KIND/NAME")
     draft.selector = {"labelSelectors": labels}
@@ -51,14 +51,16 @@ def convert_far_side(target: Selection, rounds_up: bool, draft: Draft) -> Docume
     return (_convert_side(target.selector) or {"role": "any"}) | _convert_mode(target, rounds_up, draft)
 
 
-def _shared_namespaces(near: Selector, far: Selector | None, own_namespace: str, draft: Draft) -> list[str]:
+def _find_shared_namespaces(
+    near: Selector, far: Selector | None, own_namespace: str, draft: Draft
+) -> list[str]:
     """Returns the namespaces in which both ends select pods.
 
     An empty name is wherever the manifest is applied.
     """
     near_namespaces, far_namespaces = (
-        _selected_namespaces(near, own_namespace),
-        _selected_namespaces(far or near, own_namespace),
+        _list_selected_namespaces(near, own_namespace),
+        _list_selected_namespaces(far or near, own_namespace),
     )
     shared = [namespace for namespace in near_namespaces if namespace in far_namespaces]
     if not shared:
@@ -78,7 +80,7 @@ def _shared_namespaces(near: Selector, far: Selector | None, own_namespace: str,
     return shared
 
 
-def _selected_namespaces(selector: Selector, own_namespace: str) -> list[str]:
+def _list_selected_namespaces(selector: Selector, own_namespace: str) -> list[str]:
     return list(dict.fromkeys(filter(None, selector.pods or selector.namespaces))) or [own_namespace]
 
 
@@ -105,7 +107,7 @@ def _convert_side(selector: Selector) -> Document | None:
     if selector.pods:
         (pod_names,) = selector.pods.values()
         return {"members": list(pod_names)}
-    labels = _required_labels(selector)
+    labels = _get_required_labels(selector)
     return {"labels": labels} if labels else None
 
 
@@ -123,7 +125,7 @@ def _convert_mode(selection: Selection, rounds_up: bool, draft: Draft) -> Docume
     return fields
 
 
-def _required_labels(selector: Selector) -> dict[str, str]:
+def _get_required_labels(selector: Selector) -> dict[str, str]:
     """Returns the labels that the selector requires. As in Chaos Mesh, `pods` overrides all labels."""
     if selector.pods:
         return {}

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Final
 
-from faultlab_cli.convert.cron import EVERY, interval_range_ms
+from faultlab_cli.convert.cron import EVERY, compute_interval_range_ms
 from faultlab_cli.convert.draft import Draft, NoEquivalent, format_ms
 from faultlab_cli.convert.experiments import (
     KILL_DURATION_MS,
@@ -54,7 +54,7 @@ class TimelineEntry:
         """The latest time at which the fault's last round ends."""
         return self.at_ms + self.rounds * (self.duration_ms + self.gap_ms) - self.gap_ms
 
-    def wire(self) -> Document:
+    def to_document(self) -> Document:
         """Returns the entry as it is written in a Scenario's `timeline`."""
         spec = self.fields | {"duration": format_ms(self.duration_ms)}
         if self.rounds > 1:
@@ -100,7 +100,7 @@ class Timeline:
         if self._visited_steps > MAX_STEPS or len(parents) >= MAX_DEPTH:
             raise NoEquivalent(f"it has more than {MAX_STEPS:,} steps, or {MAX_DEPTH} levels of them")
         step = self._workflow.step(name)
-        deadline_ms = step.deadline_ms()
+        deadline_ms = step.parse_deadline_ms()
         own_end_ms = math.inf if deadline_ms is None else start_ms + deadline_ms
         end_ms = min(own_end_ms, limit_ms)
         if step.template_type in ("Serial", "Parallel"):
@@ -194,7 +194,7 @@ class Timeline:
             )
         try:
             for entry in entries:
-                self._validate(entry.kind, {"selector": selector, **entry.wire()["fault"]["spec"]})
+                self._validate(entry.kind, {"selector": selector, **entry.to_document()["fault"]["spec"]})
         except NoEquivalent as reason:
             self._refused_faults += len(entries)
             if self._refused_faults > MAX_FAULTS:
@@ -250,7 +250,7 @@ def _build_entries(
 ) -> list[TimelineEntry]:
     """Returns the timeline entries of an experiment that exists from `start_ms` to `end_ms`."""
     notes, kills = converted.draft.notes, converted.experiment.kills
-    period_ms = None if converted.schedule is None else _period_ms(converted.schedule.times)
+    period_ms = None if converted.schedule is None else _parse_period_ms(converted.schedule.times)
     at_ms = start_ms + (period_ms or 0)
     remaining_ms = end_ms - at_ms
     if remaining_ms <= 0:
@@ -287,7 +287,7 @@ def _build_entries(
     ]
 
 
-def _period_ms(schedule: str) -> float:
+def _parse_period_ms(schedule: str) -> float:
     if not schedule.startswith(EVERY):
         raise NoEquivalent(f"a run does not go by the time of day, as {schedule!r} does: write @every 1m")
-    return interval_range_ms(schedule)[0]
+    return compute_interval_range_ms(schedule)[0]

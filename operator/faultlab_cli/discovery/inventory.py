@@ -84,10 +84,10 @@ class Inventory:
         """Returns whether a Service leads to the workload."""
         return any(workload in workloads for workloads in self.services.values())
 
-    def callers(self, workload: Workload) -> list[Workload]:
+    def list_callers(self, workload: Workload) -> list[Workload]:
         return [caller for caller, called in self.calls.items() if workload in called]
 
-    def distances(self, start: Workload) -> dict[Workload, int]:
+    def compute_distances(self, start: Workload) -> dict[Workload, int]:
         """Returns, for each workload that `start` reaches, the smallest number of calls that lead there."""
         distances, queue = {start: 0}, [start]
         for caller in queue:
@@ -114,7 +114,7 @@ def read_inventory(kube: Kube, namespace: str, *, has_one_user: bool = False) ->
     objects, forbidden = [], []
     for kind, path in (_REQUIRED_KINDS | _OPTIONAL_KINDS).items():
         try:
-            items = kube.items(path.format(f"namespaces/{namespace}"))
+            items = kube.list_objects(path.format(f"namespaces/{namespace}"))
         except ApiError as error:
             if kind in _REQUIRED_KINDS or error.http_status not in (403, 404):
                 raise
@@ -123,10 +123,10 @@ def read_inventory(kube: Kube, namespace: str, *, has_one_user: bool = False) ->
             continue
         objects += [{**manifest, "kind": kind} for manifest in items]
     inventory = build_inventory(namespace_object, objects, forbidden)
-    return replace(inventory, checks_authors=has_one_user or _checks_authors(kube))
+    return replace(inventory, checks_authors=has_one_user or _has_admission_policy(kube))
 
 
-def _checks_authors(kube: Kube) -> bool | None:
+def _has_admission_policy(kube: Kube) -> bool | None:
     """Returns whether the cluster has the lab's admission policy, or None if the user may not read it."""
     try:
         return kube.find(f"{_POLICIES}/{POLICY_NAME}") is not None

@@ -4,7 +4,7 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
-from faultlab_cli.discovery.settings import command_line, get_variables
+from faultlab_cli.discovery.settings import format_command_line, get_variables
 
 Object = Mapping[str, Any]
 
@@ -44,17 +44,17 @@ def detect_login(speaks: str | None, container: Object, files: str) -> Login:
         if _PASSWORD[speaks].fullmatch(variable["name"])
         and (variable.get("value") or variable.get("valueFrom"))
     ]
-    secret = _login_secret(passwords, container)
+    secret = _find_login_secret(passwords, container)
     if speaks == "postgres":
-        return _postgres_login(container, secret, has_password=bool(passwords))
+        return _find_postgres_login(container, secret, has_password=bool(passwords))
     assignments = [f"{name}={value}" for name, value in get_variables(container).items()]
-    settings = "\n".join([command_line(container), *assignments])
+    settings = "\n".join([format_command_line(container), *assignments])
     required = bool(passwords or re.search(r"(--|^ *)requirepass\b", f"{settings}\n{files}", re.MULTILINE))
     user = "root" if speaks == "etcd" else "default"
     return Login(required, user, secret, needs_tls=_TLS.search(settings) is not None)
 
 
-def _postgres_login(container: Object, secret: str | None, *, has_password: bool) -> Login:
+def _find_postgres_login(container: Object, secret: str | None, *, has_password: bool) -> Login:
     env = get_variables(container)
     user = env.get("POSTGRES_USER") or env.get("POSTGRESQL_USERNAME") or "postgres"
     database = env.get("POSTGRES_DB") or env.get("POSTGRES_DATABASE") or env.get("POSTGRESQL_DATABASE")
@@ -77,20 +77,20 @@ def detect_cloudnativepg_login(name: str, cluster: Object) -> Login:
     return Login(True, bootstrap.get("owner") or "app", secret, bootstrap.get("database") or "app")
 
 
-def _login_secret(passwords: Sequence[Object], container: Object) -> str | None:
+def _find_login_secret(passwords: Sequence[Object], container: Object) -> str | None:
     """Returns the first Secret of these variables that evidently has the keys `username` and `password`."""
     for password in passwords:
-        name, key = _secret_key(password)
+        name, key = _get_secret_reference(password)
         # Zalando's operator sets PGPASSWORD_SUPERUSER, and writes both keys.
         has_user = password["name"] == "PGPASSWORD_SUPERUSER" or any(
-            _secret_key(variable) == (name, "username") for variable in container["env"]
+            _get_secret_reference(variable) == (name, "username") for variable in container["env"]
         )
         if name and key == "password" and has_user:
             return name
     return None
 
 
-def _secret_key(variable: Object) -> tuple[str, str]:
+def _get_secret_reference(variable: Object) -> tuple[str, str]:
     """Returns the name of the Secret and the key from which a variable comes, or two empty strings."""
     reference = (variable.get("valueFrom") or {}).get("secretKeyRef") or {}
     return reference.get("name", ""), reference.get("key", "")

@@ -57,7 +57,7 @@ def build_plan(inventory: Inventory, service: str | None = None, logins: Sequenc
     port = _find_named_port(inventory, service) if service else _choose_best_port(inventory)
     if port is None:
         _add_stores(plan, inventory, group_stores(inventory), secrets)
-    elif stores := _stores_behind(port, inventory):
+    elif stores := _find_stores_behind(port, inventory):
         _add_stores(plan, inventory, stores, secrets)
     else:
         _add_service(plan, inventory, port)
@@ -68,7 +68,7 @@ def build_plan(inventory: Inventory, service: str | None = None, logins: Sequenc
         )
     number_duplicates(plan.scenarios)
     plan.prerequisites[:0] = _describe_consents(plan, inventory)
-    if policies := _policies_on(plan.members, inventory):
+    if policies := _find_network_policies(plan.members, inventory):
         plan.prerequisites.append(
             f"NetworkPolicies select these pods ({join_names(abbreviate_names(policies))}). "
             f"Make sure that they admit the "
@@ -82,7 +82,7 @@ def build_plan(inventory: Inventory, service: str | None = None, logins: Sequenc
     return plan
 
 
-def _policies_on(workloads: Sequence[Workload], inventory: Inventory) -> list[str]:
+def _find_network_policies(workloads: Sequence[Workload], inventory: Inventory) -> list[str]:
     """Returns the names of the NetworkPolicies that select a pod of these workloads."""
     pods = list(chain.from_iterable(workload.pods for workload in workloads))
     policies = []
@@ -139,10 +139,10 @@ def _choose_best_port(inventory: Inventory) -> ServicePort | None:
             port.route is not None and port.route.is_root,
             port.type == "LoadBalancer",
             # A backend is often given a NodePort for debugging, so its callers count for more.
-            not fronts.intersection(inventory.callers(workload)),
+            not fronts.intersection(inventory.list_callers(workload)),
             port.type == "NodePort",
             any(vocabulary.FRONT.search(name) for name in (port.service, workload.name)),
-            len(inventory.distances(workload)),
+            len(inventory.compute_distances(workload)),
             port.type != "Headless",
         )
 
@@ -160,12 +160,12 @@ def _find_named_port(inventory: Inventory, name: str) -> ServicePort:
     raise CliError(f"--service {name}: expected a Service in front of a workload ({known})")
 
 
-def _stores_behind(port: ServicePort, inventory: Inventory) -> list[list[Workload]]:
+def _find_stores_behind(port: ServicePort, inventory: Inventory) -> list[list[Workload]]:
     """Returns the stores that the lab can load directly, if the port leads to a store or to its pooler."""
     if port.workload.purpose not in ("store", "pooler"):
         return []
     stores = [group for group in group_stores(inventory) if group[0].store and group[0].store.speaks]
-    reached = inventory.distances(port.workload).keys()
+    reached = inventory.compute_distances(port.workload).keys()
     is_unknown = port.workload.purpose == "pooler" and len(reached) == 1
     return [group for group in stores if is_unknown or reached & set(group)]
 
@@ -253,7 +253,7 @@ def _add_service(plan: Plan, inventory: Inventory, port: ServicePort) -> None:
 
 def _choose_members(plan: Plan, inventory: Inventory, front: Workload) -> list[Workload]:
     """Returns the system's workloads: the front, then the stores and what the front calls, while they fit."""
-    members, reached = [front], inventory.distances(front)
+    members, reached = [front], inventory.compute_distances(front)
     for workload in sorted(
         inventory.workloads, key=lambda workload: (workload.store is None, workload not in reached)
     ):

@@ -27,7 +27,7 @@ def group_stores(inventory: Inventory) -> list[list[Workload]]:
     for workload in inventory.workloads:
         if workload.store is None:
             continue
-        joined = [group for group in groups if _joins(workload, group, inventory)]
+        joined = [group for group in groups if _belongs_to_group(workload, group, inventory)]
         groups = [group for group in groups if group not in joined]
         groups.append([*chain.from_iterable(joined), workload])
     return [sorted(group, key=lambda member: (_is_replica(member), member.name)) for group in groups]
@@ -61,7 +61,7 @@ def _has_prefix(name: str, prefix: str) -> bool:
     return f"{name}-".startswith(f"{prefix}-")
 
 
-def _joins(workload: Workload, group: Sequence[Workload], inventory: Inventory) -> bool:
+def _belongs_to_group(workload: Workload, group: Sequence[Workload], inventory: Inventory) -> bool:
     """Returns whether the workload belongs to the same store as any member of the group."""
     return any(_are_same_store(workload, member, inventory) for member in group)
 
@@ -80,8 +80,10 @@ def _are_same_store(first: Workload, second: Workload, inventory: Inventory) -> 
     if any(peers):
         return False  # Settings are stronger evidence than labels.
     if first.server.sharded and second.server.sharded:
-        return _identity(first, numbered=True) == _identity(second, numbered=True)
-    return _is_replica(first) != _is_replica(second) and _identity(first) == _identity(second)
+        return _get_identity_labels(first, numbered=True) == _get_identity_labels(second, numbered=True)
+    return _is_replica(first) != _is_replica(second) and _get_identity_labels(first) == _get_identity_labels(
+        second
+    )
 
 
 def _find_peers(workload: Workload, inventory: Inventory) -> list[Workload]:
@@ -116,7 +118,7 @@ def _is_replica(workload: Workload) -> bool:
     return any(_split_words(value)[-1] in _REPLICA for value in values)
 
 
-def _identity(workload: Workload, *, numbered: bool = False) -> set[tuple[str, ...]]:
+def _get_identity_labels(workload: Workload, *, numbered: bool = False) -> set[tuple[str, ...]]:
     """Returns the labels that select the workload, without its role and, if `numbered`, its shard number."""
     identity = set()
     for key, value in (workload.selector or workload.labels).items():

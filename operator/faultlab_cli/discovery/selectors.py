@@ -23,12 +23,12 @@ _NEVER_MEMBERS: Final = (SYSTEM_KIND, "job-name")
 
 def build_store_selector(group: Sequence[Workload], inventory: Inventory) -> Document | None:
     """Returns a selector for the pods of these workloads and no others; None if their labels allow none."""
-    shared = _shared_keys(group)
+    shared = _find_shared_label_keys(group)
     # A selector's labels come first: the others may change with an upgrade.
     selector_keys = set(chain.from_iterable(workload.selector for workload in group))
     stable = [key for key in shared if key in selector_keys]
     choices = [_label_values(group, keys[:_MAX_CONDITIONS]) for keys in (stable, shared) if keys]
-    return _simplest_selector(choices, group, inventory)
+    return _choose_simplest_selector(choices, group, inventory)
 
 
 def build_service_selector(members: Sequence[Workload], inventory: Inventory) -> Document | None:
@@ -37,9 +37,12 @@ def build_service_selector(members: Sequence[Workload], inventory: Inventory) ->
     If the workloads have no label in common, the selector only excludes the other pods.
     """
     shared = sorted(
-        _shared_keys(members), key=lambda key: sum(key not in member.selector for member in members)
+        _find_shared_label_keys(members),
+        key=lambda key: sum(key not in member.selector for member in members),
     )
-    return _simplest_selector([*(_label_values(members, [key]) for key in shared), {}], members, inventory)
+    return _choose_simplest_selector(
+        [*(_label_values(members, [key]) for key in shared), {}], members, inventory
+    )
 
 
 def build_target(group: Sequence[Workload], members: Sequence[Workload]) -> Document | None:
@@ -63,7 +66,7 @@ def build_target(group: Sequence[Workload], members: Sequence[Workload]) -> Docu
     return None
 
 
-def _shared_keys(workloads: Sequence[Workload]) -> list[str]:
+def _find_shared_label_keys(workloads: Sequence[Workload]) -> list[str]:
     keys = list(workloads[0].labels)
     for workload in workloads:
         keys = [key for key in keys if key in workload.labels]
@@ -77,7 +80,7 @@ def _label_values(workloads: Sequence[Workload], keys: Sequence[str]) -> Values:
     return values
 
 
-def _simplest_selector(
+def _choose_simplest_selector(
     choices: Sequence[Values], selected: Sequence[Workload], inventory: Inventory
 ) -> Document | None:
     """Returns the selector of the choice that needs the fewest exceptions; on a tie, the first one's."""

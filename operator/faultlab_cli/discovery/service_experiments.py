@@ -51,7 +51,7 @@ class Component(NamedTuple):
     def pods(self) -> int:
         return sum(workload.replicas for workload in self.workloads)
 
-    def target_at_most(self, limit: int) -> tuple[Document, str]:
+    def build_limited_target(self, limit: int) -> tuple[Document, str]:
         """Returns a target for all pods, or for `limit` of them if there are more, and a phrase that names
         it.
         """
@@ -74,12 +74,12 @@ class ServiceExperiments:
     def __init__(self, inventory: Inventory, port: ServicePort, members: Sequence[Workload]) -> None:
         front, self._endpoints = port.workload, port.endpoints
         self._inventory, self._members = inventory, members
-        self._distances = inventory.distances(front)
+        self._distances = inventory.compute_distances(front)
         self._pods = sum(member.replicas for member in members)
         self.remarks: list[str] = []
         self.hit: set[Workload] = set()
         """The workloads that a proposed experiment hits."""
-        components = sorted(self._find_components(), key=self._importance)
+        components = sorted(self._find_components(), key=self._rank_by_importance)
         # If no target tells the front from another member, such as its canary, either may be hit.
         loose_target = {"labels": dict(list((front.selector or front.labels).items())[:8])}
         front_only = Component(front.name, [front], build_target([front], members) or loose_target)
@@ -90,12 +90,12 @@ class ServiceExperiments:
 
     def propose_all(self) -> list[Proposal]:
         """Returns the experiments in the order in which they should run. Also fills `hit` and `remarks`."""
-        optional, needed = self._optional_and_needed_services()
+        optional, needed = self._split_optional_services()
         core = self._find_core_service(needed)
-        caches, stateful_caches = self._plain_and_stateful_caches()
-        engines = self._group_by_engine(self._stores("database"))
+        caches, stateful_caches = self._split_caches()
+        engines = self._group_by_engine(self._list_stores("database"))
         remote = self._find_remote_service([service for service in needed if service not in core])
-        silenced = [*self._stores("broker")[:_MAX_PER_CATEGORY], *remote]
+        silenced = [*self._list_stores("broker")[:_MAX_PER_CATEGORY], *remote]
 
         proposals = [self._propose_slowdown(component) for component in self._choose_to_slow(core, engines)]
         proposals += self._propose_failed_calls([*needed, *optional])
@@ -109,15 +109,15 @@ class ServiceExperiments:
             proposals += self._propose_kill(component)
         return proposals
 
-    def _optional_and_needed_services(self) -> tuple[list[Component], list[Component]]:
+    def _split_optional_services(self) -> tuple[list[Component], list[Component]]:
         """Returns the services that users can do without, judging by their names, and the others."""
         services = [other for other in self._others if other.first.purpose == "service"]
         optional = [service for service in services if vocabulary.OPTIONAL.search(service.name)]
         return optional, [service for service in services if service not in optional]
 
-    def _plain_and_stateful_caches(self) -> tuple[list[Component], list[Component]]:
+    def _split_caches(self) -> tuple[list[Component], list[Component]]:
         """Returns the caches that requests can do without, and those that have the only copy of some data."""
-        caches = self._stores("cache")
+        caches = self._list_stores("cache")
         stateful = [cache for cache in caches if _is_stateful(cache)]
         return [cache for cache in caches if cache not in stateful], stateful
 
@@ -127,7 +127,9 @@ class ServiceExperiments:
         Nearly every request crosses its links, or those of its store.
         """
         return [
-            service for service in services if self._callers(service) or self._inventory.calls[service.first]
+            service
+            for service in services
+            if self._list_callers(service) or self._inventory.calls[service.first]
         ][:1]
 
     def _choose_to_slow(
@@ -135,7 +137,7 @@ class ServiceExperiments:
     ) -> list[Component]:
         components = [self._front] if self._front.first.store else []
         components += [databases[0] for databases in engines]
-        return components + [service for service in core if self._callers(service)]
+        return components + [service for service in core if self._list_callers(service)]
 
     def _choose_to_kill(
         self,
@@ -162,17 +164,19 @@ class ServiceExperiments:
             elif target := build_target(group[:1], self._members):
                 yield Component(group[0].name, group[:1], target)
 
-    def _callers(self, component: Component) -> list[Workload]:
+    def _list_callers(self, component: Component) -> list[Workload]:
         callers: list[Workload] = []
         for workload in component.workloads:
-            callers += self._inventory.callers(workload)
+            callers += self._inventory.list_callers(workload)
         return [caller for caller in dict.fromkeys(callers) if caller in self._members]
 
-    def _importance(self, component: Component) -> tuple[float, ...]:
+    def _rank_by_importance(self, component: Component) -> tuple[float, ...]:
         """Returns a sort key: most called first, then nearest to the front, then least protected."""
         distance = min(self._distances.get(workload, math.inf) for workload in component.workloads)
         callers = (
-            len(self._callers(component)) if distance < math.inf else min(1, len(self._callers(component)))
+            len(self._list_callers(component))
+            if distance < math.inf
+            else min(1, len(self._list_callers(component)))
         )
         return (
             distance == math.inf,
@@ -182,7 +186,7 @@ class ServiceExperiments:
             component.first.ready_after_s is not None,
         )
 
-    def _stores(self, use: str) -> list[Component]:
+    def _list_stores(self, use: str) -> list[Component]:
         return [other for other in self._others if other.first.store and other.first.store.use == use]
 
     @staticmethod
@@ -235,7 +239,7 @@ class ServiceExperiments:
         )
 
     def _describe_callers(self, component: Component) -> str:
-        callers = [caller.name for caller in self._callers(component)]
+        callers = [caller.name for caller in self._list_callers(component)]
         subject = join_names(callers) if 0 < len(callers) <= 3 else f"{len(callers)} workloads"
         return f"It is called by {subject}. " if callers else ""
 
@@ -260,15 +264,17 @@ class ServiceExperiments:
         An HttpFault that affects no request proves nothing, so a service without such evidence gets none.
         """
         reached = [
-            service for service in services if service.first in self._distances and self._callers(service)
+            service
+            for service in services
+            if service.first in self._distances and self._list_callers(service)
         ]
         reached.sort(key=lambda service: self._distances[service.first])
         for service in reached:
             if not self._explain_no_http_fault(service.first):
-                (port,) = self._caller_ports(service.first)
+                (port,) = self._list_caller_ports(service.first)
                 is_grpc = port.protocol == "gRPC"
                 status = {"grpcStatus": "UNAVAILABLE"} if is_grpc else {"statusCode": 503}
-                target, victim = service.target_at_most(MAX_TARGETS)
+                target, victim = service.build_limited_target(MAX_TARGETS)
                 fault_manifest = build_fault(
                     "HttpFault", target=target, port=port.pod_port, percent=30, **status
                 )
@@ -284,7 +290,7 @@ class ServiceExperiments:
                 f"failing calls to {nearest.name}: {self._explain_no_http_fault(nearest.first)}"
             )
 
-    def _caller_ports(self, workload: Workload) -> list[ServicePort]:
+    def _list_caller_ports(self, workload: Workload) -> list[ServicePort]:
         """Returns the workload's ports that callers may use, without those for metrics."""
         ports = (port for port in self._inventory.service_ports if port.workload is workload)
         return list({port.pod_port: port for port in ports if port.protocol != "metrics"}.values())
@@ -293,7 +299,7 @@ class ServiceExperiments:
         """Returns why the workload gets no HttpFault; empty if its only port has plain HTTP or gRPC."""
         if MESH_SIDECARS.intersection(workload.containers):
             return "it has a mesh's sidecar, which may encrypt them"
-        ports = self._caller_ports(workload)
+        ports = self._list_caller_ports(workload)
         if len(ports) > 1:
             return (
                 "it has several ports, and its callers may use any: write an HttpFault with the right `port`"
@@ -404,7 +410,7 @@ class ServiceExperiments:
                 "every drain is an outage"
             )
             return
-        target, victim = component.target_at_most(MAX_TARGETS)
+        target, victim = component.build_limited_target(MAX_TARGETS)
         why = (
             "Its PodDisruptionBudget must keep enough pods serving."
             if front.has_budget

@@ -54,10 +54,10 @@ class ServicePort(NamedTuple):
 
 def parse_routes(obj: Object) -> Iterator[Route]:
     """Yields the routes of an object whose kind is one of `ROUTE_KINDS`."""
-    return _ingress_routes(obj) if obj["kind"] == "Ingress" else _gateway_routes(obj)
+    return _iter_ingress_routes(obj) if obj["kind"] == "Ingress" else _iter_gateway_routes(obj)
 
 
-def _ingress_routes(ingress: Object) -> Iterator[Route]:
+def _iter_ingress_routes(ingress: Object) -> Iterator[Route]:
     spec = ingress.get("spec") or {}
     paths: list[Object] = []
     for rule in spec.get("rules") or ():
@@ -67,18 +67,18 @@ def _ingress_routes(ingress: Object) -> Iterator[Route]:
         if service := path["backend"].get("service"):
             port = service["port"].get("number") or service["port"].get("name")
             is_root = path.get("path", "/") in ("/", "/*", "/(.*)")
-            yield Route("Ingress", service["name"], port, is_root, _backend_protocol(ingress))
+            yield Route("Ingress", service["name"], port, is_root, _get_backend_protocol(ingress))
 
 
-def _backend_protocol(ingress: Object) -> Protocol:
+def _get_backend_protocol(ingress: Object) -> Protocol:
     """Returns the protocol that the Ingress speaks to its Services. Controllers read it in an annotation."""
     for key, value in (ingress["metadata"].get("annotations") or {}).items():
         if key.endswith("/backend-protocol"):
-            return _protocol_by_name(value.lower()) or "HTTP"
+            return _match_protocol_name(value.lower()) or "HTTP"
     return "HTTP"
 
 
-def _gateway_routes(route: Object) -> Iterator[Route]:
+def _iter_gateway_routes(route: Object) -> Iterator[Route]:
     """Yields the backends of an HTTPRoute or a GRPCRoute that are Services of its own namespace."""
     kind, namespace = route["kind"], route["metadata"].get("namespace")
     protocol: Protocol = "gRPC" if kind == "GRPCRoute" else "HTTP"
@@ -156,7 +156,7 @@ def _guess_protocol(port: Object, workload: Workload, route: Route | None) -> Pr
     http_probes = _probe_actions(probes, "httpGet", target)
     if any(action.get("scheme") == "HTTPS" for action in http_probes):
         return "TLS"
-    named = _named_protocol(port, target)
+    named = _find_named_protocol(port, target)
     if route is not None and (route.protocol != "HTTP" or named in (None, "metrics")):
         return route.protocol
     if named:
@@ -179,15 +179,15 @@ def _probe_actions(probes: Sequence[Object], kind: str, target: Object) -> list[
     ]
 
 
-def _named_protocol(port: Object, target: Object) -> Protocol | None:
+def _find_named_protocol(port: Object, target: Object) -> Protocol | None:
     """Returns the protocol that the Service's port names, or else the one that the container's port names."""
     for name in (port.get("appProtocol"), port.get("name"), target.get("name")):
-        if protocol := _protocol_by_name(name or ""):
+        if protocol := _match_protocol_name(name or ""):
             return protocol
     return None
 
 
-def _protocol_by_name(name: str) -> Protocol | None:
+def _match_protocol_name(name: str) -> Protocol | None:
     return next(
         (protocol for protocol, pattern in _PROTOCOL_PATTERNS.items() if re.match(pattern, name)), None
     )

@@ -25,12 +25,12 @@ def get_labels(obj: Object) -> Mapping[str, str]:
     return (obj.get("metadata") or {}).get("labels") or {}
 
 
-def image_base_name(container: Object) -> str:
+def get_image_base_name(container: Object) -> str:
     """Returns the name of the container's image, without registry, path, tag and digest."""
     return re.split("[:@]", container.get("image", "").rpartition("/")[2])[0]
 
 
-def declared_ports(container: Object) -> list[int]:
+def list_declared_ports(container: Object) -> list[int]:
     return [port["containerPort"] for port in container.get("ports") or ()]
 
 
@@ -39,7 +39,7 @@ def get_probes(container: Object) -> list[Object]:
     return [container[kind] for kind in kinds if container.get(kind)]
 
 
-def command_line(container: Object) -> str:
+def format_command_line(container: Object) -> str:
     words = [*(container.get("command") or ()), *(container.get("args") or ())]
     return " ".join(map(str, words)).replace("\\\n", " ")
 
@@ -86,7 +86,7 @@ def find_named_hosts(pod: Object, files: str) -> frozenset[str]:
     """Returns what looks like a host name in the pod's command lines, its variables and the text `files`."""
     texts, hosts = [files], set[str]()
     for container in list_containers(pod):
-        texts.append(command_line(container))
+        texts.append(format_command_line(container))
         for name, value in get_variables(container).items():
             if _CALLER_VARIABLE.search(name.upper()):
                 continue

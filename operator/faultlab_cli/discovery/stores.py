@@ -10,11 +10,11 @@ from typing import Any, Final, Literal, NamedTuple
 from faultlab_cli.discovery import vocabulary
 from faultlab_cli.discovery.settings import (
     WEB_PORTS,
-    command_line,
-    declared_ports,
+    format_command_line,
+    get_image_base_name,
     get_probes,
     get_variables,
-    image_base_name,
+    list_declared_ports,
 )
 from faultlab_operator.common.commands import is_sentinel, parse_commands, starts_a_server
 from faultlab_operator.common.containers import (
@@ -121,7 +121,7 @@ def find_server(template: Object, services: Sequence[Object], files: str = "") -
     ports, serving = find_serving_ports(template, services), find_serving_container(template, services)
     servers = []
     for container_in_pod in list_containers(template):
-        container_ports = declared_ports(container_in_pod) or (
+        container_ports = list_declared_ports(container_in_pod) or (
             ports if container_in_pod["name"] == serving else ()
         )
         if store := _identify_store(container_in_pod, container_ports):
@@ -147,7 +147,7 @@ def find_server(template: Object, services: Sequence[Object], files: str = "") -
 
 def is_store_helper(container: Object) -> bool:
     """Returns whether the container has a store's image but is not the store, like a Sentinel or a client."""
-    return _match_store("image", [image_base_name(container)]) is not None and _is_helper(container)
+    return _match_store("image", [get_image_base_name(container)]) is not None and _is_helper(container)
 
 
 def _identify_store(container: Object, ports: Sequence[int]) -> Store | None:
@@ -162,7 +162,7 @@ def _identify_store(container: Object, ports: Sequence[int]) -> Store | None:
         return started
     if vocabulary.is_pooler(container):
         return None
-    by_image = _match_store("image", [image_base_name(container)])
+    by_image = _match_store("image", [get_image_base_name(container)])
     if by_image is _KAFKA and ports and not any(9090 <= port % 10000 < 9100 for port in ports):
         # Strimzi runs ZooKeeper, Connect and its operators in Kafka's image too.
         return _match_store_by_port(ports)
@@ -197,7 +197,7 @@ def _match_store(attribute: Literal["image", "program", "settings"], names: Sequ
 
 def _is_helper(container: Object) -> bool:
     """Returns whether the container runs a Sentinel or a client, or only idles, instead of a server."""
-    if declared_ports(container) == [26379] or "--sentinel" in (container.get("args") or ()):
+    if list_declared_ports(container) == [26379] or "--sentinel" in (container.get("args") or ()):
         return True
     commands = parse_commands(container)
     if not commands or starts_a_server(container):
@@ -234,15 +234,15 @@ def _build_server(
 
 def _list_settings(container: Object) -> Iterator[str]:
     """Yields the container's command line, and each variable of its environment as NAME=value."""
-    yield command_line(container)
+    yield format_command_line(container)
     yield from (f"{name}={value}" for name, value in get_variables(container).items())
 
 
 def _find_client_port(container: Object, store: Store, settings: str, ports: Sequence[int]) -> int:
-    declared = declared_ports(container)
+    declared = list_declared_ports(container)
     if store.port in declared:
         return store.port
     configured = (int(number) for number in _PORT.findall(settings))
     # A Service may lead to a proxy beside the store, unless nothing else shows what the container is.
-    served = () if store.port in ports or _match_store("image", [image_base_name(container)]) else ports
+    served = () if store.port in ports or _match_store("image", [get_image_base_name(container)]) else ports
     return next((port for port in (*configured, *declared, *served) if 0 < port < 65536), store.port)

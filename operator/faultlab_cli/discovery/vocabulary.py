@@ -7,7 +7,7 @@ import re
 from collections.abc import Mapping
 from typing import Any, Final
 
-from faultlab_cli.discovery.settings import WEB_PORTS, declared_ports, get_variables, image_base_name
+from faultlab_cli.discovery.settings import WEB_PORTS, get_image_base_name, get_variables, list_declared_ports
 
 
 def _compile_words(pattern: str) -> re.Pattern[str]:
@@ -42,13 +42,13 @@ _PROXY: Final = _compile_words("haproxy|envoy|proxy|toxiproxy|cloudsql|socat|stu
 
 def matches_name(pattern: re.Pattern[str], container: Mapping[str, Any]) -> bool:
     """Returns whether the pattern matches the container's name or that of its image."""
-    return any(pattern.search(name) for name in (container.get("name", ""), image_base_name(container)))
+    return any(pattern.search(name) for name in (container.get("name", ""), get_image_base_name(container)))
 
 
 def is_pooler(container: Mapping[str, Any]) -> bool:
     has_a_pool = any(name in ("POOL_MODE", "PGBOUNCER_POOL_MODE") for name in get_variables(container))
     return matches_name(_POOLER, container) or (
-        has_a_pool and WEB_PORTS.isdisjoint(declared_ports(container))
+        has_a_pool and WEB_PORTS.isdisjoint(list_declared_ports(container))
     )
 
 

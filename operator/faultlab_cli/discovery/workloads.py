@@ -141,7 +141,7 @@ def find_controllers(built_in: Sequence[Object], pods: Sequence[Object]) -> Iter
             kind, name, template, get_labels(template), selector, replicas, ready, own_pods, spec
         )
     for (kind, name), own_pods in owned.items():
-        labels = _lasting_labels(own_pods)
+        labels = _find_stable_labels(own_pods)
         selector = {key: value for key, value in labels.items() if not _PER_RELEASE_LABEL.search(key)}
         yield Controller(
             kind,
@@ -172,7 +172,7 @@ def build_workload(controller: Controller, related: RelatedObjects) -> Workload:
         ready=controller.ready,
         labels=controller.labels,
         selector=controller.selector,
-        primary=_primary_label(controller),
+        primary=_find_primary_label(controller),
         pods=pods,
         containers=tuple(dict.fromkeys(chain.from_iterable(map(list_container_names, pods)))),
         container=evident if evident == container["name"] else None,
@@ -181,9 +181,9 @@ def build_workload(controller: Controller, related: RelatedObjects) -> Workload:
         server=server,
         login=_detect_login(controller, related, server, container, files),
         hosts=find_named_hosts(pod, files),
-        cores=controller.replicas * _requested_cores(container),
-        zones=_zones(controller.pods, related),
-        ready_after_s=_ready_after_s(container),
+        cores=controller.replicas * _get_requested_cores(container),
+        zones=_find_zones(controller.pods, related),
+        ready_after_s=_estimate_readiness_delay_s(container),
         grace_s=pod["spec"].get("terminationGracePeriodSeconds", 30),
         rolls=_supports_rolling_restart(controller.spec),
         has_volume=_has_volume(controller.spec, pods),
@@ -203,14 +203,14 @@ def _detect_login(
     return detect_login(server.store.speaks, container, files)
 
 
-def _requested_cores(container: Object) -> float:
+def _get_requested_cores(container: Object) -> float:
     resources = container.get("resources") or {}
     # A container with a limit and no request asks for its limit.
     requests = {**(resources.get("limits") or {}), **(resources.get("requests") or {})}
     return float(quantity.parse(requests.get("cpu", 0)))
 
 
-def _zones(pods: Sequence[Object], related: RelatedObjects) -> frozenset[str]:
+def _find_zones(pods: Sequence[Object], related: RelatedObjects) -> frozenset[str]:
     zones = (related.zones.get(pod["spec"].get("nodeName")) for pod in pods)
     return frozenset(filter(None, zones))
 
@@ -235,7 +235,7 @@ def _guess_purpose(name: str, container: Object) -> Purpose:
     return "pooler" if vocabulary.is_pooler(container) else "service"
 
 
-def _lasting_labels(pods: Sequence[Object]) -> dict[str, str]:
+def _find_stable_labels(pods: Sequence[Object]) -> dict[str, str]:
     """Returns the labels that all pods have, except those that change at a failover or with a new pod."""
     labels = {}
     for key, value in get_labels(pods[0]).items():
@@ -249,7 +249,7 @@ def _lasting_labels(pods: Sequence[Object]) -> dict[str, str]:
     return labels
 
 
-def _primary_label(controller: Controller) -> dict[str, str]:
+def _find_primary_label(controller: Controller) -> dict[str, str]:
     """Returns the label that marks the primary among the pods, or an empty dict."""
     for pod in controller.pods:
         for key, value in get_labels(pod).items():
@@ -258,7 +258,7 @@ def _primary_label(controller: Controller) -> dict[str, str]:
     return {}
 
 
-def _ready_after_s(container: Object) -> int | None:
+def _estimate_readiness_delay_s(container: Object) -> int | None:
     """Returns how long the probes may take to find a new container ready; None without a readiness probe."""
     if not container.get("readinessProbe"):
         return None

@@ -13,7 +13,7 @@ from urllib.parse import quote
 import typer
 
 import faultlab_operator
-from faultlab_cli.docs.pages import EXPLICIT_ANCHOR, html_path
+from faultlab_cli.docs.pages import EXPLICIT_ANCHOR, to_html_path
 from faultlab_cli.docs.topics import Anchor
 from faultlab_cli.errors import CliError
 from faultlab_cli.terminal import browser
@@ -28,7 +28,7 @@ PAGES_WITH_LESSONS: Final = ("README.md", "course.md")
 
 def has_site(anchor: Anchor) -> bool:
     """Returns whether the built site has the anchor's page. It lacks pages that are newer than the build."""
-    return (SITE / html_path(anchor.page.path)).is_file()
+    return (SITE / to_html_path(anchor.page.path)).is_file()
 
 
 def needs_server(anchor: Anchor) -> bool:
@@ -39,7 +39,7 @@ def needs_server(anchor: Anchor) -> bool:
 def build_url(anchor: Anchor, base: str | None = None) -> str:
     """Returns the anchor's URL below `base`, by default in the site's local files."""
     fragment = f"#{quote(anchor.mark.anchor)}" if anchor.mark else ""
-    return f"{base or SITE.as_uri()}/{html_path(anchor.page.path)}{fragment}"
+    return f"{base or SITE.as_uri()}/{to_html_path(anchor.page.path)}{fragment}"
 
 
 def open_site(anchor: Anchor) -> None:
@@ -47,11 +47,11 @@ def open_site(anchor: Anchor) -> None:
 
     Desktops drop the fragment from a file URL, so the browser gets a file that redirects to it.
     """
-    from faultlab_cli.lab import home
+    from faultlab_cli.lab import get_home
 
     target = build_url(anchor)
     if anchor.mark:
-        redirect_file = home() / "manual.html"
+        redirect_file = get_home() / "manual.html"
         redirect_file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         redirect_file.write_text(
             f'<!doctype html><meta http-equiv="refresh" content="0; url={html.escape(target)}">\n',
@@ -98,7 +98,7 @@ def print_markdown(anchor: Anchor) -> None:
 
     A terminal gets it formatted, and paged if it is long; a pipe gets Markdown.
     """
-    text = EXPLICIT_ANCHOR.sub("", anchor.markdown())
+    text = EXPLICIT_ANCHOR.sub("", anchor.extract_markdown())
     if not sys.stdout.isatty():
         typer.echo(text, nl=False)
         return

@@ -22,7 +22,7 @@ _HEADING: Final = re.compile(r"(#{1,6}) +(.+)")
 _LINK: Final = re.compile(r"!?\[([^\]]*)\]\([^)]*\)")
 
 
-def manual_folder() -> Path:
+def find_manual_folder() -> Path:
     """Returns the folder with the manual's Markdown files, in a wheel or in a checkout."""
     installed = PACKAGE / "manual"
     return installed if installed.is_dir() else PACKAGE.parents[1] / "docs"
@@ -34,7 +34,7 @@ class AnchorGenerator:
     def __init__(self) -> None:
         self._seen: Counter[str] = Counter()
 
-    def next_anchor(self, heading: str) -> str:
+    def allocate_anchor(self, heading: str) -> str:
         """Returns the anchor of the next heading, given as plain text."""
         anchor = re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-")
         duplicates = self._seen[anchor]
@@ -67,7 +67,7 @@ class Page:
         is_folder_index = self.path.name == INDEX and len(self.path.parts) > 1
         return str(self.path.parent if is_folder_index else self.path.with_suffix(""))
 
-    def marks(self) -> list[Mark]:
+    def get_marks(self) -> list[Mark]:
         """Returns the page's headings and explicit anchors, in order."""
         return self._marks
 
@@ -86,7 +86,7 @@ class Page:
                 yield Mark(number, anchor, anchor, None)
             if heading := _HEADING.fullmatch(line):
                 title = _LINK.sub(r"\1", EXPLICIT_ANCHOR.sub("", heading[2])).replace("`", "").strip()
-                yield Mark(number, anchors.next_anchor(title), title, len(heading[1]))
+                yield Mark(number, anchors.allocate_anchor(title), title, len(heading[1]))
 
 
 def read_pages(manual: Path) -> list[Page]:
@@ -96,6 +96,6 @@ def read_pages(manual: Path) -> list[Page]:
     ]
 
 
-def html_path(page: PurePosixPath) -> PurePosixPath:
+def to_html_path(page: PurePosixPath) -> PurePosixPath:
     """Returns the file that the site has for a page."""
     return page.with_name("index.html") if page.name == INDEX else page.with_suffix(".html")

@@ -50,7 +50,7 @@ class Anchor:
         """The topic that leads here."""
         return f"{self.page.name}#{self.mark.anchor}" if self.mark else self.page.name
 
-    def markdown(self) -> str:
+    def extract_markdown(self) -> str:
         """Returns the page, the section, or the table's row under the table's head."""
         if self.mark is None:
             return self.page.text
@@ -60,7 +60,7 @@ class Anchor:
             while head and lines[head - 1].startswith("|"):
                 head -= 1
             return "\n".join([*lines[head : head + 2], lines[start]]) + "\n"
-        headings = [(mark.line, mark.level) for mark in self.page.marks() if mark.level]
+        headings = [(mark.line, mark.level) for mark in self.page.get_marks() if mark.level]
         following = [(line, level) for line, level in headings if line >= start]
         ends = [line for line, level in following[1:] if level <= following[0][1]]
         return "\n".join(lines[start : ends[0] if ends else None]).rstrip() + "\n"
@@ -85,14 +85,14 @@ def find(topic: str, pages: Sequence[Page]) -> list[Anchor]:
     others = [page for page in pages if not _is_guide(page)]
     is_one_word = " " not in topic
     ranked = [
-        *_pages_named(topic, [*others, *guides] if is_one_word else guides),
-        *(_sections_with_identifier(topic, [*others, *guides]) if is_one_word else ()),
-        *_sections_titled(topic, guides),
+        *_find_pages_by_name(topic, [*others, *guides] if is_one_word else guides),
+        *(_find_sections_by_identifier(topic, [*others, *guides]) if is_one_word else ()),
+        *_find_sections_by_title(topic, guides),
         *_find_definitions(topic, guides),
-        *_sections_titled(f"faultlab {topic}", others),
-        *_sections_with_words(topic, guides),
-        *_pages_named(topic, others),
-        *_sections_titled(topic, others),
+        *_find_sections_by_title(f"faultlab {topic}", others),
+        *_find_sections_by_words(topic, guides),
+        *_find_pages_by_name(topic, others),
+        *_find_sections_by_title(topic, others),
     ]
     return _keep_first_per_page(ranked) or _find_mentions(topic, pages)
 
@@ -111,49 +111,51 @@ def complete_topic(prefix: str, pages: Sequence[Page]) -> list[str]:
 def _list_topics(pages: Sequence[Page]) -> Iterator[str]:
     for page in pages:
         yield page.name
-        yield from _other_names(page)
-        yield from (mark.title for mark in page.marks())
+        yield from _list_other_names(page)
+        yield from (mark.title for mark in page.get_marks())
 
 
-def _other_names(page: Page) -> list[str]:
+def _list_other_names(page: Page) -> list[str]:
     """Returns the page's file name, and its title up to a colon, such as `raft` and `RaftCluster`."""
-    title = next((mark.title for mark in page.marks() if mark.level), "")
+    title = next((mark.title for mark in page.get_marks() if mark.level), "")
     return [page.name.rpartition("/")[2], title.partition(":")[0]]
 
 
-def _earlier_names(page: Page) -> list[str]:
+def _list_earlier_names(page: Page) -> list[str]:
     """Returns the page's name in an earlier release, with and without its folder."""
     earlier = EARLIER_NAMES.get(page.name)
     return [earlier, earlier.rpartition("/")[2]] if earlier else []
 
 
-def _pages_named(topic: str, pages: Sequence[Page]) -> list[Anchor]:
+def _find_pages_by_name(topic: str, pages: Sequence[Page]) -> list[Anchor]:
     key = _normalize(topic)
     by_path = [page for page in pages if key == _normalize(page.name)]
-    by_name = [page for page in pages if key in map(_normalize, _other_names(page) + _earlier_names(page))]
+    by_name = [
+        page for page in pages if key in map(_normalize, _list_other_names(page) + _list_earlier_names(page))
+    ]
     by_plural = [page for page in pages if f"{key}s" == _normalize(page.name)]
     return [Anchor(page) for page in (*by_path, *by_name, *by_plural)]
 
 
-def _sections_with_identifier(topic: str, pages: Sequence[Page]) -> Iterator[Anchor]:
+def _find_sections_by_identifier(topic: str, pages: Sequence[Page]) -> Iterator[Anchor]:
     """Finds an address (`raft#reads`, `Scenario.spec.timeline`), a check, or a name such as `preVote`."""
     key, is_identifier = _normalize(topic), re.search(r".[A-Z\d.-]", topic) is not None
     has_anchor = "#" in topic or "." in topic
     for page in pages:
-        names = (page.name, page.name.rpartition("/")[2], *_earlier_names(page))
-        for mark in page.marks():
+        names = (page.name, page.name.rpartition("/")[2], *_list_earlier_names(page))
+        for mark in page.get_marks():
             is_check = page.name == CHECKS and topic.lower() == mark.title.lower()
             is_address = has_anchor and any(key == _normalize(name + mark.anchor) for name in names)
             if is_check or is_address or (is_identifier and topic == mark.title):
                 yield Anchor(page, mark)
 
 
-def _sections_titled(topic: str, pages: Sequence[Page]) -> Iterator[Anchor]:
+def _find_sections_by_title(topic: str, pages: Sequence[Page]) -> Iterator[Anchor]:
     key, stems = _normalize(topic), _stem_words(topic)
     for page in pages:
-        for mark in page.marks():
+        for mark in page.get_marks():
             if key == _normalize(mark.title) or (stems and stems == _stem_words(mark.title)):
-                yield _section_anchor(page, mark)
+                yield _make_section_anchor(page, mark)
 
 
 def _find_definitions(topic: str, pages: Sequence[Page]) -> Iterator[Anchor]:
@@ -167,22 +169,22 @@ def _find_definitions(topic: str, pages: Sequence[Page]) -> Iterator[Anchor]:
                 and not term[1].endswith((".", ":"))
                 and normalize_term(" ".join(_stem_words(term[1]))) == topic_key
             ):
-                yield _section_anchor(page, _heading_above(page, term.start()))
+                yield _make_section_anchor(page, _find_heading_above(page, term.start()))
 
 
-def _sections_with_words(topic: str, pages: Sequence[Page]) -> list[Anchor]:
+def _find_sections_by_words(topic: str, pages: Sequence[Page]) -> list[Anchor]:
     """Finds the headings that have all words of the topic: titles of pages first, then the shortest."""
     topic_stems = set(_stem_words(topic))
     matches = []
     for page in pages:
         matches += [
             (page, mark)
-            for mark in page.marks()
+            for mark in page.get_marks()
             if topic_stems and topic_stems <= set(_stem_words(mark.title))
         ]
     # Each match is a page and a heading. Level 1 is the page's title.
     matches.sort(key=lambda match: 0 if match[1].level == 1 else len(_stem_words(match[1].title)))
-    return [_section_anchor(page, mark) for page, mark in matches]
+    return [_make_section_anchor(page, mark) for page, mark in matches]
 
 
 def _find_mentions(topic: str, pages: Sequence[Page]) -> list[Anchor]:
@@ -191,20 +193,24 @@ def _find_mentions(topic: str, pages: Sequence[Page]) -> list[Anchor]:
     mention = re.compile(rf"(?<!\w){phrase}s?(?!\w)", re.IGNORECASE)
     scored = []
     for page in pages:
-        counts = Counter(_heading_above(page, match.start()) for match in mention.finditer(page.text))
+        counts = Counter(_find_heading_above(page, match.start()) for match in mention.finditer(page.text))
         if counts:
             scored.append(
-                (not _is_guide(page), -counts.total(), _section_anchor(page, counts.most_common(1)[0][0]))
+                (
+                    not _is_guide(page),
+                    -counts.total(),
+                    _make_section_anchor(page, counts.most_common(1)[0][0]),
+                )
             )
     return [anchor for *_, anchor in sorted(scored, key=lambda entry: entry[:2])]
 
 
-def _heading_above(page: Page, offset: int) -> Mark | None:
+def _find_heading_above(page: Page, offset: int) -> Mark | None:
     line = page.text.count("\n", 0, offset)
-    return next((mark for mark in reversed(page.marks()) if mark.level and mark.line <= line), None)
+    return next((mark for mark in reversed(page.get_marks()) if mark.level and mark.line <= line), None)
 
 
-def _section_anchor(page: Page, mark: Mark | None) -> Anchor:
+def _make_section_anchor(page: Page, mark: Mark | None) -> Anchor:
     """Returns the anchor of a heading's section. The section of a page's title is the whole page."""
     return Anchor(page, None if mark is None or mark.level == 1 else mark)
 

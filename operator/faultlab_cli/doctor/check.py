@@ -43,22 +43,22 @@ class CommandResult(NamedTuple):
 class Machine:
     """This machine. The checks access it only through these few methods."""
 
-    def system(self) -> str:
+    def get_system(self) -> str:
         """Returns the operating system: `Linux`, `Darwin` or `Windows`."""
         return platform.system()
 
-    def processor(self) -> str:
+    def get_processor(self) -> str:
         """Returns the processor architecture, such as `x86_64`, `aarch64` or `arm64`."""
         return platform.machine()
 
-    def kernel(self) -> str:
+    def get_kernel_release(self) -> str:
         return platform.release()
 
     def find_unbuilt(self, modules: Sequence[str]) -> str | None:
         """Returns the first of the modules that the kernel is known to be built without."""
         return kernel_modules.find_unbuilt(modules)
 
-    def python(self) -> tuple[int, int, int]:
+    def get_python_version(self) -> tuple[int, int, int]:
         version = platform.python_version_tuple()
         return int(version[0]), int(version[1]), int("".join(filter(str.isdigit, version[2])) or 0)
 
@@ -104,16 +104,16 @@ class Machine:
             return CommandResult(_NOT_FOUND, "", f"{command[0]}: {error.strerror}")
         return CommandResult(process.returncode, process.stdout.strip(), process.stderr.strip())
 
-    def cores(self) -> int:
+    def count_cores(self) -> int:
         if hasattr(os, "sched_getaffinity"):
             return len(os.sched_getaffinity(0))
         return os.cpu_count() or 1
 
-    def free_disk_bytes(self) -> int:
+    def measure_free_disk_bytes(self) -> int:
         """Returns the free space on the disk that holds the user's worlds."""
         return shutil.disk_usage(Path.home()).free
 
-    def distribution(self) -> Literal["debian", "ubuntu", "fedora", "other"]:
+    def detect_distribution(self) -> Literal["debian", "ubuntu", "fedora", "other"]:
         """Returns the distribution's family, which decides package manager and names.
 
         Derivatives count too.
@@ -132,4 +132,6 @@ class Machine:
     def choose_install_command(self, debian: str, fedora: str) -> str:
         """Returns the one of the two commands that fits this distribution, or both if neither does."""
         choice = {"debian": debian, "ubuntu": debian, "fedora": fedora}
-        return choice.get(self.distribution(), f"{debian}   (Debian, Ubuntu)   or   {fedora}   (Fedora)")
+        return choice.get(
+            self.detect_distribution(), f"{debian}   (Debian, Ubuntu)   or   {fedora}   (Fedora)"
+        )

@@ -9,11 +9,11 @@ from faultlab_chaos.kernel_modules import HTTP_MODULES, SHAPING_MODULES, advise_
 from faultlab_cli.doctor.check import Check, Machine
 from faultlab_cli.doctor.namespaces import (
     SYSCTL_FILE,
+    build_unshare_command,
     format_sysctl_command,
     read_sysctl,
     suggest_fix,
     try_namespaces,
-    unshare_command,
 )
 
 _WORLD: Final = "the embedded world"
@@ -88,7 +88,7 @@ def _run_probe(machine: Machine) -> tuple[Mapping[str, str] | None, str]:
     """
     if refusal := try_namespaces(machine):
         return None, refusal
-    result = machine.run([*unshare_command(machine), sys.executable, "-m", "faultlab_cli.doctor.probe"])
+    result = machine.run([*build_unshare_command(machine), sys.executable, "-m", "faultlab_cli.doctor.probe"])
     try:
         return json.loads(result.output), ""
     except ValueError:
@@ -134,7 +134,7 @@ def _suggest_module_fix(machine: Machine, modules: Sequence[str]) -> str:
     return {
         "ubuntu": f"sudo apt install linux-modules-extra-$(uname -r) && {load}",
         "fedora": f"sudo dnf install kernel-modules-extra-$(uname -r) && {load}",
-    }.get(machine.distribution(), load)
+    }.get(machine.detect_distribution(), load)
 
 
 def _check_ptrace(machine: Machine, probe_errors: Mapping[str, str] | None) -> Check:

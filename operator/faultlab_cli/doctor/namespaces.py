@@ -23,7 +23,7 @@ class Obstacle:
 def find_obstacle(machine: Machine | None = None) -> Obstacle | None:
     """Tries to create the embedded world's namespaces. Returns None if that works."""
     machine = machine or Machine()
-    system = machine.system()
+    system = machine.get_system()
     if system != "Linux":
         name = "macOS" if system == "Darwin" else system
         remedy = "make a kind cluster with `make kind-up` (needs Docker), and add `--context kind-faultlab`"
@@ -35,13 +35,13 @@ def find_obstacle(machine: Machine | None = None) -> Obstacle | None:
 
 def try_namespaces(machine: Machine) -> str:
     """Returns the error that creating the namespaces gives, or an empty string if there is none."""
-    result = machine.run([*unshare_command(machine), "true"])
+    result = machine.run([*build_unshare_command(machine), "true"])
     if result.code == 0:
         return ""
     return result.errors.splitlines()[-1] if result.errors else f"unshare ended with {result.code}"
 
 
-def unshare_command(machine: Machine) -> list[str]:
+def build_unshare_command(machine: Machine) -> list[str]:
     """Builds the command that creates namespaces as the embedded world does. Root needs no user namespace."""
     user = [] if machine.is_root() else ["--user", "--map-root-user"]
     return ["unshare", *user, "--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child"]

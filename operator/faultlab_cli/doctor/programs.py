@@ -30,7 +30,7 @@ _ETCD_STALE_READS_FIXED: Final = ((3, 4, 42), (3, 5, 28), (3, 6, 9))
 
 def check_programs(machine: Machine) -> list[Check]:
     checks = []
-    if machine.system() == "Linux":
+    if machine.get_system() == "Linux":
         checks += [
             _check_image(machine, "redis", IMAGES["redis"]),
             _check_etcd(machine),
@@ -76,7 +76,7 @@ def _check_etcd(machine: Machine) -> Check:
     fix = (
         f"faultlab images pull {IMAGES['etcd']}"
         if machine.find_program("go")
-        else _etcd_download_command(machine)
+        else _build_etcd_download_command(machine)
     )
     first_fixed = next(
         (release for release in _ETCD_STALE_READS_FIXED if version[:2] <= release[:2]), version
@@ -91,9 +91,9 @@ def _check_etcd(machine: Machine) -> Check:
     return check
 
 
-def _etcd_download_command(machine: Machine) -> str:
+def _build_etcd_download_command(machine: Machine) -> str:
     """Returns the command that installs etcd from GitHub; distributions and conda-forge have old versions."""
-    name = f"etcd-{_ETCD_VERSION}-{_platform(machine)}"
+    name = f"etcd-{_ETCD_VERSION}-{_format_platform(machine)}"
     url = f"https://github.com/etcd-io/etcd/releases/download/{_ETCD_VERSION}/{name}.tar.gz"
     return f"curl -fL {url} | tar -xz -C /tmp && sudo install /tmp/{name}/etcd /usr/local/bin/etcd"
 
@@ -103,7 +103,7 @@ def _check_docker(machine: Machine) -> list[Check]:
         fix = {
             "Darwin": "brew install --cask docker",
             "Windows": "winget install Docker.DockerDesktop",
-        }.get(machine.system()) or machine.choose_install_command(
+        }.get(machine.get_system()) or machine.choose_install_command(
             "sudo apt install docker.io && sudo usermod -aG docker $USER   (then log in again)",
             "sudo dnf install moby-engine && sudo systemctl enable --now docker "
             "&& sudo usermod -aG docker $USER   (then log in again)",
@@ -120,7 +120,7 @@ def _check_docker(machine: Machine) -> list[Check]:
     last_line = (engine.errors or "no answer").splitlines()[-1]
     if "permission denied" in engine.errors.lower():
         fix = "sudo usermod -aG docker $USER   (then log in again)"
-    elif machine.system() == "Linux":
+    elif machine.get_system() == "Linux":
         fix = "sudo systemctl enable --now docker"
     else:
         fix = "start Docker Desktop"
@@ -128,7 +128,7 @@ def _check_docker(machine: Machine) -> list[Check]:
 
 
 def _check_kind(machine: Machine) -> Check:
-    url = f"https://kind.sigs.k8s.io/dl/{_KIND_VERSION}/kind-{_platform(machine)}"
+    url = f"https://kind.sigs.k8s.io/dl/{_KIND_VERSION}/kind-{_format_platform(machine)}"
     if machine.find_program("kind") is None:
         return Check(
             "kind", "missing", _KIND_PURPOSE, "no kind on PATH", _install_command(machine, "kind", url)
@@ -141,13 +141,13 @@ def _check_kind(machine: Machine) -> Check:
         f"v{_format_version(version)}: expected {_MIN_KIND_VERSION} or later, or an older KIND_NODE_IMAGE"
     )
     upgrades = {"Darwin": "brew upgrade kind", "Windows": "winget upgrade Kubernetes.kind"}
-    fix = upgrades.get(machine.system()) or _install_command(machine, "kind", url)
+    fix = upgrades.get(machine.get_system()) or _install_command(machine, "kind", url)
     return Check("kind", "limited", _KIND_PURPOSE, problem, fix)
 
 
 def _check_kubectl(machine: Machine) -> Check:
     what_for = "optional: `faultlab get` and `apply` work without it"
-    platform_path = _platform(machine).replace("-", "/")
+    platform_path = _format_platform(machine).replace("-", "/")
     url = f"https://dl.k8s.io/release/{_KUBECTL_VERSION}/bin/{platform_path}/kubectl"
     fix = _install_command(machine, "kubectl", url)
     if machine.find_program("kubectl") is None:
@@ -170,22 +170,22 @@ def _check_helm(machine: Machine) -> Check:
         )
     script = "curl -fsSL https://raw.githubusercontent.com/helm/helm/main/scripts/get-helm-3 | bash"
     fixes = {"Darwin": "brew install helm", "Windows": "winget install Helm.Helm"}
-    fix = fixes.get(machine.system()) or machine.choose_install_command(script, "sudo dnf install helm")
+    fix = fixes.get(machine.get_system()) or machine.choose_install_command(script, "sudo dnf install helm")
     return Check("helm", "missing", _KIND_PURPOSE, "no helm on PATH", fix)
 
 
-def _platform(machine: Machine) -> str:
+def _format_platform(machine: Machine) -> str:
     """Returns the platform as release files name it, such as `linux-amd64`."""
     processor = {"x86_64": "amd64", "AMD64": "amd64", "aarch64": "arm64"}.get(
-        machine.processor(), machine.processor()
+        machine.get_processor(), machine.get_processor()
     )
-    return f"{machine.system().lower()}-{processor}"
+    return f"{machine.get_system().lower()}-{processor}"
 
 
 def _install_command(machine: Machine, name: str, url: str) -> str:
-    if machine.system() == "Darwin":
+    if machine.get_system() == "Darwin":
         return f"brew install {name}"
-    if machine.system() == "Windows":
+    if machine.get_system() == "Windows":
         return f"winget install Kubernetes.{name}"
     return f"curl -fLo /tmp/{name} {url} && sudo install /tmp/{name} /usr/local/bin/{name}"
 

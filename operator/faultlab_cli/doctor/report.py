@@ -28,13 +28,13 @@ def run_checks(machine: Machine | None = None) -> list[Check]:
     """Checks this machine (or the one given) and changes nothing. Takes a second or two."""
     machine = machine or Machine()
     results = [_check_system(machine), _check_python(machine)]
-    if machine.system() == "Linux":
+    if machine.get_system() == "Linux":
         results += check_linux(machine)
     results += [*check_programs(machine), *_check_resources(machine)]
     return results
 
 
-def embedded_world_can_run(results: Sequence[Check]) -> bool:
+def can_run_embedded_world(results: Sequence[Check]) -> bool:
     return not any(check.required and check.status == "missing" for check in results)
 
 
@@ -63,7 +63,7 @@ def render(console: Console, results: Sequence[Check]) -> None:
 def run_doctor(console: Console, as_json: bool, output: Output = Output.table) -> int:
     """Prints the findings. Returns 0 if the embedded world can run here, else 1."""
     results = run_checks()
-    can_run = embedded_world_can_run(results)
+    can_run = can_run_embedded_world(results)
     if as_json or output is not Output.table:
         document = {"embeddedWorld": can_run, "checks": [_as_json(check) for check in results]}
         text = json.dumps(document, indent=2) if as_json or output is Output.json else to_yaml(document)
@@ -79,7 +79,7 @@ def _as_json(check: Check) -> dict[str, object]:
 
 
 def _format_conclusion(results: Sequence[Check]) -> str:
-    if embedded_world_can_run(results):
+    if can_run_embedded_world(results):
         return "[green]The embedded world can run here:[/] faultlab run raft-leader-partition"
     if any(check.name == "operating system" and check.status == "missing" for check in results):
         return (
@@ -91,9 +91,11 @@ def _format_conclusion(results: Sequence[Check]) -> str:
 
 def _check_system(machine: Machine) -> Check:
     what_for = "the embedded world"
-    name = machine.system()
+    name = machine.get_system()
     if name == "Linux":
-        return Check("operating system", "ok", what_for, f"Linux {machine.kernel()}", required=True)
+        return Check(
+            "operating system", "ok", what_for, f"Linux {machine.get_kernel_release()}", required=True
+        )
     display_name = {"Darwin": "macOS"}.get(name, name)
     fix = "use a kind cluster (make kind-up, needs Docker), or a Linux machine"
     if name == "Windows":
@@ -104,7 +106,7 @@ def _check_system(machine: Machine) -> Check:
 
 
 def _check_python(machine: Machine) -> Check:
-    version = machine.python()
+    version = machine.get_python_version()
     version_text = ".".join(map(str, version))
     what_for = "everything"
     if version[:2] < _MIN_PYTHON:
@@ -122,14 +124,14 @@ def _check_python(machine: Machine) -> Check:
 
 def _check_resources(machine: Machine) -> list[Check]:
     results = []
-    memory = _available_memory_bytes(machine)
+    memory = _read_available_memory_bytes(machine)
     if memory is not None:
         results.append(
             _check_amount(
                 "memory", memory / _GIB, _RECOMMENDED_MEMORY_GIB, "GiB available", "members, load, operator"
             )
         )
-    disk = machine.free_disk_bytes() / _GIB
+    disk = machine.measure_free_disk_bytes() / _GIB
     results.append(
         _check_amount(
             "disk", disk, _RECOMMENDED_DISK_GIB, "GiB free in the home directory", "logs, histories, reports"
@@ -137,7 +139,7 @@ def _check_resources(machine: Machine) -> list[Check]:
     )
     results.append(
         _check_amount(
-            "cores", machine.cores(), _RECOMMENDED_CORES, "cores", "members, load, operator at once"
+            "cores", machine.count_cores(), _RECOMMENDED_CORES, "cores", "members, load, operator at once"
         )
     )
     return results
@@ -154,7 +156,7 @@ def _check_amount(name: str, amount: float, recommended: float, unit: str, what_
     return Check(name, "limited", what_for, f"{amount_text} {unit}", fix)
 
 
-def _available_memory_bytes(machine: Machine) -> int | None:
+def _read_available_memory_bytes(machine: Machine) -> int | None:
     for line in (machine.read("/proc/meminfo") or "").splitlines():
         if line.startswith("MemAvailable:"):
             return int(line.split()[1]) * 1024

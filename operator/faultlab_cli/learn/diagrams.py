@@ -21,7 +21,7 @@ def draw_diagram(
     members: Sequence[Member], cut: Sequence[tuple[str, str]], messages: Iterable[Message] = ()
 ) -> Group:
     """Draws a box for each member, and below the boxes a line for each message and for the cut links."""
-    lines = [_member_lines(member) for member in members]
+    lines = [_render_member_lines(member) for member in members]
     height = max(map(len, lines), default=0)
     boxes = [
         Panel(
@@ -49,7 +49,7 @@ def draw_bars(series: Series, width: int, *, top: float, ascii_only: bool) -> st
     return "".join(characters)
 
 
-def _member_lines(member: Member) -> list[Text]:
+def _render_member_lines(member: Member) -> list[Text]:
     lines = [Text(member.name, style="bold")]
     lines += [Text(text) for text in (member.role, member.caption) if text and text != member.name]
     if member.state != "up":

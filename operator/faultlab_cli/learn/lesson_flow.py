@@ -171,11 +171,11 @@ def _compare_runs(dialogue: Dialogue, comparison: SideBySide, run: Run, other_ru
     runs = (other_run, run) if comparison.swapped else (run, other_run)
     labels = (comparison.heading.first, comparison.heading.second)
     if dialogue.console.width >= _MIN_TWO_COLUMN_WIDTH:
-        dialogue.console.print(_steps_table(labels, runs))
+        dialogue.console.print(_build_steps_table(labels, runs))
         dialogue.console.print()
     else:
         for label, single_run in zip(labels, runs, strict=True):
-            dialogue.console.print(_steps_table([label], [single_run]))
+            dialogue.console.print(_build_steps_table([label], [single_run]))
             dialogue.console.print()
     dialogue.wait()
     _print_series(dialogue, labels, runs)
@@ -190,7 +190,7 @@ def _compare_runs(dialogue: Dialogue, comparison: SideBySide, run: Run, other_ru
         step_through(other_run, dialogue)
 
 
-def _steps_table(labels: Sequence[str], runs: Sequence[Run]) -> Table:
+def _build_steps_table(labels: Sequence[str], runs: Sequence[Run]) -> Table:
     table = _create_table(labels, ratio=1)
     for steps in zip_longest(*(run.steps for run in runs)):
         table.add_row(*map(_format_step, steps))

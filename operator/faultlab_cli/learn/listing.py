@@ -44,7 +44,7 @@ def print_course(
     first_path = [lessons[name] for name in contents.first_path]
     _print_section("The first path: start here, for about an hour", first_path, done, column)
     _print_wrapped(f"You have done {len(lessons.keys() & done)} of {len(lessons)} lessons. Start anywhere.")
-    if next_name := next_lesson(contents, done):
+    if next_name := find_next_lesson(contents, done):
         typer.echo(f"Next: faultlab learn {next_name}")
 
 
@@ -68,7 +68,7 @@ def print_matches(
         typer.echo(f"Next: faultlab learn {next_name}")
 
 
-def next_lesson(contents: Contents, done: Collection[str], after: str = "") -> str | None:
+def find_next_lesson(contents: Contents, done: Collection[str], after: str = "") -> str | None:
     """Returns the name of the first lesson that is not done: on the first path, then in the course's order.
 
     The search starts behind the lesson `after`. If that lesson is not on the first path, it continues from
@@ -86,20 +86,20 @@ def _print_section(title: str, entries: Iterable[ListEntry], done: Collection[st
     _print_wrapped(title, bold=True)
     for entry in entries:
         prefix = f"  [{'x' if entry.name in done else ' '}] {entry.name:{name_width}}  "
-        if _terminal_width() - len(prefix) < _MIN_TITLE_WIDTH:
+        if _get_terminal_width() - len(prefix) < _MIN_TITLE_WIDTH:
             typer.echo(prefix.rstrip())
             prefix = " " * 8
         typer.echo(
             textwrap.fill(
-                entry.title, _terminal_width(), initial_indent=prefix, subsequent_indent=" " * len(prefix)
+                entry.title, _get_terminal_width(), initial_indent=prefix, subsequent_indent=" " * len(prefix)
             )
         )
     typer.echo()
 
 
 def _print_wrapped(text: str, *, bold: bool = False) -> None:
-    typer.secho(textwrap.fill(text, _terminal_width()), bold=bold or None)
+    typer.secho(textwrap.fill(text, _get_terminal_width()), bold=bold or None)
 
 
-def _terminal_width() -> int:
+def _get_terminal_width() -> int:
     return max(20, shutil.get_terminal_size((110, 24)).columns)

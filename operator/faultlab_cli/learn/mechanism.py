@@ -41,7 +41,7 @@ def render_state(state: Sequence[Panel], before: Sequence[Panel], *, only_change
     for table in map(to_table, state):
         old = earlier.get(table.title)
         if not table.rows or (
-            only_changed and old is not None and _stable_cells(old) == _stable_cells(table)
+            only_changed and old is not None and _collect_stable_cells(old) == _collect_stable_cells(table)
         ):
             continue
         renderables += [Text(table.title, style="underline"), _render_table(table, old)]
@@ -52,8 +52,8 @@ def render_state(state: Sequence[Panel], before: Sequence[Panel], *, only_change
 
 def is_same_state(state: Sequence[Panel], before: Sequence[Panel]) -> bool:
     """Returns whether two steps have the same state, apart from timers and clocks."""
-    return [_stable_cells(to_table(panel)) for panel in state] == [
-        _stable_cells(to_table(panel)) for panel in before
+    return [_collect_stable_cells(to_table(panel)) for panel in state] == [
+        _collect_stable_cells(to_table(panel)) for panel in before
     ]
 
 
@@ -63,18 +63,18 @@ def to_table(panel: Panel) -> Table:
         case Table():
             return panel
         case Logs():
-            return _logs_table(panel)
+            return _build_logs_table(panel)
         case Quorums():
-            rows = tuple(map(_quorum_row, panel.quorums))
+            rows = tuple(map(_build_quorum_row, panel.quorums))
             return Table(title=panel.title, note=panel.note, columns=("", "", "answers"), rows=rows)
         case Ring():
-            return _ring_table(panel)
+            return _build_ring_table(panel)
         case Schedule():
             return _schedule_table(panel)
         case Cycle():
-            return _cycle_table(panel)
+            return _build_cycle_table(panel)
         case Timeline():
-            rows = tuple(_lane_row(lane, panel) for lane in panel.lanes)
+            rows = tuple(_build_lane_row(lane, panel) for lane in panel.lanes)
             columns = ("", f"0 to {panel.seconds:g} s", "")
             return Table(title=panel.title, note=panel.note, columns=columns, rows=rows)
 
@@ -90,14 +90,14 @@ def _refold_logs(before: Panel, state: Sequence[Panel]) -> Panel:
     current, logs = {log.name: log.entries for log in current_panel.logs}, []
     for log in before.logs:
         entries = current.get(log.name, ())
-        is_refolded = _spans(entries) != _spans(log.entries) and _unfold_entries(entries) == _unfold_entries(
-            log.entries
-        )
+        is_refolded = _list_index_ranges(entries) != _list_index_ranges(log.entries) and _unfold_entries(
+            entries
+        ) == _unfold_entries(log.entries)
         logs.append(replace(log, entries=entries) if is_refolded else log)
     return replace(before, logs=tuple(logs))
 
 
-def _spans(entries: Sequence[Entry]) -> list[tuple[int, int]]:
+def _list_index_ranges(entries: Sequence[Entry]) -> list[tuple[int, int]]:
     return [(entry.first, entry.last) for entry in entries]
 
 
@@ -110,7 +110,7 @@ def _unfold_entries(entries: Sequence[Entry]) -> dict[int, tuple[int | None, boo
     return by_index
 
 
-def _logs_table(panel: Logs) -> Table:
+def _build_logs_table(panel: Logs) -> Table:
     rows = (
         make_row(log.name, log.position, " ".join(map(_format_entry, log.entries)) or "empty")
         for log in panel.logs
@@ -129,7 +129,7 @@ def _format_entry(entry: Entry) -> str:
     return f"[{':'.join(parts)}]" if entry.settled else f"({':'.join(parts)})"
 
 
-def _quorum_row(quorum: Quorum) -> Row:
+def _build_quorum_row(quorum: Quorum) -> Row:
     answers = []
     for vote in quorum.votes:
         if vote.answer != "none" or vote.text:
@@ -142,7 +142,7 @@ def _quorum_row(quorum: Quorum) -> Row:
     return make_row(quorum.name, count, ", ".join(answers) or "none")
 
 
-def _ring_table(panel: Ring) -> Table:
+def _build_ring_table(panel: Ring) -> Table:
     rows = []
     for owner in panel.owners:
         arcs = [arc for arc in panel.arcs if arc.owner == owner]
@@ -176,7 +176,7 @@ def _schedule_table(panel: Schedule) -> Table:
     return Table(title=panel.title, note=panel.note, columns=columns, rows=tuple(rows))
 
 
-def _cycle_table(panel: Cycle) -> Table:
+def _build_cycle_table(panel: Cycle) -> Table:
     successors = (*panel.dependencies[1:], *panel.dependencies[:1])
     pairs = zip(panel.dependencies, successors, strict=True)
     rows = tuple(
@@ -185,7 +185,7 @@ def _cycle_table(panel: Cycle) -> Table:
     return Table(title=panel.title, note=panel.note, columns=("", ""), rows=rows)
 
 
-def _lane_row(lane: Lane, panel: Timeline) -> Row:
+def _build_lane_row(lane: Lane, panel: Timeline) -> Row:
     def to_column(second: float) -> int:
         return min(int(second / panel.seconds * _AXIS_CHARACTERS), _AXIS_CHARACTERS - 1)
 
@@ -198,7 +198,7 @@ def _lane_row(lane: Lane, panel: Timeline) -> Row:
     )
 
 
-def _stable_cells(table: Table) -> dict[tuple[str, int], tuple[str, str]]:
+def _collect_stable_cells(table: Table) -> dict[tuple[str, int], tuple[str, str]]:
     """Returns each cell's text and detail by row name and column, except for cells that tick with time."""
     contents: dict[tuple[str, int], tuple[str, str]] = {}
     for table_row in table.rows:
@@ -212,7 +212,7 @@ def _render_table(table: Table, before: Table | None) -> rich.table.Table:
     rendered = rich.table.Table(box=None, pad_edge=False, header_style="dim", show_header=any(table.columns))
     for column in table.columns:
         rendered.add_column(Text(column), overflow="fold")
-    old = None if before is None else _stable_cells(before)
+    old = None if before is None else _collect_stable_cells(before)
     for table_row in table.rows:
         rendered.add_row(Text(table_row.name), *_render_cells(table_row, old))
     return rendered

@@ -9,19 +9,19 @@ import sys
 from pathlib import Path
 from typing import Literal
 
-from faultlab_cli.lab import home
+from faultlab_cli.lab import get_home
 
 Kind = Literal["lessons", "exercises"]
 
 
-def progress_folder() -> Path:
-    return home() / "progress"
+def get_progress_folder() -> Path:
+    return get_home() / "progress"
 
 
 def read_done(kind: Kind) -> set[str]:
     """Returns the names of the lessons or exercises that the student has done."""
     try:
-        return {path.name for path in (progress_folder() / kind).iterdir()}
+        return {path.name for path in (get_progress_folder() / kind).iterdir()}
     except OSError:
         return set()
 
@@ -30,16 +30,16 @@ def mark_done(kind: Kind, name: str) -> None:
     """Records a lesson or exercise as done. If that cannot be saved, only prints a warning."""
     try:
         # The embedded world keeps its keys in the same home.
-        home().mkdir(mode=0o700, parents=True, exist_ok=True)
-        (progress_folder() / kind).mkdir(parents=True, exist_ok=True)
-        (progress_folder() / kind / name).touch()
+        get_home().mkdir(mode=0o700, parents=True, exist_ok=True)
+        (get_progress_folder() / kind).mkdir(parents=True, exist_ok=True)
+        (get_progress_folder() / kind / name).touch()
     except OSError as error:
         print(f"faultlab: your progress was not saved: {error.filename}: {error.strerror}", file=sys.stderr)
 
 
 def reset() -> None:
     """Deletes all progress. Raises OSError."""
-    if progress_folder().is_dir() and not progress_folder().is_symlink():
-        shutil.rmtree(progress_folder())
+    if get_progress_folder().is_dir() and not get_progress_folder().is_symlink():
+        shutil.rmtree(get_progress_folder())
     else:
-        progress_folder().unlink(missing_ok=True)
+        get_progress_folder().unlink(missing_ok=True)

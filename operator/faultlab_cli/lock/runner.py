@@ -90,7 +90,7 @@ def _run_job(
         at_most_s=at_most_s,
         on_extended=lambda renewed: writer.send(Renewed(renewed.valid_until)),
     )
-    with reader, writer, _forwarding_signals(writer.send), renewal:
+    with reader, writer, _forward_signals(writer.send), renewal:
         try:
             return supervise(command, environment, grace_s, reader)
         except OSError as error:
@@ -98,7 +98,7 @@ def _run_job(
 
 
 @contextmanager
-def _forwarding_signals(send: Callable[[Signalled], None]) -> Iterator[None]:
+def _forward_signals(send: Callable[[Signalled], None]) -> Iterator[None]:
     """Passes the signals that this process receives during the block to `send`."""
 
     def forward(number: int, _frame: object) -> None:

@@ -45,7 +45,7 @@ class Job(NamedTuple):
         """The program and its arguments as one line without secrets, for the list of past tests."""
         return mask_text(os.fsencode(shlex.join(self.typed_command)).decode(errors="replace"))
 
-    def command_line(self, seed: int) -> str:
+    def format_command_line(self, seed: int) -> str:
         """Returns the command that runs the job again with one seed.
 
         Secrets among the arguments are masked.
@@ -80,7 +80,7 @@ def build_job(
         name, title, runs = options.workload, f"Workload {options.workload}", [options]
     else:
         challenge = challenge.lower()
-        runs = _challenge_runs(challenge, given_options, changes)
+        runs = _build_challenge_runs(challenge, given_options, changes)
         name, title = f"challenge-{challenge}", f"Challenge {challenge}: {CHALLENGES[challenge].title}"
         words = ["--challenge", challenge, *words]
     for options in runs:
@@ -94,7 +94,7 @@ def build_job(
     return Job(name, title, runs, resolve_command(program, arguments), [program, *arguments], words)
 
 
-def options_as_settings(options: Options) -> dict[str, Any]:
+def convert_options_to_settings(options: Options) -> dict[str, Any]:
     """Returns the options of a run by their names on the command line, for verdict.json."""
     by_flag = {
         _to_flag(field.name): getattr(options, field.name)
@@ -128,7 +128,9 @@ def _parse_options(given_options: Mapping[str, Any]) -> dict[str, Any]:
     return changes
 
 
-def _challenge_runs(name: str, given_options: Mapping[str, Any], changes: dict[str, Any]) -> list[Options]:
+def _build_challenge_runs(
+    name: str, given_options: Mapping[str, Any], changes: dict[str, Any]
+) -> list[Options]:
     """Returns the runs of a challenge with the user's changes.
 
     Raises OptionError for an option that it fixes.

@@ -31,11 +31,11 @@ from faultlab_cli.maelstrom.files import DIAGRAM_FILE, JudgedRun, write_files
 from faultlab_cli.maelstrom.past import RESULTS, mark_latest, write_list
 from faultlab_cli.maelstrom.tables import build_tables
 from faultlab_cli.outputs import check_folder
-from faultlab_cli.runs.artifacts import EXIT_CODES, VERDICT_FILE, default_folder
+from faultlab_cli.runs.artifacts import EXIT_CODES, VERDICT_FILE, choose_default_folder
 from faultlab_cli.runs.summary import print_verdict
 from faultlab_cli.terminal.console import PipedConsole
 from faultlab_cli.terminal.documents import Output, print_document
-from faultlab_cli.terminal.escaping import escape_controls, single_line
+from faultlab_cli.terminal.escaping import escape_controls, escape_to_one_line
 
 MAX_MESSAGES_SHOWN: Final = 12
 MAX_NODES_SHOWN: Final = 5
@@ -76,7 +76,7 @@ class Campaign:
             result = self._execute(replace(options, seed=seed), None, folder)
             documents.append(result.verdict)
             verdict = result.verdict.verdict
-            self._print(result, folder, self._add_to_past_tests(folder))
+            self._print_result(result, folder, self._add_to_past_tests(folder))
             if verdict == "Fail" and shrink and not result.record.error:
                 self._shrink(result, folder)
             if verdict != "Pass":
@@ -112,7 +112,9 @@ class Campaign:
         scene = build_scene(record, decisive) if decisive and decisive.result == "fail" else Scene()
         tables = build_tables(record, judgement, scene)
         verdict = build_verdict(self._job, record, judgement, scene, tables, started)
-        result = JudgedRun(record, judgement, scene, verdict, tables, self._job.command_line(options.seed))
+        result = JudgedRun(
+            record, judgement, scene, verdict, tables, self._job.format_command_line(options.seed)
+        )
         write_files(result, folder)
         return result
 
@@ -126,16 +128,16 @@ class Campaign:
         mark_latest(RESULTS, folder)
         return write_list(RESULTS)
 
-    def _print(self, result: JudgedRun, folder: Path, past_page: Path | None) -> None:
+    def _print_result(self, result: JudgedRun, folder: Path, past_page: Path | None) -> None:
         console, tables = self._console, result.tables
-        lines = [Text(single_line(line)) for line in result.drawing]
+        lines = [Text(escape_to_one_line(line)) for line in result.drawing]
         if tables.messages:
-            lines += _message_lines(tables.messages)
+            lines += _render_messages(tables.messages)
         if tables.lost:
-            lines += _lost_lines(tables.lost)
+            lines += _render_lost_values(tables.lost)
         for node, log in result.log_excerpts:
             lines += [Text(f"{node}'s log", style="italic"), *(Text(line, style="dim") for line in log)]
-        lines += [Text()] * bool(lines) + _total_lines(tables.totals)
+        lines += [Text()] * bool(lines) + _render_totals(tables.totals)
         without_tables = msgspec.structs.replace(result.verdict, tables=())
         print_verdict(console, without_tables, folder, details=[Padding.indent(line, 2) for line in lines])
         console.print(f"  diagram  {folder / DIAGRAM_FILE}", soft_wrap=True)
@@ -173,7 +175,7 @@ class Campaign:
 
 def _create_unique_folder(name: str) -> Path:
     """Creates a results folder that no other run has, not even one begun in the same second."""
-    first = default_folder(name, datetime.now(UTC))
+    first = choose_default_folder(name, datetime.now(UTC))
     check_folder(first)
     for number in range(1000):
         folder = first.with_name(f"{first.name}-{number}") if number else first
@@ -193,33 +195,33 @@ def _describe_faults(faults: Sequence[Fault]) -> str:
     return f"{len(faults)} faults ({format_list(kinds)})" if faults else "no fault"
 
 
-def _unwrapped_line(text: str, style: str = "") -> Text:
+def _make_unwrapped_line(text: str, style: str = "") -> Text:
     """Returns a line that is cut off at the terminal's edge, which is easier to follow than a wrapped one."""
-    return Text(single_line(text), style, no_wrap=True, overflow="ellipsis")
+    return Text(escape_to_one_line(text), style, no_wrap=True, overflow="ellipsis")
 
 
-def _omitted_rows_note(table: TableRecord, shown_rows: int) -> list[Text]:
+def _note_omitted_rows(table: TableRecord, shown_rows: int) -> list[Text]:
     more = len(table.rows) - shown_rows
     return [Text(f"... and {more} more in the report", style="dim")] if more > 0 else []
 
 
-def _message_lines(table: TableRecord) -> list[Text]:
+def _render_messages(table: TableRecord) -> list[Text]:
     lines = [Text(table.title, style="italic")]
     for sent, origin, dest, fate, body in table.rows[:MAX_MESSAGES_SHOWN]:
         text = f"{sent:>9}  {origin} → {dest}  {'' if fate == ARRIVED else f'({fate})  '}{body}"
-        lines.append(_unwrapped_line(text, "" if fate == ARRIVED else "red"))
-    return lines + _omitted_rows_note(table, MAX_MESSAGES_SHOWN)
+        lines.append(_make_unwrapped_line(text, "" if fate == ARRIVED else "red"))
+    return lines + _note_omitted_rows(table, MAX_MESSAGES_SHOWN)
 
 
-def _lost_lines(table: TableRecord) -> list[Text]:
+def _render_lost_values(table: TableRecord) -> list[Text]:
     lines = [
-        _unwrapped_line(f"  {node} lacks {count}: {values}")
+        _make_unwrapped_line(f"  {node} lacks {count}: {values}")
         for node, count, values in table.rows[:MAX_NODES_SHOWN]
     ]
-    return [Text(table.title, style="italic"), *lines, *_omitted_rows_note(table, MAX_NODES_SHOWN)]
+    return [Text(table.title, style="italic"), *lines, *_note_omitted_rows(table, MAX_NODES_SHOWN)]
 
 
-def _total_lines(table: TableRecord) -> list[Text]:
+def _render_totals(table: TableRecord) -> list[Text]:
     def format_row(name: str, sent: str, received: str, per_operation: str) -> str:
         return f"{name:<17}{sent:>11}{received:>11}{per_operation:>20}"
 
@@ -233,7 +235,7 @@ def _show_log(node: str, line: bytes) -> None:
 
 
 def _show_message(direction: str, at_ns: int, message: Message) -> None:
-    body = single_line(excerpt(message.body, 1000))
+    body = escape_to_one_line(excerpt(message.body, 1000))
     typer.echo(
         f"{format_seconds(at_ns, 3):>9} {direction} {message.origin} -> {message.dest} {body}", err=True
     )

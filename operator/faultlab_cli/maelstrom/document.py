@@ -16,7 +16,7 @@ from faultlab.maelstrom.judge.verdict import Judgement
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.network import Injection, Traffic
 from faultlab.text import format_count
-from faultlab_cli.maelstrom.arguments import Job, options_as_settings
+from faultlab_cli.maelstrom.arguments import Job, convert_options_to_settings
 from faultlab_cli.maelstrom.tables import Tables
 
 TONES: Final[dict[str, Tone]] = {"Pass": "held", "Fail": "broken", "Inconclusive": "unproven"}
@@ -46,7 +46,7 @@ def build_verdict(
         started_at=_format_wall_time(started, 0),
         ended_at=_format_wall_time(started, record.end_ns),
         versions={"faultlab": __version__},
-        settings=options_as_settings(record.options) | {"program": job.program},
+        settings=convert_options_to_settings(record.options) | {"program": job.program},
         story=tuple(_build_story(record)),
         tables=(*tables.proof, tables.totals),
         lesson=_build_summary(job, record, judgement, scene),
@@ -115,13 +115,13 @@ def _build_check_record(finding: Finding, record: Record) -> CheckRecord:
     if finding.lost:
         evidence["lost"] = finding.lost
     name = finding.check.name
-    figures = _traffic_figures(record.traffic) if finding.check == PROTOCOL else ()
+    figures = _build_traffic_figures(record.traffic) if finding.check == PROTOCOL else ()
     return CheckRecord(
         name, finding.result, 0, 0, finding.message, evidence or None, check=name, figures=figures
     )
 
 
-def _traffic_figures(traffic: Traffic) -> tuple[Figure, ...]:
+def _build_traffic_figures(traffic: Traffic) -> tuple[Figure, ...]:
     return (
         Figure("clientMessagesSent", "Messages sent to and from clients", traffic.clients_sent),
         Figure("clientMessagesReceived", "Messages received by and from clients", traffic.clients_received),

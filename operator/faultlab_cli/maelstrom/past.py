@@ -15,7 +15,7 @@ from faultlab_cli.resources.tables import print_columns
 from faultlab_cli.runs.artifacts import REPORT_FILE, VERDICT_FILE
 from faultlab_cli.terminal.console import PipedConsole
 from faultlab_cli.terminal.documents import Output, print_document
-from faultlab_cli.terminal.escaping import single_line
+from faultlab_cli.terminal.escaping import escape_to_one_line
 from faultlab_operator.report import own_node
 
 RESULTS: Final = Path("results")
@@ -170,4 +170,4 @@ def print_list(results_folder: Path, output: Output) -> None:
         for test in tests
     ]
     header = ["STARTED", "TEST", "VERDICT", "NODES", "FAULTS", "SEED", "FOLDER", "PROGRAM"]
-    print_columns(console, header, [list(map(single_line, row)) for row in rows])
+    print_columns(console, header, [list(map(escape_to_one_line, row)) for row in rows])

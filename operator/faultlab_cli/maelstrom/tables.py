@@ -26,12 +26,14 @@ class Tables(NamedTuple):
 
 
 def build_tables(record: Record, judgement: Judgement, scene: Scene) -> Tables:
-    rows = tuple(map(_message_row, scene.messages))
+    rows = tuple(map(_build_message_row, scene.messages))
     messages = TableRecord("The messages that show it", ("sent", "from", "to", "fate", "body"), rows)
-    return Tables(messages if rows else None, _lost_values_table(judgement), _totals_table(record))
+    return Tables(
+        messages if rows else None, _build_lost_values_table(judgement), _build_totals_table(record)
+    )
 
 
-def _message_row(message: Message) -> tuple[str, ...]:
+def _build_message_row(message: Message) -> tuple[str, ...]:
     fate = f"dropped: {message.fate}" if message.dropped else message.fate
     return (
         format_seconds(message.sent_ns, 3),
@@ -42,7 +44,7 @@ def _message_row(message: Message) -> tuple[str, ...]:
     )
 
 
-def _lost_values_table(judgement: Judgement) -> TableRecord | None:
+def _build_lost_values_table(judgement: Judgement) -> TableRecord | None:
     lost = next((finding.lost for finding in judgement.findings if finding.lost), None)
     if lost is None:
         return None
@@ -74,7 +76,7 @@ def _format_ranges(ordered: Sequence[int]) -> Iterator[str]:
         start = end
 
 
-def _totals_table(record: Record) -> TableRecord:
+def _build_totals_table(record: Record) -> TableRecord:
     """Counts the messages in the three groups of Maelstrom's `:net`."""
     traffic = record.traffic
     groups = [

@@ -112,7 +112,7 @@ def try_locally(
         ClientCode(absolute_path, absolute_path.parent, workload), members, lambda _: None
     )
     try:
-        with _forwarding_log(notify):
+        with _forward_log(notify):
             try:
                 process.start()
                 notify(
@@ -136,7 +136,7 @@ def try_locally(
 
 
 @contextmanager
-def _forwarding_log(notify: Callable[[str], object]) -> Iterator[None]:
+def _forward_log(notify: Callable[[str], object]) -> Iterator[None]:
     """Passes the lab's log to `notify`. The log has the trial's steps, and all that the client prints."""
 
     class Handler(logging.Handler):

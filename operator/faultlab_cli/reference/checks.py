@@ -144,7 +144,7 @@ class CheckReference:
 def read_library() -> dict[str, list[dict[str, Any]]]:
     """Returns the Scenarios in each file of the library, by the file's name."""
     scenarios: dict[str, list[dict[str, Any]]] = {}
-    for name in SCENARIOS.names():
+    for name in SCENARIOS.list_names():
         manifests = parse_documents(SCENARIOS.read_text(name))
         scenarios[name] = [manifest for manifest in manifests if manifest and manifest["kind"] == SCENARIO]
     return scenarios
@@ -160,7 +160,8 @@ def explain_checks() -> dict[str, CheckReference]:
         *SYSTEM_MEASURES.values(),
     ]
     references = sorted(
-        map(_explain, declared), key=lambda reference: (GROUPS.index(reference.group), reference.systems)
+        map(_build_check_reference, declared),
+        key=lambda reference: (GROUPS.index(reference.group), reference.systems),
     )
     return {reference.check.name: reference for reference in references}
 
@@ -174,7 +175,7 @@ def find_check(name: str) -> CheckReference:
     )
 
 
-def _explain(check: Check[Any]) -> CheckReference:
+def _build_check_reference(check: Check[Any]) -> CheckReference:
     name = check.name
     systems: list[str] = []
     for kind, system in SYSTEMS.items():

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from faultlab.text import pluralize
-from faultlab_kube.crds import crd_folder
+from faultlab_kube.crds import find_crd_folder
 
 Schema = dict[str, Any]
 
@@ -83,7 +83,7 @@ class Field:
     @property
     def type(self) -> str:
         """The type in words, such as `duration` or `list of objects`."""
-        first, *inner = map(type_name, self.layers)
+        first, *inner = map(get_type_name, self.layers)
         return " of ".join([first, *(f"{name}s" for name in inner)])
 
     @property
@@ -110,7 +110,7 @@ class Field:
         """Phrases such as `1 to 16 items` and `each at most 63 characters`."""
         phrases = []
         for depth, layer in enumerate(self.layers):
-            if type_name(layer) != "duration":
+            if get_type_name(layer) != "duration":
                 phrases += [f"each {phrase}" if depth else phrase for phrase in describe_bounds(layer)]
         return phrases
 
@@ -119,7 +119,7 @@ class Field:
         """The messages with which an API server refuses a value."""
         messages: list[str] = []
         for layer in self.layers:
-            if type_name(layer) != "duration":
+            if get_type_name(layer) != "duration":
                 messages += [rule["message"] for rule in layer.get(VALIDATIONS, ())]
         return list(dict.fromkeys(messages))
 
@@ -171,7 +171,7 @@ class Kind:
 def load_kinds() -> dict[str, Kind]:
     """Returns all of the lab's kinds by name. Only the head of each CRD is parsed."""
     by_name = {}
-    for file in sorted(crd_folder().glob("*.yaml")):
+    for file in sorted(find_crd_folder().glob("*.yaml")):
         head, _, _ = file.read_text(encoding="utf-8").partition("\n  versions:")
         spec = parse_documents(head)[0]["spec"]
         names = spec["names"]
@@ -212,7 +212,7 @@ def to_flow_yaml(value: Any) -> str:
     return json.dumps(value, ensure_ascii=False)
 
 
-def type_name(schema: Schema) -> str:
+def get_type_name(schema: Schema) -> str:
     """Returns the type as the reference calls it: JSON's type, or `duration`, `quantity`, `list` or `map`."""
     pattern = find_pattern(schema)
     if pattern and pattern[0] == _DURATION:

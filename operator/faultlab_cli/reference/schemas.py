@@ -49,24 +49,25 @@ def build_json_schema(kinds: Sequence[Kind]) -> Schema:
                 "kind": {"enum": [kind.name for kind in kinds]},
             },
             "allOf": [
-                {"if": _kind_condition(kind), "then": _manifest_schema(kind, definitions)} for kind in kinds
+                {"if": _build_kind_condition(kind), "then": _build_manifest_schema(kind, definitions)}
+                for kind in kinds
             ],
         },
         "definitions": definitions,
     }
 
 
-def _kind_condition(kind: Kind) -> Schema:
+def _build_kind_condition(kind: Kind) -> Schema:
     return {"properties": {"kind": {"const": kind.name}}, "required": ["kind"]}
 
 
-def _manifest_schema(kind: Kind, definitions: dict[str, Schema]) -> Schema:
+def _build_manifest_schema(kind: Kind, definitions: dict[str, Schema]) -> Schema:
     fields = kind.root.children
     properties: dict[str, Schema] = {
         name: {"description": field.description} for name, field in fields.items()
     }
     properties["metadata"] |= _METADATA
-    properties["spec"] = _spec_reference(kind, definitions, patch=False)
+    properties["spec"] = _build_spec_reference(kind, definitions, patch=False)
     return {
         "description": kind.root.description,
         "properties": properties,
@@ -75,7 +76,7 @@ def _manifest_schema(kind: Kind, definitions: dict[str, Schema]) -> Schema:
     }
 
 
-def _spec_reference(kind: Kind, definitions: dict[str, Schema], *, patch: bool) -> Schema:
+def _build_spec_reference(kind: Kind, definitions: dict[str, Schema], *, patch: bool) -> Schema:
     """Returns a `$ref` to the kind's spec, which it adds to `definitions`. A patch requires no field."""
     name = kind.name + ("Patch" if patch else "Spec")
     if name not in definitions:
@@ -96,27 +97,27 @@ def _convert_field(field: Field, definitions: dict[str, Schema], *, patch: bool)
         innermost.pop("required", None)
     if field.nested_kinds:
         innermost["properties"]["spec"] = {"type": "object", "description": children["spec"].description}
-        innermost["allOf"] = _specs_by_kind(field, definitions)
+        innermost["allOf"] = _build_spec_conditions(field, definitions)
     for outer, inner in pairwise(layers):
         outer["items" if "items" in outer else "additionalProperties"] = inner
     return layers[0]
 
 
-def _specs_by_kind(field: Field, definitions: dict[str, Schema]) -> list[Schema]:
+def _build_spec_conditions(field: Field, definitions: dict[str, Schema]) -> list[Schema]:
     """Returns conditional schemas that check a nested `spec` by the kind that is named beside it."""
     if "kind" in field.children:
         return [
             {
-                "if": _kind_condition(kind),
-                "then": {"properties": {"spec": _spec_reference(kind, definitions, patch=False)}},
+                "if": _build_kind_condition(kind),
+                "then": {"properties": {"spec": _build_spec_reference(kind, definitions, patch=False)}},
             }
             for kind in field.nested_kinds
         ]
     # A change need not name its system, and may then be for any kind.
-    patches = {kind: _spec_reference(kind, definitions, patch=True) for kind in field.nested_kinds}
+    patches = {kind: _build_spec_reference(kind, definitions, patch=True) for kind in field.nested_kinds}
     named = [
         {
-            "if": {"properties": {"system": _kind_condition(kind)}, "required": ["system"]},
+            "if": {"properties": {"system": _build_kind_condition(kind)}, "required": ["system"]},
             "then": {"properties": {"spec": patch}},
         }
         for kind, patch in patches.items()

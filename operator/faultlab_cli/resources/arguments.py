@@ -26,7 +26,7 @@ def resolve_refs(kube: Kube, words: Sequence[str]) -> list[ResourceRef]:
     resources: list[Resource] = []
     for kind in kinds.split(","):
         if kind:
-            resources += kube.resources(kind)
+            resources += kube.find_resources(kind)
     if not resources:
         raise CliError("no resource is named: write for example raft,pods")
     return [
@@ -46,4 +46,4 @@ def _parse_kind_and_name(kube: Kube, word: str) -> ResourceRef:
     kind, slash, name = word.partition("/")
     if not kind or not slash or not name or "/" in name or "," in kind:
         raise CliError(f"{word!r} is not KIND/NAME; use that form throughout, or one KIND followed by names")
-    return ResourceRef(kube.resource(kind), name)
+    return ResourceRef(kube.find_resource(kind), name)

@@ -51,7 +51,7 @@ def get(
     if watch:
         raise CliError("-w shows a table: leave -o out, or write -o wide")
     params = {"labelSelector": selector} if selector else {}
-    documents = [kube.get(resource.path(namespace, name), params=params) for resource, name in refs]
+    documents = [kube.get(resource.build_path(namespace, name), params=params) for resource, name in refs]
     document = documents[0] if len(documents) == 1 else _merge_into_list(documents)
     if output == "name":
         for resource, response in zip((resource for resource, _ in refs), documents, strict=True):
@@ -101,7 +101,7 @@ def delete_files(
         raise CliError(f"{', '.join(paths)}: no manifest found")
     targets: list[tuple[Resource, str, str]] = []
     for document in reversed(documents):
-        resource, metadata = kube.resource_of(document), document["metadata"]
+        resource, metadata = kube.find_manifest_resource(document), document["metadata"]
         targets.append((resource, metadata["name"], metadata.get("namespace") or namespace))
     _delete(kube, console, targets, wait_s)
 
@@ -117,7 +117,7 @@ def _delete(
     missing = []
     pending = []
     for resource, name, namespace in targets:
-        path = resource.path(namespace, name)
+        path = resource.build_path(namespace, name)
         existing = kube.find(path)
         if existing is None or not kube.delete(path):
             missing.append(f"there is no {resource.kind} {name} in namespace {namespace}")
@@ -144,18 +144,20 @@ def describe(
     if output is not Output.table:
         items = []
         for resource, name in refs:
-            document = kube.get(resource.path(namespace, name))
+            document = kube.get(resource.build_path(namespace, name))
             items += [document, *_fetch_events(kube, resource, document, namespace)]
         print_document(_merge_into_list(items), output)
         return
     for number, (resource, name) in enumerate(refs):
         if number:
             console.print("\n---")
-        _describe(kube, console, resource, name, namespace)
+        _print_object_details(kube, console, resource, name, namespace)
 
 
-def _describe(kube: Kube, console: Printer, resource: Resource, name: str, namespace: str) -> None:
-    response = kube.request("GET", resource.path(namespace, name), headers=DESCRIBE_HEADERS)
+def _print_object_details(
+    kube: Kube, console: Printer, resource: Resource, name: str, namespace: str
+) -> None:
+    response = kube.request("GET", resource.build_path(namespace, name), headers=DESCRIBE_HEADERS)
     document = response.json()
     document["metadata"].pop("managedFields", None)
     if document.get("kind") in ("Scenario", "LoadTest"):
@@ -177,7 +179,7 @@ def _describe(kube: Kube, console: Printer, resource: Resource, name: str, names
         console.print("\nWarning: " + re.sub(r"\\(.)", r"\1", warning), soft_wrap=True, markup=False)
 
 
-def logs(
+def print_logs(
     kube: Kube,
     pod: str,
     *,
@@ -209,8 +211,8 @@ def _fetch_events(kube: Kube, resource: Resource, document: Document, namespace:
     selector = f"involvedObject.name={document['metadata']['name']},involvedObject.kind={resource.kind}"
     if "uid" in document["metadata"]:  # not those of an earlier object of this name
         selector += f",involvedObject.uid={document['metadata']['uid']}"
-    events = kube.items(f"/api/v1/namespaces/{namespace}/events", params={"fieldSelector": selector})
-    return sorted(events, key=_event_time)[-20:]
+    events = kube.list_objects(f"/api/v1/namespaces/{namespace}/events", params={"fieldSelector": selector})
+    return sorted(events, key=_get_event_time)[-20:]
 
 
 def _print_events(
@@ -223,9 +225,9 @@ def _print_events(
     rows: list[list[str]] = []
     for event in events:
         cells = [format_cell(event.get(field)) for field in ("type", "reason", "message")]
-        rows.append([_event_time(event), *cells])
+        rows.append([_get_event_time(event), *cells])
     print_columns(console, ["LAST SEEN", "TYPE", "REASON", "MESSAGE"], rows)
 
 
-def _event_time(event: Document) -> str:
+def _get_event_time(event: Document) -> str:
     return str(event.get("lastTimestamp") or event.get("eventTime") or "")

@@ -10,7 +10,7 @@ import httpx
 from faultlab_cli.cluster.kube import TABLE, ApiError, Document, Kube
 from faultlab_cli.errors import CliError
 from faultlab_cli.resources.arguments import ResourceRef
-from faultlab_cli.terminal.escaping import single_line
+from faultlab_cli.terminal.escaping import escape_to_one_line
 from faultlab_cli.terminal.plain import Printer
 
 WATCH_TIMEOUT = httpx.Timeout(10.0, read=None)
@@ -48,7 +48,7 @@ class TablePrinter:
             lines.append(["NAMESPACE", *names] if self._namespaces else names)
         lines += [self._format_row(row, self._column_indexes) for row in table.get("rows") or ()]
         if not self._widths:
-            self._widths = column_widths(lines)
+            self._widths = compute_column_widths(lines)
         print_lines(self._console, lines, self._widths)
 
     def _format_row(self, row: Document, column_indexes: Sequence[int]) -> list[str]:
@@ -104,12 +104,14 @@ def watch(
     if len(refs) != 1:
         raise CliError("-w watches only one kind or one object")
     resource, name = refs[0]
-    params = _selector_params(selector)
+    params = _build_selector_params(selector)
     if name:
-        kube.get(resource.path(namespace, name))  # Raises if there is no such object; a list would be empty.
+        kube.get(
+            resource.build_path(namespace, name)
+        )  # Raises if there is no such object; a list would be empty.
         params["fieldSelector"] = f"metadata.name={name}"
     columns = TablePrinter(console, wide=wide, namespaces=namespace is None and resource.namespaced)
-    _Watch(kube, columns, resource.path(namespace), params).run()
+    _Watch(kube, columns, resource.build_path(namespace), params).run()
 
 
 class _Watch:
@@ -142,15 +144,15 @@ class _Watch:
     def _list(self) -> None:
         """Prints the rows that have changed. A deleted object gets its last row, as in a watch."""
         table = self._kube.get(self._path, params=self._params, headers={"Accept": TABLE})
-        before, self._rows = self._rows, {_identity(row): row for row in table.get("rows") or ()}
+        before, self._rows = self._rows, {_get_identity(row): row for row in table.get("rows") or ()}
         changed_rows = [row for identity, row in before.items() if identity not in self._rows]
         for identity, row in self._rows.items():
-            if identity not in before or _resource_version(before[identity]["object"]) != _resource_version(
-                row["object"]
-            ):
+            if identity not in before or _get_resource_version(
+                before[identity]["object"]
+            ) != _get_resource_version(row["object"]):
                 changed_rows.append(row)
         self._columns.print({**table, "rows": changed_rows})
-        self._version = _resource_version(table)
+        self._version = _get_resource_version(table)
 
     def _follow(self) -> None:
         """Prints changes until the server ends the watch, as it does now and then."""
@@ -175,37 +177,37 @@ class _Watch:
         if event == "ERROR":
             raise ApiError(int(content.get("code") or 0), content, self._kube.origin)
         if event == "BOOKMARK":
-            self._version = _resource_version(content) or self._version
+            self._version = _get_resource_version(content) or self._version
             return
         self._columns.print(content)
         for row in content.get("rows") or ():
-            self._version = _resource_version(row["object"])
+            self._version = _get_resource_version(row["object"])
             if event == "DELETED":
-                self._rows.pop(_identity(row), None)
+                self._rows.pop(_get_identity(row), None)
             else:
-                self._rows[_identity(row)] = row
+                self._rows[_get_identity(row)] = row
 
 
 def _fetch_table(kube: Kube, ref: ResourceRef, namespace: str | None, selector: str | None) -> Document:
-    path = ref.resource.path(namespace, ref.name)
-    table: Document = kube.get(path, params=_selector_params(selector), headers={"Accept": TABLE})
+    path = ref.resource.build_path(namespace, ref.name)
+    table: Document = kube.get(path, params=_build_selector_params(selector), headers={"Accept": TABLE})
     return table
 
 
-def _selector_params(selector: str | None) -> dict[str, str]:
+def _build_selector_params(selector: str | None) -> dict[str, str]:
     return {"labelSelector": selector} if selector else {}
 
 
-def _resource_version(document: Document) -> str:
+def _get_resource_version(document: Document) -> str:
     return str(document.get("metadata", {}).get("resourceVersion", ""))
 
 
-def _identity(row: Document) -> Identity:
+def _get_identity(row: Document) -> Identity:
     metadata = row["object"]["metadata"]
     return metadata.get("namespace", ""), metadata.get("name", ""), metadata.get("uid", "")
 
 
-def column_widths(lines: Sequence[Sequence[str]]) -> list[int]:
+def compute_column_widths(lines: Sequence[Sequence[str]]) -> list[int]:
     result: list[int] = []
     for column in range(len(lines[0])):
         cells = [line[column] for line in lines]
@@ -215,7 +217,7 @@ def column_widths(lines: Sequence[Sequence[str]]) -> list[int]:
 
 def print_columns(console: Printer, header: list[str], rows: list[list[str]]) -> None:
     """Prints a header and its rows in aligned columns."""
-    print_lines(console, [header, *rows], column_widths([header, *rows]))
+    print_lines(console, [header, *rows], compute_column_widths([header, *rows]))
 
 
 def print_lines(console: Printer, lines: Sequence[Sequence[str]], cell_widths: Sequence[int]) -> None:
@@ -229,4 +231,4 @@ def print_lines(console: Printer, lines: Sequence[Sequence[str]], cell_widths: S
 
 
 def format_cell(value: Any) -> str:
-    return "" if value is None else single_line(str(value))
+    return "" if value is None else escape_to_one_line(str(value))

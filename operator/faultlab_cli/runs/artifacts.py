@@ -19,7 +19,7 @@ HISTORY_FILE = "history.ndjson"
 REPORT_FILE = "report.html"
 
 
-def default_folder(name: str, when: datetime) -> Path:
+def choose_default_folder(name: str, when: datetime) -> Path:
     """Returns `results/NAME-TIME`, in local time."""
     return Path("results") / f"{name}-{when.astimezone().strftime('%Y%m%d-%H%M%S')}"
 

@@ -63,7 +63,7 @@ class CiReports:
             _write(self.summary, job_summary.render_failure(scenario, reason).encode())
 
     @contextmanager
-    def reporting_errors(self, scenario: str) -> Iterator[None]:
+    def report_errors(self, scenario: str) -> Iterator[None]:
         """Wraps a scenario's run. If the block raises CliError, the reports get that error."""
         self.check()
         self._replace_stale_reports(scenario)
@@ -117,7 +117,7 @@ class SeriesCiReports(CiReports):
         self._write_junit()
 
     @contextmanager
-    def reporting_series(self) -> Iterator[None]:
+    def report_series(self) -> Iterator[None]:
         """Wraps the whole series, and writes the summary and the document at its end.
 
         The JUnit file lists every scenario from the start, so that a job which is killed leaves neither an
@@ -130,13 +130,15 @@ class SeriesCiReports(CiReports):
         finally:
             self._write_summary()
             if self.output is not Output.table:
-                entries = [_to_document_entry(name, result) for name, result in self._all_results().items()]
+                entries = [
+                    _to_document_entry(name, result) for name, result in self._collect_results().items()
+                ]
                 print_document({"scenarios": entries}, self.output)
 
     def _replace_stale_reports(self, scenario: str) -> None:
         """Does nothing, because `reporting_series` has already replaced the JUnit file."""
 
-    def _all_results(self) -> dict[str, _ScenarioResult]:
+    def _collect_results(self) -> dict[str, _ScenarioResult]:
         return {
             name: self._results.get(name, _ScenarioResult(error=NOT_RUN_REASON)) for name in self.scenarios
         }
@@ -147,7 +149,7 @@ class SeriesCiReports(CiReports):
         from faultlab_cli.runs import junit
 
         documents = []
-        for name, result in self._all_results().items():
+        for name, result in self._collect_results().items():
             if result.verdict is not None:
                 documents.append(junit.render_verdict(result.verdict, result.folder))
             else:
@@ -159,7 +161,7 @@ class SeriesCiReports(CiReports):
             return
         from faultlab_cli.runs import job_summary
 
-        results = self._all_results()
+        results = self._collect_results()
         sections = [job_summary.render_overview({name: result.verdict for name, result in results.items()})]
         for name, (verdict, folder, page, error) in results.items():
             if verdict is not None:

@@ -14,7 +14,7 @@ from faultlab_cli.alternatives.variants import RunRequest, Variant
 from faultlab_cli.cluster import contexts
 from faultlab_cli.errors import CliError
 from faultlab_cli.manifest_files import Manifest
-from faultlab_cli.runs.artifacts import default_folder
+from faultlab_cli.runs.artifacts import choose_default_folder
 from faultlab_cli.runs.ci import CiReports, SeriesCiReports
 from faultlab_cli.runs.outcome import NextStep, Outcome
 from faultlab_cli.runs.runner import RunTarget, ScenarioRunner, open_world
@@ -43,13 +43,13 @@ class RunCommand:
     def execute(self) -> int:
         """Validates and runs the scenarios, and returns the exit code. Raises CliError."""
         request = self.request
-        with self.ci_reports.reporting_errors(request.only or request.file_or_name.stem):
+        with self.ci_reports.report_errors(request.only or request.file_or_name.stem):
             if request.locustfile is None and request.client is None and (request.include or request.exclude):
                 raise CliError(
                     "--include and --exclude choose the files of a Locust file: add --locustfile FILE, or "
                     "--client FILE for those of a client"
                 )
-            destination = self._destination()
+            destination = self._choose_destination()
             checked = check_scenarios(request, destination)
         if len(checked) > 1:
             return self._run_several([variant for _, variant in checked])
@@ -58,7 +58,7 @@ class RunCommand:
             return self._run_with_alternatives(manifest, variant, destination)
         return self._run_single(variant)
 
-    def _destination(self) -> Destination:
+    def _choose_destination(self) -> Destination:
         target = self.target
         if target.is_simulation:
             return Destination()
@@ -87,7 +87,7 @@ class RunCommand:
         return outcome.exit_code
 
     def _run_in_world(self, name: str, variant: Variant, out: Path | None) -> Outcome:
-        with self.ci_reports.reporting_errors(name), self._open_world([variant]) as run:
+        with self.ci_reports.report_errors(name), self._open_world([variant]) as run:
             return run(variant.document, out, self.ci_reports)
 
     def _run_with_alternatives(self, manifest: Manifest, requested: Variant, destination: Destination) -> int:
@@ -103,7 +103,7 @@ class RunCommand:
             if value:
                 raise CliError(f"{option} applies to one run: leave it or --alternatives out")
         variants = build_variants(manifest, requested, self.request, destination)
-        out = self.out or default_folder(requested.document["metadata"]["name"], datetime.now())
+        out = self.out or choose_default_folder(requested.document["metadata"]["name"], datetime.now())
         with self._open_world(variants) as run:
             results = run_variants(variants, run, self._conclude, out, self.console)
         return compare_variants(

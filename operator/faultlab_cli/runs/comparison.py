@@ -98,7 +98,7 @@ def compare(
     if differing_rows := [row for row in comparison.build_further_rows(runs) if row.differs]:
         console.print(
             build_fitted_table(
-                _header_cells("also different", runs), [_to_cells(differing_rows)], console.width
+                _build_header_cells("also different", runs), [_to_cells(differing_rows)], console.width
             )
         )
     console.print(Text(f"  compared with {before}"), soft_wrap=True)
@@ -194,7 +194,7 @@ def _print_summaries(console: Console, runs: "Sequence[JudgedRun]") -> None:
     figures = _to_cells(side_by_side.build_figure_rows([run.lesson for run in runs]))
     console.print(
         build_fitted_table(
-            _header_cells("", runs), [outcomes, figures, _to_cells(brief, "dim")], console.width
+            _build_header_cells("", runs), [outcomes, figures, _to_cells(brief, "dim")], console.width
         )
     )
     if not has_room:
@@ -209,7 +209,7 @@ def _print_summaries(console: Console, runs: "Sequence[JudgedRun]") -> None:
         )
 
 
-def _header_cells(title: str, runs: "Sequence[JudgedRun]") -> Cells:
+def _build_header_cells(title: str, runs: "Sequence[JudgedRun]") -> Cells:
     return [Text(title), *(Text(run.label) for run in runs)]
 
 

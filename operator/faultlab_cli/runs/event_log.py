@@ -19,7 +19,7 @@ from faultlab.contract.run import RunEvent
 from faultlab.contract.wording import add_missing_weight
 from faultlab.text import join_names, pluralize
 from faultlab_cli.runs.live import ALARM_STYLE, EVENT_STYLES
-from faultlab_cli.terminal.escaping import single_line
+from faultlab_cli.terminal.escaping import escape_to_one_line
 from faultlab_cli.terminal.reorder_buffer import ReorderBuffer
 from faultlab_operator.common.formatting import format_duration, format_number
 from faultlab_operator.common.times import parse_wall_ns
@@ -64,10 +64,10 @@ class EventLog:
     def _print_due(self, now_s: float) -> None:
         for event in self._pending.pop_due(now_s):
             for edited in self._rewriter.rewrite(event):
-                self._print(edited)
+                self._print_event(edited)
 
-    def _print(self, event: RunEvent) -> None:
-        time_ns, text = parse_wall_ns(event.wall_time), single_line(event.message)
+    def _print_event(self, event: RunEvent) -> None:
+        time_ns, text = parse_wall_ns(event.wall_time), escape_to_one_line(event.message)
         clock = datetime.fromisoformat(event.wall_time).astimezone().strftime("%H:%M:%S.%f")[:-3]
         if time_ns < self._latest_ns:  # It came too late to be sorted in, and times must not run backwards.
             clock, text = " " * len(clock), f"{text} (reported late; it happened at {clock})"
@@ -103,9 +103,9 @@ class _EventRewriter:
             self._phase = event.subject
             yield from self._report_lowered_rate(event)
         if event.source == "member":
-            message = self._member_message(event)
+            message = self._format_member_event(event)
         elif event.source == "fault":
-            message = self._fault_message(event)
+            message = self._format_fault_event(event)
         else:
             message = self._load_message(event)
             if self._phase == "Fault":  # The warm-up's last step can take effect just after its end.
@@ -116,7 +116,7 @@ class _EventRewriter:
             self._last_message = message
             yield replace(event, message=message)
 
-    def _member_message(self, event: RunEvent) -> str:
+    def _format_member_event(self, event: RunEvent) -> str:
         """Returns the text to print for a member's event, or an empty string to drop the event."""
         if event.term is not None:  # A member that is cut off campaigns several times a second.
             key = (event.subject, event.term, event.message)
@@ -130,7 +130,7 @@ class _EventRewriter:
             return "" if self._phase in _STARTING_PHASES else f"{event.message} (no fault has begun yet)"
         return "" if event.type in _CAMPAIGNING else event.message
 
-    def _fault_message(self, event: RunEvent) -> str:
+    def _format_fault_event(self, event: RunEvent) -> str:
         """Returns the text to print for a fault's event, with the fault's name replaced by a label."""
         name, effect = event.subject or "", facts_of(event, FaultEffect)
         if event.type == "Injected":

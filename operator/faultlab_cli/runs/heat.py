@@ -63,8 +63,8 @@ def _draw_blocks(values: Sequence[float | None], boundaries: Sequence[int], top:
 
 def _draw_marks(heat: HeatMap, boundaries: Sequence[int]) -> Iterator[str]:
     for begin, end in pairwise(boundaries):
-        yield MARK if any(begin <= _column_of_mark(heat, mark) < end for mark in heat.marks) else " "
+        yield MARK if any(begin <= _compute_mark_column(heat, mark) < end for mark in heat.marks) else " "
 
 
-def _column_of_mark(heat: HeatMap, mark: HeatMark) -> int:
+def _compute_mark_column(heat: HeatMap, mark: HeatMark) -> int:
     return (mark.time_ns - heat.start_ns) // heat.column_ns

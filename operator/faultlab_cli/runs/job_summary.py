@@ -9,7 +9,7 @@ from urllib.parse import quote, urlsplit
 from faultlab.contract.run import VerdictDocument
 from faultlab.contract.summary import Summary, Tone
 from faultlab_cli.runs.artifacts import REPORT_FILE
-from faultlab_cli.terminal.escaping import escape_controls, single_line
+from faultlab_cli.terminal.escaping import escape_controls, escape_to_one_line
 from faultlab_operator.common.formatting import format_quantity
 from faultlab_operator.common.presentation import (
     MAX_TILES,
@@ -57,7 +57,7 @@ def render_verdict(
     """
     return "\n".join(
         [
-            *_verdict_lines(upgrade_verdict(verdict), folder),
+            *_iter_verdict_lines(upgrade_verdict(verdict), folder),
             "",
             f"Report: {_format_report_link(folder / REPORT_FILE, page, environ)}",
             "",
@@ -84,7 +84,7 @@ def render_overview(verdicts: Mapping[str, VerdictDocument | None]) -> str:
     return "\n".join([*lines, "", ""])
 
 
-def _verdict_lines(verdict: VerdictDocument, folder: Path) -> Iterator[str]:
+def _iter_verdict_lines(verdict: VerdictDocument, folder: Path) -> Iterator[str]:
     summary = get_summary(verdict)
     yield f"## {MARKS[summary.tone]} {verdict.verdict}: {_escape(summary.title)}"
     yield from ("", f"**{_escape(summary.happened)}**")
@@ -96,9 +96,9 @@ def _verdict_lines(verdict: VerdictDocument, folder: Path) -> Iterator[str]:
     if summary.why:
         yield from ("", _escape(summary.why))
     if lead := format_quotes(read_quotes(folder, verdict)):
-        yield from ("", "### Where to look", "", *(f"    {single_line(line)}" for line in lead))
-    yield from _remedy_lines(summary)
-    yield from _figure_lines(summary)
+        yield from ("", "### Where to look", "", *(f"    {escape_to_one_line(line)}" for line in lead))
+    yield from _iter_remedy_lines(summary)
+    yield from _iter_figure_lines(summary)
     tested = f" Tested: {'; '.join(verdict.programs.values())}" if verdict.programs else ""
     yield from ("", _escape(f"Scenario: {verdict.scenario}.{tested}"))
     if verdict.checks:
@@ -110,17 +110,17 @@ def _verdict_lines(verdict: VerdictDocument, folder: Path) -> Iterator[str]:
         )
 
 
-def _remedy_lines(summary: Summary) -> Iterator[str]:
+def _iter_remedy_lines(summary: Summary) -> Iterator[str]:
     if summary.remedies or summary.no_remedy:
         yield from ("", f"### {REMEDIES_HEADING}")
     for remedy in summary.remedies:
         # An indented block, which nothing in the command can close.
-        yield from ("", f"{_escape(remedy.title)}:", "", f"    {single_line(remedy.command)}")
+        yield from ("", f"{_escape(remedy.title)}:", "", f"    {escape_to_one_line(remedy.command)}")
     if summary.no_remedy:
         yield from ("", _escape(summary.no_remedy))
 
 
-def _figure_lines(summary: Summary) -> Iterator[str]:
+def _iter_figure_lines(summary: Summary) -> Iterator[str]:
     figures = summary.figures[:MAX_TILES]
     if not figures:
         return
@@ -146,7 +146,7 @@ def _format_report_link(file: Path, page: str | None, environ: Mapping[str, str]
     )
     if address:
         return f"[{REPORT_FILE}]({quote(address, safe=':/?#[]@&=+%,;')})"
-    return _escape(str(file)) if "`" in str(file) else f"`{single_line(str(file))}`"
+    return _escape(str(file)) if "`" in str(file) else f"`{escape_to_one_line(str(file))}`"
 
 
 def _find_artifact_url(file: Path, environ: Mapping[str, str]) -> str | None:

@@ -57,7 +57,7 @@ def render_verdict(verdict: VerdictDocument, folder: Path | None = None) -> byte
         began = ended  # The start is in virtual time, and the end in real time.
     summary = get_summary(verdict)
     lead = format_quotes(read_quotes(folder, verdict)) if folder else []
-    summary_text = "\n".join([*_summary_lines(verdict, summary), *lead])
+    summary_text = "\n".join([*_iter_summary_lines(verdict, summary), *lead])
     properties = {"verdict": verdict.verdict, "world": verdict.world, "seed": str(verdict.seed)}
     properties |= {"title": summary.title, "tone": summary.tone, "happened": summary.happened}
     properties |= {f"figure.{figure.name}": f"{figure.value:.15g}" for figure in summary.figures}
@@ -97,7 +97,7 @@ def find_validity_reasons(verdict: VerdictDocument) -> list[str]:
     return [reason for reason in verdict.reasons if reason not in check_reasons]
 
 
-def _summary_lines(verdict: VerdictDocument, summary: Summary) -> Iterator[str]:
+def _iter_summary_lines(verdict: VerdictDocument, summary: Summary) -> Iterator[str]:
     yield f"{verdict.verdict}: {summary.title}"
     yield summary.happened
     yield from verdict.reasons

@@ -22,7 +22,7 @@ from faultlab_cli.runs.artifacts import REPORT_FILE
 from faultlab_cli.runs.outcome import NextStep, Outcome
 from faultlab_cli.runs.summary import MARKS, print_verdict
 from faultlab_cli.runs.verdict_line import format_verdict_line
-from faultlab_cli.terminal.escaping import single_line
+from faultlab_cli.terminal.escaping import escape_to_one_line
 from faultlab_cli.terminal.line_budget import Paragraph, fit_paragraphs
 from faultlab_operator.common.presentation import CheckState, get_check_state
 from faultlab_operator.judge.check_registry import get_declaration
@@ -85,10 +85,14 @@ def print_last_screen(
     lead = list(_format_lead(read_quotes(outcome.folder, verdict)))
     if verbose:
         print_verdict(console, verdict, outcome.folder, outcome.page)
-        sections = [lead, [*_remedy_paragraphs(verdict, width), *_step_paragraphs(next_steps)]]
+        sections = [lead, [*_iter_remedy_paragraphs(verdict, width), *_step_paragraphs(next_steps)]]
     else:
-        sections = [list(_story_paragraphs(verdict, summary)), list(_check_paragraphs(verdict, width)), lead]
-        sections.append(_closing_paragraphs(outcome, verdict, summary, next_steps, width))
+        sections = [
+            list(_iter_story_paragraphs(verdict, summary)),
+            list(_check_paragraphs(verdict, width)),
+            lead,
+        ]
+        sections.append(_build_closing_paragraphs(outcome, verdict, summary, next_steps, width))
     for line in (*_lay_out(sections, console, width), format_verdict_line(verdict, summary, width)):
         console.print(line, soft_wrap=True)
 
@@ -128,7 +132,7 @@ def _describe_left_out(kinds: Counter[str], width: int) -> Text:
     return Text(line, "dim")
 
 
-def _story_paragraphs(verdict: VerdictDocument, summary: Summary) -> Iterator[Paragraph]:
+def _iter_story_paragraphs(verdict: VerdictDocument, summary: Summary) -> Iterator[Paragraph]:
     indent = Text("  ")
     yield Paragraph(Text(), summary.title, _Priority.TITLE, first_share=0, style="bold")
     if summary.cause:
@@ -166,7 +170,7 @@ def _check_paragraphs(verdict: VerdictDocument, width: int) -> Iterator[Paragrap
 
 def _shorten(check_name: str, width: int) -> Text:
     """Cuts a long name in the middle, because its end says which component or endpoint was checked."""
-    name = Text(single_line(check_name), "bold")
+    name = Text(escape_to_one_line(check_name), "bold")
     if name.cell_len <= width:
         return name
     end = name[-(width // 3 + 1) :]
@@ -189,7 +193,7 @@ def _format_lead(quotes: Sequence[Quote]) -> Iterator[Paragraph]:
             yield Paragraph(_label(""), detail, priority, first_share=1)
 
 
-def _closing_paragraphs(
+def _build_closing_paragraphs(
     outcome: Outcome, verdict: VerdictDocument, summary: Summary, next_steps: Sequence[NextStep], width: int
 ) -> list[Paragraph]:
     """Returns the reasons, the advice and the links. The links are last, or first if Inconclusive."""
@@ -198,13 +202,13 @@ def _closing_paragraphs(
         links.insert(0, Paragraph(_label("Page"), "", _Priority.FURTHER_STEP, verbatim=outcome.page))
     steps = _step_paragraphs(next_steps, list(_suggest_next_steps(outcome, summary)))
     if verdict.verdict == "Inconclusive":
-        return [*links, *_reason_paragraphs(verdict), *_remedy_paragraphs(verdict, width), *steps]
-    return [*_reason_paragraphs(verdict), *steps, *links]
+        return [*links, *_iter_reason_paragraphs(verdict), *_iter_remedy_paragraphs(verdict, width), *steps]
+    return [*_iter_reason_paragraphs(verdict), *steps, *links]
 
 
-def _reason_paragraphs(verdict: VerdictDocument) -> Iterator[Paragraph]:
+def _iter_reason_paragraphs(verdict: VerdictDocument) -> Iterator[Paragraph]:
     """Yields the doubts about the run. In a Fail they did not decide the verdict."""
-    reasons = _reasons_beyond_checks(verdict)
+    reasons = _list_reasons_beyond_checks(verdict)
     if verdict.verdict == "Inconclusive" and not reasons:
         reasons = [DOUBTS[name].condition for name in verdict.doubts if name in DOUBTS]
     for position, reason in enumerate(reasons):
@@ -216,7 +220,7 @@ def _reason_paragraphs(verdict: VerdictDocument) -> Iterator[Paragraph]:
             yield Paragraph(_label("Reason"), reason, _Priority.FURTHER_PROBLEM, "reason", MAX_REASON_LINES)
 
 
-def _reasons_beyond_checks(verdict: VerdictDocument) -> list[str]:
+def _list_reasons_beyond_checks(verdict: VerdictDocument) -> list[str]:
     """Returns the verdict's reasons without those that only repeat a check or say how to try again."""
     repeats: set[str] = set()
     if (timed_out := verdict.timed_out_before_faults) is not UNSET:
@@ -226,7 +230,7 @@ def _reasons_beyond_checks(verdict: VerdictDocument) -> list[str]:
     return [reason for reason in dict.fromkeys(verdict.reasons) if reason not in repeats]
 
 
-def _remedy_paragraphs(verdict: VerdictDocument, width: int) -> Iterator[Paragraph]:
+def _iter_remedy_paragraphs(verdict: VerdictDocument, width: int) -> Iterator[Paragraph]:
     """Yields what to change about an Inconclusive run, the most important first."""
     if verdict.verdict != "Inconclusive":
         return

@@ -18,7 +18,7 @@ from faultlab.contract.member import MemberStatus
 from faultlab.contract.run import CutEdge, LiveView
 from faultlab.masking import mask_text
 from faultlab.text import format_count
-from faultlab_cli.terminal.escaping import escape_controls, single_line
+from faultlab_cli.terminal.escaping import escape_controls, escape_to_one_line
 from faultlab_operator.common.formatting import format_milliseconds, format_progress
 
 PHASES = ("Deploy", "Healthy", "WarmUp", "Fault", "Heal", "Settle", "FinalRead", "Check")
@@ -70,7 +70,7 @@ class LiveScreen:
 
 def print_title(console: Console, title: str) -> None:
     """Prints the run's title, with secrets masked."""
-    console.print(Text(single_line(mask_text(title)), style="bold"))
+    console.print(Text(escape_to_one_line(mask_text(title)), style="bold"))
 
 
 def _render_phases(view: LiveView) -> RenderableType:

@@ -74,7 +74,7 @@ def with_locustfile(
         settings.note_variables(found.variables)
         fields = _build_file_fields(file, text, bundle, found, env)
     fields = {"env": env, "settings": values, **fields}
-    for line in _describe_bundle(file, bundle, settings, {*env, *_secret_variables(locustfile)}):
+    for line in _describe_bundle(file, bundle, settings, {*env, *_list_secret_variables(locustfile)}):
         notify(line)
     locustfile |= {name: value for name, value in fields.items() if value}
     return {**scenario, "spec": {**spec, "load": {**load, "locustfile": locustfile}}}
@@ -120,7 +120,7 @@ def with_client(
         del fields["leftBehind"]
         if file.name != DEFAULT_FILE:
             fields.setdefault("path", file.name)  # Errors name the file.
-    for line in _describe_bundle(file, bundle, settings, {*env, *_secret_variables(client)}, "client"):
+    for line in _describe_bundle(file, bundle, settings, {*env, *_list_secret_variables(client)}, "client"):
         notify(line)
     client |= {name: value for name, value in fields.items() if value}
     return {**scenario, "spec": {**spec, "load": {**load, "client": client}}}
@@ -189,7 +189,7 @@ def _build_file_fields(
     return fields
 
 
-def _secret_variables(locustfile: dict[str, Any]) -> list[str]:
+def _list_secret_variables(locustfile: dict[str, Any]) -> list[str]:
     """Returns the variables that `secrets` names.
 
     The keys of a whole Secret are known only in the cluster.

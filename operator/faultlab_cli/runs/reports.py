@@ -77,7 +77,7 @@ def fetch_report(
     if skip_refused and not uid:
         run = _skip_refused(runs, run, console)
     before = None if compare_with is None else _fetch_earlier_run(operator, runs, run, compare_with)
-    folder = out or _default_folder(run)
+    folder = out or _choose_default_folder(run)
     artifacts.fetch(operator, f"/v1/runs/{run.uid}", run.files, folder)
     verdict = artifacts.read_verdict(folder)
     if verdict is None:
@@ -118,8 +118,8 @@ def _skip_refused(runs: Sequence[RunSummary], latest: RunSummary, console: Conso
     return started[-1]
 
 
-def _default_folder(run: RunSummary) -> Path:
-    return artifacts.default_folder(run.name, datetime.fromisoformat(run.started_at))
+def _choose_default_folder(run: RunSummary) -> Path:
+    return artifacts.choose_default_folder(run.name, datetime.fromisoformat(run.started_at))
 
 
 def _fetch_earlier_run(
@@ -142,7 +142,7 @@ def _fetch_earlier_run(
             f"--compare {reference} does not match exactly one other run of {run.namespace}/{run.name}; "
             f"runs with a verdict: {known}. You can also give a run's folder"
         )
-    folder = _default_folder(matches[0])
+    folder = _choose_default_folder(matches[0])
     artifacts.fetch(operator, f"/v1/runs/{matches[0].uid}", matches[0].files, folder)
     return folder
 

@@ -142,7 +142,7 @@ class RunningScenario:
         with live or contextlib.nullcontext():
             try:
                 for view in self._poll_views():
-                    log.add(() if _never_began(view) else view.events, time.monotonic())
+                    log.add(() if _was_refused_in_dry_run(view) else view.events, time.monotonic())
                     if live:
                         live.update(screen.render(view), refresh=True)
             finally:
@@ -154,7 +154,7 @@ class RunningScenario:
 
         Raises CliError on a timeout, or if the scenario is gone.
         """
-        deadline = time.monotonic() + _timeout_s(self._scenario) + GRACE_S
+        deadline = time.monotonic() + _get_timeout_s(self._scenario) + GRACE_S
         outage = _OutageTracker(self._notify)
         last_event_id = 0
         while time.monotonic() < deadline:
@@ -217,7 +217,7 @@ class RunningScenario:
 
     def fetch(self, view: LiveView, out: Path) -> VerdictDocument:
         """Downloads the run's files into `out`, and returns the verdict. Raises CliError if there is none."""
-        if _never_began(view):
+        if _was_refused_in_dry_run(view):
             problems = map(add_field_hints, view.reasons)
             raise CliError("\n  ".join(["the scenario cannot run, and nothing was created:", *problems]))
         artifacts.fetch(self._operator, f"/v1/runs/{self._uid}", view.artifacts, out)
@@ -263,9 +263,9 @@ class RunningScenario:
         """
         systems = (self._scenario.get("spec") or {}).get("systems") or []
         paths = [
-            self._kube.resource_of({"apiVersion": self._scenario["apiVersion"], **system}).path(
-                self._namespace, system["metadata"]["name"]
-            )
+            self._kube.find_manifest_resource(
+                {"apiVersion": self._scenario["apiVersion"], **system}
+            ).build_path(self._namespace, system["metadata"]["name"])
             for system in systems
         ]
         names = {system["metadata"]["name"] for system in systems}
@@ -286,14 +286,14 @@ class RunningScenario:
         """Returns whether pods are left of these systems, or of the scenario's own workloads."""
         system_keys = {(system["kind"], system["metadata"]["name"]) for system in systems}
         path = f"/api/v1/namespaces/{self._namespace}/pods"
-        if self._kube.items(path, params={"labelSelector": f"{SCENARIO}={self.name}"}):
+        if self._kube.list_objects(path, params={"labelSelector": f"{SCENARIO}={self.name}"}):
             return True
-        pods = self._kube.items(path, params={"labelSelector": SYSTEM_NAME})
+        pods = self._kube.list_objects(path, params={"labelSelector": SYSTEM_NAME})
         pod_labels = [pod["metadata"]["labels"] for pod in pods]
         return any((labels.get(SYSTEM_KIND), labels.get(SYSTEM_NAME)) in system_keys for labels in pod_labels)
 
 
-def _never_began(view: LiveView) -> bool:
+def _was_refused_in_dry_run(view: LiveView) -> bool:
     """Returns whether the operator refused the scenario in its dry run."""
     return [phase.name for phase in view.phases] == ["Done"]
 
@@ -340,11 +340,11 @@ def run_scenario(
     """Runs the scenario and writes its files. On Ctrl-C, deletes the scenario and then re-raises."""
     operator = operator or OperatorPod(kube)
     run = RunningScenario(kube, operator, scenario, namespace, console, open_page=open_page)
-    check_folder(out or artifacts.default_folder(run.name, datetime.now()))
+    check_folder(out or artifacts.choose_default_folder(run.name, datetime.now()))
     try:
         run.start()
         view = run.watch()
-        folder = out or artifacts.default_folder(run.name, datetime.now())
+        folder = out or artifacts.choose_default_folder(run.name, datetime.now())
         verdict = run.fetch(view, folder)
     except KeyboardInterrupt:
         run.abandon()
@@ -354,7 +354,7 @@ def run_scenario(
     return Outcome(verdict, folder, page)
 
 
-def _timeout_s(scenario: dict[str, Any]) -> float:
+def _get_timeout_s(scenario: dict[str, Any]) -> float:
     """Returns the scenario's timeout. The API server has already rejected invalid durations."""
     from faultlab_operator.resources.duration import Duration
 

@@ -19,7 +19,7 @@ def select_scenarios(manifests: Sequence[Manifest], path: Path, only: str | None
     manifests = [manifest for manifest in manifests if manifest.document]
     kinds = [_describe_kind(manifest.document) for manifest in manifests]
     if set(kinds) != {"Scenario"}:
-        raise _not_one_scenario_error(path, kinds)
+        raise _make_scenario_count_error(path, kinds)
     names = [_check_scenario(manifest.document, path)["metadata"]["name"] for manifest in manifests]
     if duplicates := [name for name in names if names.count(name) > 1]:
         raise CliError(f"{path} has two Scenarios named {duplicates[0]}: rename one")
@@ -32,11 +32,11 @@ def load_scenario(path: Path) -> Document:
     """Returns the only Scenario of a manifest file. Raises CliError if it is invalid or not the only one."""
     scenarios = load_series(path, None)
     if len(scenarios) > 1:
-        raise _not_one_scenario_error(path, ["Scenario"] * len(scenarios))
+        raise _make_scenario_count_error(path, ["Scenario"] * len(scenarios))
     return scenarios[0]
 
 
-def _not_one_scenario_error(path: Path, kinds: Sequence[str]) -> CliError:
+def _make_scenario_count_error(path: Path, kinds: Sequence[str]) -> CliError:
     return CliError(f"{path} must contain exactly one Scenario; it contains {', '.join(kinds) or 'nothing'}")
 
 

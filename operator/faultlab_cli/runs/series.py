@@ -27,10 +27,10 @@ def run_series(
     scenarios = ci_reports.scenarios
     codes: dict[str, int] = {}
     try:
-        with ci_reports.reporting_series():
+        with ci_reports.report_series():
             for number, name in enumerate(scenarios, 1):
                 console.print(f"\nScenario {number} of {len(scenarios)}: {name}", highlight=False)
-                with ci_reports.reporting_errors(name):
+                with ci_reports.report_errors(name):
                     codes[name] = run_one(name, out and out / name)
     finally:
         verdicts = {code: verdict for verdict, code in EXIT_CODES.items()}
@@ -38,12 +38,12 @@ def run_series(
         if codes:
             console.print("\n".join(["\nAll scenarios:", *lines]), highlight=False)
     console.print(f"\n{describe_worst(codes.values(), 'scenario', simulated=simulated)}", highlight=False)
-    return worst_exit_code(codes.values())
+    return pick_worst_exit_code(codes.values())
 
 
 def describe_worst(codes: Collection[int], noun: str, *, simulated: bool) -> str:
     """Returns the last line of several runs, such as `FAIL  Of 3 scenarios, 2 passed and 1 failed.`"""
-    verdict = next(verdict for verdict, code in EXIT_CODES.items() if code == worst_exit_code(codes))
+    verdict = next(verdict for verdict, code in EXIT_CODES.items() if code == pick_worst_exit_code(codes))
     counts = Counter(codes)
     clauses = [
         f"{counts[EXIT_CODES[name]]} {verb}" for name, verb in _VERBS.items() if counts[EXIT_CODES[name]]
@@ -52,6 +52,6 @@ def describe_worst(codes: Collection[int], noun: str, *, simulated: bool) -> str
     return f"{verdict.upper()}{suffix}  Of {format_count(len(codes), noun)}, {join_names(clauses)}."
 
 
-def worst_exit_code(codes: Collection[int]) -> int:
+def pick_worst_exit_code(codes: Collection[int]) -> int:
     """Returns the exit code of several runs: Fail if any failed, else Inconclusive if any was, else Pass."""
     return EXIT_CODES["Fail"] if EXIT_CODES["Fail"] in codes else max(codes)

@@ -68,7 +68,7 @@ def print_verdict(
     if verdict.story:
         console.print()
     if verdict.parts:
-        console.print(_comparison_table(verdict.parts, console.width))
+        console.print(_build_comparison_table(verdict.parts, console.width))
     for heat in verdict.heat_maps:
         print_heat(console, heat)
     for record in (
@@ -82,7 +82,7 @@ def print_verdict(
             console.print(Text(f"  {record.title}", style="italic"), rendered)
     if details:
         console.print(Group(*details, Text()))
-    console.print(_statistics_table(verdict, summary))
+    console.print(_build_statistics_table(verdict, summary))
     printed_proofs = []
     for check in verdict.checks:
         mark, style = MARKS[get_check_state(check)]
@@ -151,7 +151,7 @@ def _print_summary(console: Console, verdict: VerdictDocument, summary: Summary)
         console.print()
 
 
-def _comparison_table(parts: Sequence[PartRecord], width: int) -> Table:
+def _build_comparison_table(parts: Sequence[PartRecord], width: int) -> Table:
     """Renders a row for each of the compared components, such as the backends of a lock."""
     rows = [(part.name, part.expected, part.why, part.happened) for part in parts]
     return _build_table(("", "expected", "why", "happened"), rows, width)
@@ -162,7 +162,7 @@ def _build_table(heads: Sequence[str], rows: Sequence[Sequence[str]], width: int
     return build_fitted_table([Text(head) for head in heads], [body], width)
 
 
-def _statistics_table(verdict: VerdictDocument, summary: Summary) -> Table:
+def _build_statistics_table(verdict: VerdictDocument, summary: Summary) -> Table:
     table = Table(box=None, show_header=False, padding=(0, 2))
     table.add_column(style="dim")
     table.add_column()

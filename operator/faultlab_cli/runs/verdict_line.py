@@ -6,10 +6,10 @@ from faultlab.contract.run import CheckRecord, VerdictDocument
 from faultlab.contract.summary import Summary
 from faultlab.text import format_count, join_names
 from faultlab_cli.runs.summary import render_badge
-from faultlab_cli.terminal.escaping import single_line
+from faultlab_cli.terminal.escaping import escape_to_one_line
 from faultlab_operator.judge.check_registry import get_declaration
 from faultlab_operator.judge.steady.catalog import AUDIT
-from faultlab_operator.judge.summary.outcome import is_shown_anomaly, select_failures
+from faultlab_operator.judge.summary.outcome import is_demonstrated_anomaly, select_failures
 
 
 def format_verdict_line(verdict: VerdictDocument, summary: Summary, width: int) -> Text:
@@ -22,7 +22,7 @@ def format_verdict_line(verdict: VerdictDocument, summary: Summary, width: int) 
     meaning, details = _explain_verdict(verdict, summary)
     line = Text.assemble(start, (f"{meaning}.", "bold"))
     if details:
-        listed = single_line("; ".join(dict.fromkeys(details)))
+        listed = escape_to_one_line("; ".join(dict.fromkeys(details)))
         detailed = Text.assemble(start, (f"{meaning}: {listed}.", "bold"))
         if detailed.cell_len <= width:
             return detailed
@@ -35,7 +35,9 @@ def _explain_verdict(verdict: VerdictDocument, summary: Summary) -> tuple[str, l
     checks = verdict.checks
     match summary.tone:
         case "shown":
-            anomalies = [get_declaration(check.check).violated for check in checks if is_shown_anomaly(check)]
+            anomalies = [
+                get_declaration(check.check).violated for check in checks if is_demonstrated_anomaly(check)
+            ]
             return "The expected anomaly occurred", anomalies
         case "prevented":
             settings = [f"with {check.prevented_by}" for check in checks if check.prevented_by]

@@ -16,7 +16,7 @@ _DRY_RUN = WriteOptions(dry_run=True, strict=True)
 
 
 @cache
-def _lab_resources() -> tuple[Resource, ...]:
+def _load_lab_resources() -> tuple[Resource, ...]:
     # The CRDs are not created as objects: that would validate them, which takes a second and is covered by
     # tests.
     return tuple(build_custom_resource(crd) for crd in load_crds())
@@ -32,7 +32,7 @@ class Admission:
         """Raises CliError if the namespace's name is invalid."""
         self._namespace = namespace
         self._registry = open_registry(None)
-        for resource in _lab_resources():
+        for resource in _load_lab_resources():
             self._registry.catalog.add(resource)
         if self._registry.find("namespaces", None, namespace) is None:
             try:

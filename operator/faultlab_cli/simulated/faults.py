@@ -52,7 +52,7 @@ class SimulatedFaults:
         scope = Scope(Key("", "", ""), tuple(self._simulation.machines), (self._load_pod,), {}, leader_name)
         duration = str(manifest["spec"]["duration"])
         record = FaultRecord(name, manifest["kind"], None, None, None, None, spec={"duration": duration})
-        inject = self._degrade if record.kind == NetworkFault.kind_name else self._cut
+        inject = self._inject_network_fault if record.kind == NetworkFault.kind_name else self._cut
         try:
             record = inject(record, manifest, scope, seed)
         except NotYet:
@@ -95,7 +95,7 @@ class SimulatedFaults:
             message="simulated: nothing on a cut edge arrives",
         )
 
-    def _degrade(
+    def _inject_network_fault(
         self, record: FaultRecord, manifest: Mapping[str, Any], scope: Scope, seed: int
     ) -> FaultRecord:
         """Injects a NetworkFault, and returns its updated record."""

@@ -43,7 +43,7 @@ class DegradedLinks:
         # A corrupted message fails its checksum, and so is lost.
         applied = {
             effect.name: effects.Loss(effect.chance) if isinstance(effect, effects.Corrupt) else effect
-            for effect in fault.spec.wire_effects()
+            for effect in fault.spec.build_wire_effects()
         }
         self._counters = {name: Counter() for name in applied}
         self._links = {

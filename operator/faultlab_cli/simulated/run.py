@@ -20,7 +20,7 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.namespaces import DEFAULT_NAMESPACE
 from faultlab_cli.outputs import check_folder
 from faultlab_cli.runs import ci
-from faultlab_cli.runs.artifacts import default_folder, read_verdict
+from faultlab_cli.runs.artifacts import choose_default_folder, read_verdict
 from faultlab_cli.runs.event_log import EventLog
 from faultlab_cli.runs.live import print_title
 from faultlab_cli.runs.outcome import Outcome
@@ -78,7 +78,7 @@ def simulate_scenario(
     scenario = _admit_scenario(document, choose_namespace(document, namespace, DEFAULT_NAMESPACE))
     chosen_seed = seed if seed is not None else scenario.spec.seed
     chosen_seed = DEFAULT_SEED if chosen_seed is None else chosen_seed
-    folder = out or default_folder(scenario.metadata.name, datetime.now())
+    folder = out or choose_default_folder(scenario.metadata.name, datetime.now())
     check_folder(folder)
     title = ManifestSecrets(scenario.spec.wire()).masker.mask(scenario.spec.title)
     print_title(console, title or scenario.metadata.name)

@@ -97,7 +97,7 @@ class SimulatedLoad:
             worker.adjust_rate(self._base_rate * factor)
         loop.after(POLL_INTERVAL_NS, self._follow_plan)
 
-    def status(self) -> LoadStatus:
+    def get_status(self) -> LoadStatus:
         """Simulates `GET /faultlab/status`."""
         worker = self._worker
         totals = worker.recorder.totals
@@ -203,7 +203,7 @@ class SimConnection:
     def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:
         """Sends the command once. Raises Indefinite if no reply comes in time."""
         pending = _PendingReply(self._users, self._member)
-        self._users.simulation.loop.after(ONE_WAY_NS, self._arrive, command, pending)
+        self._users.simulation.loop.after(ONE_WAY_NS, self._deliver_command, command, pending)
         reply = pending.wait(timeout_s)
         if reply is None:
             raise Indefinite("no answer within the operation's timeout")
@@ -213,7 +213,7 @@ class SimConnection:
     def close(self) -> None:
         """Does nothing, because the connection has no resources."""
 
-    def _arrive(self, command: tuple[str, ...], pending: _PendingReply) -> None:
+    def _deliver_command(self, command: tuple[str, ...], pending: _PendingReply) -> None:
         """Delivers a command to the member, unless a partition drops it."""
         if not self._can_reach_member():
             return

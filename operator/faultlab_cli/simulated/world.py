@@ -26,7 +26,7 @@ from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.loads.pod import build_load_config, get_load_pod_name
 from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.runs.errors import ScenarioError
-from faultlab_operator.runs.record import HISTORY_FILE, history_bytes, write_record
+from faultlab_operator.runs.record import HISTORY_FILE, get_history_bytes, write_record
 from faultlab_operator.runs.recorder import Recorder
 from faultlab_operator.scenario.environment import (
     Action,
@@ -83,7 +83,7 @@ class SimulatedEnvironment:
         self.seed = seed
         self.recorder = recorder
         self.sim = RaftSimulation(
-            RandomStreams(seed), _build_options(scenario), _broken_rule(scenario), keep_events=True
+            RandomStreams(seed), _build_options(scenario), _get_broken_rule(scenario), keep_events=True
         )
         self._clock = MachineClock(self.sim.loop, 1.0, 0, 0)
         for machine in self.sim.machines.values():
@@ -120,7 +120,7 @@ class SimulatedEnvironment:
             refusals=(),  # The scenario and all that it creates were already admitted.
             load=ObservedLoad()
             if self._users is None
-            else ObservedLoad(exists=True, status=self._users.status()),
+            else ObservedLoad(exists=True, status=self._users.get_status()),
             faults=dict(self._faults.states),
             history_collected=(self.directory / HISTORY_FILE).exists(),
             verdict=self._verdict,
@@ -188,7 +188,7 @@ class SimulatedEnvironment:
         """Moves the load's history into the run's directory, and writes the run's record."""
         if self._users is None:
             return
-        self._history_complete = self._users.status().phase == "finished"
+        self._history_complete = self._users.get_status().phase == "finished"
         self._users.history.replace(self.directory / HISTORY_FILE)
         self._write_record(progress)
 
@@ -201,7 +201,7 @@ class SimulatedEnvironment:
             self._judge_error = str(error)
 
     def _write_record(self, progress: Progress) -> None:
-        missed = 0 if self._users is None else self._users.status().missed
+        missed = 0 if self._users is None else self._users.get_status().missed
         record = build_run_record(
             self.scenario,
             progress,
@@ -218,7 +218,7 @@ class SimulatedEnvironment:
             },
         )
         record = msgspec.structs.replace(
-            record, history_bytes=history_bytes(self.directory), event_count=self.recorder.written
+            record, history_bytes=get_history_bytes(self.directory), event_count=self.recorder.written
         )
         write_record(self.directory, record)
 
@@ -316,5 +316,5 @@ def _build_options(scenario: Scenario) -> Options:
     )
 
 
-def _broken_rule(scenario: Scenario) -> Rule | None:
+def _get_broken_rule(scenario: Scenario) -> Rule | None:
     return parse_rule(_build_raft_config(scenario).break_rule)

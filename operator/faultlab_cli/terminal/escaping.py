@@ -12,7 +12,7 @@ def escape_controls(text: str) -> str:
     return CONTROL.sub(lambda match: match[0].encode("unicode_escape").decode(), text)
 
 
-def single_line(text: str) -> str:
+def escape_to_one_line(text: str) -> str:
     """Returns the text with control characters, tabs and newlines spelled out, as for a table cell."""
     return escape_controls(text).replace("\n", r"\n").replace("\t", r"\t")
 

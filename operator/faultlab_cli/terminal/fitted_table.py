@@ -45,7 +45,11 @@ def build_fitted_table(heads: Cells, sections: Sequence[Sequence[Cells]], width:
 def _allocate_widths(columns: Sequence[Sequence[str]], room: int) -> list[int]:
     """Distributes `room` among the columns: first for pieces of words, then words, then whole lines."""
     widths = [1] * len(columns)
-    divisions: tuple[Callable[[str], list[str]], ...] = (_WORD_PIECE.findall, _unbroken_words, str.splitlines)
+    divisions: tuple[Callable[[str], list[str]], ...] = (
+        _WORD_PIECE.findall,
+        _list_unbreakable_words,
+        str.splitlines,
+    )
     for divide in divisions:
         desired: list[int] = []
         for column in columns:
@@ -59,7 +63,7 @@ def _allocate_widths(columns: Sequence[Sequence[str]], room: int) -> list[int]:
     return widths
 
 
-def _unbroken_words(text: str) -> list[str]:
+def _list_unbreakable_words(text: str) -> list[str]:
     return [word for word in text.split() if cell_len(word) <= MAX_UNBROKEN_LENGTH]
 
 

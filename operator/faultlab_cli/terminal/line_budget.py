@@ -45,7 +45,7 @@ def fit_paragraphs(
     of lines into which a terminal folds it.
     """
     by_priority = sorted(paragraphs, key=lambda paragraph: paragraph.priority)
-    wrapped = {paragraph: _wrap(paragraph, console, width) for paragraph in by_priority}
+    wrapped = {paragraph: _wrap_paragraph(paragraph, console, width) for paragraph in by_priority}
     shares: dict[Paragraph, int] = {}
     free = height
     for paragraph, lines in wrapped.items():
@@ -73,7 +73,7 @@ def fit_paragraphs(
     return fitted
 
 
-def _wrap(paragraph: Paragraph, console: Console, width: int) -> list[Text]:
+def _wrap_paragraph(paragraph: Paragraph, console: Console, width: int) -> list[Text]:
     """Returns the paragraph's lines, indented behind its label. Its `verbatim` text is never broken."""
     indent = paragraph.label.cell_len
     room = max(width - indent, 1)

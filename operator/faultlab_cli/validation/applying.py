@@ -5,7 +5,7 @@ from collections.abc import Callable, Sequence
 from faultlab_cli.errors import CliError
 from faultlab_cli.manifest_files import Document, Manifest, list_files, read_file
 from faultlab_cli.validation.destination import Destination
-from faultlab_cli.validation.locations import child_node, find_line, locate
+from faultlab_cli.validation.locations import find_child_node, find_line, locate
 from faultlab_cli.validation.mistakes import MAX_MISTAKES, Cause, Diagnostic, Mistake, raise_for_mistakes
 
 _CONSEQUENCE = "nothing was applied"
@@ -49,7 +49,7 @@ def read_and_check(
 
 def _diagnose(manifests: Sequence[Manifest], destination: Destination) -> list[Diagnostic]:
     """Returns the mistakes and warnings of the manifests. Stops once there are more than MAX_MISTAKES."""
-    planned = [_kind_and_name(manifest.document) for manifest in manifests]
+    planned = [_get_kind_and_name(manifest.document) for manifest in manifests]
     adds_kinds = any(kind in ("CustomResourceDefinition", "APIService") for kind, _ in planned)
     diagnostics: list[Diagnostic] = []
     for index, manifest in enumerate(manifests):
@@ -76,7 +76,7 @@ def _diagnose(manifests: Sequence[Manifest], destination: Destination) -> list[D
     return diagnostics
 
 
-def _kind_and_name(document: object) -> tuple[str, str]:
+def _get_kind_and_name(document: object) -> tuple[str, str]:
     if not isinstance(document, dict):
         return "", ""
     metadata = document.get("metadata")
@@ -91,9 +91,9 @@ def _unpack_list(manifest: Manifest) -> list[Manifest]:
     items = document.get("items") or []
     if not isinstance(items, list):
         raise CliError(f"{manifest.source}: items must be a list")
-    list_entry = child_node(manifest.node, "items") if manifest.node else None
+    list_entry = find_child_node(manifest.node, "items") if manifest.node else None
     manifests = []
     for index, element in enumerate(items):
-        entry = child_node(list_entry[1], index) if list_entry else None
+        entry = find_child_node(list_entry[1], index) if list_entry else None
         manifests.append(Manifest(element, manifest.source, entry[1] if entry else None))
     return manifests

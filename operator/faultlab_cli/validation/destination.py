@@ -12,7 +12,7 @@ from faultlab_cli.manifest_files import Document
 from faultlab_cli.options import World
 from faultlab_cli.validation.manifest import find_mistakes
 from faultlab_cli.validation.mistakes import Mistake
-from faultlab_cli.validation.schemas import API_VERSION, Schemas, bundled_schemas, fetch_schemas
+from faultlab_cli.validation.schemas import API_VERSION, Schemas, fetch_schemas, load_bundled_schemas
 
 
 @dataclass(frozen=True)
@@ -37,7 +37,7 @@ class Destination:
             return None if names is None else [*names, *(name for other, name in planned if other == kind)]
 
         mistakes = find_mistakes(
-            document, bundled_schemas(knows_builtin_kinds=self.is_embedded), list_existing
+            document, load_bundled_schemas(knows_builtin_kinds=self.is_embedded), list_existing
         )
         if not mistakes or self.kube is None:
             return mistakes
@@ -51,7 +51,7 @@ class Destination:
         if self.kube is None:
             return ""
         try:
-            self.kube.resource_of(document)
+            self.kube.find_manifest_resource(document)
         except (ApiError, Unreachable):
             return ""
         except CliError as error:
@@ -63,8 +63,8 @@ class Destination:
         if self.kube is None:
             return False
         try:
-            resource = self.kube.resource_of(document)
-            path = resource.path(
+            resource = self.kube.find_manifest_resource(document)
+            path = resource.build_path(
                 self._choose_namespace(document, self.kube), str(document["metadata"]["name"])
             )
             return self.kube.find(path) is not None
@@ -88,17 +88,17 @@ class Destination:
         except CliError as error:
             if isinstance(error, ApiError) and error.http_status == 403:
                 return None
-            return bundled_schemas(knows_builtin_kinds=self.is_embedded)
+            return load_bundled_schemas(knows_builtin_kinds=self.is_embedded)
 
     def _list_names(self, kind: str, document: Document) -> list[str] | None:
         """Returns the names of the kind's objects in the manifest's namespace; None if they are unknown."""
         if self.kube is None:
             return [] if self.starts_empty else None
         try:
-            resource = self.kube.resource_of(
+            resource = self.kube.find_manifest_resource(
                 {"apiVersion": API_VERSION, "kind": kind, "metadata": {"name": "-"}}
             )
-            systems = self.kube.items(resource.path(self._choose_namespace(document, self.kube)))
+            systems = self.kube.list_objects(resource.build_path(self._choose_namespace(document, self.kube)))
         except CliError:
             return None
         return [system["metadata"]["name"] for system in systems]

@@ -24,7 +24,9 @@ def locate(
         if causes := _find_responsible_options(mistake, options or {}):
             diagnostics.append(Diagnostic(", ".join(causes), None, str(mistake)))
         else:
-            diagnostics.append(Diagnostic(manifest.source, _line_of_mistake(manifest, mistake), str(mistake)))
+            diagnostics.append(
+                Diagnostic(manifest.source, _find_mistake_line(manifest, mistake), str(mistake))
+            )
     return sorted(diagnostics, key=lambda diagnostic: (diagnostic.line is None, diagnostic.line or 0))
 
 
@@ -36,17 +38,17 @@ def find_line(manifest: Manifest, path: FieldPath) -> int | None:
     return _find_field(manifest, path)[0]
 
 
-def changed_paths(before: Any, after: Any, path: FieldPath = ()) -> Iterator[FieldPath]:
+def iter_changed_paths(before: Any, after: Any, path: FieldPath = ()) -> Iterator[FieldPath]:
     """Yields the outermost fields in which two documents differ."""
     if isinstance(before, dict) and isinstance(after, dict):
         for name in before.keys() | after.keys():
             if name in before and name in after:
-                yield from changed_paths(before[name], after[name], (*path, name))
+                yield from iter_changed_paths(before[name], after[name], (*path, name))
             else:
                 yield (*path, name)
     elif isinstance(before, list) and isinstance(after, list) and len(before) == len(after):
         for index, (old, new) in enumerate(zip(before, after, strict=True)):
-            yield from changed_paths(old, new, (*path, index))
+            yield from iter_changed_paths(old, new, (*path, index))
     elif before != after or type(before) is not type(after):
         yield path
 
@@ -60,7 +62,7 @@ def _find_responsible_options(mistake: Mistake, options: Mapping[FieldPath, str]
     return causes
 
 
-def _line_of_mistake(manifest: Manifest, mistake: Mistake) -> int | None:
+def _find_mistake_line(manifest: Manifest, mistake: Mistake) -> int | None:
     """Returns the mistake's line. A broken rule gets the innermost field around the fields that it reads."""
     written = [path for path in mistake.inputs if _find_field(manifest, path)[1]]
     common = written[0] if written else mistake.path
@@ -76,7 +78,7 @@ def _find_field(manifest: Manifest, path: FieldPath) -> tuple[int | None, bool]:
         return None, False
     line = node.start_mark.line + 1
     for step in path:
-        child = child_node(node, step)
+        child = find_child_node(node, step)
         if child is None:
             return line, False
         start, node = child
@@ -84,7 +86,7 @@ def _find_field(manifest: Manifest, path: FieldPath) -> tuple[int | None, bool]:
     return line, True
 
 
-def child_node(node: yaml.Node, step: str | int) -> tuple[yaml.Node, yaml.Node] | None:
+def find_child_node(node: yaml.Node, step: str | int) -> tuple[yaml.Node, yaml.Node] | None:
     """Returns the node at which a field or item starts, and the node of its value."""
     if isinstance(node, yaml.SequenceNode) and isinstance(step, int) and step < len(node.value):
         return node.value[step], node.value[step]
@@ -97,7 +99,7 @@ def child_node(node: yaml.Node, step: str | int) -> tuple[yaml.Node, yaml.Node] 
     for key, value in node.value:
         if key.tag == _MERGE_TAG:
             for merged in value.value if isinstance(value, yaml.SequenceNode) else [value]:
-                if child := child_node(merged, step):
+                if child := find_child_node(merged, step):
                     return child
     return None
 

@@ -10,7 +10,7 @@ from faultlab_cli.reference.fields import SCENARIO, Schema
 from faultlab_cli.validation.mistakes import Cause, FieldPath, Mistake, starts_with
 from faultlab_cli.validation.rules import find_broken_rules
 from faultlab_cli.validation.schemas import API_VERSION, GROUP, Schemas
-from faultlab_cli.validation.structure import Node, StructureCheck, indentation_advice, quote
+from faultlab_cli.validation.structure import Node, StructureCheck, advise_on_indentation, quote
 from faultlab_cli.validation.suggestions import MAX_LISTED, find_closest, suggest_choice
 from faultlab_embedded.schema.builtin import get_object_meta_schema
 from faultlab_embedded.schema.structural import set_defaults
@@ -51,7 +51,7 @@ class _ManifestCheck:
             self._check_scenario(document)
         elif kind is not None:
             self._visit_lab_kind(kind, document, ())
-        elif schema := self._builtin_schema(document):
+        elif schema := self._find_builtin_schema(document):
             self._structure.visit(Node(document, schema, (), document["kind"]))
         mistakes = self._structure.mistakes
         intended_paths = [mistake.intended_path for mistake in mistakes if mistake.intended_path]
@@ -110,7 +110,7 @@ class _ManifestCheck:
                 ("metadata", "name"), f"not a valid name: use lower-case letters, digits, - and .{advice}"
             )
 
-    def _builtin_schema(self, document: Document) -> Schema | None:
+    def _find_builtin_schema(self, document: Document) -> Schema | None:
         api_version, kind = document.get("apiVersion"), document.get("kind")
         if isinstance(api_version, str) and isinstance(kind, str):
             return self._schemas.get_builtin_schema(api_version, kind)
@@ -148,7 +148,7 @@ class _ManifestCheck:
         spec = system.get("spec")
         if not isinstance(spec, dict):
             return
-        if schema := self._builtin_schema(system):
+        if schema := self._find_builtin_schema(system):
             if "spec" in schema["properties"]:
                 topic = f"{system['kind']}.spec"
                 self._structure.visit(Node(spec, schema["properties"]["spec"], (*path, "spec"), topic))
@@ -183,7 +183,7 @@ class _ManifestCheck:
             is_beside = mistake.cause is Cause.UNKNOWN_FIELD and mistake.path[:-1] == path
             if is_beside and mistake.intended_path is None and (field := mistake.path[-1]) in fields:
                 intended_path = (*path, "spec", field)
-                message = f"unknown field; {indentation_advice(intended_path)}"
+                message = f"unknown field; {advise_on_indentation(intended_path)}"
                 self._structure.mistakes[index] = replace(
                     mistake, message=message, intended_path=intended_path
                 )
@@ -207,7 +207,7 @@ class _ManifestCheck:
             return True
         systems = [system for system in own_systems if system[0] in self._schemas.kinds]
         systems += [(kind, other) for other in others]
-        field, advice = _reference_advice(kind, name, systems)
+        field, advice = _advise_on_reference(kind, name, systems)
         quoted = quote(name, is_recognized=True)  # The schema has accepted it as a name.
         self._report((*path, field), f"there is no {kind} {quoted}; {advice}")
         self._unknown_values += [(*path, "kind"), (*path, "name")]
@@ -228,7 +228,7 @@ def _hides_a_system(mistakes: list[Mistake]) -> bool:
     return False
 
 
-def _reference_advice(kind: str, name: str, systems: list[tuple[str, str]]) -> tuple[str, str]:
+def _advise_on_reference(kind: str, name: str, systems: list[tuple[str, str]]) -> tuple[str, str]:
     """Returns the field of the reference that is probably wrong, and what to write."""
     for other_kind, other_name in systems:
         if other_name == name:

@@ -7,7 +7,7 @@ from typing import Final
 
 from faultlab.text import format_count
 from faultlab_cli.errors import CliError
-from faultlab_cli.terminal.escaping import single_line
+from faultlab_cli.terminal.escaping import escape_to_one_line
 
 FieldPath = tuple[str | int, ...]
 
@@ -52,7 +52,7 @@ class Diagnostic:
     def __str__(self) -> str:
         location = self.source if self.line is None else f"{self.source}:{self.line}"
         parts = (location, "warning" if self.is_warning else "", self.message)
-        return single_line(": ".join(part for part in parts if part))
+        return escape_to_one_line(": ".join(part for part in parts if part))
 
 
 def format_path(path: FieldPath) -> str:

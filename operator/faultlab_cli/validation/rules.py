@@ -28,7 +28,7 @@ def find_broken_rules(nodes: Sequence[Node], unreliable: Sequence[FieldPath]) ->
             if "oldSelf" in expression or any(_is_read(path, names) for path in unreliable_below):
                 continue
             if _is_broken(rule, node):
-                inputs = tuple((*node.path, *path) for path in _fields_read(node.value, names))
+                inputs = tuple((*node.path, *path) for path in _iter_read_fields(node.value, names))
                 message = rule.get("message") or f"must satisfy {expression}"
                 mistakes.append(Mistake(node.path, message, Cause.BROKEN_RULE, inputs=inputs))
                 if not isinstance(node.value, dict | list):
@@ -52,7 +52,7 @@ def _is_read(path: FieldPath, names: set[str]) -> bool:
     return all(isinstance(step, int) or step in names for step in path)
 
 
-def _fields_read(value: object, names: set[str]) -> Iterator[FieldPath]:
+def _iter_read_fields(value: object, names: set[str]) -> Iterator[FieldPath]:
     """Yields the path of each innermost field that a rule which selects these names may read."""
     children: list[tuple[str | int, object]] = []
     if isinstance(value, dict):
@@ -62,5 +62,5 @@ def _fields_read(value: object, names: set[str]) -> Iterator[FieldPath]:
     if not children:
         yield ()
     for step, child in children:
-        for path in _fields_read(child, names):
+        for path in _iter_read_fields(child, names):
             yield (step, *path)

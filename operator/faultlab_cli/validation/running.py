@@ -11,7 +11,7 @@ from faultlab_cli.manifest_files import Document, Manifest
 from faultlab_cli.reference.fields import SCENARIO
 from faultlab_cli.runs.scenario_file import select_scenarios
 from faultlab_cli.validation.destination import Destination
-from faultlab_cli.validation.locations import changed_paths, find_line, locate
+from faultlab_cli.validation.locations import find_line, iter_changed_paths, locate
 from faultlab_cli.validation.manifest import list_systems
 from faultlab_cli.validation.mistakes import (
     MAX_MISTAKES,
@@ -51,7 +51,7 @@ def check_scenarios(request: RunRequest, destination: Destination) -> list[tuple
         checked.append((manifest, variant))
         if not _is_unchanged_from_library(request):
             mistakes = _find_mistakes(variant.document, destination, planned)
-            options = _fields_set_by(request.settings, scenario) if mistakes else {}
+            options = _map_fields_to_set_options(request.settings, scenario) if mistakes else {}
             diagnostics += locate(manifest, mistakes, options)
         planned += list_systems(scenario)
     raise_for_mistakes(diagnostics, _CONSEQUENCE)
@@ -110,14 +110,14 @@ def _is_unchanged_from_library(request: RunRequest) -> bool:
     return not is_changed and file != request.file_or_name and file.parent == SCENARIOS.folder
 
 
-def _fields_set_by(settings: Sequence[str], scenario: Document) -> dict[FieldPath, str]:
+def _map_fields_to_set_options(settings: Sequence[str], scenario: Document) -> dict[FieldPath, str]:
     """Returns the `--set` option that last changed each field. It is named without its value."""
     options: dict[FieldPath, str] = {}
     before = scenario
 
     def record(after: Document, option: str) -> None:
         nonlocal before
-        options.update(dict.fromkeys(changed_paths(before, after), option))
+        options.update(dict.fromkeys(iter_changed_paths(before, after), option))
         before = copy.deepcopy(after)
 
     overrides.apply_overrides(scenario, settings, record)

@@ -32,7 +32,7 @@ class Schemas:
         return builtin.get_schema(group, version, kind)
 
 
-def bundled_schemas(*, knows_builtin_kinds: bool = True) -> Schemas:
+def load_bundled_schemas(*, knows_builtin_kinds: bool = True) -> Schemas:
     """Returns the schemas of the CRDs that come with this command. Each is parsed at its first use."""
     return Schemas(load_kinds(), lambda kind: load_kinds()[kind].root.schema, knows_builtin_kinds)
 

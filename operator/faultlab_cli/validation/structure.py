@@ -13,8 +13,8 @@ from faultlab_cli.reference.fields import (
     Schema,
     describe_bounds,
     find_pattern,
+    get_type_name,
     to_flow_yaml,
-    type_name,
 )
 from faultlab_cli.validation.mistakes import MAX_MISTAKES, Cause, FieldPath, Mistake, format_path
 from faultlab_cli.validation.suggestions import MAX_LISTED, find_closest, guess_duration, suggest_choice
@@ -59,7 +59,7 @@ class Node:
         """
         return GO_TYPE in self.schema or (self.parent is not None and self.parent.is_builtin)
 
-    def child(self, step: str | int, schema: Schema) -> "Node":
+    def make_child(self, step: str | int, schema: Schema) -> "Node":
         topic = self.topic if isinstance(step, int) else f"{self.topic}.{step}"
         path = (*self.path, step)
         return replace(self, value=self.value[step], schema=schema, path=path, topic=topic, parent=self)
@@ -84,7 +84,7 @@ class StructureCheck:
         """Checks the node's value, and then its fields or items."""
         if len(self.mistakes) > MAX_MISTAKES:
             return
-        if problem := _value_problem(node):
+        if problem := _describe_value_problem(node):
             self.add(Mistake(node.path, problem))
             return
         if not node.is_patch:
@@ -93,7 +93,7 @@ class StructureCheck:
             self._visit_fields(node)
         elif isinstance(node.value, list) and "items" in node.schema:
             for index in range(len(node.value)):
-                self.visit(node.child(index, node.schema["items"]))
+                self.visit(node.make_child(index, node.schema["items"]))
 
     def _visit_fields(self, node: Node) -> None:
         properties = node.schema.get("properties", {})
@@ -103,15 +103,15 @@ class StructureCheck:
             schema = properties.get(name, additional)
             if isinstance(schema, dict):
                 if value is not None:
-                    self.visit(node.child(name, schema))
+                    self.visit(node.make_child(name, schema))
             # The operator drops null fields from the manifests inside a Scenario.
             elif is_closed and (value is not None or ":" in name) and len(self.mistakes) <= MAX_MISTAKES:
-                self.add(_unknown_field_mistake(node, name))
+                self.add(_build_unknown_field_mistake(node, name))
         if node.is_patch or node.is_builtin:
             return
         for name in node.schema.get("required", ()):
             if node.value.get(name) is None:
-                message = f"required field is missing{_missing_advice(properties.get(name, {}))}"
+                message = f"required field is missing{_advise_on_missing_field(properties.get(name, {}))}"
                 self.add(Mistake((*node.path, name), message, Cause.MISSING_FIELD))
 
 
@@ -125,29 +125,29 @@ def quote(value: Any, *, is_recognized: bool) -> str:
     return "the value" if _LOOKS_LIKE_TOKEN.search(str(value)) else json.dumps(value, ensure_ascii=False)
 
 
-def indentation_advice(intended_path: FieldPath) -> str:
+def advise_on_indentation(intended_path: FieldPath) -> str:
     return f"did you mean {format_path(intended_path)}? Check the indentation"
 
 
-def _type_of(schema: Schema) -> str:
-    return type_name(schema) if "type" in schema or schema.get(INT_OR_STRING) else ""
+def _get_expected_type(schema: Schema) -> str:
+    return get_type_name(schema) if "type" in schema or schema.get(INT_OR_STRING) else ""
 
 
-def _value_problem(node: Node) -> str:
+def _describe_value_problem(node: Node) -> str:
     """Returns what is wrong with the value itself, ignoring its fields or items; empty if nothing is."""
     value = node.value
-    if _type_of(node.schema) == "duration":
-        return _duration_problem(value, node.schema)
+    if _get_expected_type(node.schema) == "duration":
+        return _describe_duration_problem(value, node.schema)
     own_schema = {key: setting for key, setting in node.schema.items() if key not in _CHILD_KEYWORDS}
     if node.is_builtin:
-        return _type_problem(node) if find_type_error(value, own_schema) else ""
+        return _describe_type_problem(node) if find_type_error(value, own_schema) else ""
     errors = validate(value, own_schema)
     if not errors:
         return ""
     if "enum" in own_schema and not isinstance(value, dict | list):
-        return _choice_problem(node)
+        return _describe_choice_problem(node)
     if validate(value, {key: own_schema[key] for key in ("type", INT_OR_STRING) if key in own_schema}):
-        return _type_problem(node)
+        return _describe_type_problem(node)
     if errors[0].reason == "FieldValueDuplicate":
         return "has the same entry twice"
     limits = {key: setting for key, setting in own_schema.items() if key.startswith(("min", "max"))}
@@ -160,7 +160,7 @@ def _value_problem(node: Node) -> str:
     return f"is not a valid {own_schema.get('format', 'value')}"
 
 
-def _duration_problem(value: Any, schema: Schema) -> str:
+def _describe_duration_problem(value: Any, schema: Schema) -> str:
     pattern = find_pattern(schema)
     assert pattern is not None, "a duration is recognised by its pattern"
     if isinstance(value, str) and not validate(value, {**schema, "pattern": pattern[0]}):
@@ -170,7 +170,7 @@ def _duration_problem(value: Any, schema: Schema) -> str:
     return f"{quote(value, is_recognized=bool(suggestion))} is not a duration; {advice}"
 
 
-def _choice_problem(node: Node) -> str:
+def _describe_choice_problem(node: Node) -> str:
     choices = [str(choice) for choice in node.schema["enum"]]
     if isinstance(node.value, bool):
         # YAML reads a bare off or on as a boolean.
@@ -188,9 +188,9 @@ def _choice_problem(node: Node) -> str:
     return f"{quote(node.value, is_recognized=is_recognized)} is not a valid choice; {advice}"
 
 
-def _type_problem(node: Node) -> str:
+def _describe_type_problem(node: Node) -> str:
     """Describes a wrong type. It never quotes the value, which may be a misplaced secret."""
-    value, expected = node.value, _type_of(node.schema)
+    value, expected = node.value, _get_expected_type(node.schema)
     problem = f"must be {_EXPECTED.get(expected, 'something else')}"
     if expected == "string" and isinstance(value, int | float):
         # Imported late, so that checking a valid manifest does not load the operator's models.
@@ -208,12 +208,12 @@ def _type_problem(node: Node) -> str:
     if expected == "list":
         return f"{problem}; start each entry with `- `, or put the entries in [ ]"
     if expected == "object" and (fields := node.schema.get("properties")) and not node.is_builtin:
-        return f"{problem}; {_fields_advice(list(fields), node)}"
+        return f"{problem}; {_advise_on_valid_fields(list(fields), node)}"
     return problem
 
 
-def _missing_advice(schema: Schema) -> str:
-    if _type_of(schema) == "duration":
+def _advise_on_missing_field(schema: Schema) -> str:
+    if _get_expected_type(schema) == "duration":
         return "; write for example 10s"
     choices = [str(choice) for choice in schema.get("enum", ())]
     if 0 < len(choices) <= MAX_LISTED:
@@ -221,13 +221,13 @@ def _missing_advice(schema: Schema) -> str:
     return f"; it needs {', '.join(schema['required'])}" if schema.get("required") else ""
 
 
-def _fields_advice(fields: Sequence[str], node: Node) -> str:
+def _advise_on_valid_fields(fields: Sequence[str], node: Node) -> str:
     if len(fields) <= MAX_LISTED:
         return f"the fields here are {', '.join(fields)}"
     return f"`{'kubectl' if node.is_builtin else 'faultlab'} explain {node.topic}` lists the fields"
 
 
-def _unknown_field_mistake(node: Node, key: str) -> Mistake:
+def _build_unknown_field_mistake(node: Node, key: str) -> Mistake:
     fields = list(node.schema["properties"])
     # In `{name:value}` or `NAME=value` the value is part of the key, and must not be repeated.
     name, *rest = re.split(r"[:=]", key, maxsplit=1)
@@ -238,11 +238,11 @@ def _unknown_field_mistake(node: Node, key: str) -> Mistake:
         misplaced = _find_misplaced(node, name)
         similar = find_closest(name, [field for field in fields if field != name])
         if misplaced and not (similar and similar.lower().rstrip("s") == name.lower().rstrip("s")):
-            intended_path, advice = misplaced, indentation_advice(misplaced)
+            intended_path, advice = misplaced, advise_on_indentation(misplaced)
         elif similar:
             intended_path, advice = (*node.path, similar), f"did you mean {similar}?"
         else:
-            intended_path, advice = None, _fields_advice(fields, node)
+            intended_path, advice = None, _advise_on_valid_fields(fields, node)
     return Mistake((*node.path, name), f"unknown field; {advice}", Cause.UNKNOWN_FIELD, intended_path)
 
 

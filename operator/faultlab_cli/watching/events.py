@@ -17,9 +17,9 @@ from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.live import ALARM_STYLE, EVENT_STYLES
 from faultlab_cli.terminal.documents import Output, to_yaml
-from faultlab_cli.terminal.escaping import escape_json, single_line
+from faultlab_cli.terminal.escaping import escape_json, escape_to_one_line
 from faultlab_cli.terminal.reorder_buffer import ReorderBuffer
-from faultlab_cli.watching.marks import MarkExtractor, namespace_of
+from faultlab_cli.watching.marks import MarkExtractor, parse_namespace
 from faultlab_cli.watching.stream import OPERATOR_HISTORY_S, ConnectionChange, Feed, follow, read_until_now
 
 REORDER_DELAY_S: Final = 0.4
@@ -35,7 +35,7 @@ def print_past(operator: OperatorPod, back_s: int, namespace: str | None, show: 
     marks: list[Mark] = []
     for change in read_until_now(Feed(follow(operator, back_s)), back_s):
         extractor = extractor or MarkExtractor(change.at_ms, namespace)
-        marks += extractor.new_marks(change)
+        marks += extractor.iter_new_marks(change)
     for mark in sorted(marks, key=lambda mark: mark.at_ms):
         show(mark)
 
@@ -49,7 +49,7 @@ def fetch_marks_with_clocks(operator: OperatorPod, back_s: int, namespace: str |
         if isinstance(change, Mark)
         and change.clocks is not None
         and change.at_ms >= changes[0].at_ms
-        and namespace in (None, namespace_of(change.of or ""))
+        and namespace in (None, parse_namespace(change.of or ""))
     ]
 
 
@@ -91,7 +91,7 @@ def follow_events(
             if extractor is None and isinstance(update, Lab):
                 extractor = MarkExtractor(update.at_ms, namespace)
             if extractor is not None:
-                buffer.add(extractor.new_marks(update), time.monotonic())
+                buffer.add(extractor.iter_new_marks(update), time.monotonic())
         for mark in buffer.pop_due(time.monotonic()):
             show(mark)
 
@@ -116,7 +116,7 @@ def parse_since(since: str) -> int:
 
 def print_connection_status(error: str) -> None:
     """Prints on standard error that the stream has broken off or, for an empty `error`, has resumed."""
-    typer.echo(f"No updates: {single_line(error)}" if error else "Reconnected to the lab.", err=True)
+    typer.echo(f"No updates: {escape_to_one_line(error)}" if error else "Reconnected to the lab.", err=True)
 
 
 def create_line_printer(console: Console, *, namespaces: bool = False) -> MarkPrinter:
@@ -131,7 +131,7 @@ def create_line_printer(console: Console, *, namespaces: bool = False) -> MarkPr
             (_format_time(mark.at_ms), "dim"),
             "  ",
             (prefix, "dim"),
-            (single_line(mark.message), _choose_style(mark)),
+            (escape_to_one_line(mark.message), _choose_style(mark)),
         )
         console.print(line, soft_wrap=True)
 

@@ -27,21 +27,21 @@ class MarkExtractor:
         self._namespace = namespace
         self._reported: OrderedDict[tuple[str | None, str], int] = OrderedDict()
 
-    def new_marks(self, change: Change) -> Iterator[Mark]:
+    def iter_new_marks(self, change: Change) -> Iterator[Mark]:
         """Yields the marks in a change that have not been reported yet."""
         match change:
             case Lab():
                 for fault in change.faults:
-                    yield from self.new_marks(fault)
+                    yield from self.iter_new_marks(fault)
                 for run in change.runs:
-                    yield from self.new_marks(run)
+                    yield from self.iter_new_marks(run)
                 return
             case Fault():
-                namespace, marks = namespace_of(change.id), list(marks_of_fault(change))
+                namespace, marks = parse_namespace(change.id), list(iter_fault_marks(change))
             case Run():
-                namespace, marks = change.namespace, list(marks_of_run(change))
+                namespace, marks = change.namespace, list(iter_run_marks(change))
             case Mark():
-                namespace, marks = namespace_of(change.of or ""), [change]
+                namespace, marks = parse_namespace(change.of or ""), [change]
             case _:
                 return
         if self._namespace not in (None, namespace):
@@ -60,12 +60,12 @@ class MarkExtractor:
         return last_ms is None or mark.at_ms > last_ms + (QUIET_MS if mark.member else 0)
 
 
-def namespace_of(id_: str) -> str:
+def parse_namespace(id_: str) -> str:
     """Returns the namespace within the id of a system, load or fault."""
     return id_.partition("/")[2].partition("/")[0]
 
 
-def marks_of_fault(fault: Fault) -> Iterator[Mark]:
+def iter_fault_marks(fault: Fault) -> Iterator[Mark]:
     """Yields a mark for each step of the fault's lifecycle so far, named as in a run's events."""
     name = fault.id.rpartition("/")[2]
     injection_text = f"{name} {fault.does}" if fault.does else f"{name} begins"
@@ -81,7 +81,7 @@ def marks_of_fault(fault: Fault) -> Iterator[Mark]:
         yield Mark(fault.at_ms, "Refused", f"{name} was refused: {fault.message}", of=fault.id)
 
 
-def marks_of_run(run: Run) -> Iterator[Mark]:
+def iter_run_marks(run: Run) -> Iterator[Mark]:
     """Yields a mark for each phase of the run so far, and for its verdict."""
     for phase in run.phases:
         if phase.name != "Done":

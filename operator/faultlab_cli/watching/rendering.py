@@ -8,7 +8,7 @@ from rich.text import Text
 
 from faultlab.contract.web_ui import Fault, Load, Member, Run, Slice, System
 from faultlab.text import format_count
-from faultlab_cli.terminal.escaping import single_line
+from faultlab_cli.terminal.escaping import escape_to_one_line
 from faultlab_cli.watching.state import Condition, LabState
 from faultlab_operator.common.formatting import format_progress
 
@@ -59,7 +59,7 @@ class _Window(NamedTuple):
     def begin_ms(self) -> int:
         return self.end_ms - self.slots * SLOT_MS
 
-    def slot(self, at_ms: int) -> int:
+    def to_slot(self, at_ms: int) -> int:
         """Returns the column of a time. For a time outside the window, the number is out of range."""
         return (at_ms - self.begin_ms) // SLOT_MS
 
@@ -83,11 +83,11 @@ def draw(state: LabState, now_ms: int, width: int) -> list[Text]:
     slots = min(width - INDENT - name_width - columns.width - 4, MAX_LANE_WIDTH)
     window = _Window(now_ms - now_ms % SLOT_MS + SLOT_MS, slots if slots >= MIN_LANE_WIDTH else 0)
     if state.systems:
-        heads = Text(f"{'':{INDENT}}{'MEMBER':{name_width}}  {columns.header()}", "dim")
+        heads = Text(f"{'':{INDENT}}{'MEMBER':{name_width}}  {columns.format_header()}", "dim")
         lines += [Text(), heads.append(f"  LAST {window.slots} S" if window.slots else "")]
     for _, system in sorted(state.systems.items()):
         lines += [_render_system_title(system)]
-        for row in _system_rows(state, system, columns, window):
+        for row in _iter_system_rows(state, system, columns, window):
             lines.append(_render_row(row, name_width, columns.width))
     lines += _render_other_faults(state, window, name_width, columns.width)
     if state.systems and window.slots:
@@ -110,7 +110,7 @@ def _render_run(run: Run, now_ms: int) -> Text:
     if run.verdict is not None:
         ago = max(now_ms - (run.ended_ms or now_ms), 0) // 1000
         line.append(run.verdict, VERDICT_STYLES[run.verdict]).append(f"  {ago} s ago", "dim")
-        return line.append(f"  {single_line('; '.join(run.reasons))}" if run.reasons else "")
+        return line.append(f"  {escape_to_one_line('; '.join(run.reasons))}" if run.reasons else "")
     line.append(run.phase, "bold")
     if run.began_ms is not None:
         line.append(f"  {format_progress(max(now_ms - run.began_ms, 0), run.expected_ms)}", "dim")
@@ -131,7 +131,7 @@ def _render_system_title(system: System) -> Text:
     if system.ready:
         return line.append("serves", "green")
     # Some systems begin their message with these words themselves.
-    caption = single_line(system.message).removeprefix("not ready: ")
+    caption = escape_to_one_line(system.message).removeprefix("not ready: ")
     return line.append(f"not ready{': ' if caption else ''}{caption}", "yellow")
 
 
@@ -145,9 +145,9 @@ class _MemberColumns:
         # A width of 0 hides the column.
         self._term = self._term and max(self._term, len("TERM"))
         self._leader = self._leader and min(max(self._leader, len("LEADER")), MAX_NAME_WIDTH)
-        self.width = max(len(self.header()), len("9999/s  p50 100 p99 1000 ms"))
+        self.width = max(len(self.format_header()), len("9999/s  p50 100 p99 1000 ms"))
 
-    def header(self) -> str:
+    def format_header(self) -> str:
         return self._join("ROLE", "TERM", "LEADER").plain
 
     def render_member(self, member: Member) -> Text:
@@ -174,7 +174,9 @@ def _describe_role(member: Member) -> str:
     return (member.role or member.place or "member") if member.reachable else "unreachable"
 
 
-def _system_rows(state: LabState, system: System, columns: _MemberColumns, window: _Window) -> Iterator[_Row]:
+def _iter_system_rows(
+    state: LabState, system: System, columns: _MemberColumns, window: _Window
+) -> Iterator[_Row]:
     for member in system.members:
         lane = _render_member_lane(state.lanes.get((system.id, member.name), ()), window)
         yield _Row(member.name, columns.render_member(member), lane)
@@ -183,7 +185,7 @@ def _system_rows(state: LabState, system: System, columns: _MemberColumns, windo
             yield from _load_rows(load, state.ticks.get(load.id, ()), window)
     for fault in state.faults.values():
         if fault.system == system.id and _is_shown(fault, window):
-            yield from _fault_rows(fault, window)
+            yield from _iter_fault_rows(fault, window)
 
 
 def _render_other_faults(state: LabState, window: _Window, name_width: int, facts_width: int) -> list[Text]:
@@ -191,7 +193,7 @@ def _render_other_faults(state: LabState, window: _Window, name_width: int, fact
     rows: list[_Row] = []
     for fault in state.faults.values():
         if fault.system not in state.systems and _is_shown(fault, window):
-            rows += _fault_rows(fault, window)
+            rows += _iter_fault_rows(fault, window)
     lines = [_render_row(row, name_width, facts_width) for row in rows]
     return [Text("other faults", "bold"), *lines] if lines else []
 
@@ -210,7 +212,7 @@ def _render_member_lane(changes: Iterable[tuple[int, Condition]], window: _Windo
     history = list(changes)
     for number, (since_ms, condition) in enumerate(history):
         until_ms = history[number + 1][0] if number + 1 < len(history) else window.end_ms - 1
-        for slot in range(max(window.slot(since_ms), 0), min(window.slot(until_ms) + 1, window.slots)):
+        for slot in range(max(window.to_slot(since_ms), 0), min(window.to_slot(until_ms) + 1, window.slots)):
             before = slots[slot]
             if before is None or order.index(condition) < order.index(before):
                 slots[slot] = condition
@@ -223,17 +225,19 @@ def _load_rows(load: Load, ticks: Iterable[tuple[int, Slice]], window: _Window) 
     ok = _sum_by_slot(((end_ms, counts.ok) for end_ms, counts in recent), window)
     failed = _sum_by_slot(((end_ms, counts.fail) for end_ms, counts in recent), window)
     unknown = _sum_by_slot(((end_ms, counts.info) for end_ms, counts in recent), window)
-    latest = _last_second(recent) if load.phase == "running" else []
+    latest = _select_last_second(recent) if load.phase == "running" else []
     name = format_count(load.users, "client") if load.users else "load"
-    facts = _throughput_facts(latest) if latest else Text(load.phase, "dim")
-    yield _Row(name, facts, _throughput_lane(ok))
+    facts = _format_throughput(latest) if latest else Text(load.phase, "dim")
+    yield _Row(name, facts, _render_throughput_lane(ok))
     if any(failed) or any(unknown):
         yield _Row(
-            "failures", _failure_facts(latest), Text.assemble(*map(_failure_symbol, ok, failed, unknown))
+            "failures",
+            _format_failures(latest),
+            Text.assemble(*map(_choose_failure_symbol, ok, failed, unknown)),
         )
 
 
-def _last_second(ticks: Sequence[tuple[int, Slice]]) -> list[Slice]:
+def _select_last_second(ticks: Sequence[tuple[int, Slice]]) -> list[Slice]:
     """Returns the counts of the second that ends with the last tick."""
     if not ticks:
         return []
@@ -241,7 +245,7 @@ def _last_second(ticks: Sequence[tuple[int, Slice]]) -> list[Slice]:
     return [counts for end_ms, counts in ticks if end_ms > last_end_ms - SLOT_MS]
 
 
-def _throughput_facts(second: Sequence[Slice]) -> Text:
+def _format_throughput(second: Sequence[Slice]) -> Text:
     """Formats the rate and latency of successful operations, from the counts of the last second."""
     facts = Text(f"{sum(counts.ok for counts in second)}/s", "green")
     answered = [counts for counts in second if counts.p50_ms is not None]
@@ -252,20 +256,20 @@ def _throughput_facts(second: Sequence[Slice]) -> Text:
     return facts
 
 
-def _throughput_lane(ok: Sequence[int]) -> Text:
+def _render_throughput_lane(ok: Sequence[int]) -> Text:
     """Returns a bar for each slot, scaled so that the busiest slot gets the tallest."""
     top = max(ok, default=0) or 1
     bars = "".join(BLOCKS[round(count / top * (len(BLOCKS) - 1))] if count else " " for count in ok)
     return Text(bars, "green")
 
 
-def _failure_facts(second: Sequence[Slice]) -> Text:
+def _format_failures(second: Sequence[Slice]) -> Text:
     failed = sum(counts.fail for counts in second)
     unknown = sum(counts.info for counts in second)
     return Text(f"{failed} failed/s  {unknown} unknown/s", "red" if unknown else "")
 
 
-def _failure_symbol(ok: int, failed: int, unknown: int) -> tuple[str, str] | str:
+def _choose_failure_symbol(ok: int, failed: int, unknown: int) -> tuple[str, str] | str:
     if unknown:
         return UNKNOWN
     if not failed:
@@ -276,7 +280,7 @@ def _failure_symbol(ok: int, failed: int, unknown: int) -> tuple[str, str] | str
 def _sum_by_slot(counts: Iterable[tuple[int, int]], window: _Window) -> list[int]:
     sums = [0] * window.slots
     for end_ms, count in counts:
-        slot = window.slot(end_ms - 1)
+        slot = window.to_slot(end_ms - 1)
         if 0 <= slot < window.slots:
             sums[slot] += count
     return sums
@@ -289,19 +293,19 @@ def _is_shown(fault: Fault, window: _Window) -> bool:
     return fault.began_ms is not None and (fault.ended_ms or window.end_ms) > window.begin_ms
 
 
-def _fault_rows(fault: Fault, window: _Window) -> Iterator[_Row]:
+def _iter_fault_rows(fault: Fault, window: _Window) -> Iterator[_Row]:
     caption: str = "active" if fault.phase == "standing" else fault.phase
     if fault.phase == "standing" and fault.ends_ms is not None:
         caption = f"active, {max(fault.ends_ms - window.end_ms, 0) / 1000:.0f} s left"
     lane = Text(" " * window.slots)
     if fault.began_ms is not None and window.slots:
-        begin = max(window.slot(fault.began_ms), 0)
-        end = min(window.slot(fault.ended_ms or window.end_ms - 1) + 1, window.slots)
+        begin = max(window.to_slot(fault.began_ms), 0)
+        end = min(window.to_slot(fault.ended_ms or window.end_ms - 1) + 1, window.slots)
         lane = Text.assemble(" " * begin, (ACTIVE[0] * max(end - begin, 0), ACTIVE[1]))
     style = "bold magenta" if fault.phase == "standing" else "dim"
     yield _Row(fault.kind, Text(caption, style), lane)
     if fault.does and fault.phase == "standing":
-        yield _Row("", Text(single_line(fault.does), "magenta"), Text())
+        yield _Row("", Text(escape_to_one_line(fault.does), "magenta"), Text())
 
 
 def _format_ms(value: float | None) -> str:

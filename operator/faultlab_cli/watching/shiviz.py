@@ -15,8 +15,8 @@ from typing import Final
 from faultlab.contract.clocks import host_labels
 from faultlab.contract.web_ui import Mark
 from faultlab_cli.errors import CliError
-from faultlab_cli.terminal.escaping import single_line
-from faultlab_cli.watching.marks import namespace_of
+from faultlab_cli.terminal.escaping import escape_to_one_line
+from faultlab_cli.watching.marks import parse_namespace
 
 HEADER: Final = r"(?<event>.*)\n(?<host>\S*) (?<clock>{.*})" + "\n\n"
 """The start of the file: its pattern, here ShiViz's default, and an empty delimiter of executions."""
@@ -35,14 +35,14 @@ def format_shiviz_log(marks: Iterable[Mark]) -> str:
     steps: dict[str, list[int]] = defaultdict(list)
     for host, step in sorted(events):
         steps[host].append(step)
-    labels = _label_hosts({host: namespace_of(mark.of or "") for (host, _), (mark, _) in events.items()})
+    labels = _label_hosts({host: parse_namespace(mark.of or "") for (host, _), (mark, _) in events.items()})
     lines = []
     for mark, stamp in sorted(events.values(), key=lambda pair: (pair[1].lamport, pair[1].host)):
         counts = {
             label: bisect_right(steps[host], stamp.vector.get(host, 0)) for host, label in labels.items()
         }
         clock = json.dumps({label: count for label, count in counts.items() if count}, separators=(",", ":"))
-        lines.append(f"{single_line(mark.message).translate(_NOT_A_CLOCK) or mark.event}\n")
+        lines.append(f"{escape_to_one_line(mark.message).translate(_NOT_A_CLOCK) or mark.event}\n")
         lines.append(f"{labels[stamp.host]} {clock}\n")
     return HEADER + "".join(lines)
 

@@ -18,7 +18,7 @@ from faultlab.contract.web_ui import (
     System,
     Tick,
 )
-from faultlab_cli.watching.marks import namespace_of
+from faultlab_cli.watching.marks import parse_namespace
 
 MAX_HISTORY_LENGTH: Final = 2400
 """How many changes of one member, and ticks of one load, are kept. That is ten minutes of ticks."""
@@ -118,7 +118,7 @@ def _belongs(state: System | Load | Fault | Run, namespace: str) -> bool:
     if isinstance(state, Run):
         return state.namespace == namespace
     target = state.system if isinstance(state, Fault) else None
-    return namespace in (namespace_of(state.id), namespace_of(target or state.id))
+    return namespace in (parse_namespace(state.id), parse_namespace(target or state.id))
 
 
 def classify_member(member: Member, leader: str | None) -> Condition:

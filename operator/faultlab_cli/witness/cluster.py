@@ -73,7 +73,7 @@ class WitnessCluster(ExitStack):
 
     def find_pod(self, namespace: str, name: str) -> Document | None:
         self._check_namespace(namespace)
-        return self._kube.find(self._kube.resource("pods").path(namespace, name))
+        return self._kube.find(self._kube.find_resource("pods").build_path(namespace, name))
 
     def select(self, selector: Selector, default_namespace: str) -> list[Document]:
         """Returns the selected pods. As in Chaos Mesh, pods given by name override all other criteria."""
@@ -110,16 +110,18 @@ class WitnessCluster(ExitStack):
         for owner in pod["metadata"].get("ownerReferences") or ():
             if owner.get("controller"):
                 try:
-                    resource = self._kube.resource_of({**owner, "metadata": {"name": owner["name"]}})
-                    return self._kube.find(resource.path(pod["metadata"]["namespace"], owner["name"]))
+                    resource = self._kube.find_manifest_resource(
+                        {**owner, "metadata": {"name": owner["name"]}}
+                    )
+                    return self._kube.find(resource.build_path(pod["metadata"]["namespace"], owner["name"]))
                 except CliError:
                     return None
         return None
 
-    def node_memory_bytes(self, name: str) -> float | None:
+    def read_node_memory_bytes(self, name: str) -> float | None:
         """Returns the node's memory capacity, or None if it cannot be read."""
         try:
-            node = self._kube.find(self._kube.resource("nodes").path(None, name)) or {}
+            node = self._kube.find(self._kube.find_resource("nodes").build_path(None, name)) or {}
             return parse_quantity(str(node["status"]["capacity"]["memory"]))
         except (ApiError, KeyError, ValueError):
             return None
@@ -155,7 +157,7 @@ class WitnessCluster(ExitStack):
 
     @cached_property
     def _client(self) -> httpx.Client:
-        secret = self._kube.find(self._kube.resource("secrets").path(self._lab_namespace, SECRET))
+        secret = self._kube.find(self._kube.find_resource("secrets").build_path(self._lab_namespace, SECRET))
         if secret is None:
             raise CliError(
                 f"the lab's agents do not run in namespace {self._lab_namespace}. {INSTALL_ADVICE}"
@@ -182,12 +184,12 @@ class WitnessCluster(ExitStack):
             if agent is None:
                 raise AgentError(f"no agent runs on node {node}")
             pod = PodName(self._lab_namespace, agent.ref.name)
-            forwarding = self._forwarder.port(pod, AGENT_PORT, on_failure=self._failures.append)
+            forwarding = self._forwarder.forward_port(pod, AGENT_PORT, on_failure=self._failures.append)
             self._ports[node] = self.enter_context(forwarding)
         return self._ports[node]
 
     def _check_namespace(self, namespace: str) -> None:
-        namespace_object = self._kube.find(self._kube.resource("namespaces").path(None, namespace))
+        namespace_object = self._kube.find(self._kube.find_resource("namespaces").build_path(None, namespace))
         if namespace_object is None:
             raise CliError(f"there is no namespace {namespace}")
         if (namespace_object["metadata"].get("labels") or {}).get(CHAOS) != "enabled":
@@ -201,4 +203,4 @@ class WitnessCluster(ExitStack):
     ) -> list[Document]:
         selectors = {"labelSelector": labels, "fieldSelector": fields}
         params = {name: ",".join(map("=".join, terms.items())) for name, terms in selectors.items() if terms}
-        return self._kube.items(self._kube.resource(plural).path(namespace), params=params)
+        return self._kube.list_objects(self._kube.find_resource(plural).build_path(namespace), params=params)

@@ -12,7 +12,7 @@ from faultlab_chaos.contract.observation import Aspect, Observation, Observe
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.witness.claims import parse_seconds, parse_share, parse_size_bytes
 from faultlab_cli.witness.cluster import WitnessCluster, locate
-from faultlab_cli.witness.findings import Z_SCORE, Result, combine_verdicts, confirmed_if, judge_share
+from faultlab_cli.witness.findings import Z_SCORE, Result, combine_verdicts, confirm_if, judge_share
 from faultlab_cli.witness.kills import ExperimentStart, judge_container_kill
 from faultlab_cli.witness.manifests import Experiment, Spec, Stressor
 from faultlab_operator.common.containers import get_container_spec, get_container_status
@@ -89,7 +89,7 @@ async def _measure_pod_chaos(experiment: Experiment, target: Target) -> Result:
         return Result("confirmed", "its process is gone")
     stopped = observation.figures["stoppedShare"]
     text = f"its process was stopped {stopped * 100:.0f} % of the time"
-    return Result(confirmed_if(stopped > 1 - _IDLE_SHARE), text, observation.figures)
+    return Result(confirm_if(stopped > 1 - _IDLE_SHARE), text, observation.figures)
 
 
 async def _measure_time_chaos(experiment: Experiment, target: Target) -> Result:
@@ -100,7 +100,7 @@ async def _measure_time_chaos(experiment: Experiment, target: Target) -> Result:
         if clock in _CLOCKS:
             offset = figures[_CLOCKS[clock]]
             results.append(
-                Result(confirmed_if(abs(offset - claimed) <= tolerance), f"{clock} {offset:+z.3f} s")
+                Result(confirm_if(abs(offset - claimed) <= tolerance), f"{clock} {offset:+z.3f} s")
             )
         else:
             results.append(Result("inconclusive", f"{clock} cannot be read"))
@@ -125,18 +125,18 @@ def _judge_file_calls(spec: Spec, method: str, figures: dict[str, float]) -> Res
     if spec.action == "fault":
         error = errno.errorcode.get(spec.errno, str(spec.errno))
         failed = int(figures.get(f"{method}.{error}", 0))
-        verdict = confirmed_if(failed == calls) if chance == 1 else judge_share(failed, calls, chance)
+        verdict = confirm_if(failed == calls) if chance == 1 else judge_share(failed, calls, chance)
         return Result(verdict, f"{failed:,} of {calls:,} {method} calls failed with {error}")
-    delay_ms, mean_ms = parse_seconds(_io_delay(spec)) * 1000, figures[f"{method}.seconds"] * 1000 / calls
+    delay_ms, mean_ms = parse_seconds(_get_io_delay(spec)) * 1000, figures[f"{method}.seconds"] * 1000 / calls
     margin = delay_ms * (chance * TOLERANCE + Z_SCORE * math.sqrt(chance * (1 - chance) / calls))
     min_ms, max_ms = delay_ms * chance - margin, delay_ms * chance + margin + _DISK_MS
     text = f"{calls:,} {method} calls took {mean_ms:.1f} ms on average"
     if min_ms <= mean_ms <= max_ms and min_ms < _DISK_MS / 2:
         return Result("inconclusive", f"{text}, which the disk alone could explain")
-    return Result(confirmed_if(min_ms <= mean_ms <= max_ms), text)
+    return Result(confirm_if(min_ms <= mean_ms <= max_ms), text)
 
 
-def _io_delay(spec: Spec) -> str:
+def _get_io_delay(spec: Spec) -> str:
     return spec.delay if isinstance(spec.delay, str) else ""
 
 
@@ -154,14 +154,14 @@ def _judge_cpu(stressor: Stressor, figures: dict[str, float], limit: float) -> R
     if "foreignCores" not in figures:
         lost = claimed / (claimed + 1)
         text = f"stopped {stopped * 100:.0f} % of the time; such a load on its core takes {lost * 100:.0f} %"
-        return Result(confirmed_if(stopped > _IDLE_SHARE and abs(stopped - lost) <= TOLERANCE), text)
+        return Result(confirm_if(stopped > _IDLE_SHARE and abs(stopped - lost) <= TOLERANCE), text)
     cores, expected = figures["foreignCores"], min(claimed, limit)
     text = f"added processes use {cores:.2f} cores"
     if _IDLE_SHARE < cores < expected * (1 - TOLERANCE):
         return Result("inconclusive", f"{text}; the node or the limit may leave them no more")
     if cores > expected * (1 + TOLERANCE) and stressor.options:
         return Result("inconclusive", f"{text}; its stress-ng options may account for that")
-    return Result(confirmed_if(abs(cores - expected) <= expected * TOLERANCE), text)
+    return Result(confirm_if(abs(cores - expected) <= expected * TOLERANCE), text)
 
 
 def _judge_memory(stressor: Stressor, figures: dict[str, float], target: Target) -> Result:
@@ -172,7 +172,7 @@ def _judge_memory(stressor: Stressor, figures: dict[str, float], target: Target)
     if not stressor.size:
         return Result("inconclusive", f"{text}; without a size, Chaos Mesh's stressor takes nothing")
     if stressor.size.endswith("%"):
-        capacity = target.cluster.node_memory_bytes(target.pod["spec"]["nodeName"])
+        capacity = target.cluster.read_node_memory_bytes(target.pod["spec"]["nodeName"])
         if capacity is None:
             return Result(
                 "inconclusive", f"{text}; the size is a share of the node's memory, which is unknown"
@@ -191,7 +191,7 @@ def _judge_memory(stressor: Stressor, figures: dict[str, float], target: Target)
     near = (
         total * (1 - TOLERANCE) <= used_bytes <= total * (1 + TOLERANCE) + _STRESSOR_BYTES for total in totals
     )
-    return Result(confirmed_if(any(near)), text, figures)
+    return Result(confirm_if(any(near)), text, figures)
 
 
 async def _measure_dns_chaos(experiment: Experiment, target: Target) -> Result:
@@ -218,10 +218,10 @@ async def _measure_dns_chaos(experiment: Experiment, target: Target) -> Result:
         if "ok" not in (*observed.outcomes, *control.outcomes):
             results.append(Result("inconclusive", text))
         elif experiment.spec.action == "error":
-            results.append(Result(confirmed_if("ok" not in observed.outcomes), text))
+            results.append(Result(confirm_if("ok" not in observed.outcomes), text))
         else:
             invented = set(observed.addresses) - {"", *control.addresses}
-            results.append(Result(confirmed_if(len(invented) == len(observed.addresses)), text))
+            results.append(Result(confirm_if(len(invented) == len(observed.addresses)), text))
     return _combine(results)
 
 
@@ -237,7 +237,7 @@ def _format_answers(observed: traffic.Outcomes) -> str:
 
 
 def _describe_io_claim(spec: Spec) -> str:
-    effect = {"latency": f"delay {_io_delay(spec)}", "fault": f"errno {spec.errno}"}.get(
+    effect = {"latency": f"delay {_get_io_delay(spec)}", "fault": f"errno {spec.errno}"}.get(
         spec.action, spec.action
     )
     return f"{effect} for {spec.percent} % of the calls on {spec.path or spec.volume_path}"

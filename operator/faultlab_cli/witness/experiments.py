@@ -106,7 +106,7 @@ class Witness:
             verdicts += await asyncio.gather(*(self._measure_requests(pod, pods) for pod in pods))
         else:
             verdicts += await asyncio.gather(*map(self._measure_traffic, pods))
-        minimum, maximum = selection.bounds(len(verdicts), spec.rounds_up)
+        minimum, maximum = selection.compute_bounds(len(verdicts), spec.rounds_up)
         expected = f"{minimum}" if minimum == maximum else f"{minimum} to {maximum}"
         confirmed = verdicts.count("confirmed")
         summary = f"found on {confirmed} of {format_count(len(verdicts), 'pod')}, expected on {expected}"
@@ -117,7 +117,7 @@ class Witness:
 
     def _narrow_selection(self, selection: Selection, selector_key: str) -> Selection:
         """Returns a selection of the pods that Chaos Mesh chose, or `selection` if its status names none."""
-        chosen = self._experiment.chosen_pods(selector_key)
+        chosen = self._experiment.list_chosen_pods(selector_key)
         return Selection(Selector(pods=chosen), "all") if chosen else selection
 
     def _judge_missing_pods(self, pods: list[Document], selector: Selector) -> list[Verdict]:
@@ -127,7 +127,7 @@ class Witness:
         for namespace, names in selector.pods.items():
             named.update((namespace, name) for name in names)
         deletes = self._spec.action == "pod-kill"
-        if self._experiment.chosen_pods("."):
+        if self._experiment.list_chosen_pods("."):
             result = Result("confirmed" if deletes else "inconclusive", "the pod is gone")
         elif deletes:
             result = Result("inconclusive", "there is no such pod, and perhaps there never was")
@@ -143,7 +143,7 @@ class Witness:
 
     async def _measure_containers(self, pod: Document, start: ExperimentStart) -> Verdict:
         metadata, present = pod["metadata"], list_container_names(pod)
-        named = self._experiment.chosen_containers(metadata["namespace"], metadata["name"])
+        named = self._experiment.list_chosen_containers(metadata["namespace"], metadata["name"])
         named = () if self._spec.hits_all_containers else named or self._spec.containers
         # Chaos Mesh skips the names that a pod does not have.
         containers = [name for name in present if name in named] or named or present
@@ -235,15 +235,15 @@ class Witness:
                 await asyncio.gather(*(self._measure_link(*edge) for edge in edges[spec.direction]))
             )
 
-        minimum, _ = selection.bounds(len(peers), spec.rounds_up)
-        _, maximum = selection.bounds(len(candidates), spec.rounds_up)
+        minimum, _ = selection.compute_bounds(len(peers), spec.rounds_up)
+        _, maximum = selection.compute_bounds(len(candidates), spec.rounds_up)
         return judge_count(await asyncio.gather(*map(measure_peer, peers)), minimum, maximum)
 
     def _measure_link(self, source: PodLocation, target: PodLocation) -> asyncio.Task[Verdict]:
         """Returns the task that measures one direction of a link. Each direction is measured only once."""
 
         async def measure() -> Verdict:
-            claim, amounts = self._spec.link_claim(), self._spec.adjusted_shares()
+            claim, amounts = self._spec.link_claim(), self._spec.compute_adjusted_shares()
             # Other measurements from the same pod would take a share of its bandwidth.
             async with self._senders[source] if claim.bits_per_s else nullcontext(), self._slots:
                 return self._record(

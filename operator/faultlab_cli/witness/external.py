@@ -67,7 +67,7 @@ async def _resolve_hosts(
     return resolved
 
 
-def _no_traffic_result() -> Result:
+def _make_no_traffic_result() -> Result:
     return Result("inconclusive", f"it sent nothing to these hosts over TCP for {_WINDOW_MS / 1000:g} s")
 
 
@@ -76,13 +76,13 @@ def _judge_cut(connections: Sequence[SeenConnection]) -> Result:
         return Result("mismatch", f"the hosts answered on {format_count(answered, 'connection')}")
     if stuck := sum(connection.unanswered for connection in connections):
         return Result("confirmed", f"the hosts did not answer on {format_count(stuck, 'connection')}")
-    return _no_traffic_result()
+    return _make_no_traffic_result()
 
 
 def _judge_delay(connections: Sequence[SeenConnection], claim: LinkClaim, directions: int) -> Result:
     answered = [connection for connection in connections if connection.answered]
     if not answered:
-        return _no_traffic_result()
+        return _make_no_traffic_result()
     # The kernel's average of an older connection follows a change slowly.
     new = [connection for connection in answered if connection.is_new]
     took_ms = statistics.median(connection.round_trip_ms for connection in new or answered)

@@ -40,7 +40,7 @@ class Report(msgspec.Struct, frozen=True):
     findings: Sequence[Finding] = ()
 
 
-def confirmed_if(condition: bool) -> Verdict:
+def confirm_if(condition: bool) -> Verdict:
     return "confirmed" if condition else "mismatch"
 
 

@@ -10,7 +10,7 @@ from urllib.parse import quote
 from faultlab_chaos.contract import traffic
 from faultlab_chaos.contract.traffic import Fetched
 from faultlab_cli.witness.claims import parse_seconds
-from faultlab_cli.witness.findings import Result, combine_verdicts, confirmed_if
+from faultlab_cli.witness.findings import Result, combine_verdicts, confirm_if
 from faultlab_cli.witness.http_spec import HttpSpec, Patch, Replace
 from faultlab_operator.faults.contract import AgentClient
 from faultlab_operator.faults.network.figures import TOLERANCE
@@ -70,7 +70,7 @@ def judge_responses(responses: Sequence[Fetched], spec: HttpSpec) -> Result:
     answered = [response for response in responses if response.outcome == "ok"]
     if spec.abort:
         aborted = len(responses) - len(answered)
-        results = [Result(confirmed_if(not answered), f"{aborted} of {len(responses)} requests were aborted")]
+        results = [Result(confirm_if(not answered), f"{aborted} of {len(responses)} requests were aborted")]
     elif len(answered) < len(responses):
         return Result("inconclusive", "a connection was closed without an answer")
     else:
@@ -110,10 +110,10 @@ def _judge_changes(responses: Sequence[Fetched], spec: HttpSpec) -> Iterator[Res
         return
     if replace.code:
         statuses = sorted({response.status for response in responses})
-        yield Result(confirmed_if(statuses == [replace.code]), f"status {', '.join(map(str, statuses))}")
+        yield Result(confirm_if(statuses == [replace.code]), f"status {', '.join(map(str, statuses))}")
     for name, value in (*replace.headers.items(), *patch.headers):
-        found = all(str(value) in _header_values(response, name) for response in responses)
-        yield Result(confirmed_if(found), f"the header {name} {'is' if found else 'is not'} as claimed")
+        found = all(str(value) in _list_header_values(response, name) for response in responses)
+        yield Result(confirm_if(found), f"the header {name} {'is' if found else 'is not'} as claimed")
     if replace.body or patch.body:
         yield _judge_body(responses, spec)
 
@@ -125,11 +125,11 @@ def _judge_body(responses: Sequence[Fetched], spec: HttpSpec) -> Result:
         return Result("inconclusive", "the body was not read in full")
     if spec.patch.body is None:
         same = all(response.body == spec.replace.body_bytes for response in responses)
-        return Result(confirmed_if(same), f"the body {'is' if same else 'is not'} the replacement")
+        return Result(confirm_if(same), f"the body {'is' if same else 'is not'} the replacement")
     with suppress(ValueError, RecursionError):
         patch = json.loads(spec.patch.body.value)
         patched = all(_has_patch(json.loads(response.body), patch) for response in responses)
-        return Result(confirmed_if(patched), f"the body {'has' if patched else 'lacks'} the patch")
+        return Result(confirm_if(patched), f"the body {'has' if patched else 'lacks'} the patch")
     return Result("inconclusive", "the body or the patch is not JSON")
 
 
@@ -148,7 +148,7 @@ def _has_patch(value: Any, patch: Any) -> bool:
     return True
 
 
-def _header_values(response: Fetched, name: str) -> list[str]:
+def _list_header_values(response: Fetched, name: str) -> list[str]:
     """Returns each line of a header, and also each of their comma-separated values."""
     lines = [value for header, value in response.headers if header.lower() == name.lower()]
     values = list(lines)
@@ -159,6 +159,6 @@ def _header_values(response: Fetched, name: str) -> list[str]:
 
 def _is_selected(response: Fetched, spec: HttpSpec) -> bool:
     has_headers = all(
-        str(value) in _header_values(response, name) for name, value in spec.response_headers.items()
+        str(value) in _list_header_values(response, name) for name, value in spec.response_headers.items()
     )
     return has_headers and spec.code in (0, response.status)

@@ -44,19 +44,19 @@ def judge_pod_kill(pod: Document, controller: Document | None, start: Experiment
 
     A container's restart does not count. `controller` is the pod's owner, if it could be read.
     """
-    if (deleted := _deleted_at(pod)) is not None and deleted >= start.at:
+    if (deleted := _get_deletion_time(pod)) is not None and deleted >= start.at:
         return start.confirm("the pod was deleted", deleted)
-    created = _created_at(pod)
+    created = _get_creation_time(pod)
     not_replaced = Result("mismatch", f"the pod was not deleted or replaced {start}")
     if created < start.at:
         return not_replaced
     if controller is None and start.assumed:
         return Result("inconclusive", "the pod is new, but it is unknown whether it replaces another")
-    if controller is not None and _created_at(controller) >= start.at:
+    if controller is not None and _get_creation_time(controller) >= start.at:
         # Its first pods are new as well. Only a ReplicaSet that was never scaled creates them all at once.
         if controller["kind"] != "ReplicaSet" or controller["metadata"].get("generation") != 1:
             return Result("inconclusive", f"the pod is new, but so is its {controller['kind']}")
-        if created - _created_at(controller) <= _FIRST_PODS_WITHIN:
+        if created - _get_creation_time(controller) <= _FIRST_PODS_WITHIN:
             return not_replaced
     return start.confirm("the pod was created", created)
 
@@ -66,28 +66,28 @@ def drop_replaced_pods(pods: list[Document], start: ExperimentStart) -> list[Doc
 
     That makes each kill count only once.
     """
-    staying = [pod for pod in pods if _deleted_at(pod) is None]
-    successors = Counter(_owner_uids(pod) for pod in staying if _created_at(pod) >= start.at)
+    staying = [pod for pod in pods if _get_deletion_time(pod) is None]
+    successors = Counter(_get_owner_uids(pod) for pod in staying if _get_creation_time(pod) >= start.at)
     for pod in pods:
-        deleted = _deleted_at(pod)
+        deleted = _get_deletion_time(pod)
         if deleted is None or deleted < start.at:
             continue
-        if _owner_uids(pod) and successors[_owner_uids(pod)]:
-            successors[_owner_uids(pod)] -= 1
+        if _get_owner_uids(pod) and successors[_get_owner_uids(pod)]:
+            successors[_get_owner_uids(pod)] -= 1
         else:
             staying.append(pod)
     return staying
 
 
-def _owner_uids(pod: Document) -> tuple[str, ...]:
+def _get_owner_uids(pod: Document) -> tuple[str, ...]:
     return tuple(owner["uid"] for owner in pod["metadata"].get("ownerReferences") or ())
 
 
-def _created_at(obj: Document) -> datetime:
+def _get_creation_time(obj: Document) -> datetime:
     return datetime.fromisoformat(obj["metadata"]["creationTimestamp"])
 
 
-def _deleted_at(pod: Document) -> datetime | None:
+def _get_deletion_time(pod: Document) -> datetime | None:
     """Returns when the pod's deletion was requested, or None.
 
     `deletionTimestamp` is the end of the grace period.

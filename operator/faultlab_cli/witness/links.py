@@ -13,7 +13,7 @@ from faultlab_cli.witness.findings import (
     Finding,
     Verdict,
     combine_verdicts,
-    confirmed_if,
+    confirm_if,
     judge_share,
 )
 from faultlab_cli.witness.netem import AdjustedShare
@@ -78,7 +78,7 @@ async def witness_link(
         if claim.bits_per_s and figures["received"]:
             size = int(min(max(claim.bits_per_s / 8 / 50, MIN_DATAGRAM_BYTES), MAX_DATAGRAM_BYTES))
             bits = (size + header_bytes) * 8
-            if train := _saturating_train(claim, bits):
+            if train := _plan_saturating_train(claim, bits):
                 figures |= summarize_rate(await send(forth[0], *train, size), bits, claim)
             if claim.burst_bytes and "bitsPerSecond" not in figures:
                 remark = f"; it takes too long to use up the buffer of {claim.burst_bytes:,.0f} bytes"
@@ -128,7 +128,7 @@ def _plan_datagrams(claim: LinkClaim, packet_bytes: int) -> tuple[int, float]:
     return int(min(count, _MAX_SENDING_S / gap_s)), gap_s
 
 
-def _saturating_train(claim: LinkClaim, packet_bits: int) -> tuple[int, float] | None:
+def _plan_saturating_train(claim: LinkClaim, packet_bits: int) -> tuple[int, float] | None:
     """Returns the count and gap (in seconds) of datagrams that use up the burst and then exceed the rate.
 
     Returns None if sending them for long enough would take too long.
@@ -177,7 +177,7 @@ def summarize_rate(
     that the claim does not mention.
     """
     if claim is not None and claim.burst_bytes:
-        arrivals = _after_burst(arrivals, packet_bits, claim)
+        arrivals = _select_arrivals_after_burst(arrivals, packet_bits, claim)
     steady = arrivals[len(arrivals) // 2 :]
     if len(steady) < _MIN_SAMPLES:
         return {}
@@ -194,7 +194,9 @@ def summarize_rate(
     }
 
 
-def _after_burst(arrivals: Sequence[Arrival], packet_bits: int, claim: LinkClaim) -> Sequence[Arrival]:
+def _select_arrivals_after_burst(
+    arrivals: Sequence[Arrival], packet_bits: int, claim: LinkClaim
+) -> Sequence[Arrival]:
     """Returns the arrivals from the time at which more had been sent than the rate and the burst allow."""
     for index, arrival in enumerate(arrivals):
         sent_bits = (arrival.sequence - arrivals[0].sequence) * packet_bits
@@ -209,17 +211,17 @@ def judge_effects(figures: dict[str, float], claim: LinkClaim, *, same_clock: bo
     sent, received = int(figures["sent"]), int(figures["received"])
     lost, duplicated, corrupted = sent - received, int(figures["duplicated"]), int(figures["corrupted"])
     if claim.loss == 1:
-        yield confirmed_if(not received)
+        yield confirm_if(not received)
         return
     if not any(claim):
-        yield confirmed_if(lost + duplicated + corrupted <= sent * _UNDISTURBED_SHARE)
+        yield confirm_if(lost + duplicated + corrupted <= sent * _UNDISTURBED_SHARE)
     if not received:
         yield "inconclusive"  # A NetworkPolicy may block the datagrams.
         return
     if claim.delay_ms or not any(claim):
         yield _judge_delay(figures, claim, same_clock=same_clock)
     if claim.jitter_ms >= _MIN_JITTER_MS and "jitterMs" in figures:
-        yield confirmed_if(claim.jitter_ms / 2 <= figures["jitterMs"] <= claim.jitter_ms * 2)
+        yield confirm_if(claim.jitter_ms / 2 <= figures["jitterMs"] <= claim.jitter_ms * 2)
     if claim.corrupt:  # A bit that is flipped in a header loses the packet, so the two are judged together.
         damaged = 1 - (1 - claim.loss) * (1 - claim.corrupt)
         yield judge_share(lost + corrupted, sent, damaged)
@@ -230,7 +232,7 @@ def judge_effects(figures: dict[str, float], claim: LinkClaim, *, same_clock: bo
     if claim.duplicate:
         yield judge_share(duplicated, received, claim.duplicate)
     if claim.undelayed:
-        yield confirmed_if(figures["reordered"] > 0)
+        yield confirm_if(figures["reordered"] > 0)
     if claim.bits_per_s:
         yield _judge_rate(figures, claim.bits_per_s)
 
@@ -243,14 +245,14 @@ def _judge_delay(figures: dict[str, float], claim: LinkClaim, *, same_clock: boo
     forth, back = figures["delayMs"], figures.get("reverseDelayMs")
     matches = abs(forth - claim.delay_ms) <= tolerance and forth >= (claim.delay_ms / 2 or -tolerance)
     if same_clock or abs(forth) <= TOLERANCE_MS:
-        return confirmed_if(matches)
+        return confirm_if(matches)
     if back is None:
         return "inconclusive"
     # The offset between two nodes' clocks is added to one direction and subtracted from the other.
     if forth + back < claim.delay_ms - tolerance:
         return "mismatch"
     if matches or abs(back) <= TOLERANCE_MS or abs(forth - back) <= tolerance:
-        return confirmed_if(matches)
+        return confirm_if(matches)
     return "inconclusive"
 
 
@@ -262,7 +264,7 @@ def _judge_rate(figures: dict[str, float], claimed: float) -> Verdict:
         return "inconclusive"  # The sender was the bottleneck.
     # The kernel's shapers count each packet's Ethernet header too, which matters for small packets.
     framed = measured * (1 + _ETHERNET_BITS / figures.get("packetBits", math.inf))
-    return confirmed_if(measured <= claimed * (1 + TOLERANCE) and framed >= claimed * (1 - TOLERANCE))
+    return confirm_if(measured <= claimed * (1 + TOLERANCE) and framed >= claimed * (1 - TOLERANCE))
 
 
 def _describe_figures(figures: dict[str, float]) -> str:

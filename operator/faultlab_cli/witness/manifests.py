@@ -20,7 +20,7 @@ from faultlab_cli.witness.claims import (
     parse_size_bytes,
 )
 from faultlab_cli.witness.http_spec import HttpSpec
-from faultlab_cli.witness.netem import AdjustedShare, effective_share
+from faultlab_cli.witness.netem import AdjustedShare, compute_effective_share
 
 API_VERSION: Final = "chaos-mesh.org/v1alpha1"
 ACTIONS: Final = {
@@ -86,7 +86,7 @@ class Selection(_ManifestStruct, frozen=True):
     mode: Literal["one", "all", "fixed", "fixed-percent", "random-max-percent"]
     value: str = ""
 
-    def bounds(self, candidates: int, rounds_up: bool = True) -> tuple[int, int]:
+    def compute_bounds(self, candidates: int, rounds_up: bool = True) -> tuple[int, int]:
         """Returns how many of the candidates are affected at least and at most."""
         if self.mode in ("one", "all"):
             return (1, 1) if self.mode == "one" else (candidates, candidates)
@@ -191,7 +191,7 @@ class Spec(Selection, frozen=True):
         """Whether a percentage of pods is rounded up. Chaos Mesh 1 rounded down."""
         return self.scheduler is None
 
-    def adjusted_shares(self) -> dict[str, AdjustedShare]:
+    def compute_adjusted_shares(self) -> dict[str, AdjustedShare]:
         """Returns the shares that a `correlation` or a `gap` changes, by their field name in a LinkClaim."""
         if self.action in ("partition", "bandwidth") or isinstance(self.delay, str):
             return {}
@@ -205,7 +205,7 @@ class Spec(Selection, frozen=True):
         adjusted = {}
         for name, (field, text, correlation, gap) in settings.items():
             written = parse_share(text)
-            effective = effective_share(written, parse_share(correlation), gap)
+            effective = compute_effective_share(written, parse_share(correlation), gap)
             if effective != written:
                 causes = [f"correlation: {correlation}"] if parse_share(correlation) else []
                 causes += [f"gap: {gap}"] if gap > 1 else []
@@ -275,7 +275,7 @@ class Experiment(_ManifestStruct, frozen=True):
         """Whether the experiment kills pods or containers, and so acts once and not for a duration."""
         return self.spec.action in ("pod-kill", "container-kill")
 
-    def chosen_pods(self, selector_key: str) -> dict[str, tuple[str, ...]]:
+    def list_chosen_pods(self, selector_key: str) -> dict[str, tuple[str, ...]]:
         """Returns the pods that Chaos Mesh says it chose, by namespace."""
         pods: dict[str, dict[str, None]] = {}
         for record in self.status.experiment.container_records or ():
@@ -284,7 +284,7 @@ class Experiment(_ManifestStruct, frozen=True):
                 pods.setdefault(namespace, {})[rest.partition("/")[0]] = None
         return {namespace: tuple(names) for namespace, names in pods.items()}
 
-    def chosen_containers(self, namespace: str, pod: str) -> tuple[str, ...]:
+    def list_chosen_containers(self, namespace: str, pod: str) -> tuple[str, ...]:
         """Returns the containers of a pod that Chaos Mesh says it chose."""
         prefix, records = f"{namespace}/{pod}/", self.status.experiment.container_records or ()
         return tuple(record.id.removeprefix(prefix) for record in records if record.id.startswith(prefix))

@@ -38,7 +38,7 @@ class AdjustedShare(NamedTuple):
 
 
 @cache
-def effective_share(chance: float, correlation: float, gap: int = 0) -> float | None:
+def compute_effective_share(chance: float, correlation: float, gap: int = 0) -> float | None:
     """Returns the share of the packets that netem really hits; None if that is either all or none.
 
     netem mixes each random number with the one before, which draws them towards the middle: small chances

@@ -19,7 +19,7 @@ from faultlab_cli.manifest_files import (
     is_compose,
     is_compose_tag,
 )
-from faultlab_cli.terminal.escaping import single_line
+from faultlab_cli.terminal.escaping import escape_to_one_line
 from faultlab_kube import parsing
 from faultlab_kube.errors import InputError
 
@@ -123,7 +123,7 @@ def _parse_manifests(content: bytes, source: str) -> Iterator[FoundManifest]:
         if is_compose_tag(error):
             raise compose_error(source) from error
         advice = f". If it is a template, {RENDER_ADVICE}" if b"{{" in content else ""
-        raise CliError(single_line(f"{error}{advice}")) from error
+        raise CliError(escape_to_one_line(f"{error}{advice}")) from error
     for document in documents:
         if is_compose(document):
             raise compose_error(source)

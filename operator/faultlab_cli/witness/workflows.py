@@ -26,7 +26,7 @@ class Template(msgspec.Struct, frozen=True, rename="camel"):
     conditional_branches: tuple[_Branch, ...] = ()
     abort_with_status_check: bool = False
 
-    def deadline_ms(self) -> int | None:
+    def parse_deadline_ms(self) -> int | None:
         try:
             return round(parse_seconds(self.deadline) * 1000) if self.deadline else None
         except CliError as error:
@@ -86,13 +86,13 @@ class Workflow:
         return parse(manifest)
 
 
-def spec_field_name(kind: str) -> str:
+def get_spec_field_name(kind: str) -> str:
     """Returns the name of the field with the spec of this kind, such as ioChaos for IOChaos."""
     return kind.lower().replace("chaos", "Chaos")
 
 
 def get_nested_spec(kind: str, parent: Document) -> Document:
-    spec = parent.get(spec_field_name(kind))
+    spec = parent.get(get_spec_field_name(kind))
     if not isinstance(spec, dict):
-        raise CliError(f"the type {kind} needs the field {spec_field_name(kind)}")
+        raise CliError(f"the type {kind} needs the field {get_spec_field_name(kind)}")
     return spec

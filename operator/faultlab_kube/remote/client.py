@@ -132,7 +132,7 @@ class PodName:
     name: str
     container: str | None = None
 
-    def path(self, subresource: str) -> str:
+    def build_path(self, subresource: str) -> str:
         return f"/api/v1/namespaces/{self.namespace}/pods/{self.name}/{subresource}"
 
 
@@ -178,7 +178,7 @@ async def _run_session(
     query += [("stdout", "true"), ("stderr", "true") if terminal is None else ("tty", "true")]
     query += [("container", pod.container)] if pod.container else []
     query += [("stdin", "true")] if stdin is not None else []
-    async with server.open_websocket(pod.path(subresource), query, (V5, V4)) as socket:
+    async with server.open_websocket(pod.build_path(subresource), query, (V5, V4)) as socket:
         status_bytes = bytearray()
         output_errors: list[OSError] = []
 
@@ -262,7 +262,7 @@ async def listen(
         connections.add(task)
         try:
             async with server.open_websocket(
-                pod.path("portforward"), [("ports", str(port))], (V4,)
+                pod.build_path("portforward"), [("ports", str(port))], (V4,)
             ) as socket:
                 await _forward_connection(socket, reader, writer, on_failure)
         except RemoteError as error:

@@ -38,7 +38,7 @@ async def interact(
         outputs[channel].write(data)
         outputs[channel].flush()
 
-    with _raw_mode(sys.stdin) if terminal and stdin else contextlib.nullcontext():
+    with _enter_raw_mode(sys.stdin) if terminal and stdin else contextlib.nullcontext():
         return await execute(
             server,
             pod,
@@ -50,7 +50,7 @@ async def interact(
 
 
 @contextlib.contextmanager
-def _raw_mode(stream: IO[str]) -> Iterator[None]:
+def _enter_raw_mode(stream: IO[str]) -> Iterator[None]:
     """Puts the terminal into raw mode, which passes keys on as they are pressed, without echo."""
     import termios  # Not available on Windows.
     import tty

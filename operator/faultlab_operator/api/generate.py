@@ -12,7 +12,7 @@ from typing import Any, Final
 
 import yaml
 
-from faultlab_kube.crds import crd_folder
+from faultlab_kube.crds import find_crd_folder
 from faultlab_kube.crds import load_crds as load_crds
 from faultlab_operator.kinds import KINDS
 from faultlab_operator.resources.base import CATEGORY, GROUP, VERSION, Column, Model, Resource
@@ -130,7 +130,7 @@ def main(argv: list[str] | None = None) -> int:
         help="where to write; repeatable (default: the chart's files/crds)",
     )
     options = parser.parse_args(argv)
-    folders: list[Path] = options.output or [crd_folder()]
+    folders: list[Path] = options.output or [find_crd_folder()]
     files = render()
     if options.check:
         stale: list[Path] = []

@@ -114,7 +114,7 @@ class GroupReconciler(BaseReconciler[Group]):
 
         A server has no admin port, so its pod's readiness counts.
         """
-        pods, member = plan.role(role), _member_from_view(view, name)
+        pods, member = plan.role(role), _convert_view_to_member(view, name)
         if pods.server is None:
             return member
         pod_ready = is_pod_ready(self._services.cache.get("Pod", key.namespace, name))
@@ -129,7 +129,7 @@ class GroupReconciler(BaseReconciler[Group]):
         return True, "AllMembersReady", f"{len(members)} of {len(members)} members are ready"
 
 
-def _member_from_view(view: MemberView | None, name: str) -> Member:
+def _convert_view_to_member(view: MemberView | None, name: str) -> Member:
     """Builds a member's entry. The last status of an unreachable member is ignored."""
     status = None if view is None or not view.reachable else view.status
     if status is None:

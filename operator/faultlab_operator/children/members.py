@@ -34,7 +34,7 @@ def list_member_mounts(name: str) -> list[tuple[str, str, Object]]:
     """Returns a member's read-only mounts as (volume, path, source). `name` is the system's."""
     return [
         ("config", "/config", {"configMap": {"name": f"{name}-config"}}),
-        ("peers", _PEERS_FOLDER, {"secret": {"secretName": _peer_secret_name(name)}}),
+        ("peers", _PEERS_FOLDER, {"secret": {"secretName": _get_peer_secret_name(name)}}),
     ]
 
 
@@ -179,10 +179,10 @@ def build_peer_secret_metadata(kind: str, owner: Metadata, labels: dict[str, str
 
     The Secret is created once and never written again, so it is not among the children that are applied.
     """
-    return build_child_metadata(_peer_secret_name(owner.name), kind, owner, labels)
+    return build_child_metadata(_get_peer_secret_name(owner.name), kind, owner, labels)
 
 
-def _peer_secret_name(name: str) -> str:
+def _get_peer_secret_name(name: str) -> str:
     return f"{name}-peers"
 
 

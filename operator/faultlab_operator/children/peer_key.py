@@ -13,7 +13,7 @@ from faultlab_operator.core.clock import Clock
 from faultlab_operator.core.keys import Key
 from faultlab_operator.errors import Conflict, NotFound, SecretUnusable
 from faultlab_operator.kube.client import KubeClient
-from faultlab_operator.kube.shared_key import describe_secret_problem, extract_key_bytes, new_secret
+from faultlab_operator.kube.shared_key import build_key_secret, describe_secret_problem, extract_key_bytes
 from faultlab_operator.resources.base import Metadata
 
 log = logging.getLogger(__name__)
@@ -86,7 +86,7 @@ class PeerKeys:
     async def _create_secret(self, metadata: dict[str, Any]) -> dict[str, Any]:
         """Creates and returns the Secret. If another process was faster, returns that process's Secret."""
         try:
-            secret = await self._kube.create(new_secret(metadata))
+            secret = await self._kube.create(build_key_secret(metadata))
         except Conflict:
             return await self._kube.get("Secret", metadata["namespace"], metadata["name"])
         log.info("made the members' key: Secret %s/%s", metadata["namespace"], metadata["name"])

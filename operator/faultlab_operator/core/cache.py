@@ -7,7 +7,7 @@ object is never changed in place: treat what `get` and `list` return as read-onl
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from faultlab_operator.core.keys import Key, key_of
+from faultlab_operator.core.keys import Key, get_object_key
 
 Object = Mapping[str, Any]
 Listener = Callable[[Key, Object | None, Object | None], None]
@@ -53,7 +53,7 @@ class Cache:
         A watch can lag behind the response to the operator's own write. Versions that are not numbers cannot
         be compared, so the last one to arrive wins.
         """
-        key = key_of(obj)
+        key = get_object_key(obj)
         known = self._objects.setdefault(key.kind, {})
         before = known.get((key.namespace, key.name))
         if before is not None and _is_older(obj, before):
@@ -66,7 +66,7 @@ class Cache:
 
     def drop(self, obj: Object) -> None:
         """Removes a deleted object and notifies the listeners. A newer object with the same name stays."""
-        key = key_of(obj)
+        key = get_object_key(obj)
         known = self._objects.get(key.kind, {})
         before = known.get((key.namespace, key.name))
         if before is None:

@@ -15,7 +15,7 @@ class Key(NamedTuple):
         return f"{self.kind} {self.namespace}/{self.name}"
 
 
-def key_of(obj: Mapping[str, Any]) -> Key:
+def get_object_key(obj: Mapping[str, Any]) -> Key:
     """Returns the key of an object in the API server's JSON form."""
     metadata = obj["metadata"]
     return Key(obj["kind"], metadata.get("namespace", ""), metadata["name"])

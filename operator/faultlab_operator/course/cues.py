@@ -125,13 +125,13 @@ def _describe_partition(record: FaultRecord, shown: Collection[str]) -> str:
         if cut_off.intersection(link):
             others.update(link)
     others -= cut_off
-    near, far = _filter_shown(shown, cut_off), _filter_shown(shown, others)
+    near, far = _filter_visible(shown, cut_off), _filter_visible(shown, others)
     if not near or not far:
         return f"The lab {record.does}."
     if all((target, source) in links for source, target in links):
         return f"The network cuts {join_names(near)} off from {join_names(far)}."
-    sources = _filter_shown(shown, {source for source, _ in links})
-    targets = _filter_shown(shown, {target for _, target in links})
+    sources = _filter_visible(shown, {source for source, _ in links})
+    targets = _filter_visible(shown, {target for _, target in links})
     if not sources or not targets:
         return f"The lab {record.does}."
     return f"The network loses every message from {join_names(sources)} to {join_names(targets)}."
@@ -139,7 +139,7 @@ def _describe_partition(record: FaultRecord, shown: Collection[str]) -> str:
 
 def _find_groups(links: Collection[tuple[str, str]], shown: Collection[str]) -> list[tuple[str, ...]]:
     """Returns the groups into which the cut `links` divide the members; none if they overlap as in a ring."""
-    affected = _filter_shown(shown, set[str]().union(*links))
+    affected = _filter_visible(shown, set[str]().union(*links))
     groups: list[tuple[str, ...]] = []
     for name in affected:
         reached = tuple(other for other in affected if (name, other) not in links)
@@ -148,7 +148,7 @@ def _find_groups(links: Collection[tuple[str, str]], shown: Collection[str]) -> 
     return groups if sum(map(len, groups)) == len(affected) else []
 
 
-def _filter_shown(shown: Collection[str], members: Collection[str]) -> list[str]:
+def _filter_visible(shown: Collection[str], members: Collection[str]) -> list[str]:
     """Returns the members that are shown, in the order of `shown`."""
     return [name for name in shown if name in members]
 

@@ -74,17 +74,17 @@ class Agents:
         self._key = key
         self._slow_nodes: set[str] = set()
 
-    def pods(self) -> list[Object]:
+    def list_pods(self) -> list[Object]:
         """Returns the agents' pods, whether they run or not."""
         return self._cache.list("Pod", self.namespace, {APP_NAME: AGENT_APP})
 
-    def address(self, node: str) -> str:
+    def get_address(self, node: str) -> str:
         """Returns the address of the node's agent. Raises AgentError if none runs there.
 
         A terminating agent serves until its process ends, and is used while there is no other.
         """
         terminating_address = ""
-        for pod in self.pods():
+        for pod in self.list_pods():
             status = pod.get("status") or {}
             address = str(status.get("podIP") or "")
             if (pod.get("spec") or {}).get("nodeName") != node or status.get("phase") in (
@@ -102,34 +102,34 @@ class Agents:
             f"in namespace {self.namespace}"
         )
 
-    def nodes(self) -> list[str]:
+    def list_nodes(self) -> list[str]:
         """Returns the nodes that have an agent or a pod of the lab."""
         return sorted(
             {node for pod in self._cache.list("Pod") if (node := (pod.get("spec") or {}).get("nodeName"))}
         )
 
-    async def leftovers(self, node: str) -> Leftovers:
+    async def fetch_leftovers(self, node: str) -> Leftovers:
         return await self._request("GET", node, "/v1/leftovers", None, Leftovers, SEARCH_TIMEOUT_S)
 
     async def put(self, node: str, wanted: WantedInjections) -> InjectionsStatus:
         return await self._request_injections("PUT", node, wanted)
 
-    async def active(self, node: str) -> InjectionsStatus:
+    async def fetch_active_injections(self, node: str) -> InjectionsStatus:
         """Returns the injections that are active on the node."""
         return await self._request_injections("GET", node, None)
 
-    standing = active
+    standing = fetch_active_injections
     """The name in earlier releases, which the `prove` of an added fault may call."""
 
-    async def states(self, fault: str, pods: Iterable[PodLocation]) -> dict[str, InjectionState]:
+    async def fetch_states(self, fault: str, pods: Iterable[PodLocation]) -> dict[str, InjectionState]:
         """Returns the state of one fault's injection for each of these pods, by pod name."""
         nodes = sorted({pod.node for pod in pods})
         states: dict[str, InjectionState] = {}
-        for status in await asyncio.gather(*map(self.active, nodes)):
+        for status in await asyncio.gather(*map(self.fetch_active_injections, nodes)):
             states.update({state.pod.name: state for state in status.injections if state.id == fault})
         return states
 
-    async def capabilities(self, node: str, timeout_s: float = REQUEST_TIMEOUT_S) -> Capabilities:
+    async def fetch_capabilities(self, node: str, timeout_s: float = REQUEST_TIMEOUT_S) -> Capabilities:
         return await self._request("GET", node, "/v1/capabilities", None, Capabilities, timeout_s)
 
     async def open_probes(self, node: str, pods: tuple[PodRef, ...]) -> OpenedProbes:
@@ -213,7 +213,7 @@ class Agents:
         try:
             async with self._http.request(
                 method,
-                f"http://{url_host(self.address(node))}:{AGENT_PORT}{path}",
+                f"http://{url_host(self.get_address(node))}:{AGENT_PORT}{path}",
                 data=None if body is None else msgspec.json.encode(body),
                 headers={"Authorization": f"Bearer {key}", "Content-Type": "application/json"},
                 timeout=aiohttp.ClientTimeout(total=timeout_s),

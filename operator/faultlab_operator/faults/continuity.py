@@ -114,7 +114,7 @@ class ContinuityTracker:
         self.extend_vouched_until(fault)
         selected_at = write.since("Selected")
         assert selected_at is not None
-        sent = self._leases.first_sent(fault.id, parse_time(selected_at))
+        sent = self._leases.get_first_send_times(fault.id, parse_time(selected_at))
         if fault.spec.triggered or not sent:
             return
         first = min(sent.values())
@@ -144,7 +144,7 @@ class ContinuityTracker:
                     lease.found is None or fault.id not in lease.found for lease in nodes
                 )
         overdue = self._leases.list_overdue(fault.id)
-        if overdue and write.reason("EffectObserved") != "LeaseRanOut":
+        if overdue and write.get_reason("EffectObserved") != "LeaseRanOut":
             node_names = ", ".join(lease.node for lease in overdue)
             write.condition(
                 "EffectObserved", None, "LeaseRanOut", f"it is not in effect on node {node_names}"

@@ -247,7 +247,7 @@ class RunHook(Protocol):
         """Stops the work, perhaps more than once. Unless `is_over`, the next operator goes on with it."""
 
 
-async def _nothing_to_probe(_agents: "Agents", _fault: FaultResource, _scope: Scope, _active: bool) -> Proof:
+async def _skip_probes(_agents: "Agents", _fault: FaultResource, _scope: Scope, _active: bool) -> Proof:
     return Proof(False, "this kind of fault has no probes")
 
 
@@ -293,7 +293,7 @@ class FaultKind(NamedTuple, Generic[FaultT]):
 
     An injection's id is `fault.id`, and its lease is LEASE_MS.
     """
-    prove: Callable[["Agents", FaultT, Scope, bool], Awaitable[Proof]] = _nothing_to_probe
+    prove: Callable[["Agents", FaultT, Scope, bool], Awaitable[Proof]] = _skip_probes
     """Measures whether the fault is active or, if the last argument is False, whether nothing is left of it.
     Raises AgentError when that cannot be measured now."""
     obstacles: frozenset[str] = frozenset()

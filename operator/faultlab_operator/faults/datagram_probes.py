@@ -36,7 +36,7 @@ class ProbeRound:
     """The paths that should be open but lost their datagram."""
 
     @property
-    def holds(self) -> bool:
+    def is_as_expected(self) -> bool:
         return not self.leaking and not self.silent
 
     def describe(self) -> str:

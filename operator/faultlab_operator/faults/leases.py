@@ -205,7 +205,7 @@ class NodeLease:
         """
         if self._agents_clock is None:
             asked_at = self._clock.monotonic()
-            active = await self._agents.active(self.node)
+            active = await self._agents.fetch_active_injections(self.node)
             self._agents_clock = (active.clock_ms, self._estimate_answer_time(asked_at))
             if self.found is None:
                 self.found = _find_active_ids(active)
@@ -318,7 +318,7 @@ class Leases:
             responses = {lease.next_response for lease in waiting}
             await asyncio.wait(responses, timeout=remaining_s, return_when=asyncio.FIRST_COMPLETED)
 
-    def first_sent(self, fault_id: str, selected_at: datetime) -> dict[str, datetime]:
+    def get_first_send_times(self, fault_id: str, selected_at: datetime) -> dict[str, datetime]:
         """Returns, by node, the earliest time at which its agent can have learned of the fault."""
         inherited = selected_at < self._started_at  # The previous operator may have sent it.
         return {

@@ -45,7 +45,7 @@ async def is_network_open(agents: Agents, scope: Scope, faulted: Collection[str]
     edges = _sample_edges(pods, scope, pods)
     with suppress(AgentError, TimeoutError):
         async with asyncio.timeout(timeout_s):
-            return bool(edges) and (await probe(agents, pods, (), edges, _FIRST_WAIT_MS)).holds
+            return bool(edges) and (await probe(agents, pods, (), edges, _FIRST_WAIT_MS)).is_as_expected
     return False
 
 
@@ -113,14 +113,14 @@ async def _find_dropped(
             silent = set((await probe(agents, pods, (), edges, _FIRST_WAIT_MS)).silent)
         for _ in range(_CONFIRMATIONS):
             if silent:
-                silent = await _without_injections(agents, pods, silent)
+                silent = await _select_paths_without_injections(agents, pods, silent)
             if silent:
                 silent &= set((await probe(agents, pods, (), {path.edge for path in silent})).silent)
         return sorted(silent)
     return []
 
 
-async def _without_injections(
+async def _select_paths_without_injections(
     agents: Agents, pods: Mapping[str, PodLocation], silent: set[ProbePath]
 ) -> set[ProbePath]:
     """Returns the silent paths on which no agent has an injection at either end.
@@ -131,7 +131,7 @@ async def _without_injections(
     for path in silent:
         nodes.update(pods[name].node for name in path.edge)
     injected: set[tuple[str, str]] = set()
-    for response in await asyncio.gather(*map(agents.active, nodes)):
+    for response in await asyncio.gather(*map(agents.fetch_active_injections, nodes)):
         injected.update((state.pod.namespace, state.pod.name) for state in response.injections)
     faulted = {name for name, pod in pods.items() if (pod.ref.namespace, name) in injected}
     return {path for path in silent if faulted.isdisjoint(path.edge)}

@@ -149,7 +149,7 @@ class FaultReconciler:
         if is_finished(fault) and not should_retry(fault):
             return None
         if not fault.status.is_true("Selected"):
-            return await self._choose(fault, write)
+            return await self._select_targets(fault, write)
         return await self._act_on_targets(fault, write, refusal)
 
     async def _act_on_targets(
@@ -224,7 +224,7 @@ class FaultReconciler:
         names = FAULTS[fault.kind_name].touches(fault)
         return locate_pods(fault, names, fault.target_namespace, self._services.cache)
 
-    async def _choose(self, fault: FaultResource, write: FaultStatusWriter) -> float | None:
+    async def _select_targets(self, fault: FaultResource, write: FaultStatusWriter) -> float | None:
         """Selects the fault's targets once it is due and permitted, and then injects it unless it is a dry
         run.
 
@@ -366,13 +366,13 @@ class FaultReconciler:
             write.condition("EffectObserved", True, "ProbesAgree", proof.said)
             does = FAULTS[fault.kind_name].describe(fault)
             await write.save("EffectObserved", f"probes prove that it {does}")
-            return self._next_pass_in(fault)
+            return self._seconds_until_next_pass(fault)
         trying_since = write.since("EffectObserved") or status.injected_at
         trying = now - parse_time(trying_since) < timedelta(seconds=PROVE_WINDOW_S)
         if proof.pending:
             write.condition("EffectObserved", None, "AwaitingTraffic", proof.said)
             await write.save()
-            return min(FAST_POLL_S if trying else ACTIVE_POLL_S, self._next_pass_in(fault))
+            return min(FAST_POLL_S if trying else ACTIVE_POLL_S, self._seconds_until_next_pass(fault))
         if trying and not fault.status.is_false("EffectObserved") and not fault.refutation:
             write.condition("EffectObserved", None, "Probing", proof.said)
             await write.save()
@@ -381,7 +381,7 @@ class FaultReconciler:
         write.condition("EffectObserved", False, "ProbesDisagree", proof.said)
         status.message = proof.said[:1024]
         await write.save("EffectNotObserved" if is_first_failure else "", proof.said, warning=True)
-        return min(1.0, self._next_pass_in(fault))
+        return min(1.0, self._seconds_until_next_pass(fault))
 
     async def _maintain(self, fault: FaultResource, write: FaultStatusWriter) -> float | None:
         """Tracks what changes while the fault is active. Its leases are renewed elsewhere."""
@@ -393,7 +393,9 @@ class FaultReconciler:
                 await self._continuity.note_interruption(fault, write)
                 await self._gaps.lift(fault, write)
         if fault.status.lifted:
-            return self._next_pass_in(fault) if await self._gaps.verify(fault, write) else FAST_POLL_S
+            return (
+                self._seconds_until_next_pass(fault) if await self._gaps.verify(fault, write) else FAST_POLL_S
+            )
         if fault.spec.follows or self._leases.list_overdue(fault.id) or not self._leases.list_nodes(fault.id):
             self._leases.sync()
         await self._continuity.note_interruption(fault, write)
@@ -409,12 +411,12 @@ class FaultReconciler:
         await self._look_up(fault)
         await write.save()
         if self._leases.list_overdue(fault.id):
-            return self._next_pass_in(fault)
+            return self._seconds_until_next_pass(fault)
         if (not fault.status.is_true("EffectObserved") and not awaits_pod) or fault.refutation:
             return await self._prove(fault, write)
         if fault.spec.follows and await self._follow(fault, write):
             return FAST_POLL_S
-        return self._next_pass_in(fault)
+        return self._seconds_until_next_pass(fault)
 
     async def _note_replacements(self, fault: FaultResource, write: FaultStatusWriter) -> bool:
         """Follows or reports replaced pods. Returns whether the next proof must wait for a successor."""
@@ -572,7 +574,7 @@ class FaultReconciler:
         except (AgentError, NotYet, Refusal) as error:
             return Proof(False, str(error))
 
-    def _next_pass_in(self, fault: FaultResource) -> float:
+    def _seconds_until_next_pass(self, fault: FaultResource) -> float:
         """Returns the seconds until the heal, the next flap or the next poll, whichever comes first."""
         assert fault.status.heals_at is not None
         now = self._services.clock.now()

@@ -44,7 +44,7 @@ class FaultStatusWriter:
             (existing.last_transition_time for existing in conditions if existing.type == condition), None
         )
 
-    def reason(self, condition: str) -> str | None:
+    def get_reason(self, condition: str) -> str | None:
         """Returns the condition's reason, or None if it is not set."""
         conditions = self.fault.status.conditions
         return next((existing.reason for existing in conditions if existing.type == condition), None)
@@ -114,14 +114,14 @@ class FaultStatusWriter:
         status = self.fault.status
         if awaits_round(self.fault) and not status.is_false("Selected"):
             return "Paused" if self.fault.spec.paused else "Scheduled", self._find_problem_reason()
-        if self.reason("Selected") == "Paused":
+        if self.get_reason("Selected") == "Paused":
             return "Paused", None
         if not status.is_true("Selected"):
-            return "Refused" if status.is_false("Selected") else "Waiting", self.reason("Selected")
+            return "Refused" if status.is_false("Selected") else "Waiting", self.get_reason("Selected")
         if self.fault.spec.dry_run:
             return "DryRun", None
         if status.is_false("Injected"):
-            return "Failed", self.reason("Injected")
+            return "Failed", self.get_reason("Injected")
         if status.healed_at:
             return "Failed" if status.is_false("Healed") else "Healed", self._find_problem_reason()
         if self.fault.spec.paused and status.lifted and status.is_true("Lifted"):
@@ -134,4 +134,4 @@ class FaultStatusWriter:
             *filter(status.is_false, ("Injected", "HealVerified", "EffectObserved", "Renewed")),
             *filter(status.is_true, ("Interrupted", "Restarted")),
         ]
-        return self.reason(problems[0]) if problems else None
+        return self.get_reason(problems[0]) if problems else None

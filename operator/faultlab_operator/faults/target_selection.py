@@ -258,7 +258,7 @@ async def explain_missing_capability(agents: Agents, node: str, needs: str) -> s
     The result is also empty if the agent does not respond, in which case the injection will show any problem.
     """
     try:
-        capabilities = await agents.capabilities(node)
+        capabilities = await agents.fetch_capabilities(node)
     except AgentError:
         return ""
     missing = find_missing_capability(capabilities, needs)

@@ -103,7 +103,7 @@ class TrafficSampler:
         request = ReadMeters(self._reader, tuple(pods))
         try:
             response = await self._agents.post(node, "/v1/meter", request, MeterReadings, TIMEOUT_MS)
-            own_address = _find_own_address(self._agents.address(node))
+            own_address = _find_own_address(self._agents.get_address(node))
         except AgentError as error:
             log.debug("no traffic readings: %s", error)
             return {}

@@ -75,13 +75,13 @@ class ArtifactHandlers:
         if not all(is_name(value) for value in (namespace, name) if value):
             raise web.HTTPBadRequest(text="namespace and name are Kubernetes names: a-z, 0-9, '-' and '.'\n")
         stored_runs = await asyncio.to_thread(self._store.list_runs, namespace or None, name or None)
-        return _json_response(RunList(tuple(self._get_current_summary(run) for run in stored_runs)))
+        return _make_json_response(RunList(tuple(self._get_current_summary(run) for run in stored_runs)))
 
     async def get_run(self, request: web.Request) -> web.Response:
         stored = self._find(request)
         if stored is None:
             raise _make_not_found(request)
-        return _json_response(self._get_current_summary(stored))
+        return _make_json_response(self._get_current_summary(stored))
 
     async def get_live_view(self, request: web.Request) -> web.Response:
         namespace, name = request.match_info["namespace"], request.match_info["name"]
@@ -91,7 +91,7 @@ class ArtifactHandlers:
         view = self._live.build_view(namespace, name, int(after))
         if view is None:
             raise web.HTTPNotFound(text=f"there is no scenario {name} in namespace {namespace}\n")
-        return _json_response(view)
+        return _make_json_response(view)
 
     async def list_artifacts(self, request: web.Request) -> web.Response:
         stored = self._find(request)
@@ -165,5 +165,5 @@ def _make_not_found(request: web.Request) -> web.HTTPNotFound:
     )
 
 
-def _json_response(document: msgspec.Struct) -> web.Response:
+def _make_json_response(document: msgspec.Struct) -> web.Response:
     return web.Response(body=msgspec.json.encode(document), content_type="application/json")

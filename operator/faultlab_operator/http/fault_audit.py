@@ -38,7 +38,7 @@ class FaultAudit:
         clock = self._services.clock
         async with self._lock:
             await asyncio.sleep(max(0.0, self._next_at - clock.monotonic()))
-            nodes = await asyncio.gather(*map(self.audit, self._agents.nodes()))
+            nodes = await asyncio.gather(*map(self.audit, self._agents.list_nodes()))
             self._next_at = clock.monotonic() + MIN_INTERVAL_S
         return web.Response(body=msgspec.json.encode(nodes), content_type="application/json")
 
@@ -46,10 +46,10 @@ class FaultAudit:
         """Classifies a node's injections as active or left over, and lists its missing capabilities."""
         expected = self._list_expected_ids()
         try:
-            injections = (await self._agents.active(node)).injections
+            injections = (await self._agents.fetch_active_injections(node)).injections
             expected |= self._list_expected_ids()  # A fault may have begun or ended meanwhile.
-            traces = (await self._agents.leftovers(node)).leftovers
-            capabilities = (await self._agents.capabilities(node)).capabilities
+            traces = (await self._agents.fetch_leftovers(node)).leftovers
+            capabilities = (await self._agents.fetch_capabilities(node)).capabilities
         except AgentError as error:
             return NodeAudit(node, error=str(error))
         active: set[str] = set()

@@ -49,7 +49,7 @@ class FaultSupportReport:
         try:
             nodes = await self._services.kube.list("Node")
         except KubeError as refusal:
-            nodes = [{"metadata": {"name": name}} for name in self._agents.nodes()]
+            nodes = [{"metadata": {"name": name}} for name in self._agents.list_nodes()]
             error = str(refusal)
         nodes.sort(key=lambda node: node["metadata"]["name"])
         return ClusterSupport(tuple(await asyncio.gather(*map(self._query_node, nodes))), error)
@@ -60,9 +60,9 @@ class FaultSupportReport:
             return NodeSupport(name, _build_support_without_agent("unknown", NOT_READY))
         try:
             async with asyncio.timeout(TOTAL_TIMEOUT_S), self._requests:
-                capabilities = await self._agents.capabilities(name, AGENT_TIMEOUT_S)
+                capabilities = await self._agents.fetch_capabilities(name, AGENT_TIMEOUT_S)
         except (AgentError, TimeoutError) as error:
-            missing = explain_missing_agent(node, self._agents.pods(), self._agents.namespace)
+            missing = explain_missing_agent(node, self._agents.list_pods(), self._agents.namespace)
             if missing is not None:
                 return NodeSupport(name, _build_support_without_agent("unsupported", missing))
             detail = str(error) or f"no answer within {TOTAL_TIMEOUT_S:.0f} s"

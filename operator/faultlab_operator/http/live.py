@@ -124,11 +124,11 @@ class _EventTail:
 
     def read_after(self, event_id: int) -> tuple[RunEvent, ...]:
         """Returns the first MAX_EVENTS events with a greater id, oldest first."""
-        self._read()
+        self._read_new_events()
         later = [event for event in self._events if event.id > event_id]
         return tuple(sorted(later, key=lambda event: event.id)[:MAX_EVENTS])
 
-    def _read(self) -> None:
+    def _read_new_events(self) -> None:
         try:
             with self._path.open("rb") as lines:
                 inode = os.fstat(lines.fileno()).st_ino

@@ -15,7 +15,7 @@ from aiohttp import web
 from faultlab.contract.load_timeline import LabUpdate
 from faultlab.contract.web_ui import Change, Fault, Gone, Lab, Mark, Run, System
 from faultlab_operator.core import Key
-from faultlab_operator.core.keys import key_of
+from faultlab_operator.core.keys import get_object_key
 from faultlab_operator.errors import MemberUnreachable
 from faultlab_operator.http.web_ui.journal import Journal
 from faultlab_operator.loads.dashboards import list_dashboards
@@ -41,7 +41,7 @@ class LoadEventPublisher:
         """The first journal entry not yet sent, by the load's id in `_list_loads`."""
         self._not_before: dict[str, float] = {}
 
-    async def lifetime(self, _app: web.Application) -> AsyncIterator[None]:
+    async def run_in_background(self, _app: web.Application) -> AsyncIterator[None]:
         """Publishes changes in the background while the application runs. Registered with `cleanup_ctx`."""
         task = asyncio.create_task(self._run(), name="load events")
         yield
@@ -67,7 +67,7 @@ class LoadEventPublisher:
         now = services.clock.monotonic()
         await asyncio.gather(
             *(
-                self._send(uid, name, system)
+                self._send_changes(uid, name, system)
                 for uid, (name, system) in loads.items()
                 if services.loads.is_reachable(system.namespace, name)
                 and self._not_before.get(uid, 0.0) <= now
@@ -79,7 +79,7 @@ class LoadEventPublisher:
         cache = self._services.cache
         loads: dict[str, tuple[str, Key]] = {}
         for obj in cache.list("LoadTest"):
-            key, system = key_of(obj), obj["spec"]["system"]
+            key, system = get_object_key(obj), obj["spec"]["system"]
             loads[str(obj["metadata"].get("uid"))] = (
                 key.name,
                 Key(system["kind"], key.namespace, system["name"]),
@@ -92,7 +92,7 @@ class LoadEventPublisher:
                 loads[uid] = dashboard.hub_name, dashboard.system
         return loads
 
-    async def _send(self, uid: str, name: str, system: Key) -> None:
+    async def _send_changes(self, uid: str, name: str, system: Key) -> None:
         system_id = format_id(system)
         changes, next_entry = self._read_changes(self._next.get(uid))
         relevant = [

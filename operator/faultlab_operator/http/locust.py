@@ -65,7 +65,7 @@ class LocustProxy:
             web.post("/{namespace}/{pod}/{rest:.*}", self.forward),
         ]
 
-    async def session(self, _app: web.Application) -> AsyncIterator[None]:
+    async def open_session(self, _app: web.Application) -> AsyncIterator[None]:
         timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_S, sock_read=READ_TIMEOUT_S)
         async with aiohttp.ClientSession(
             connector=aiohttp.TCPConnector(limit=MAX_CONNECTIONS),
@@ -112,7 +112,7 @@ class LocustProxy:
                 text=f"load pod {name} does not answer ({reason}); it may be gone\n"
             ) from error
         async with upstream:
-            return await _stream(request, upstream, rest)
+            return await _stream_response(request, upstream, rest)
 
     def _list_load_pods(self) -> list[Mapping[str, Any]]:
         cache = self._services.cache
@@ -171,7 +171,9 @@ def _filter_request_headers(request: web.Request) -> list[tuple[str, str]]:
     ]
 
 
-async def _stream(request: web.Request, upstream: aiohttp.ClientResponse, rest: str) -> web.StreamResponse:
+async def _stream_response(
+    request: web.Request, upstream: aiohttp.ClientResponse, rest: str
+) -> web.StreamResponse:
     response = web.StreamResponse(status=upstream.status, reason=upstream.reason)
     for name, value in upstream.headers.items():
         if name.lower() not in _NOT_RETURNED:

@@ -106,7 +106,7 @@ def build_pages(
     artifacts = ArtifactHandlers(services, store, live, Tokens(key, services.settings.namespace))
     web_ui = WebUi(services, store, key)
     app.cleanup_ctx.append(web_ui.watch)
-    app.cleanup_ctx.append(LoadEventPublisher(services, web_ui.journal).lifetime)
+    app.cleanup_ctx.append(LoadEventPublisher(services, web_ui.journal).run_in_background)
     app.on_shutdown.append(web_ui.close)
     app.add_routes(
         [
@@ -127,7 +127,7 @@ def build_locust(services: Services) -> web.Application:
     app = _create_application(services)
     proxy = LocustProxy(services)
     app.add_routes(proxy.routes())
-    app.cleanup_ctx.append(proxy.session)
+    app.cleanup_ctx.append(proxy.open_session)
     return app
 
 

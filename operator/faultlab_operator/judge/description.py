@@ -21,7 +21,7 @@ from faultlab_operator.judge.steady.unready import build_unready_notes
 from faultlab_operator.judge.subjects.contract import Subject
 from faultlab_operator.judge.summary.compose import compose_summary, strip_onsets
 from faultlab_operator.judge.summary.figures import rank_figures
-from faultlab_operator.judge.summary.outcome import is_shown_anomaly, select_failures
+from faultlab_operator.judge.summary.outcome import is_demonstrated_anomaly, select_failures
 from faultlab_operator.judge.traffic import build_traffic_notes
 from faultlab_operator.judge.validity import failed_to_start, timed_out_before_faults
 from faultlab_operator.runs.record import RunRecord
@@ -53,7 +53,7 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
     headline = description.story.headline
     if any(check.check == AUDIT.name for check in select_failures(checks)):
         headline = tuple(filter(None, (summary.happened, summary.cause)))
-    elif any(is_shown_anomaly(check) for check in checks) or run.durability.skipped or not headline:
+    elif any(is_demonstrated_anomaly(check) for check in checks) or run.durability.skipped or not headline:
         headline = tuple(filter(None, (summary.cause, summary.happened)))
 
     own_tables = list(chain.from_iterable(section.tables for section in sections))
@@ -71,9 +71,9 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
         operations=OperationCounts(**compute_totals(run.operations).outcomes),
         failover_ms=times["failover"].ms,
         unavailability_ms=times["unavailability"].ms,
-        leader_before=elections.leader_before(measured.injected_ns),
-        leader_after=elections.leader_before(None),
-        terms=elections.terms_since(
+        leader_before=elections.find_leader_before(measured.injected_ns),
+        leader_after=elections.find_leader_before(None),
+        terms=elections.list_terms_since(
             parse_wall_ns(record.started_at)
         ),  # An existing system has had earlier ones.
         faults=record.faults,

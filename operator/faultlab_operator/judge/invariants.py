@@ -16,7 +16,7 @@ from faultlab.contract.run import CheckRecord, RunEvent
 from faultlab.contract.summary import Damage, Figure
 from faultlab.history.events import Event
 from faultlab.text import join_names
-from faultlab_operator.judge.checks.outcomes import outcome_to_record
+from faultlab_operator.judge.checks.outcomes import convert_outcome_to_record
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.lost_writes import find_stale_reads
 from faultlab_operator.judge.windows import FaultWindow
@@ -181,7 +181,9 @@ def _check_events(name: str, check: Invariant, events: Sequence[RunEvent]) -> Ch
     outcome = to_check_outcome(check.run(events))
     elapsed_ms = (time.perf_counter() - started) * 1000
     proof = outcome.violation.proof[:MAX_OFFENDING_EVENTS] if outcome.violation else ()
-    return outcome_to_record(name, outcome, elapsed_ms, "event", {"events": msgspec.to_builtins(proof)})
+    return convert_outcome_to_record(
+        name, outcome, elapsed_ms, "event", {"events": msgspec.to_builtins(proof)}
+    )
 
 
 def _combine_events_and_history(

@@ -72,7 +72,7 @@ class HistoryChecks:
             return self.linearizable
         return self._check_up_to_gap("promisedReads", STALE_MODEL, STALE_NOTE.format(self.weak_reads))
 
-    def check_part(self, events: Iterable[Event], model: str) -> CheckRecord:
+    def check_subset(self, events: Iterable[Event], model: str) -> CheckRecord:
         """Checks part of the history against another model."""
         return replace(self, events=events)._check_up_to_gap(model, model, "")
 

@@ -38,7 +38,7 @@ from faultlab_operator.runs.record import (
     EVENTS_FILE,
     HISTORY_FILE,
     RunRecord,
-    history_bytes,
+    get_history_bytes,
     mask_secrets,
     read_record,
     read_run_events,
@@ -179,7 +179,7 @@ def load_run(directory: Path, long_history: Iterable[Event] | None = None) -> Re
     too.
     """
     record, events = read_record(directory), read_run_events(directory)
-    record = _note_truncation(_mask_stored_secrets(record), history_bytes(directory), len(events))
+    record = _note_truncation(_mask_stored_secrets(record), get_history_bytes(directory), len(events))
     path, events = directory / HISTORY_FILE, _drop_teardown_events(events)
     usage = read_usage_record(directory)
     try:

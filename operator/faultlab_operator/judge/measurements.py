@@ -36,10 +36,10 @@ class Elections:
     several_leaders: bool
     """Whether the system has several leaders at a time, and has picked the elections that matter."""
 
-    def since(self, wall_time_ns: int) -> list[RunEvent]:
+    def list_events_since(self, wall_time_ns: int) -> list[RunEvent]:
         return [event for event in self.events if parse_wall_ns(event.wall_time) >= wall_time_ns]
 
-    def leader_before(self, wall_time_ns: int | None) -> str | None:
+    def find_leader_before(self, wall_time_ns: int | None) -> str | None:
         """Returns the last member to be elected before this wall time, or the last of all if it is None."""
         elected = [
             event
@@ -51,8 +51,8 @@ class Elections:
         )
         return None if latest is None else latest.subject
 
-    def terms_since(self, wall_time_ns: int) -> tuple[int, ...]:
-        terms = [event.term for event in self.since(wall_time_ns) if event.term is not None]
+    def list_terms_since(self, wall_time_ns: int) -> tuple[int, ...]:
+        terms = [event.term for event in self.list_events_since(wall_time_ns) if event.term is not None]
         return tuple(dict.fromkeys(terms))
 
 

@@ -11,7 +11,7 @@ from typing import Any, Final
 from faultlab_operator.core.clock import Clock
 from faultlab_operator.errors import Conflict, KubeError, NotFound, SecretUnusable
 from faultlab_operator.kube.client import KubeClient
-from faultlab_operator.kube.shared_key import describe_secret_problem, extract_key_text, new_secret
+from faultlab_operator.kube.shared_key import build_key_secret, describe_secret_problem, extract_key_text
 
 log = logging.getLogger(__name__)
 
@@ -66,7 +66,7 @@ class AgentKey:
         labels = {"app.kubernetes.io/part-of": "faultlab", "app.kubernetes.io/managed-by": "faultlab"}
         try:
             secret = await self._kube.create(
-                new_secret({"name": SECRET, "namespace": self._namespace, "labels": labels})
+                build_key_secret({"name": SECRET, "namespace": self._namespace, "labels": labels})
             )
         except Conflict:
             return await self._kube.get("Secret", self._namespace, SECRET)

@@ -81,7 +81,7 @@ class KubeClient:
 
     async def get(self, kind: str, namespace: str, name: str) -> Object:
         """Fetches one object from the API server. Raises NotFound."""
-        return await self._call("GET", self._resources[kind].path(namespace, name))
+        return await self._call("GET", self._resources[kind].build_path(namespace, name))
 
     async def list(
         self,
@@ -99,7 +99,7 @@ class KubeClient:
         selector = ",".join(f"{key}={value}" for key, value in (labels or {}).items())
         selectors = {"labelSelector": selector, "fieldSelector": fields}
         query = {name: value for name, value in selectors.items() if value}
-        listing = await self._call("GET", info.path(namespace), query=query)
+        listing = await self._call("GET", info.build_path(namespace), query=query)
         return [{"apiVersion": info.api_version, "kind": kind, **obj} for obj in listing["items"]]
 
     @asynccontextmanager
@@ -113,12 +113,12 @@ class KubeClient:
         if self._log_session is None:
             self._log_session = create_session(self._connection, FIELD_MANAGER, MAX_LOG_CONNECTIONS)
         path, authorization = (
-            self._resources["Pod"].path(namespace, pod, "log"),
+            self._resources["Pod"].build_path(namespace, pod, "log"),
             self._connection.authorization,
         )
         timeout = aiohttp.ClientTimeout(total=None if "follow" in query else TIMEOUT_S, connect=TIMEOUT_S)
         try:
-            if (credential := authorization.cached()) is None:
+            if (credential := authorization.get_cached()) is None:
                 credential = await asyncio.to_thread(authorization)
             headers = {**credential.headers, "Accept": "application/json, */*", "Accept-Encoding": "identity"}
             async with self._log_session.get(
@@ -141,7 +141,7 @@ class KubeClient:
         query = {"fieldManager": FIELD_MANAGER, "force": "true"}
         return await self._write(
             "PATCH",
-            self._resources[obj["kind"]].path(metadata.get("namespace"), metadata["name"]),
+            self._resources[obj["kind"]].build_path(metadata.get("namespace"), metadata["name"]),
             obj,
             content_type=wire.APPLY,
             query=query,
@@ -149,7 +149,7 @@ class KubeClient:
 
     async def create(self, obj: Mapping[str, Any]) -> Object:
         """Creates the object. Raises Conflict if it exists."""
-        path = self._resources[obj["kind"]].path(obj["metadata"].get("namespace"))
+        path = self._resources[obj["kind"]].build_path(obj["metadata"].get("namespace"))
         return await self._write("POST", path, obj, query={"fieldManager": FIELD_MANAGER})
 
     async def validate(self, obj: Mapping[str, Any]) -> None:
@@ -158,7 +158,7 @@ class KubeClient:
         Raises Refused if the object is invalid or has unknown fields. An existing object of that name is no
         error.
         """
-        path = self._resources[obj["kind"]].path(obj["metadata"].get("namespace"))
+        path = self._resources[obj["kind"]].build_path(obj["metadata"].get("namespace"))
         query = {"fieldManager": FIELD_MANAGER, "dryRun": "All", "fieldValidation": "Strict"}
         with suppress(Conflict):
             await self._call("POST", path, body=obj, query=query)
@@ -169,7 +169,7 @@ class KubeClient:
         Raises Conflict if that version is not the newest, and NotFound if the object does not exist.
         """
         metadata = obj["metadata"]
-        path = self._resources[obj["kind"]].path(metadata.get("namespace"), metadata["name"])
+        path = self._resources[obj["kind"]].build_path(metadata.get("namespace"), metadata["name"])
         return await self._write("PUT", path, obj, query={"fieldManager": FIELD_MANAGER})
 
     async def patch(
@@ -183,7 +183,7 @@ class KubeClient:
         """Applies a merge patch, and returns the patched object. Raises NotFound."""
         return await self._write(
             "PATCH",
-            self._resources[kind].path(namespace, name, subresource),
+            self._resources[kind].build_path(namespace, name, subresource),
             patch,
             content_type=wire.MERGE,
             query={"fieldManager": FIELD_MANAGER},
@@ -207,7 +207,7 @@ class KubeClient:
             {"op": "test", "path": "/metadata/uid", "value": uid},
             {"op": "add", "path": "/status", "value": status},
         ]
-        path = self._resources[kind].path(namespace, name, "status")
+        path = self._resources[kind].build_path(namespace, name, "status")
         query = {"fieldManager": FIELD_MANAGER}
         try:
             written = await self._call(
@@ -247,7 +247,7 @@ class KubeClient:
         """
         body = wire.delete_options(uid, grace_seconds)
         try:
-            await self._call("DELETE", self._resources[kind].path(namespace, name), body=body)
+            await self._call("DELETE", self._resources[kind].build_path(namespace, name), body=body)
         except (NotFound, Conflict):
             return False
         return True
@@ -264,12 +264,14 @@ class KubeClient:
             "deleteOptions": wire.delete_options(uid, grace_seconds),
         }
         try:
-            await self._call("POST", self._resources["Pod"].path(namespace, name, "eviction"), body=body)
+            await self._call(
+                "POST", self._resources["Pod"].build_path(namespace, name, "eviction"), body=body
+            )
         except (NotFound, Conflict) as error:
             # A conflict can also concern the budget's count, so check whether the pod is really gone.
             pods = await self._call(
                 "GET",
-                self._resources["Pod"].path(namespace),
+                self._resources["Pod"].build_path(namespace),
                 query={"fieldSelector": f"metadata.name={name}"},
             )
             if any(pod["metadata"]["uid"] == uid for pod in pods["items"]):
@@ -321,7 +323,7 @@ class KubeClient:
         authorization = self._connection.authorization
         try:
             # In a thread, because a slow plugin must not block the event loop.
-            if (credential := authorization.cached()) is None:
+            if (credential := authorization.get_cached()) is None:
                 credential = await asyncio.to_thread(authorization)
             response = await self._send(request, credential)
             if response.status == 401:

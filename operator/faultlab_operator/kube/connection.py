@@ -14,11 +14,16 @@ import kopf
 from faultlab_kube.credentials import (
     Credential,
     CredentialsError,
+    build_impersonation_headers,
     create_credential_provider,
     create_ssl_context,
-    impersonation_headers,
 )
-from faultlab_kube.kubeconfig import KubeconfigError, KubeconfigFiles, KubeContext, service_account_context
+from faultlab_kube.kubeconfig import (
+    KubeconfigError,
+    KubeconfigFiles,
+    KubeContext,
+    build_service_account_context,
+)
 from faultlab_operator.errors import Unavailable
 
 
@@ -34,7 +39,7 @@ class KubeConnection:
         self.authorization = create_credential_provider(
             chosen.user, chosen.reread_user, self.tls, chosen.cluster
         )
-        self.impersonation = impersonation_headers(chosen.user)
+        self.impersonation = build_impersonation_headers(chosen.user)
 
 
 @dataclasses.dataclass(frozen=True, eq=False, kw_only=True)
@@ -81,7 +86,7 @@ def find_connection(environ: Mapping[str, str]) -> KubeConnection:
     """
     try:
         return KubeConnection(
-            service_account_context(environ) or KubeconfigFiles(environ=environ).select_context(None)
+            build_service_account_context(environ) or KubeconfigFiles(environ=environ).select_context(None)
         )
     except (KubeconfigError, CredentialsError, OSError, ValueError) as error:
         raise Unavailable(

@@ -12,10 +12,12 @@ class ResourceInfo(NamedTuple):
     plural: str
     namespaced: bool = True
 
-    def path(self, namespace: str | None, name: str | None = None, subresource: str | None = None) -> str:
+    def build_path(
+        self, namespace: str | None, name: str | None = None, subresource: str | None = None
+    ) -> str:
         """Returns the URL path of a collection, an object or its subresource."""
         path_namespace = namespace if self.namespaced else None
-        return wire.path(self.api_version, self.plural, path_namespace, name, subresource)
+        return wire.build_path(self.api_version, self.plural, path_namespace, name, subresource)
 
 
 _ADMISSION: Final = "admissionregistration.k8s.io/v1"

@@ -12,7 +12,7 @@ MIN_KEY_BYTES: Final = 16
 RANDOM_BYTES: Final = 32
 
 
-def new_secret(metadata: Mapping[str, Any]) -> dict[str, Any]:
+def build_key_secret(metadata: Mapping[str, Any]) -> dict[str, Any]:
     """Returns the manifest of a Secret with a new random key of printable characters."""
     key = base64.b64encode(secrets.token_hex(RANDOM_BYTES).encode()).decode()
     return {

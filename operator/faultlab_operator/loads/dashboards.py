@@ -6,7 +6,7 @@ from typing import NamedTuple
 from faultlab_operator.children.ownership import get_controller_uid
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Cache, Object
-from faultlab_operator.core.keys import key_of
+from faultlab_operator.core.keys import get_object_key
 from faultlab_operator.members.loads import make_hub_name
 from faultlab_operator.systems import SYSTEMS
 
@@ -53,5 +53,5 @@ def list_dashboards(cache: Cache) -> list[Dashboard]:
     systems: list[Key] = []
     for kind, system in SYSTEMS.items():
         if system.clients.dashboard is not None:
-            systems += map(key_of, cache.list(kind))
+            systems += map(get_object_key, cache.list(kind))
     return find_dashboards(cache, systems)

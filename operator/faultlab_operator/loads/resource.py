@@ -41,7 +41,7 @@ class Arrival(Model):
     )
 
 
-def _weight_field(workload: str, f: str, action: str) -> Any:
+def _make_weight_field(workload: str, f: str, action: str) -> Any:
     """Returns the field of the mix for an operation `f` that only one workload of a user's own client has."""
     default = CLIENT_WORKLOADS[workload].weights[f]
     description = f"For the workload {workload}: {action}. {default} when left out."
@@ -66,11 +66,11 @@ class Mix(Model):
     )
     order: int = Field(default=0, ge=0, le=1000, description="A shop's customer places an order.")
     cancel: int = Field(default=0, ge=0, le=1000, description="She cancels one of her orders.")
-    add: int | None = _weight_field("set", "add", "adds a value")
-    enqueue: int | None = _weight_field("queue", "enqueue", "publishes a message")
-    dequeue: int | None = _weight_field("queue", "dequeue", "takes a message")
-    send: int | None = _weight_field("log", "send", "appends a message")
-    poll: int | None = _weight_field("log", "poll", "reads from an offset on")
+    add: int | None = _make_weight_field("set", "add", "adds a value")
+    enqueue: int | None = _make_weight_field("queue", "enqueue", "publishes a message")
+    dequeue: int | None = _make_weight_field("queue", "dequeue", "takes a message")
+    send: int | None = _make_weight_field("log", "send", "appends a message")
+    poll: int | None = _make_weight_field("log", "poll", "reads from an offset on")
 
     rules: ClassVar[tuple[Rule, ...]] = (
         Rule(

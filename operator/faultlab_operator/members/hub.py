@@ -210,7 +210,7 @@ class MembersHub:
         return unsubscribe
 
     @contextmanager
-    def fast_polling(self, system: Key) -> Iterator[None]:
+    def poll_fast(self, system: Key) -> Iterator[None]:
         """Returns a context in which the system's members are polled at the fast interval.
 
         That is `FAST_POLL_S`, or `EVENTLESS_POLL_S` for members without an event stream, within

@@ -139,7 +139,7 @@ class LoadsHub:
         return load is not None and load.reachable
 
     @contextlib.contextmanager
-    def fast_polling(self, namespace: str, name: str) -> Iterator[None]:
+    def poll_fast(self, namespace: str, name: str) -> Iterator[None]:
         """Returns a context in which the load is polled every `FAST_POLL_S`, if it is followed."""
         load = self._loads.get((namespace, name))
         if load is None:

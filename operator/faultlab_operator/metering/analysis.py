@@ -111,7 +111,9 @@ class TrafficAnalysis:
 
         If a pod has a successor of the same name, the successor's trace wins.
         """
-        latest_s = max(self._traces.readings.times(Span(-math.inf, fault.start_s)), default=-math.inf)
+        latest_s = max(
+            self._traces.readings.list_growth_times(Span(-math.inf, fault.start_s)), default=-math.inf
+        )
         members = self._streams.members
         return {trace.pod.name: trace for trace in members if trace.since_s <= latest_s <= trace.until_s}
 
@@ -143,7 +145,7 @@ class TrafficAnalysis:
             for stream in self._streams.iter_streams(present[name], span):
                 if ports and stream.flow.port and stream.flow.port not in ports:
                     continue
-                peer = self._traces.pod_at(stream.flow.address)
+                peer = self._traces.get_pod_by_address(stream.flow.address)
                 if external:
                     if peer is None and _may_be_among(stream.flow.address, external):
                         yield stream

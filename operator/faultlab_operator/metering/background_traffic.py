@@ -169,7 +169,7 @@ def count_opened_connections(flow: Flow, span: Span) -> int:
 def _began_with_the_load(series: Series, times: RunSpans) -> bool:
     """Returns whether the first message came too late for a series that had been running all along."""
     gap_s, first_s = _median_gap_s(series), series.times_s[0]
-    if gap_s is None or first_s <= times.loaded.start_s or len(series.times(times.loaded)) < 3:
+    if gap_s is None or first_s <= times.loaded.start_s or len(series.list_growth_times(times.loaded)) < 3:
         return False
     return first_s - times.before.start_s > 1.5 * gap_s + 0.5
 
@@ -180,7 +180,7 @@ def _continues_without_load(series: Series, times: RunSpans, witness: Witness) -
     for quiet in ([before], [after], [before, after]):
         message_times_s: list[float] = []
         for span in quiet:
-            message_times_s += witness.series.times(span)
+            message_times_s += witness.series.list_growth_times(span)
         # A single burst after the load may be the last flush of a buffer.
         if not message_times_s or message_times_s[-1] - message_times_s[0] < MIN_SPAN_S:
             continue
@@ -201,7 +201,7 @@ def _may_yet_recur(series: Series, times: RunSpans, witnesses: Sequence[Witness]
     gap_s = _median_gap_s(series) or times.after.start_s - times.loaded.start_s
     message_times_s: list[float] = []
     for witness in witnesses:
-        message_times_s += witness.series.times(witness.times.after)
+        message_times_s += witness.series.list_growth_times(witness.times.after)
     now_s = max(witness.times.after.end_s for witness in witnesses)
     silent_s = now_s - max(message_times_s, default=times.after.start_s)
     return silent_s < 1.5 * gap_s + 1.5 and now_s - times.after.start_s < 4 * gap_s + 2

@@ -40,19 +40,21 @@ class Series:
 
     def count(self, span: Span) -> int:
         """Returns how much the counter grew within the span."""
-        first, last = self._index_range(span)
+        first, last = self._find_index_range(span)
         return self._totals[last] - self._totals[first]
 
-    def times(self, span: Span) -> list[float]:
+    def list_growth_times(self, span: Span) -> list[float]:
         """Returns the times within the span at which the counter grew."""
-        first, last = self._index_range(span)
+        first, last = self._find_index_range(span)
         return self.times_s[first:last].tolist()
 
     def max_increment(self, span: Span) -> int:
         """Returns the most that the counter grew from one reading to the next within the span."""
-        growth = (self._totals[index + 1] - self._totals[index] for index in range(*self._index_range(span)))
+        growth = (
+            self._totals[index + 1] - self._totals[index] for index in range(*self._find_index_range(span))
+        )
         return max(growth, default=0)
 
-    def _index_range(self, span: Span) -> tuple[int, int]:
+    def _find_index_range(self, span: Span) -> tuple[int, int]:
         first = bisect_right(self.times_s, span.start_s)
         return first, max(bisect_right(self.times_s, span.end_s), first)

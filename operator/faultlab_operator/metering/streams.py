@@ -46,7 +46,9 @@ class Streams:
         self._quiet_until_s = -math.inf
         if self.load is not None:
             # Meters are read one after the other, so an effect of the load may show one reading before it.
-            self._quiet_until_s = traces.readings.times(Span(-math.inf, self.load.start_s))[-3:][0]
+            self._quiet_until_s = traces.readings.list_growth_times(Span(-math.inf, self.load.start_s))[-3:][
+                0
+            ]
         # Behind an ingress in the node's network, or with masquerading, requests come from the node too.
         self._node_relays = self.load is not None and not any(self._iter_load_flows())
 
@@ -97,7 +99,7 @@ class Streams:
     def _iter_load_flows(self) -> Iterator[Flow]:
         for trace in self.members:
             for key, flow in trace.flows.items():
-                if (peer := self._traces.pod_at(key.address)) is not None and peer.is_load:
+                if (peer := self._traces.get_pod_by_address(key.address)) is not None and peer.is_load:
                     yield flow
 
     def _has_only_probes_from_node(self, trace: Trace, times: RunSpans) -> bool:
@@ -180,5 +182,5 @@ class Streams:
 
     def _to_group_key(self, key: FlowKey) -> FlowKey:
         """Returns the key with the peer's address replaced by its group, if the peer is a known pod."""
-        peer = self._traces.pod_at(key.address)
+        peer = self._traces.get_pod_by_address(key.address)
         return key if peer is None else key._replace(address=peer.group)

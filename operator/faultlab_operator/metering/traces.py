@@ -91,7 +91,7 @@ class Traces:
         """The time of the latest reading."""
         return self.readings.times_s[-1] if self.readings.times_s else 0.0
 
-    def pod_at(self, address: str) -> Pod | None:
+    def get_pod_by_address(self, address: str) -> Pod | None:
         return self._pod_at.get(address)
 
     def are_partners(self, pod: Pod, address: str) -> bool:

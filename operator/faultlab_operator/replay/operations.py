@@ -142,7 +142,7 @@ class _TickBuilder:
             if process == NEMESIS:
                 continue
             while now >= end_ns:
-                yield from self._next_tick()
+                yield from self._emit_tick()
                 end_ns += TICK_MS * NS_PER_MS
             if event.type == "invoke":
                 due[process] = now if event.intended is None or now < event.intended else event.intended
@@ -166,7 +166,7 @@ class _TickBuilder:
         if self._system is not None and self._last_emitted:
             yield Holds(self._end_ms, self._system)
 
-    def _next_tick(self) -> Iterator[Tick | Holds]:
+    def _emit_tick(self) -> Iterator[Tick | Holds]:
         end_ms = self._end_ms
         yield Tick(end_ms, loads={self._load: self._counts.to_slice()})
         if self._system is not None and self._last_emitted != tuple(self._held.values()):

@@ -48,7 +48,7 @@ class RequestCharts:
             return
         whole = Period((Window(self._start_ns, end_ns),), end_ns)
         for request in RequestClassifier(run.operations, run.record.scenario_spec).select(whole):
-            first, last = (self._column_index(ns) for ns in (request.operation.start, request.end_ns))
+            first, last = (self._to_column_index(ns) for ns in (request.operation.start, request.end_ns))
             for column in self._columns[first : first + 1]:
                 column.served += not request.problem
                 column.failed += request.failed
@@ -56,7 +56,7 @@ class RequestCharts:
             for column in self._columns[first : last + 1] if request.hung else ():
                 column.hanging += 1
 
-    def _column_index(self, time_ns: int) -> int:
+    def _to_column_index(self, time_ns: int) -> int:
         return (time_ns - self._start_ns) // self._width_ns
 
     @property

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from faultlab_operator.resources.duration import Duration
-from faultlab_operator.runs.record import history_bytes
+from faultlab_operator.runs.record import get_history_bytes
 
 BYTES_PER_OPERATION: Final = 300
 """The size of both lines of an operation on a register. Reads of lists are longer."""
@@ -28,7 +28,7 @@ def check_timeout_s(spec: Mapping[str, Any], directory: Path) -> float:
     """
     if spec.get("checkTimeout"):
         return Duration(spec["checkTimeout"]).seconds
-    return MIN_CHECK_TIMEOUT_S + CHECK_S_PER_MIB * (history_bytes(directory) >> 20)
+    return MIN_CHECK_TIMEOUT_S + CHECK_S_PER_MIB * (get_history_bytes(directory) >> 20)
 
 
 def transfer_timeout_s(operations: int) -> float:

@@ -231,7 +231,7 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
         system = SYSTEMS.get(self.kinds_of_systems.get(self.system_under_load, ""))
         if system is None:
             return ""
-        return next(filter(None, map(system.checks.weak_reads, self._specs_under_load())), "")
+        return next(filter(None, map(system.checks.weak_reads, self._iter_specs_under_load())), "")
 
     @property
     def copies_may_lag(self) -> bool:
@@ -239,7 +239,7 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
         if len(self.members.get(self.system_under_load, ())) == 1:
             return False
         system = SYSTEMS.get(self.kinds_of_systems.get(self.system_under_load, ""))
-        lag = system is not None and any(map(system.checks.copies_may_lag, self._specs_under_load()))
+        lag = system is not None and any(map(system.checks.copies_may_lag, self._iter_specs_under_load()))
         return lag or bool(self.weak_reads)
 
     @property
@@ -258,7 +258,7 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
         system = SYSTEMS.get(self.kinds_of_systems.get(self.system_under_load, ""))
         return () if system is None else system.display.glossary
 
-    def _specs_under_load(self) -> Iterator[dict[str, Any]]:
+    def _iter_specs_under_load(self) -> Iterator[dict[str, Any]]:
         """Yields the spec of the system under load, initially and after each change."""
         spec = self.get_system_spec(self.system_under_load)
         yield spec
@@ -305,7 +305,7 @@ def _mask_fault_secrets(fault: FaultRecord, secrets: ManifestSecrets) -> FaultRe
     )
 
 
-def history_bytes(directory: Path) -> int:
+def get_history_bytes(directory: Path) -> int:
     """Returns the size of the run's history, or 0 if it has none."""
     history = directory / HISTORY_FILE
     return history.stat().st_size if history.exists() else 0

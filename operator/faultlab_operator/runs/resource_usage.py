@@ -69,7 +69,7 @@ class ContainerUsage(msgspec.Struct, rename="camel"):
     def label(self) -> str:
         return f"{self.pod}/{self.name}"
 
-    def samples_before(self, time_ns: int, count: int) -> list[UsageSample]:
+    def list_samples_before(self, time_ns: int, count: int) -> list[UsageSample]:
         """Returns up to `count` samples that directly precede this time."""
         end = bisect_left(self.samples, time_ns, key=lambda sample: sample.time_ns)
         return self.samples[max(0, end - count) : end]

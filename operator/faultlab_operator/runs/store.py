@@ -45,7 +45,7 @@ class RunStore:
     def __init__(self, data_dir: Path) -> None:
         self._root = data_dir / "runs"
 
-    def path(self, namespace: str, name: str, uid: str) -> Path:
+    def get_run_path(self, namespace: str, name: str, uid: str) -> Path:
         return self._root / namespace / name / uid
 
     def open(self, summary: RunSummary) -> Path:
@@ -53,7 +53,7 @@ class RunStore:
 
         Raises StorageError if that fails.
         """
-        path = self.path(summary.namespace, summary.name, summary.uid)
+        path = self.get_run_path(summary.namespace, summary.name, summary.uid)
         try:
             if not (path / SUMMARY_FILE).exists():
                 _make_directory(path)
@@ -67,7 +67,7 @@ class RunStore:
         deleted).
         """
         if uid is not None:
-            return _read_run(self.path(namespace, name, uid))
+            return _read_run(self.get_run_path(namespace, name, uid))
         return max(self._scan(f"{namespace}/{name}/*"), key=start_order_key, default=None)
 
     def find_by_uid(self, uid: str) -> StoredRun | None:

@@ -264,7 +264,7 @@ class Expectation(Model):
         return read_expect_entry(self.wire())
 
 
-def default_expectations(*, has_faults: bool) -> list[Expectation]:
+def build_default_expectations(*, has_faults: bool) -> list[Expectation]:
     """Returns what is expected of a service whose scenario does not say. A light load can decide these."""
     errors = Expectation(check="errorRate", during="fault" if has_faults else "before", at_most="0.05")
     return [errors, Expectation(check=RECOVERED, at_most="10s")] if has_faults else [errors]

@@ -196,7 +196,7 @@ class KubernetesEnvironment:
             case FinishLoad():
                 await self._finish()
             case CollectHistory(progress):
-                await self._run.transfer.advance(lambda: self._collect(progress))
+                await self._run.transfer.advance(lambda: self._collect_history(progress))
                 self._run.report_transfer()
             case Judge(progress):
                 await self._run.diagnostics.finish(self._run.secrets)
@@ -334,7 +334,7 @@ class KubernetesEnvironment:
             self._services.cache.list(kind, self._namespace, labels) for kind in ("Pod", "StatefulSet")
         )
 
-    async def _collect(self, progress: Progress) -> None:
+    async def _collect_history(self, progress: Progress) -> None:
         run, status, path = self._run, self.observed.load.status, self._run.directory / HISTORY_FILE
         settings = self._services.settings
         operations = 0 if status is None else status.ok + status.fail + status.info

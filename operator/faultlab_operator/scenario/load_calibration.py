@@ -80,7 +80,7 @@ def choose_reduced_rate(spec: ScenarioSpec, status: LoadStatus, late_ms: float =
         return None
     # Two floors are tried before any lower rate. Below the scenario's minimum the run does not count. Below
     # `dense` only the failover's exact figure is lost, which is not worth a queue that keeps growing.
-    minimum, dense = spec.warm_up.minimum_operations_per_second, ceil(_rate_with_enough_writes(spec))
+    minimum, dense = spec.warm_up.minimum_operations_per_second, ceil(_compute_min_rate(spec))
     floors = (
         # A load that is offered exactly its minimum falls short of it every other time.
         (min(round(ABOVE_MINIMUM * minimum), offered), completed >= MIN_REACHED_SHARE * minimum),
@@ -105,7 +105,7 @@ def _is_behind(
     )
 
 
-def _rate_with_enough_writes(spec: ScenarioSpec) -> float:
+def _compute_min_rate(spec: ScenarioSpec) -> float:
     """Returns the lowest rate at which the mix has enough writes to measure a failover in milliseconds."""
     if spec.load is None:
         return 0.0

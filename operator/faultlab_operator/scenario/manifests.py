@@ -46,7 +46,9 @@ def get_external_systems(scenario: Scenario) -> tuple[Key, ...]:
         if selector is not None and selector.system is not None:
             named.append(selector.system)
     own = get_own_systems(scenario)
-    return tuple(dict.fromkeys(key for reference in named if (key := _key(scenario, reference)) not in own))
+    return tuple(
+        dict.fromkeys(key for reference in named if (key := _make_system_key(scenario, reference)) not in own)
+    )
 
 
 def get_all_systems(scenario: Scenario) -> tuple[Key, ...]:
@@ -59,7 +61,7 @@ def get_all_systems(scenario: Scenario) -> tuple[Key, ...]:
 
 def get_loaded_system(scenario: Scenario) -> Key | None:
     """Returns the system that the load is sent to, or None without a load."""
-    return None if scenario.spec.load is None else _key(scenario, scenario.spec.load.system)
+    return None if scenario.spec.load is None else _make_system_key(scenario, scenario.spec.load.system)
 
 
 def loads_a_service(scenario: Scenario, cache: Cache | None) -> bool:
@@ -85,7 +87,7 @@ def list_history_writers(scenario: Scenario, cache: Cache) -> tuple[str, ...]:
     return tuple(pods)
 
 
-def _key(scenario: Scenario, system: SystemReference) -> Key:
+def _make_system_key(scenario: Scenario, system: SystemReference) -> Key:
     return Key(system.kind, scenario.metadata.namespace, system.name)
 
 

@@ -26,7 +26,7 @@ from faultlab_operator.resources.base import (
 )
 from faultlab_operator.resources.duration import Duration, get_cel_pattern
 from faultlab_operator.scenario.alternatives.spec import MAX_ALTERNATIVES, Alternative, Invocation
-from faultlab_operator.scenario.expectation import Expectation, default_expectations
+from faultlab_operator.scenario.expectation import Expectation, build_default_expectations
 from faultlab_operator.scenario.nemesis.spec import Nemesis
 from faultlab_operator.scenario.steady.spec import FAILURES, AbortWhen, EndpointTimeout, Failure
 from faultlab_operator.systems import SYSTEMS
@@ -57,11 +57,11 @@ PLAIN_KINDS: Final = {
 """Kubernetes' own kinds that a scenario may bring along, and their API versions."""
 
 
-def _kinds_of_manifests() -> Iterable[str]:
+def _list_manifest_kinds() -> Iterable[str]:
     return [*list_system_kinds(), *PLAIN_KINDS]
 
 
-def _kinds_of_faults() -> Iterable[str]:
+def _list_fault_kinds() -> Iterable[str]:
     return FAULTS
 
 
@@ -108,7 +108,7 @@ class SystemManifest(Model):
         default=API_VERSION,
         description="Needed only for Kubernetes' own kinds, such as apps/v1 for a Deployment.",
     )
-    kind: Annotated[str, OneOf(_kinds_of_manifests)] = Field(
+    kind: Annotated[str, OneOf(_list_manifest_kinds)] = Field(
         description="One of the lab's systems, or one of Kubernetes' own kinds that a system consists of."
     )
     metadata: ManifestMetadata
@@ -187,7 +187,7 @@ class FaultSpec(OpenModel):
 class Fault(Model):
     """A fault inline; it becomes a resource of its own, named after the scenario."""
 
-    kind: Annotated[str, OneOf(_kinds_of_faults)] = Field(
+    kind: Annotated[str, OneOf(_list_fault_kinds)] = Field(
         description="The kind of fault; it decides which fields `spec` has."
     )
     spec: FaultSpec
@@ -461,7 +461,7 @@ class ScenarioSpec(Model):
         """`expect`, or the defaults of a client's workload or of a service."""
         if self.expect is None and self.load is not None and self.load.workload is not None:
             return [Expectation(check=name) for name in CLIENT_WORKLOADS[self.load.workload].checks]
-        return self.expect or default_expectations(has_faults=bool(self.timeline or self.nemesis))
+        return self.expect or build_default_expectations(has_faults=bool(self.timeline or self.nemesis))
 
 
 class ScenarioPhase(Model):

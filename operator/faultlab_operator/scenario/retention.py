@@ -147,7 +147,7 @@ class RunRetention:
         stored = await asyncio.to_thread(self._store.list_runs)
         # Read before the cache, so a run that begins now is not among them.
         finished = [
-            await self._record_end(run) for run in stored if not is_in_progress(run, self._scenario(run))
+            await self._record_end(run) for run in stored if not is_in_progress(run, self._get_scenario(run))
         ]
         removed = select_expired(finished, self._bounds, self._services.clock.now())
         for run in removed:
@@ -160,7 +160,7 @@ class RunRetention:
         if run.summary.ended_at is not None:
             return run
         summary = await asyncio.to_thread(
-            make_final_summary, run, self._scenario(run), self._services.clock.now()
+            make_final_summary, run, self._get_scenario(run), self._services.clock.now()
         )
         try:
             await asyncio.to_thread(self._store.write_final_summary, run, summary)
@@ -168,7 +168,7 @@ class RunRetention:
             log.warning("%s: its end cannot be written down: %s", run.path, error)
         return StoredRun(run.path, summary, run.size)
 
-    def _scenario(self, run: StoredRun) -> Mapping[str, Any] | None:
+    def _get_scenario(self, run: StoredRun) -> Mapping[str, Any] | None:
         return self._services.cache.get("Scenario", run.summary.namespace, run.summary.name)
 
     def _on_change(self, key: Key, _before: object, now: Mapping[str, Any] | None) -> None:

@@ -42,7 +42,7 @@ from faultlab_operator.runs.record import (
     RUN_FILE,
     VERDICT_FILE,
     MachineCpu,
-    history_bytes,
+    get_history_bytes,
     mask_secrets,
     read_record,
     write_record,
@@ -163,7 +163,7 @@ class OngoingRun:
         self._earlier_traffic: tuple[FaultTraffic, ...] = ()
         self._restore()
         for key in get_all_systems(scenario):
-            self._fast_polling.enter_context(services.members.fast_polling(key))
+            self._fast_polling.enter_context(services.members.poll_fast(key))
 
     async def refresh_secrets(self) -> None:
         """Brings `secrets` up to date. Await this before anything of the run is stored."""
@@ -179,7 +179,7 @@ class OngoingRun:
         if status is None:
             return
         if name and not self._is_load_polled_fast:
-            self._fast_polling.enter_context(self._services.loads.fast_polling(self._namespace, name))
+            self._fast_polling.enter_context(self._services.loads.poll_fast(self._namespace, name))
             self._is_load_polled_fast = True
         if self._secret_settings is None and status.secret_settings is not None:
             self._secret_settings, self._secrets_outdated = status.secret_settings, True
@@ -372,7 +372,7 @@ class OngoingRun:
             endpoints=self.endpoints.to_record() or self._earlier_endpoints,
             restarts=self._restarts.to_record() or self._earlier_restarts,
             corrupted=find_corrupted_pods(faults),
-            history_bytes=history_bytes(self.directory),
+            history_bytes=get_history_bytes(self.directory),
             event_count=self.recorder.written,
         )
         for hook in self.hooks:

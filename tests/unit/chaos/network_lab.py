@@ -47,7 +47,7 @@ class NetworkLab:
     async def active(self, _node: str) -> wire.InjectionsStatus:
         return wire.InjectionsStatus(tuple(await self.node.active()))
 
-    states = Agents.states
+    states = Agents.fetch_states
 
     @property
     def scope(self) -> Scope:

@@ -123,7 +123,7 @@ def test_the_operator_finds_the_policy_and_may_create_a_scenarios_faults(tenant:
     operator = User(tenant.cluster, tenant.cluster.token("faultlab-operator"))
     for kind in ("ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"):
         assert (
-            tenant.cluster.api.request("GET", RESOURCES[kind].path("", POLICY), token=operator.token)[0]
+            tenant.cluster.api.request("GET", RESOURCES[kind].build_path("", POLICY), token=operator.token)[0]
             == 200
         )
     assert not operator.find_refusal(fault("lab"))

@@ -104,10 +104,10 @@ def ignoring_defaults(found: dict[str, Any]) -> dict[str, Any]:
         (
             "Deployment",
             "faultlab-operator",
-            lab_manifests.operator_pod("http://127.0.0.1:1"),
+            lab_manifests.build_operator_pod("http://127.0.0.1:1"),
             OPERATOR_DIFFERS,
         ),
-        ("DaemonSet", "faultlab-agent", {**lab_manifests.agent_pod()}, AGENT_DIFFERS),
+        ("DaemonSet", "faultlab-agent", {**lab_manifests.build_agent_pod()}, AGENT_DIFFERS),
     ],
     ids=["operator", "agent"],
 )
@@ -123,7 +123,7 @@ def test_pod_is_the_charts_but_for_what_is_listed(
 
 def test_the_embedded_agent_has_no_setting_that_the_charts_agent_lacks() -> None:
     chart = one(render(), "DaemonSet", "faultlab-agent")["spec"]["template"]["spec"]["containers"][0]
-    ours = lab_manifests.agent_pod()["spec"]["containers"][0]
+    ours = lab_manifests.build_agent_pod()["spec"]["containers"][0]
     assert chart["command"] == ["faultlab-agent", "--at-end", "ask", "--node", "$(NODE_NAME)"]
     assert ours["command"] == ["faultlab-agent", "--runtime-root", lab_manifests.RUNTIME_ROOT]
 
@@ -133,7 +133,7 @@ def test_both_install_the_same_kinds_accounts_and_namespaces() -> None:
         manifest for manifest in render() if "helm.sh/hook" not in manifest["metadata"].get("annotations", {})
     ]
     crds = [yaml.load(text, yaml.CSafeLoader) for text in lab_manifests.read_crds()]
-    for ours in [*lab_manifests.initial_objects(), *crds]:
+    for ours in [*lab_manifests.build_initial_objects(), *crds]:
         kind, metadata = ours["kind"], ours["metadata"]
         if kind == "Namespace" and metadata["name"] == lab_manifests.SYSTEM_NAMESPACE:
             continue  # made by whoever installs the chart, see NOTES.txt

@@ -32,7 +32,7 @@ from tests.unit.cli.runs.test_run import VERDICT
 
 LIBRARY: dict[str, Any] = {
     name: RunRequest(Path(name)).load()[0]
-    for name in SCENARIOS.names()
+    for name in SCENARIOS.list_names()
     if "anomaly:" in SCENARIOS.read_text(name)
 }
 STALE: dict[str, Any] = yaml.safe_load("""

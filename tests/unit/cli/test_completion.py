@@ -58,8 +58,8 @@ def test_tab_offers_what_may_appear_there(words: str, offered: list[str], tmp_pa
 
 
 def test_the_library_is_offered_by_name() -> None:
-    assert completion.complete_scenarios("") == SCENARIOS.names()
-    assert completion.complete_faults("") == FAULTS.names()
+    assert completion.complete_scenarios("") == SCENARIOS.list_names()
+    assert completion.complete_faults("") == FAULTS.list_names()
 
 
 def test_every_name_of_every_kind_of_the_labs_is_offered() -> None:

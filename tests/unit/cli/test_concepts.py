@@ -129,12 +129,12 @@ def test_a_term_without_a_scenario_finds_its_paragraph(section: str) -> None:
 
 def test_the_page_names_only_scenarios_that_exist() -> None:
     named = {name for concept in concepts.read_concepts() for name in concept.scenarios}
-    assert named <= set(SCENARIOS.names())
+    assert named <= set(SCENARIOS.list_names())
 
 
 def test_the_pages_links_lead_to_headings_that_exist() -> None:
-    for file, anchor in re.findall(r"\]\(([^)#]+)#([^)]+)\)", concepts.concepts_page_path().read_text()):
-        headings = re.findall(r"(?m)^#+ (.*)", (concepts.concepts_page_path().parent / file).read_text())
+    for file, anchor in re.findall(r"\]\(([^)#]+)#([^)]+)\)", concepts.get_concepts_page_path().read_text()):
+        headings = re.findall(r"(?m)^#+ (.*)", (concepts.get_concepts_page_path().parent / file).read_text())
         assert anchor in [re.sub(r"[^\w -]", "", heading).lower().replace(" ", "-") for heading in headings]
 
 

@@ -83,7 +83,7 @@ def docs(*arguments: str) -> Result:
     ],
 )
 def test_a_topic_is_a_page_a_heading_an_anchor_or_a_word(topic: str, place: str) -> None:
-    assert topics.find(topic, pages.read_pages(pages.manual_folder()))[0].name == place
+    assert topics.find(topic, pages.read_pages(pages.find_manual_folder()))[0].name == place
 
 
 @pytest.mark.parametrize(
@@ -182,6 +182,6 @@ def test_an_unknown_topic_gets_advice(topic: str, message: str) -> None:
 
 
 def test_completion_offers_pages_and_then_anchors() -> None:
-    manual = pages.read_pages(pages.manual_folder())
+    manual = pages.read_pages(pages.find_manual_folder())
     assert topics.complete_topic("", manual) == ["reference/checks", "systems/raft"]
     assert topics.complete_topic("wr", manual) == ["writesLost"]

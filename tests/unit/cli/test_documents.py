@@ -54,7 +54,7 @@ def test_json_and_yaml_are_the_same_document() -> None:
 
 def test_the_library_is_a_list_of_names_and_what_they_are_about() -> None:
     listed = json.loads(run("scenarios", "-o", "json"))
-    assert [scenario["name"] for scenario in listed] == SCENARIOS.names()
+    assert [scenario["name"] for scenario in listed] == SCENARIOS.list_names()
     assert all(scenario["about"] for scenario in listed)
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.lab import ip_families
+from faultlab_cli.lab import read_ip_families
 
 
 @pytest.mark.parametrize(
@@ -14,7 +14,7 @@ def test_pods_have_the_address_families_that_the_environment_names(
     monkeypatch: pytest.MonkeyPatch, given: str, families: list[str]
 ) -> None:
     monkeypatch.setenv("FAULTLAB_IP_FAMILIES", given)
-    assert ip_families() == families
+    assert read_ip_families() == families
 
 
 @pytest.mark.parametrize("given", ["6", "IPv6,", "IPv6,IPv6", "dual"])
@@ -23,4 +23,4 @@ def test_a_family_that_does_not_exist_is_refused_with_what_to_write(
 ) -> None:
     monkeypatch.setenv("FAULTLAB_IP_FAMILIES", given)
     with pytest.raises(CliError, match=r"IPv4, IPv6.*comma"):
-        ip_families()
+        read_ip_families()

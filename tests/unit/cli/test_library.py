@@ -9,7 +9,7 @@ import pytest
 from typer.testing import CliRunner
 
 from faultlab_cli import library
-from faultlab_cli.chapters import CHAPTERS, OTHER, chapter_of
+from faultlab_cli.chapters import CHAPTERS, OTHER, find_chapter
 from faultlab_cli.errors import CliError
 from faultlab_cli.library import FAULTS, SCENARIOS, ManifestLibrary
 from faultlab_cli.main import app
@@ -58,7 +58,7 @@ def test_an_unknown_name_gets_a_suggestion() -> None:
 def test_the_list_has_a_sentence_for_each_and_show_prints_the_file(shelf: ManifestLibrary) -> None:
     listed = CliRunner().invoke(app, [shelf.plural]).stdout.splitlines()
     listed = [line for line in listed if line and line not in CHAPTERS]
-    assert sorted(line.split()[0] for line in listed) == shelf.names()
+    assert sorted(line.split()[0] for line in listed) == shelf.list_names()
     for line in listed:
         name, sentence = line.split(maxsplit=1)
         assert re.search(r"[^.?][.?]$", sentence), "the opening comment's first sentence"
@@ -79,12 +79,12 @@ def test_a_wheel_has_the_manifests_where_they_are_searched_for(
     installed.mkdir(parents=True)
     (installed / "other.yaml").write_text("# Words.")
     monkeypatch.setattr(library, "PACKAGE_FOLDER", tmp_path / "faultlab_cli")
-    assert (shelf.names(), shelf.read_summary("other")) == (["other"], "Words.")
+    assert (shelf.list_names(), shelf.read_summary("other")) == (["other"], "Words.")
 
 
 def test_every_scenario_has_a_chapter() -> None:
-    assert chapter_of("raft-something-new") == OTHER
-    missing = [name for name in SCENARIOS.names() if chapter_of(name) == OTHER]
+    assert find_chapter("raft-something-new") == OTHER
+    missing = [name for name in SCENARIOS.list_names() if find_chapter(name) == OTHER]
     assert not missing, "add these to operator/faultlab_cli/chapters.py"
 
 

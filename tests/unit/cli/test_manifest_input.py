@@ -157,16 +157,18 @@ def test_a_typo_is_not_blamed_on_missing_crds(
     raft = {"name": "raftclusters", "kind": "RaftCluster", "namespaced": True}
     cluster.answers["/apis/faultlab.dev/v1alpha1"] = {"resources": [raft]}
     with pytest.raises(CliError) as refused:
-        cluster.kube().resource_of({"apiVersion": api_version, "kind": kind, "metadata": {"name": "a"}})
+        cluster.kube().find_manifest_resource(
+            {"apiVersion": api_version, "kind": kind, "metadata": {"name": "a"}}
+        )
     assert str(refused.value).endswith(advice)
 
 
 def test_a_name_cannot_address_another_object() -> None:
     pods = Resource("", "v1", "pods", "Pod", True, frozenset())
-    assert pods.path("lab", "a#b").endswith("/pods/a%23b")
+    assert pods.build_path("lab", "a#b").endswith("/pods/a%23b")
     for name in ("..", "a/log", "a\x1b"):
         with pytest.raises(CliError, match="not a valid name"):
-            pods.path("lab", name)
+            pods.build_path("lab", name)
 
 
 @pytest.mark.parametrize("title", ["[/data] is full", "Disk: full #2", "2026-12-25", '"A" or "B"', "*"])

@@ -205,11 +205,11 @@ def test_each_step_is_reported_once_however_often_the_state_is_sent() -> None:
     extractor = MarkExtractor(since_ms=10)
     standing = Fault(0, FAULT, "Cut", "standing", "cuts demo-0", began_ms=20)
     run = Run(0, "u", "ns", "try", phases=(PhaseSpan("Deploy", 5), PhaseSpan("Fault", 15)))
-    messages = [mark.message for mark in extractor.new_marks(Lab(10, faults=(standing,), runs=(run,)))]
+    messages = [mark.message for mark in extractor.iter_new_marks(Lab(10, faults=(standing,), runs=(run,)))]
     assert messages == ["cut-1 cuts demo-0", "try: phase Fault"], "Deploy was before"
     healed = msgspec.structs.replace(standing, phase="over", ended_ms=30)
-    assert [mark.event for mark in extractor.new_marks(healed)] == ["Healed"]
-    assert not list(extractor.new_marks(Lab(40, faults=(healed,), runs=(run,))))
+    assert [mark.event for mark in extractor.iter_new_marks(healed)] == ["Healed"]
+    assert not list(extractor.iter_new_marks(Lab(40, faults=(healed,), runs=(run,))))
 
 
 def test_what_a_member_says_all_the_time_is_reported_again_only_after_a_silence() -> None:
@@ -217,7 +217,9 @@ def test_what_a_member_says_all_the_time_is_reported_again_only_after_a_silence(
 
     def is_shown(at_ms: int) -> bool:
         return bool(
-            list(extractor.new_marks(Mark(at_ms, "ElectionStarted", "demo-0 campaigns", member="demo-0")))
+            list(
+                extractor.iter_new_marks(Mark(at_ms, "ElectionStarted", "demo-0 campaigns", member="demo-0"))
+            )
         )
 
     assert [is_shown(at_ms) for at_ms in (1, 5000, 12_000, 12_001 + QUIET_MS)] == [True, False, False, True]
@@ -279,7 +281,7 @@ def test_events_name_their_namespace() -> None:
     console, extractor = Console(color_system=None), MarkExtractor(0)
     with console.capture() as captured:
         for namespace in ("a", "b"):
-            (mark,) = extractor.new_marks(
+            (mark,) = extractor.iter_new_marks(
                 Mark(NOW_MS, "Started", "demo-0 started", of=f"Kind/{namespace}/demo")
             )
             create_line_printer(console, namespaces=True)(mark)

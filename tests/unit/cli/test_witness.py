@@ -383,7 +383,9 @@ def test_a_correlated_loss_may_be_as_written_or_as_netem_makes_it(
     }
     spec = manifests.parse({"kind": "NetworkChaos", "metadata": {"name": "x"}, "spec": fields}).spec
     figures = measured(LinkClaim(loss=loss), 4000)
-    found, remark = links.judge_amounts(figures, spec.link_claim(), spec.adjusted_shares(), same_clock=True)
+    found, remark = links.judge_amounts(
+        figures, spec.link_claim(), spec.compute_adjusted_shares(), same_clock=True
+    )
     assert (found, "17 %" in remark) == (verdict, correlation == "25")
 
 

@@ -27,7 +27,7 @@ from faultlab_operator.members import LoadsHub, MembersHub
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.external_pods import should_cache
-from faultlab_operator.watch import keys_to_wake
+from faultlab_operator.watch import find_keys_to_wake
 
 TOKEN = "tests-only"
 NAMESPACE = "lab"
@@ -186,7 +186,7 @@ async def running_lab(
     queue = WorkQueue(clock)
 
     def changed(key: Key, before: Any, now: Any) -> None:
-        for woken in keys_to_wake(key, now or before, cache):
+        for woken in find_keys_to_wake(key, now or before, cache):
             queue.wake(woken)
 
     cache.listen(changed)

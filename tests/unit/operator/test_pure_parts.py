@@ -14,7 +14,7 @@ from faultlab_operator.api import RaftCluster
 from faultlab_operator.kube.conditions import set_condition
 from faultlab_operator.kube.merge import compute_merge_patch
 from faultlab_operator.quantities import parse_quantity
-from faultlab_operator.systems.raft.summary import summarise
+from faultlab_operator.systems.raft.summary import summarize
 from faultlab_operator.systems.raft.validation import find_spec_problem
 
 from tests.support.sentences import Fact, assert_mentions
@@ -90,14 +90,14 @@ def views(*made: MemberView) -> dict[str, MemberView]:
 
 
 def test_members_that_agree_are_summed_up() -> None:
-    summary = summarise(views(view("demo-0", "leader"), view("demo-1"), view("demo-2")))
+    summary = summarize(views(view("demo-0", "leader"), view("demo-1"), view("demo-2")))
     assert (summary.leader, summary.term, summary.ready) == ("demo-0", 1, 3)
     assert summary.agreed
     assert summary.has_majority(None)
 
 
 def test_of_two_leaders_the_one_of_the_later_term_counts() -> None:
-    summary = summarise(
+    summary = summarize(
         views(
             view("demo-0", "leader", 1, "demo-0", ready=False),
             view("demo-1", "leader", 2, "demo-1"),
@@ -110,20 +110,20 @@ def test_of_two_leaders_the_one_of_the_later_term_counts() -> None:
 
 
 def test_a_campaigner_of_a_high_term_is_no_leader() -> None:
-    summary = summarise(
+    summary = summarize(
         views(view("demo-0", "leader"), view("demo-1"), view("demo-2", "candidate", 9, None, ready=False))
     )
     assert (summary.leader, summary.term) == ("demo-0", 1)
 
 
 def test_an_unreachable_leader_is_not_believed() -> None:
-    summary = summarise(views(view("demo-0", "leader", reachable=False), view("demo-1"), view("demo-2")))
+    summary = summarize(views(view("demo-0", "leader", reachable=False), view("demo-1"), view("demo-2")))
     assert summary.leader is None
     assert not summary.has_majority(None)
 
 
 def test_members_are_listed_by_index_not_by_spelling() -> None:
-    summary = summarise(views(view("demo-10"), view("demo-9"), view("demo-0")))
+    summary = summarize(views(view("demo-10"), view("demo-9"), view("demo-0")))
     assert [member.name for member in summary.members] == ["demo-0", "demo-9", "demo-10"]
 
 

@@ -5,7 +5,7 @@ from typing import Any
 from faultlab_operator.api import KINDS
 from faultlab_operator.core import Cache, Key
 from faultlab_operator.kinds import WATCHED
-from faultlab_operator.watch import keys_to_wake, relist
+from faultlab_operator.watch import find_keys_to_wake, relist
 
 
 def obj(kind: str, name: str, version: int = 1, uid: str = "u", **more: Any) -> dict[str, Any]:
@@ -70,9 +70,9 @@ def test_a_pod_wakes_its_system_and_a_child_its_owner() -> None:
         "cut",
         metadata={"ownerReferences": [{"kind": "Scenario", "name": "s", "uid": "x"}]},
     )
-    assert keys_to_wake(Key("Pod", "ns", "demo-0"), pod, cache) == {Key("RaftCluster", "ns", "demo")}
-    assert keys_to_wake(Key("Pod", "ns", "w-load"), load, cache) == {Key("LoadTest", "ns", "w")}
-    assert keys_to_wake(Key("NetworkPartition", "ns", "cut"), partition, cache) == {
+    assert find_keys_to_wake(Key("Pod", "ns", "demo-0"), pod, cache) == {Key("RaftCluster", "ns", "demo")}
+    assert find_keys_to_wake(Key("Pod", "ns", "w-load"), load, cache) == {Key("LoadTest", "ns", "w")}
+    assert find_keys_to_wake(Key("NetworkPartition", "ns", "cut"), partition, cache) == {
         Key("NetworkPartition", "ns", "cut"),
         Key("Scenario", "ns", "s"),
     }
@@ -84,7 +84,7 @@ def test_a_cluster_wakes_whoever_names_it() -> None:
     cache.put(obj("LoadTest", "w", spec={"system": system}))
     cache.put(obj("LoadTest", "other", spec={"system": {**system, "name": "other"}}))
     cache.put(obj("NetworkPartition", "cut", spec={"selector": {"system": system}}))
-    woken = keys_to_wake(Key("RaftCluster", "ns", "demo"), obj("RaftCluster", "demo"), cache)
+    woken = find_keys_to_wake(Key("RaftCluster", "ns", "demo"), obj("RaftCluster", "demo"), cache)
     assert woken == {
         Key("RaftCluster", "ns", "demo"),
         Key("LoadTest", "ns", "w"),

@@ -26,7 +26,7 @@ def test_a_copy_is_replaced_and_the_rest_of_the_manifest_stays(tmp_path: Path, e
 
 def test_each_client_of_the_library_is_an_example_and_has_pinned_packages() -> None:
     examples = [file.read_text() for file in (ROOT / "examples" / "clients").glob("*.py")]
-    for name in SCENARIOS.names():
+    for name in SCENARIOS.list_names():
         if "speaks: client" not in SCENARIOS.read_text(name):
             continue
         for scenario in read_all_yaml(SCENARIOS.folder / f"{name}.yaml"):

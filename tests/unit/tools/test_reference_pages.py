@@ -69,7 +69,7 @@ def test_every_field_has_a_description_and_an_anchor(pages: dict[str, str]) -> N
 
 def test_every_check_anomaly_and_scenario_has_an_anchor(pages: dict[str, str]) -> None:
     assert {name.lower() for name in list_check_names()} <= {*anchors(pages["checks.md"])}
-    assert {*SCENARIOS.names()} <= {*anchors(pages["scenarios.md"])}
+    assert {*SCENARIOS.list_names()} <= {*anchors(pages["scenarios.md"])}
 
 
 def test_every_command_and_option_has_a_description_and_an_anchor(tool: Any, pages: dict[str, str]) -> None:

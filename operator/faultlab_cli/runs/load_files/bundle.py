@@ -21,7 +21,7 @@ from faultlab.text import format_count
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.load_files.folders import (
     TooManyEntries,
-    fixed_prefix,
+    find_fixed_prefix,
     is_home_or_above,
     is_pattern,
     match_files,
@@ -70,7 +70,7 @@ class Bundle:
             self.included[path] = path
             return
         full_pattern = path / "**" if os.path.isdir(path) else path
-        prefix = fixed_prefix(full_pattern)
+        prefix = find_fixed_prefix(full_pattern)
         try:
             files = match_files(prefix, full_pattern.relative_to(prefix).parts)
         except TooManyEntries:
@@ -105,7 +105,7 @@ class Bundle:
     def explain_unsent(self, path: Path) -> Reason:
         """Returns why a file that the search did not find is not sent. A credential is reported as such."""
         # This is called for thousands of files, so read few: credentials are small, and are not modules.
-        is_read = path.suffix != ".py" and _size(path) <= _MAX_CREDENTIAL_BYTES
+        is_read = path.suffix != ".py" and _get_file_size(path) <= _MAX_CREDENTIAL_BYTES
         content = _read_content(path) if is_read else b""
         return (
             self._gate.find_reason_to_withhold(path, Explicitness.NAMED, path.parent, content)
@@ -155,7 +155,7 @@ class Bundle:
             name: self._filter_allowed(files or (), Explicitness.BROUGHT)
             for name, files in candidates.items()
         }
-        for name in sorted(groups, key=lambda name: (sum(map(_size, groups[name])), name)):
+        for name in sorted(groups, key=lambda name: (sum(map(_get_file_size, groups[name])), name)):
             if is_pattern(name.name) and is_home_or_above(name.parent):
                 self.not_sent[name] = Reason.HOME_FOLDER
                 self.withheld |= dict.fromkeys(groups[name], Reason.HOME_FOLDER)
@@ -180,13 +180,13 @@ class Bundle:
                 self._withhold(path, reason)
             else:
                 allowed.append(path)
-                size += _size(path)
+                size += _get_file_size(path)
         return allowed
 
     def _add_if_fits(self, paths: list[Path]) -> bool:
         """Adds all the files, or none if they do not fit. Returns whether they fit."""
         paths = [path for path in paths if path not in self.contents]
-        unpacked = sum(map(len, self.contents.values())) + sum(map(_size, paths))
+        unpacked = sum(map(len, self.contents.values())) + sum(map(_get_file_size, paths))
         if len(self.contents) + len(paths) > MAX_FILES or unpacked > MAX_UNPACKED_BYTES:
             return False
         contents, packed = dict(self.contents), dict(self._packed)
@@ -205,11 +205,11 @@ class Bundle:
         return True
 
     def _describe_too_large(self, paths: list[Path]) -> str:
-        largest = sorted(paths, key=_size, reverse=True)[:MAX_NAMED_FILES]
+        largest = sorted(paths, key=_get_file_size, reverse=True)[:MAX_NAMED_FILES]
         return (
             f"{self.format_path(self._file)} needs {format_count(len(paths), 'file')} of "
-            f"{format_bytes(sum(map(_size, paths)))}, and a load may have {LIMITS}. The largest: "
-            f"{', '.join(f'{self.format_path(path)} ({format_bytes(_size(path))})' for path in largest)}. "
+            f"{format_bytes(sum(map(_get_file_size, paths)))}, and a load may have {LIMITS}. The largest: "
+            f"{', '.join(f'{self.format_path(path)} ({format_bytes(_get_file_size(path))})' for path in largest)}. "
             f"Leave files "
             "out with --exclude PATTERN, shorten them, or build them into locustfile.image"
         )
@@ -246,12 +246,12 @@ class Bundle:
 def _read_content(path: Path) -> bytes:
     """Returns the file's content, or empty bytes if it is unreadable or too large to be sent."""
     try:
-        return path.read_bytes() if _size(path) <= MAX_UNPACKED_BYTES else b""
+        return path.read_bytes() if _get_file_size(path) <= MAX_UNPACKED_BYTES else b""
     except OSError:
         return b""
 
 
-def _size(path: Path) -> int:
+def _get_file_size(path: Path) -> int:
     try:
         return path.stat().st_size
     except OSError:

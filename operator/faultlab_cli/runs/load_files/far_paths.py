@@ -13,7 +13,7 @@ from typing import Final
 
 from faultlab_cli.runs.load_files.folders import (
     TooManyEntries,
-    fixed_prefix,
+    find_fixed_prefix,
     is_home_or_above,
     is_pattern,
     match_files,
@@ -88,7 +88,7 @@ def _is_system_path(path: Path) -> bool:
 def _has_match(path: Path) -> bool:
     if os.path.exists(path):
         return not is_home_or_above(path)
-    folder = fixed_prefix(path)
+    folder = find_fixed_prefix(path)
     if not is_pattern(str(path)) or (is_home_or_above(folder) and not path.suffix):
         return False  # Such as the `/*` of a computed URL.
     try:

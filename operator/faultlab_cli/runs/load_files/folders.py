@@ -45,7 +45,7 @@ def is_pattern(text: str) -> bool:
     return any(sign in text for sign in "*?[")
 
 
-def fixed_prefix(pattern: Path) -> Path:
+def find_fixed_prefix(pattern: Path) -> Path:
     """Returns the deepest folder of the pattern that has no wildcard.
 
     A real folder's name may contain `[`.

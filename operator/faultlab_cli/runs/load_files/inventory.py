@@ -60,7 +60,7 @@ def _list_unsent(bundle: Bundle, found: SearchResult, file: Path, cwd: Path) -> 
 
     A folder that the code's paths only pass through is listed without its subfolders.
     """
-    whole = _folders_to_list_whole(bundle, found, file, cwd)
+    whole = _choose_folders_to_list_whole(bundle, found, file, cwd)
     flat = [
         folder
         for folder in sorted(found.far.reached)
@@ -75,7 +75,7 @@ def _list_unsent(bundle: Bundle, found: SearchResult, file: Path, cwd: Path) -> 
     return unsent
 
 
-def _folders_to_list_whole(bundle: Bundle, found: SearchResult, file: Path, cwd: Path) -> list[Path]:
+def _choose_folders_to_list_whole(bundle: Bundle, found: SearchResult, file: Path, cwd: Path) -> list[Path]:
     """Returns the folders that are listed with their subfolders, the Locust file's own first.
 
     A home folder is not among them: the names there are private, and have nothing to do with the load.

@@ -67,16 +67,18 @@ class _MentionReader:
         for node in ast.walk(tree):
             if isinstance(node, ast.Assign | ast.AnnAssign) and node.value is not None:
                 for target in node.targets if isinstance(node, ast.Assign) else [node.target]:
-                    self._assigned.setdefault(_last_name(target), node.value)
+                    self._assigned.setdefault(_get_last_name(target), node.value)
             elif isinstance(node, ast.FunctionDef):
                 self._functions.append(node)
             elif isinstance(node, ast.Name | ast.Attribute):
-                self._mentions.identifiers.add(_last_name(node))
+                self._mentions.identifiers.add(_get_last_name(node))
                 if isinstance(node, ast.Attribute):
-                    self._mentions.identifiers.add(f"{_last_name(node.value)}.{node.attr}")
+                    self._mentions.identifiers.add(f"{_get_last_name(node.value)}.{node.attr}")
         self._assigned.pop("", None)
         self._mentions.variables = [
-            self._evaluate_fragment(name) for name in map(_environment_variable, ast.walk(tree)) if name
+            self._evaluate_fragment(name)
+            for name in map(_get_environment_variable_name, ast.walk(tree))
+            if name
         ]
 
     def read(self) -> Mentions:
@@ -104,7 +106,7 @@ class _MentionReader:
 
     def _visit(self, node: ast.AST) -> Iterable[ast.AST]:
         """Notes what the node names, and returns the nodes within it that may name more."""
-        self._fragments.update(filter(_is_word, _keys_and_tags(node)))
+        self._fragments.update(filter(_is_word, _list_keys_and_tags(node)))
         if isinstance(node, ast.Import):
             self._mentions.imports += [alias.name for alias in node.names]
         elif isinstance(node, ast.ImportFrom):
@@ -113,7 +115,7 @@ class _MentionReader:
             self._mentions.imports += [module, *(prefix + alias.name for alias in node.names)]
         elif isinstance(node, ast.Call):
             self._note_access(node)
-            if _last_name(node.func) in _REQUESTS and _last_name(_receiver(node)).endswith(
+            if _get_last_name(node.func) in _REQUESTS and _get_last_name(_get_receiver(node)).endswith(
                 ("client", "session")
             ):
                 # The first argument and `name` are URLs.
@@ -121,14 +123,14 @@ class _MentionReader:
                 return [*node.args[1:], *keyword_values]
         elif isinstance(node, ast.Name | ast.Attribute) and isinstance(node.ctx, ast.Load):
             usage = self._mentions.joined if node in self._fragments else self._mentions.passed_on
-            usage.add(_last_name(node))
+            usage.add(_get_last_name(node))
         if isinstance(node, ast.expr) and not isinstance(node, ast.Name) and node not in self._fragments:
             self._mentions.texts.append(self._evaluate_bounded(node))
         return ast.iter_child_nodes(node)
 
     def _note_access(self, call: ast.Call) -> None:
         """Records the paths that a call writes to or reads from."""
-        name, paths = _last_name(call.func), filter(None, (_receiver(call), *call.args[:1]))
+        name, paths = _get_last_name(call.func), filter(None, (_get_receiver(call), *call.args[:1]))
         if name in _WRITES or (name == "open" and _opens_for_writing(call)):
             self._outputs.update(map(self._evaluate_bounded, paths))
         elif name in _READS:
@@ -159,7 +161,7 @@ class _MentionReader:
                 return self._evaluate_fragment(value)
             case ast.BinOp(left=left, op=ast.Add(), right=right):
                 calls = [operand for operand in (left, right) if isinstance(operand, ast.Call)]
-                if any(_last_name(call.func) == "glob" for call in calls):
+                if any(_get_last_name(call.func) == "glob" for call in calls):
                     return UNKNOWN  # Two lists.
                 return self._evaluate_fragment(left) + self._evaluate_fragment(right)
             case ast.BinOp(left=left, op=ast.Div(), right=right):
@@ -171,7 +173,7 @@ class _MentionReader:
             case ast.Subscript(ast.Attribute(value=value, attr="parents"), ast.Constant(value=int() as up)):
                 return self._evaluate_fragment(value) + "/.." * min(up + 1, MAX_TEXT_LENGTH)
             case ast.Name() | ast.Attribute():
-                return self._evaluate_variable(_last_name(node))
+                return self._evaluate_variable(_get_last_name(node))
             case ast.Call():
                 return self._evaluate_call(node)
         return UNKNOWN
@@ -183,11 +185,11 @@ class _MentionReader:
         return self._values.get(name, UNKNOWN)
 
     def _evaluate_call(self, call: ast.Call) -> str:
-        name, owner = _last_name(call.func), _receiver(call)
-        if _environment_variable(call):
+        name, owner = _get_last_name(call.func), _get_receiver(call)
+        if _get_environment_variable_name(call):
             variable, default, *_ = [*map(self._evaluate_fragment, call.args), UNKNOWN, UNKNOWN]
             return self._env.get(variable, default)
-        if owner is not None and _last_name(owner) in ("os", "path", "pathlib", "glob"):
+        if owner is not None and _get_last_name(owner) in ("os", "path", "pathlib", "glob"):
             owner = None  # A function of a module, not a method.
         if name not in _JOINING_FUNCTIONS | _IDENTITY_FUNCTIONS | _OTHER_PATH_FUNCTIONS or (
             name == "join" and owner is not None
@@ -196,7 +198,7 @@ class _MentionReader:
         if name in ("getcwd", "cwd"):
             return "."
         if name == "home":
-            return "~" if _last_name(owner) == "Path" else UNKNOWN
+            return "~" if _get_last_name(owner) == "Path" else UNKNOWN
         if name == "format":
             return (
                 UNKNOWN if owner is None else re.sub(r"\{[^{}]*\}", UNKNOWN, self._evaluate_fragment(owner))
@@ -213,19 +215,19 @@ class _MentionReader:
         return "/".join(parts) if name in _JOINING_FUNCTIONS else parts[0]
 
 
-def _last_name(node: ast.expr | None) -> str:
+def _get_last_name(node: ast.expr | None) -> str:
     """Returns the last name of `a` or `a.b`, or an empty string for any other expression."""
     if isinstance(node, ast.Name):
         return node.id
     return node.attr if isinstance(node, ast.Attribute) else ""
 
 
-def _receiver(call: ast.Call) -> ast.expr | None:
+def _get_receiver(call: ast.Call) -> ast.expr | None:
     """Returns the `a` of a call `a.b(...)`, or None for a plain function call."""
     return call.func.value if isinstance(call.func, ast.Attribute) else None
 
 
-def _keys_and_tags(node: ast.AST) -> Iterable[ast.expr | None]:
+def _list_keys_and_tags(node: ast.AST) -> Iterable[ast.expr | None]:
     """Returns the node's keys and tags: `answer["data"]` does not mean the folder of that name."""
     match node:
         case ast.Subscript(slice=key) | ast.Call(ast.Attribute(attr="get"), [key, *_]):
@@ -234,7 +236,7 @@ def _keys_and_tags(node: ast.AST) -> Iterable[ast.expr | None]:
             return keys
         case ast.Compare(left=left, comparators=others):
             return [left, *others]
-        case ast.Call(func=function, args=tags) if _last_name(function) == "tag":
+        case ast.Call(func=function, args=tags) if _get_last_name(function) == "tag":
             return tags
     return ()
 
@@ -243,17 +245,17 @@ def _is_word(node: ast.expr | None) -> TypeGuard[ast.Constant]:
     return isinstance(node, ast.Constant) and re.fullmatch(r"[\w-]+", str(node.value)) is not None
 
 
-def _environment_variable(node: ast.AST) -> ast.expr | None:
+def _get_environment_variable_name(node: ast.AST) -> ast.expr | None:
     """Returns the `name` in `os.getenv(name)`, `os.environ.get(name)` or `os.environ[name]`, or None."""
     if (
         isinstance(node, ast.Subscript)
         and isinstance(node.ctx, ast.Load)
-        and _last_name(node.value) == "environ"
+        and _get_last_name(node.value) == "environ"
     ):
         return node.slice
     if isinstance(node, ast.Call) and node.args:
-        name = _last_name(node.func)
-        if name == "getenv" or (name == "get" and _last_name(_receiver(node)) == "environ"):
+        name = _get_last_name(node.func)
+        if name == "getenv" or (name == "get" and _get_last_name(_get_receiver(node)) == "environ"):
             return node.args[0]
     return None
 

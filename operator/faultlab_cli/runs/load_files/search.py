@@ -15,8 +15,8 @@ from faultlab.contract.locustfile.files import MAX_FILES
 from faultlab_cli.runs.load_files.far_paths import FarPaths, find_far_paths
 from faultlab_cli.runs.load_files.folders import (
     TooManyEntries,
+    find_fixed_prefix,
     find_project_root,
-    fixed_prefix,
     is_home_or_above,
     is_pattern,
     match_files,
@@ -133,7 +133,7 @@ class FileSearch:
                 self._find_dotenv(module)
         for file in sorted(found.named | found.matched):
             self._find_files_named_in(file)
-        for folder in self._whole_folders():
+        for folder in self._list_whole_folders():
             self._add_whole_folder(folder)
         # Guess the working directory that the code expects, from where more of its relative paths exist.
         hits_beside_file, *hits_in_cwd = (len(self._only_at[start]) for start in self._starts)
@@ -219,7 +219,7 @@ class FileSearch:
 
         Returns whether there are any.
         """
-        files = _module_files(folder, parts)
+        files = _find_module_files(folder, parts)
         if parts and os.path.isdir(package := folder.joinpath(*parts)):
             self._packages.add(package)
         destination = self._found.matched if any(map(is_pattern, parts)) else self._found.named
@@ -244,7 +244,7 @@ class FileSearch:
             *self._folders,
             *sorted(self._packages | {module.parent for module in self._modules}),
         ]
-        unknown_starts = [*self._folders, *self._packages_with_data()]
+        unknown_starts = [*self._folders, *self._list_packages_with_data()]
         for name, text, module_folder in names:
             has_unknown_start = name != text
             if UNKNOWN not in name and (
@@ -294,7 +294,7 @@ class FileSearch:
                     normalize_path(prefix) for prefix in prefixes if prefix.name == ".."
                 )
 
-    def _packages_with_data(self) -> list[Path]:
+    def _list_packages_with_data(self) -> list[Path]:
         return sorted(self._packages) if self._uses(_READS_PACKAGES) else []
 
     def _note_folders(self, name: str, text: str, module_folder: Path) -> None:
@@ -305,7 +305,7 @@ class FileSearch:
         if UNKNOWN in name:
             return
         nearby = self._find_folders(name, [*self._starts, module_folder])
-        for folder in nearby or self._find_folders(name, [*self._folders, *self._packages_with_data()]):
+        for folder in nearby or self._find_folders(name, [*self._folders, *self._list_packages_with_data()]):
             if folder in self._folders or len(self._folders) < MAX_FOLDERS:
                 self._folders.setdefault(folder, set()).add(text)
         if len(nearby) == 1 and not name.startswith(("/", ".")):
@@ -350,7 +350,7 @@ class FileSearch:
         hits = []
         for start in dict.fromkeys(starts):
             full_pattern = normalize_path(start / pattern)
-            prefix = fixed_prefix(full_pattern)
+            prefix = find_fixed_prefix(full_pattern)
             parts = full_pattern.relative_to(prefix).parts
             # Next to the code, only a pattern with a suffix, such as `*.csv`, is meaningful; `*` could be any
             # text.
@@ -377,7 +377,7 @@ class FileSearch:
         if len(hits) == 1 and hits[0] in self._only_at and not text.startswith("/"):
             self._only_at[hits[0]].add(text)
 
-    def _whole_folders(self) -> list[Path]:
+    def _list_whole_folders(self) -> list[Path]:
         """Returns the named folders, except the mere starts of longer paths and names of packages."""
         modules = self._modules.values()
         only_joined: set[str] = set()
@@ -392,7 +392,7 @@ class FileSearch:
         for mentions in modules:
             starts.difference_update(text for text in mentions.texts if text not in mentions.definitions)
         named = [folder for folder, texts in self._folders.items() if texts - starts]
-        packages = self._packages_with_data()
+        packages = self._list_packages_with_data()
         if self._uses(_LISTING_FUNCTIONS):
             return [*named, *packages]
         return [folder for folder in named if folder not in packages]
@@ -462,7 +462,7 @@ def _strip_unknown_start(text: str) -> str:
     return re.sub(f"^(?:{UNKNOWN}+/+(?:\\.\\./+)*)+", "", text)
 
 
-def _module_files(folder: Path, parts: list[str]) -> list[Path]:
+def _find_module_files(folder: Path, parts: list[str]) -> list[Path]:
     """Returns the files that importing the dotted name from this folder runs. `*` means all modules."""
     files: list[Path] = []
     for part in parts:

@@ -67,7 +67,7 @@ class SendPolicy:
         if request is Explicitness.NAMED:
             return None
         # The folders around the code say nothing about one file.
-        own_paths = [*_paths_below(path, self._folder), *_paths_below(real, self._folder)]
+        own_paths = [*_list_paths_below(path, self._folder), *_list_paths_below(real, self._folder)]
         if any(has_suspicious_name(own_path.name) for own_path in own_paths) or contains_login(content):
             return Reason.SUSPECT
         ignored = self._find_ignored(path)
@@ -94,7 +94,7 @@ class SendPolicy:
 
 def find_reason_by_name(path: Path, below: Path) -> Reason | None:
     """Returns why a path is withheld for its name or that of a folder within `below`; None if it is not."""
-    for own_path in _paths_below(path, below):
+    for own_path in _list_paths_below(path, below):
         name = own_path.name.lower()
         is_folder = os.path.isdir(own_path)
         is_code = os.path.isfile(own_path / "__init__.py") if is_folder else name.endswith(".py")
@@ -111,7 +111,7 @@ def find_reason_by_name(path: Path, below: Path) -> Reason | None:
     return None
 
 
-def _paths_below(path: Path, below: Path) -> list[Path]:
+def _list_paths_below(path: Path, below: Path) -> list[Path]:
     """Returns the path and its folders, without `below` and the folders above that."""
     paths = []
     while path.parts != below.parts[: len(path.parts)]:

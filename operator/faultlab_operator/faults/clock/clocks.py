@@ -59,7 +59,7 @@ async def prove(agents: "Agents", fault: ClockFault, scope: Scope, active: bool)
 
     Raises AgentError.
     """
-    states = await agents.states(
+    states = await agents.fetch_states(
         fault.id, [pod for name, pod in scope.pods.items() if name in get_targets(fault)]
     )
     problems = [f"{name}: {state.message}" for name, state in sorted(states.items()) if state.message]

@@ -3,7 +3,7 @@
 from typing import Any, Final
 
 from faultlab_operator.faults.contract import FaultKind, NemesisFault, UiAction, Verb
-from faultlab_operator.faults.disk.disks import choose, get_label, injections, verb_for
+from faultlab_operator.faults.disk.disks import choose, choose_verb, get_label, injections
 from faultlab_operator.faults.disk.resource import DiskFault
 from faultlab_operator.faults.traced.counters import get_targets, measure, prove
 
@@ -22,7 +22,7 @@ FAULT: Final = FaultKind(
     prove=prove,
     measure=measure,
     makes=get_label,
-    verb_for=verb_for,
+    verb_for=choose_verb,
     gestures=(
         UiAction("slowDisk", "Slow disk", "member", lambda member: _make_spec([member], slow="200ms")),
         UiAction("fullDisk", "Full disk", "member", lambda member: _make_spec([member], full=True)),

@@ -73,11 +73,11 @@ def _make_injection(
         bits=action.flip_bits,
         every_ms=round(spec.every.ms) if spec.every else 0,
         volumes={ref.name: _find_matching_volumes(fault, pods[ref.name]) for ref in refs},
-        flipped={ref.name: int(status.totals(ref.name)["flippedBits"]) for ref in refs},
+        flipped={ref.name: int(status.sum_counters(ref.name)["flippedBits"]) for ref in refs},
     )
 
 
-def verb_for(fault: DiskFault) -> Verb:
+def choose_verb(fault: DiskFault) -> Verb:
     spec, action = fault.spec, fault.spec.action
     calls = f"{f'{spec.percent} % of ' if spec.percent else ''}the {'/'.join(spec.affected_calls)} calls of"
     if action.slow:

@@ -205,7 +205,7 @@ class DiskFault(CountedFault):
         )
 
     def _make_power_failure(self, member: str) -> PowerFailure:
-        totals = self.status.totals(member)
+        totals = self.status.sum_counters(member)
         # What a container writes after its restart does not make up for the crash before it.
         followed = totals["followedCrashes" if totals["crashes"] else "followedFiles"]
         return PowerFailure(

@@ -9,7 +9,7 @@ from faultlab_operator.faults.http.doubts import DOUBTS
 from faultlab_operator.faults.http.preparation import plan_relays
 from faultlab_operator.faults.http.proof import measure, prove
 from faultlab_operator.faults.http.resource import HttpFault
-from faultlab_operator.faults.http.rules import verb_for
+from faultlab_operator.faults.http.rules import choose_verb
 from faultlab_operator.faults.http.run_relays import RunRelays
 from faultlab_operator.faults.http.selection import choose, injections, touches
 from faultlab_operator.faults.http.validity import find_no_request_doubt, find_relay_doubts
@@ -18,7 +18,7 @@ from faultlab_operator.faults.verdict_hooks import VerdictHooks
 FAULT: Final = FaultKind(
     resource=HttpFault,
     verb=Verb("spoil requests to", "spoils requests to", "spoiled requests to"),
-    verb_for=verb_for,
+    verb_for=choose_verb,
     needs="http",
     choose=choose,
     touches=touches,

@@ -59,7 +59,7 @@ async def _collect(agents: "Agents", fault: HttpFault, scope: Scope) -> list[Inj
     status = fault.status
     running = {pod.node for name, pod in scope.pods.items() if name in status.targets}
     nodes = sorted(running | {relay.node for relay in status.relays if not relay.final})
-    responses = await asyncio.gather(*map(agents.active, nodes))
+    responses = await asyncio.gather(*map(agents.fetch_active_injections, nodes))
     # Assume that every unfinished relay is lost, until its agent reports it below. An agent remembers the
     # relays that it ended, so it has forgotten one only if it was restarted.
     relays = {

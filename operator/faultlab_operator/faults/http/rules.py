@@ -58,7 +58,7 @@ def _get_grpc_status_number(spec: HttpFaultSpec) -> int | None:
     return GRPC_STATUSES.index(spec.grpc_status) if isinstance(spec.grpc_status, str) else spec.grpc_status
 
 
-def verb_for(fault: HttpFault) -> Verb:
+def choose_verb(fault: HttpFault) -> Verb:
     """Returns the verb for messages such as "fails 30% of POST /charge to payments-0 (status 503)"."""
     spec = fault.spec
     if spec.reset:

@@ -3,13 +3,13 @@
 from typing import Final
 
 from faultlab_operator.faults.contract import FaultKind, Verb
-from faultlab_operator.faults.lie.lies import OBSTACLES, choose, get_targets, injections, prove, verb_for
+from faultlab_operator.faults.lie.lies import OBSTACLES, choose, choose_verb, get_targets, injections, prove
 from faultlab_operator.faults.lie.resource import LieFault
 
 FAULT: Final = FaultKind(
     resource=LieFault,
     verb=Verb("make", "makes", "made", "lie"),
-    verb_for=verb_for,
+    verb_for=choose_verb,
     needs="lie",
     choose=choose,
     touches=get_targets,

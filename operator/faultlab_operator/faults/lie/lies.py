@@ -52,7 +52,7 @@ def choose(fault: LieFault, scope: Scope, others: tuple[LieFault, ...]) -> None:
             )
 
 
-def verb_for(fault: LieFault) -> Verb:
+def choose_verb(fault: LieFault) -> Verb:
     return Verb("make", "makes", "made", _MANNERS[fault.spec.lie])
 
 
@@ -78,7 +78,7 @@ async def prove(agents: "Agents", fault: LieFault, scope: Scope, active: bool) -
     nodes = sorted({scope.pods[name].node for name in liars if name in scope.pods})
     states: dict[str, InjectionState] = {}
     ended: list[InjectionState] = []
-    for response in await asyncio.gather(*map(agents.active, nodes)):
+    for response in await asyncio.gather(*map(agents.fetch_active_injections, nodes)):
         states.update({state.pod.name: state for state in response.injections if state.id == fault.id})
         ended += [state for state in response.ended if state.id == fault.id]
     if not active:

@@ -87,7 +87,7 @@ async def prove(agents: "Agents", fault: NetworkFault, scope: Scope, active: boo
     targets = {name: scope.pods[name] for name in fault.status.targets if name in scope.pods}
     if not active:
         return await _prove_heal(agents, fault, targets)
-    states = await agents.states(fault.id, targets.values())
+    states = await agents.fetch_states(fault.id, targets.values())
     if missing := [name for name, pod in targets.items() if pod.is_running and name not in states]:
         return Proof(False, f"its rule is missing in {join_names(abbreviate_names(missing))}")
     await measure(agents, fault, scope)
@@ -100,7 +100,7 @@ async def prove(agents: "Agents", fault: NetworkFault, scope: Scope, active: boo
     seen_by_effect: Counter[str] = Counter()
     for count in fault.status.counts:
         seen_by_effect[count.effect] += count.seen
-    packets = max(seen_by_effect[effect.name] for effect in fault.spec.wire_effects())
+    packets = max(seen_by_effect[effect.name] for effect in fault.spec.build_wire_effects())
     return Proof(
         True, f"it has met {format_count(packets, 'real packet')} {preposition} {hosts}; the lab sent none"
     )
@@ -109,7 +109,7 @@ async def prove(agents: "Agents", fault: NetworkFault, scope: Scope, active: boo
 async def _prove_heal(agents: "Agents", fault: NetworkFault, targets: Mapping[str, PodLocation]) -> Proof:
     remaining: list[str] = []
     for node in sorted({pod.node for pod in targets.values()}):
-        states = (await agents.active(node)).injections
+        states = (await agents.fetch_active_injections(node)).injections
         remaining += [state.pod.name for state in states if state.id == fault.id]
         # All faults in a pod share its detour, so the detour has to be gone only from pods without any fault.
         busy = {state.pod.name for state in states if state.pod.namespace == fault.target_namespace}

@@ -74,7 +74,7 @@ def compute_figures(fault: NetworkFault) -> Iterator[Figure]:
     """Yields what the counters in the status show about each effect, and about anything that distorted it."""
     counts = fault.status.counts
     if fault.status.matched_traffic:
-        for effect in fault.spec.wire_effects():
+        for effect in fault.spec.build_wire_effects():
             yield from _compute_effect_figures(
                 effect, [count for count in counts if count.effect == effect.name]
             )

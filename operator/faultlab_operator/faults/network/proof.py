@@ -123,7 +123,7 @@ async def _prove_among(
 async def _send_probes(
     agents: "Agents", fault: NetworkFault, hit: Sequence[Path], spared: Sequence[Path]
 ) -> _Arrivals:
-    affected, applied = set(hit), fault.spec.wire_effects()
+    affected, applied = set(hit), fault.spec.build_wire_effects()
     plan: dict[tuple[Path, str], Probe] = {}
     for path in sorted((*hit, *spared), key=str):
         for test, probe in _plan_probes(fault, path, applied if path in affected else ()):
@@ -139,7 +139,7 @@ async def _find_missing_effects(
     if not hit:
         return ["none of its edges can be probed: they are cut, or their pods are not running"]
     problems: list[str] = []
-    for effect in fault.spec.wire_effects():
+    for effect in fault.spec.build_wire_effects():
         if isinstance(effect, effects.Reset):
             problems += await _find_missing_resets(agents, fault, hit)
             continue
@@ -158,7 +158,7 @@ def _describe_effects(fault: NetworkFault, hit: Sequence[Path], arrivals: _Arriv
     ]
     timed = f" ({statistics.median(delays):.1f} ms late)" if delays else ""
     return (
-        f"{join_names([effect.name for effect in fault.spec.wire_effects()])} on "
+        f"{join_names([effect.name for effect in fault.spec.build_wire_effects()])} on "
         f"{_format_edge_count(hit)}{timed}"
     )
 
@@ -220,7 +220,7 @@ def _plan_probes(
     yield _CONTROL, Probe(path, traffic.BYPASS_PREFIX, _DATAGRAMS, _DATAGRAMS)
     for effect in applied:
         if not isinstance(effect, effects.Reset):
-            count, size = _size_test(effect)
+            count, size = _choose_test_size(effect)
             expected = count * {"loss": 0, "duplicate": 2}.get(effect.name, 1)
             marking = traffic.make_marking(fault.id, effect.name)
             yield effect.name, Probe(path, marking, count, expected, size, source_port=port)
@@ -232,7 +232,7 @@ def _plan_probes(
         yield _UNTOUCHED, Probe(path, covered, 1, 1, source_port=None if applied else port)
 
 
-def _size_test(effect: effects.Effect) -> tuple[int, int]:
+def _choose_test_size(effect: effects.Effect) -> tuple[int, int]:
     """Returns the number and the size of the datagrams that test an effect."""
     total = 0.0
     if isinstance(effect, effects.Rate):
@@ -249,7 +249,7 @@ def _compute_min_delay_ms(effect: effects.Effect) -> float:
         case effects.Reorder():
             return effect.by_ms
         case effects.Rate():
-            return math.prod(_size_test(effect)) * 8000 / effect.bits_per_s
+            return math.prod(_choose_test_size(effect)) * 8000 / effect.bits_per_s
         case _:
             return 0
 
@@ -294,7 +294,7 @@ async def _find_pods_under_other_faults(
     """Returns the names of the pods on the same nodes and in this namespace that another fault affects."""
     nodes = {pod.node for pod in pods}
     others: list[PodRef] = []
-    for response in await asyncio.gather(*map(agents.active, nodes)):
+    for response in await asyncio.gather(*map(agents.fetch_active_injections, nodes)):
         others += [state.pod for state in response.injections if state.id != fault.id]
     return {other.name for other in others if other.namespace == fault.target_namespace}
 
@@ -304,7 +304,7 @@ async def _find_missing_resets(agents: "Agents", fault: NetworkFault, paths: lis
 
     Handshakes are ordinary traffic. One that another effect drops or delays proves nothing either way.
     """
-    round_trip_ms = 2 * math.ceil(sum(map(_compute_min_delay_ms, fault.spec.wire_effects())))
+    round_trip_ms = 2 * math.ceil(sum(map(_compute_min_delay_ms, fault.spec.build_wire_effects())))
     wait_ms = min(2 * WAIT_MS + 2 * round_trip_ms, traffic.MAX_WAIT_MS)
     outcomes = await probes.connect(agents, paths, traffic.make_marking(fault.id, "reset"), wait_ms)
     survived = [f"a connection from {path} was not reset" for path, outcome in outcomes if outcome == "ok"]

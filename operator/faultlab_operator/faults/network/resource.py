@@ -164,7 +164,7 @@ class NetworkFaultSpec(FaultSpec):
         ports = f" on port {' and '.join(map(str, self.ports))}" if self.ports else ""
         return ", ".join(given) + ports
 
-    def wire_effects(self) -> tuple[wire.Effect, ...]:
+    def build_wire_effects(self) -> tuple[wire.Effect, ...]:
         """Returns the effects in the order in which a packet meets them. Raises Refusal."""
         effects_or_none = (
             self.loss.effect() if self.loss else None,

@@ -25,7 +25,7 @@ def choose(fault: NetworkFault, scope: Scope, _others: tuple[NetworkFault, ...] 
     Other network faults are no obstacle: their effects add up.
     """
     spec, status = fault.spec, fault.status
-    spec.wire_effects()  # Only to raise Refusal for invalid effects.
+    spec.build_wire_effects()  # Only to raise Refusal for invalid effects.
     near, far = spec.sides
     before = status.targets
     if not before or (near is not None and near.follow):
@@ -91,7 +91,7 @@ def injections(fault: NetworkFault, pods: Mapping[str, PodLocation]) -> dict[str
             by_node.setdefault(pods[name].node, []).append(
                 ShapedPod(pods[name].ref, peers[senders], services)
             )
-    effects, ports = spec.wire_effects(), tuple(spec.ports or ())
+    effects, ports = spec.build_wire_effects(), tuple(spec.ports or ())
     external = _make_external_hosts(fault)
     return {
         node: NetworkInjection(fault.id, LEASE_MS, tuple(shaped), effects, ports, status.seed or 0, external)

@@ -52,7 +52,7 @@ async def _prove_between_pods(
     probed, control = [Edge(*pair) for pair in choose(cut_edges)], [Edge(*pair) for pair in choose(others)]
     cut, uncut = (probed, control) if active else ([], [*probed, *control])
     found = await probe(agents, scope.pods, cut, uncut)
-    if not found.holds:
+    if not found.is_as_expected:
         return Proof(False, found.describe())
     if not sampled:
         dropped = f"{len(cut)} edges drop datagrams, all others deliver them"

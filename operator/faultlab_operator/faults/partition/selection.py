@@ -130,7 +130,9 @@ def _apply_topology(
         case "bridge":
             bridge_node = chosen[0] if chosen else shuffled[0]
             others = [name for name in shuffled if name != bridge_node]
-            return _in_member_order(nodes, others[: len(others) // 2]), grudges.bridge(shuffled, bridge_node)
+            return _sort_in_member_order(nodes, others[: len(others) // 2]), grudges.bridge(
+                shuffled, bridge_node
+            )
         case "majoritiesRing":
             return (), grudges.majorities_ring(nodes)
         case "oneWay":
@@ -199,10 +201,10 @@ def _fill_smaller_side(
 ) -> tuple[str, ...]:
     """Fills the smaller side as the grudge does: the chosen nodes first, then the others in order."""
     side = [*chosen, *(name for name in shuffled if name not in chosen)][:size]
-    return _in_member_order(nodes, side)
+    return _sort_in_member_order(nodes, side)
 
 
-def _in_member_order(nodes: Sequence[str], side: Sequence[str]) -> tuple[str, ...]:
+def _sort_in_member_order(nodes: Sequence[str], side: Sequence[str]) -> tuple[str, ...]:
     inside = set(side)
     return tuple(name for name in nodes if name in inside)
 

@@ -18,7 +18,7 @@ _VERBS: Final = {
 }
 
 
-def _verb_for(fault: PodFault) -> Verb:
+def _choose_verb(fault: PodFault) -> Verb:
     verb, seconds = _VERBS[fault.spec.action], fault.spec.grace_seconds
     if seconds is None:
         return verb
@@ -46,7 +46,7 @@ FAULT: Final[FaultKind[PodFault]] = FaultKind(
     touches=lambda fault: frozenset((*fault.status.targets, *(pod.name for pod in fault.status.pods))),
     obstacles=frozenset({"NoPod"}),
     makes=_get_label,
-    verb_for=_verb_for,
+    verb_for=_choose_verb,
     kills=_list_ended_containers,
     api=ApiFault(prepare=find_workloads, step=step, policy=POLICY_NAME, consent_label=CONSENT_LABEL),
     replaces=lambda fault: fault.status.replacement,

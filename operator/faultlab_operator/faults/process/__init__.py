@@ -6,10 +6,10 @@ from faultlab_operator.faults.contract import FaultKind, NemesisFault, UiAction,
 from faultlab_operator.faults.process.processes import (
     OBSTACLES,
     choose,
+    choose_verb,
     get_targets,
     injections,
     prove,
-    verb_for,
 )
 from faultlab_operator.faults.process.resource import ProcessFault
 from faultlab_operator.faults.process.serving import recheck_still_serving
@@ -25,7 +25,7 @@ FAULT: Final = FaultKind(
     measure=recheck_still_serving,
     obstacles=OBSTACLES,
     makes=lambda fault: "paused" if fault.spec.action == "pause" else "killed",
-    verb_for=verb_for,
+    verb_for=choose_verb,
     kills=lambda fault: frozenset(victim.container for victim in fault.status.killed),
     # A kubelet's SIGTERM to a paused process is delivered only when the pause ends.
     aftermath_s=10.0,

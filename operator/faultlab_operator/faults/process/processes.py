@@ -52,7 +52,7 @@ def _is_kill_due(fault: ProcessFault, now: datetime) -> bool:
     return every is not None and (now - parse_time(last)).total_seconds() >= every.seconds
 
 
-def verb_for(fault: ProcessFault) -> Verb:
+def choose_verb(fault: ProcessFault) -> Verb:
     if fault.spec.action == "kill":
         return Verb("kill", "kills", "killed", fault.spec.timing)
     return Verb("pause", "pauses", "paused", fault.spec.timing)
@@ -136,7 +136,7 @@ async def prove(agents: "Agents", fault: ProcessFault, scope: Scope, active: boo
     if active and fault.refutation:
         return Proof(False, fault.refutation)
     target_pods = {name: scope.pods[name] for name in fault.status.targets if name in scope.pods}
-    states = await agents.states(fault.id, target_pods.values())
+    states = await agents.fetch_states(fault.id, target_pods.values())
     if not active:
         remaining = ", ".join(sorted(states))
         return Proof(

@@ -23,7 +23,7 @@ async def check_still_serving(agents: "Agents", fault: ProcessFault, scope: Scop
     serving = await find_serving(agents, fault, scope, successor_may_run=restarts)
     if serving is None:
         return
-    state = (await agents.states(fault.id, [pods[serving.pod]])).get(serving.pod)
+    state = (await agents.fetch_states(fault.id, [pods[serving.pod]])).get(serving.pod)
     if state is None or not state.applied:
         # A proxy may have held the request until the fault ended, so the response proves nothing either way.
         raise AgentError(

@@ -4,7 +4,7 @@ from typing import Any, Final
 
 from faultlab_operator.faults.contract import FaultKind, NemesisFault, UiAction, Variant, Verb
 from faultlab_operator.faults.stress.resource import StressFault
-from faultlab_operator.faults.stress.stresses import choose, injections, verb_for
+from faultlab_operator.faults.stress.stresses import choose, choose_verb, injections
 from faultlab_operator.faults.traced.counters import get_targets, measure, prove
 
 
@@ -29,7 +29,7 @@ FAULT: Final = FaultKind(
     prove=prove,
     measure=measure,
     makes=lambda fault: f"short of {fault.spec.scarce_resource}",
-    verb_for=verb_for,
+    verb_for=choose_verb,
     gestures=(UiAction("starveCpu", "Starve of CPU", "member", lambda member: _make_cpu_spec([member], 80)),),
     nemesis=(NemesisFault("cpu", lambda members, rng: _make_cpu_spec(members, rng.randint(30, 80))),),
 )

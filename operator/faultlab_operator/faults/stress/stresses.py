@@ -48,7 +48,7 @@ def injections(fault: StressFault, pods: Mapping[str, PodLocation]) -> dict[str,
     }
 
 
-def verb_for(fault: StressFault) -> Verb:
+def choose_verb(fault: StressFault) -> Verb:
     cpu, memory = fault.spec.cpu, fault.spec.memory
     if cpu is not None:
         amount = (

@@ -50,7 +50,7 @@ class CountedStatus(ContainerStatus):
         }
         self.measurements = list(by_series.values())[-MAX_MEASUREMENTS:]
 
-    def totals(self, member: str) -> Mapping[str, float]:
+    def sum_counters(self, member: str) -> Mapping[str, float]:
         """Returns the member's counters, summed over the fault's whole time. A missing counter reads as 0."""
         totals: defaultdict[str, float] = defaultdict(float)
         for measurement in self.measurements:
@@ -71,7 +71,7 @@ class CountedFault(FaultResource):
 
     def describe(self, member: str) -> str:
         """Describes what was measured on one member, for `status.measured`."""
-        return self.summarize(self.status.totals(member))
+        return self.summarize(self.status.sum_counters(member))
 
     def summarize(self, totals: Mapping[str, float]) -> str:
         """Describes the totals of one member."""
@@ -126,7 +126,7 @@ async def _collect(
     nodes = sorted({pod.node for name, pod in scope.pods.items() if name in members})
     states: list[InjectionState] = []
     ended: list[InjectionState] = []
-    for response in await asyncio.gather(*map(agents.active, nodes)):
+    for response in await asyncio.gather(*map(agents.fetch_active_injections, nodes)):
         states += [state for state in response.injections if state.id == fault.id]
         # The ended injections of other members belong to an earlier round.
         ended += [state for state in response.ended if state.id == fault.id and state.pod.name in members]

@@ -22,7 +22,7 @@ from faultlab_kube.errors import InputError
 from faultlab_kube.parsing import parse_value
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
-from faultlab_operator.core.keys import key_of
+from faultlab_operator.core.keys import get_object_key
 from faultlab_operator.errors import Conflict, KubeError, LeadershipLost, NotFound, Refused
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.contract import UiAction
@@ -79,7 +79,7 @@ class Actions:
             if descriptions
             else []
         )
-        return _json_response(ActionList((*runs, *fault_actions, READ, WRITE, HEAL)))
+        return _make_json_response(ActionList((*runs, *fault_actions, READ, WRITE, HEAL)))
 
     async def perform_action(self, request: web.Request) -> web.Response:
         self.require_token(request)
@@ -90,7 +90,7 @@ class Actions:
         except msgspec.DecodeError as error:
             raise web.HTTPBadRequest(text=f"the request is not a valid action: {error}\n") from error
         done = await _write_or_raise_http(lambda: self._dispatch(action_request))
-        return _json_response(done, status=200 if action_request.preview else 201)
+        return _make_json_response(done, status=200 if action_request.preview else 201)
 
     async def start_scenario(self, manifest: Manifest) -> str:
         """Creates a Scenario, in a default namespace if it names none.
@@ -104,7 +104,7 @@ class Actions:
         if action_request.deed == HEAL.name:
             return await self._heal(action_request)
         if action_request.deed == RUN.name:
-            return await self._run(action_request)
+            return await self._run_library_scenario(action_request)
         if action_request.deed in (READ.name, WRITE.name):
             return await self._read_or_write_key(action_request)
         if action_request.deed not in self._fault_actions:
@@ -115,7 +115,7 @@ class Actions:
         manifest = self._build_fault(action_request)
         if not action_request.preview:
             await self._services.kube.create(manifest)
-        return Done(_to_yaml(manifest), (format_id(key_of(manifest)),))
+        return Done(_to_yaml(manifest), (format_id(get_object_key(manifest)),))
 
     def _build_fault(self, action_request: Order) -> Manifest:
         """Builds the manifest of a fault action.
@@ -220,7 +220,7 @@ class Actions:
                 fault = parse_fault(obj)
                 if fault is not None and is_finished(fault) and not awaits_round(fault):
                     continue
-                key = key_of(obj)
+                key = get_object_key(obj)
                 is_in_namespace = action_request.namespace in (None, key.namespace)
                 if is_in_namespace and (
                     action_request.faults is None or format_id(key) in action_request.faults
@@ -236,7 +236,7 @@ class Actions:
         ]
         return Done("".join(lines) or "# no fault is active\n", tuple(map(format_id, active)))
 
-    async def _run(self, action_request: Order) -> Done:
+    async def _run_library_scenario(self, action_request: Order) -> Done:
         if action_request.scenario is None or action_request.scenario not in await asyncio.to_thread(
             self._list_library
         ):
@@ -259,7 +259,7 @@ class Actions:
         return Done(text, (await self._create_scenario(manifest),))
 
     async def _create_scenario(self, manifest: Manifest) -> str:
-        await self._delete_if_finished(key_of(manifest))
+        await self._delete_if_finished(get_object_key(manifest))
         created = await self._services.kube.create(manifest)
         return str(created["metadata"]["uid"])
 
@@ -353,5 +353,5 @@ def _to_yaml(manifest: Mapping[str, Any]) -> str:
     return str(yaml.safe_dump(manifest, sort_keys=False))
 
 
-def _json_response(document: msgspec.Struct, status: int = 200) -> web.Response:
+def _make_json_response(document: msgspec.Struct, status: int = 200) -> web.Response:
     return web.Response(status=status, body=msgspec.json.encode(document), content_type="application/json")

@@ -43,17 +43,17 @@ class PageFiles:
         page = self._folder / "index.html"
         if not page.is_file():
             return await self._runs(request)
-        return _file_response(page, "no-cache")
+        return _make_file_response(page, "no-cache")
 
     async def serve_asset(self, request: web.Request) -> web.StreamResponse:
         name = request.match_info["file"]
         path = self._folder / "assets" / name
         if not _NAME.fullmatch(name) or not path.is_file():
             raise web.HTTPNotFound(text=f"the page has no file {name[:100]!r}: load it again\n")
-        return _file_response(path, CACHE_FOREVER)
+        return _make_file_response(path, CACHE_FOREVER)
 
 
-def _file_response(path: Path, caching: str) -> web.FileResponse:
+def _make_file_response(path: Path, caching: str) -> web.FileResponse:
     kind = mimetypes.guess_type(path.name)[0] or "application/octet-stream"
     kind = "text/javascript" if path.suffix == ".js" else kind
     charset = "; charset=utf-8" if kind.startswith("text/") else ""

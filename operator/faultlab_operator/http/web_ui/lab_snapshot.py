@@ -22,7 +22,7 @@ from faultlab.contract.web_ui import (
 from faultlab_operator.common.readiness import get_condition
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
-from faultlab_operator.core.keys import key_of
+from faultlab_operator.core.keys import get_object_key
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.resource import FaultResource
 from faultlab_operator.faults.state import (
@@ -102,7 +102,7 @@ class LabSnapshots:
         cache, hub = self._services.cache, self._services.loads
         statuses: dict[str, LoadStatus] = {}
         for obj in cache.list("LoadTest"):
-            key = key_of(obj)
+            key = get_object_key(obj)
             status = hub.get_status(key.namespace, key.name)
             if status is not None:
                 statuses[format_id(key)] = status
@@ -115,7 +115,7 @@ class LabSnapshots:
     def iter_system_keys(self) -> Iterator[Key]:
         for kind in SYSTEMS:
             for obj in self._services.cache.list(kind):
-                yield key_of(obj)
+                yield get_object_key(obj)
 
     def _iter_systems(self) -> Iterator[LabDocument]:
         """Yields the systems' documents, skipping a system whose documents cannot be built."""
@@ -164,13 +164,13 @@ class LabSnapshots:
             if system.clients.histories is None:
                 continue
             for obj in self._services.cache.list(kind):
-                key, version = key_of(obj), obj["metadata"].get("generation")
+                key, version = get_object_key(obj), obj["metadata"].get("generation")
                 yield key, self._get_cached(("writers", key), version, system.clients.histories, obj)
 
     def _iter_loads(self) -> Iterator[Load]:
         statuses = self.get_load_statuses()
         for obj in self._services.cache.list("LoadTest"):
-            key = key_of(obj)
+            key = get_object_key(obj)
             system_ref = obj["spec"]["system"]
             system = format_id(Key(system_ref["kind"], key.namespace, system_ref["name"]))
             pod = get_load_pod_name(key.name)
@@ -217,13 +217,15 @@ class LabSnapshots:
             ended_ms = parse_unix_ms((obj.get("status") or {}).get("endedAt"))
             if ended_ms is not None and ended_ms <= recent_ms:
                 continue
-            scenario = self._get_cached(("scenario", key_of(obj)), version, _parse_scenario, obj)
+            scenario = self._get_cached(("scenario", get_object_key(obj)), version, _parse_scenario, obj)
             if scenario is None:
                 continue
             if self._masked_scenarios is not None:
                 self._masked_scenarios.start(scenario)
             masked = self._get_masked(scenario.metadata.uid) or _NO_SCENARIO
-            yield self._get_cached(("run", key_of(obj)), (scenario, masked), _build_run, scenario, masked)
+            yield self._get_cached(
+                ("run", get_object_key(obj)), (scenario, masked), _build_run, scenario, masked
+            )
 
     def _get_masked(self, uid: str) -> MaskedScenario | None:
         return None if self._masked_scenarios is None else self._masked_scenarios.get(uid)

@@ -28,7 +28,7 @@ from faultlab.course.lesson import Lesson
 from faultlab.course.run import Run, Value, format_setting_value
 from faultlab_operator.common.times import NS_PER_MS, parse_wall_ns
 from faultlab_operator.core import Key
-from faultlab_operator.core.keys import key_of
+from faultlab_operator.core.keys import get_object_key
 from faultlab_operator.course.scenarios import adapt_to_lesson, build_lesson_manifest, is_run_of
 from faultlab_operator.errors import KubeError, NotFound
 from faultlab_operator.http.artifacts import is_name
@@ -109,10 +109,10 @@ class CourseHandlers:
         ]
 
     async def get_contents(self, _request: web.Request) -> web.Response:
-        return _json_response(await asyncio.to_thread(self._contents))
+        return _make_json_response(await asyncio.to_thread(self._contents))
 
     async def get_opening(self, request: web.Request) -> web.Response:
-        return _json_response(play.build_opening(*await _parse_lesson_request(request)))
+        return _make_json_response(play.build_opening(*await _parse_lesson_request(request)))
 
     async def get_run(self, request: web.Request) -> web.Response:
         lesson, settings = await _parse_lesson_request(request)
@@ -124,7 +124,7 @@ class CourseHandlers:
         else:
             pairs = [f"{name}={format_setting_value(value)}" for name, value in settings.items()]
             run = await self._build_in_child("faultlab.course.experiments", lesson.name, seed, *pairs)
-        return _json_response(Played(run, play.build_outcome(lesson, run)))
+        return _make_json_response(Played(run, play.build_outcome(lesson, run)))
 
     async def start_live_run(self, request: web.Request) -> web.Response:
         self._actions.require_token(request)
@@ -133,16 +133,16 @@ class CourseHandlers:
             build_lesson_manifest, lesson.build_live_run(settings), self._get_library()
         )
         uid = await self._actions.start_scenario(manifest)
-        self._started[uid] = key_of(manifest)
+        self._started[uid] = get_object_key(manifest)
         _trim(self._started)
-        return _json_response(Started(uid), status=201)
+        return _make_json_response(Started(uid), status=201)
 
     async def get_live_result(self, request: web.Request) -> web.Response:
         lesson, settings = await _parse_lesson_request(request)
         uid = request.match_info["uid"]
         stored = await asyncio.to_thread(self._store.find_by_uid, uid) if is_name(uid) else None
         if stored is None or VERDICT_FILE not in stored.summary.files:
-            return _json_response(await self._get_progress(uid, stored), status=202)
+            return _make_json_response(await self._get_progress(uid, stored), status=202)
         manifest = await asyncio.to_thread(
             build_lesson_manifest, lesson.build_live_run(settings), self._get_library()
         )
@@ -150,7 +150,7 @@ class CourseHandlers:
             raise CourseError(f"that is not a run of {lesson.name} with these settings")
         run = await self._build_in_child("faultlab_operator.course.stored", str(stored.path))
         run = adapt_to_lesson(run, lesson, settings)
-        return _json_response(Played(run, play.build_outcome(lesson, run)))
+        return _make_json_response(Played(run, play.build_outcome(lesson, run)))
 
     async def compare_runs(self, request: web.Request) -> web.Response:
         lesson, _ = await _parse_lesson_request(request)
@@ -164,7 +164,7 @@ class CourseHandlers:
             for measured in (pair.run, pair.other)
         )
         try:
-            return _json_response(play.build_side_by_side(lesson, run, other))
+            return _make_json_response(play.build_side_by_side(lesson, run, other))
         except (TypeError, ArithmeticError) as error:
             raise web.HTTPBadRequest(text="a fact of these runs is not of its declared type\n") from error
 
@@ -255,5 +255,5 @@ def _trim(cache: OrderedDict[Any, Any]) -> None:
         cache.popitem(last=False)
 
 
-def _json_response(document: msgspec.Struct, status: int = 200) -> web.Response:
+def _make_json_response(document: msgspec.Struct, status: int = 200) -> web.Response:
     return web.Response(status=status, body=msgspec.json.encode(document), content_type="application/json")

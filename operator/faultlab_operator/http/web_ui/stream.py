@@ -61,7 +61,7 @@ class LabStream:
         try:
             with self._watcher.track_viewer():
                 await response.prepare(request)
-                await self._serve(request, response, int(back) * 1000)
+                await self._write_events(request, response, int(back) * 1000)
         except (ConnectionError, TimeoutError):
             if request.transport is not None:
                 request.transport.abort()
@@ -69,7 +69,7 @@ class LabStream:
             self._viewers -= 1
         return response
 
-    async def _serve(self, request: web.Request, response: web.StreamResponse, back_ms: int) -> None:
+    async def _write_events(self, request: web.Request, response: web.StreamResponse, back_ms: int) -> None:
         journal = self._journal
         last_event_id = request.headers.get("Last-Event-ID", "")
         first = journal.find_entry_after(last_event_id)

@@ -26,7 +26,7 @@ class VerdictCache:
             return run
         read = self._reads.get(run.id)
         if read is None:
-            directory = self._store.path(run.namespace, run.name, run.id)
+            directory = self._store.get_run_path(run.namespace, run.name, run.id)
             read = self._reads[run.id] = asyncio.create_task(asyncio.to_thread(read_verdict, directory))
             read.add_done_callback(lambda _: self._on_read())
         if not read.done() or (verdict := read.result()) is None:

@@ -215,9 +215,9 @@ class LabWatcher:
             for key in targets:
                 hub = self._services
                 self._fast_polling.enter_context(
-                    hub.loads.fast_polling(key.namespace, key.name)
+                    hub.loads.poll_fast(key.namespace, key.name)
                     if key.kind == "LoadTest"
-                    else hub.members.fast_polling(key)
+                    else hub.members.poll_fast(key)
                 )
 
     def _now_ms(self) -> int:

@@ -11,7 +11,7 @@ from faultlab.contract.run import CheckRecord
 from faultlab.text import join_names
 from faultlab_operator.judge.checks.isolation import ISOLATION_CHECKS
 from faultlab_operator.judge.checks.levels import LEVEL_CHECKS
-from faultlab_operator.judge.checks.outcomes import outcome_to_record
+from faultlab_operator.judge.checks.outcomes import convert_outcome_to_record
 from faultlab_operator.judge.checks.system_checks import INCOMPLETE_HISTORY
 from faultlab_operator.judge.linearizability import serialize_operation
 from faultlab_operator.judge.loaded_run import RecordedRun
@@ -115,10 +115,10 @@ def run_content_check(run: RecordedRun, gap_ns: int | None, name: str) -> CheckR
     if gap_ns is not None:
         return CheckRecord(name, "unknown", 0, 0.0, INCOMPLETE_HISTORY)
     if violations is None:
-        return outcome_to_record(name, CheckOutcome(run.contents.checked), 0.0, "operation", None)
+        return convert_outcome_to_record(name, CheckOutcome(run.contents.checked), 0.0, "operation", None)
     damage = counted_damage(violations.total, rule.singular, rule.plural, [violations.proof[-1].start])
     outcome = CheckOutcome(run.contents.checked, Violation(violations.message, violations.proof, damage))
-    return outcome_to_record(
+    return convert_outcome_to_record(
         name, outcome, 0.0, "operation", {"operations": list(map(serialize_operation, violations.proof))}
     )
 

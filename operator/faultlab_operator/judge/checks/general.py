@@ -68,7 +68,7 @@ class CheckContext:
         self.deadline = deadline
         self.audits = audits
         self.history = HistoryChecks(run.history, run.record.weak_reads, checker, deadline, measured.gap_ns)
-        self.invariants = check_invariants(run.record, run.events, run.history, self.history.check_part)
+        self.invariants = check_invariants(run.record, run.events, run.history, self.history.check_subset)
         self.starvation = steady_state.starvation
         self.figures = FigureChecks(run, self.starvation)
         self.orders = EventOrders(
@@ -145,10 +145,10 @@ def _check_leaks(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
 
 def _check_leader_changed(_entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     elections, injected_ns = findings.measured.elections, findings.measured.injected_ns
-    before = elections.leader_before(injected_ns)
+    before = elections.find_leader_before(injected_ns)
     if injected_ns is None or before is None:
         return CheckRecord("leaderChanged", "unknown", 0, 0.0, "no leader is known from before the fault")
-    later = elections.since(injected_ns)
+    later = elections.list_events_since(injected_ns)
     others = [event for event in later if event.subject != before]
     if others:
         message = f"{others[0].subject} took over from {before}{format_term_suffix(others[0].term)}"
@@ -174,10 +174,10 @@ def _find_deposed_target(record: RunRecord, leader: str) -> str | None:
 
 def _check_leader_unchanged(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     elections, injected_ns = findings.measured.elections, findings.measured.injected_ns
-    before = elections.leader_before(injected_ns)
+    before = elections.find_leader_before(injected_ns)
     if injected_ns is None or before is None:
         return CheckRecord("leaderUnchanged", "unknown", 0, 0.0, "no leader is known from before the fault")
-    later = elections.since(injected_ns)
+    later = elections.list_events_since(injected_ns)
     figures = (Figure("elections", "Elections since the fault began", len(later), harm=True),)
     if not later:
         message = f"{before} led all the time"

@@ -16,7 +16,7 @@ from faultlab.contract.run import CheckRecord
 from faultlab.contract.summary import Damage, Figure
 from faultlab.history.operations import Operation
 from faultlab_operator.common.formatting import format_dollars, format_history_time
-from faultlab_operator.judge.checks.outcomes import outcome_to_record
+from faultlab_operator.judge.checks.outcomes import convert_outcome_to_record
 from faultlab_operator.judge.checks.system_checks import INCOMPLETE_HISTORY
 from faultlab_operator.judge.linearizability import serialize_operation
 from faultlab_operator.judge.loaded_run import RecordedRun
@@ -318,4 +318,6 @@ def run_isolation_check(run: RecordedRun, gap_ns: int | None, name: str) -> Chec
     evidence = _build_evidence(
         rule, [step for step in proof[: len(rule.edges)] if isinstance(step, Operation)]
     )
-    return outcome_to_record(name, outcome, (time.perf_counter() - started) * 1000, "operation", evidence)
+    return convert_outcome_to_record(
+        name, outcome, (time.perf_counter() - started) * 1000, "operation", evidence
+    )

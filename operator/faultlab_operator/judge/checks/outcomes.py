@@ -12,7 +12,7 @@ _NOTHING_CHECKED: Final = {
 }
 
 
-def outcome_to_record(
+def convert_outcome_to_record(
     name: str, outcome: CheckOutcome, elapsed_ms: float, noun: str, evidence: Any
 ) -> CheckRecord:
     """Converts a check's outcome into its record.

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from faultlab.contract.run import CheckRecord
 from faultlab.history.events import HistoryError
 from faultlab.history.operations import Operation
-from faultlab_operator.judge.checks.outcomes import outcome_to_record
+from faultlab_operator.judge.checks.outcomes import convert_outcome_to_record
 from faultlab_operator.judge.invariants import iter_system_runs
 from faultlab_operator.judge.linearizability import MAX_EVIDENCE, serialize_operation
 from faultlab_operator.judge.loaded_run import RecordedRun
@@ -38,5 +38,5 @@ def run_system_check(
             serialize_operation(step) for step in proof[:MAX_EVIDENCE] if isinstance(step, Operation)
         ]
         evidence = {"operations": operations, "count": len(proof)}
-        return outcome_to_record(name, outcome, elapsed_ms, "operation", evidence)
+        return convert_outcome_to_record(name, outcome, elapsed_ms, "operation", evidence)
     return CheckRecord(name, "unknown", 0, 0.0, "the system under load does not have this check")

@@ -126,7 +126,7 @@ def _measure_drift(growth: Growth, comparison: UsageComparison) -> float:
 def _extrapolate_warm_up(growth: Growth, comparison: UsageComparison) -> float:
     """Returns the growth that the trend before the first fault predicts for the end of the run."""
     rates: list[float] = []
-    for first, second in pairwise(growth.container.samples_before(comparison.onset_ns, TREND_SAMPLES)):
+    for first, second in pairwise(growth.container.list_samples_before(comparison.onset_ns, TREND_SAMPLES)):
         change = second.get(growth.resource) - first.get(growth.resource)
         rates.append(change / max(1, second.time_ns - first.time_ns))
     return median_low(rates or [0.0]) * (comparison.end_ns - comparison.onset_ns)

@@ -45,7 +45,7 @@ class Growth:
 
 def measure_level(container: ContainerUsage, resource: Resource, time_ns: int) -> int | None:
     """Returns the typical usage just before this time, or None without a recent sample."""
-    samples = container.samples_before(time_ns, LEVEL_SAMPLES)
+    samples = container.list_samples_before(time_ns, LEVEL_SAMPLES)
     if not samples or time_ns - samples[-1].time_ns > MAX_SAMPLE_AGE_NS:
         return None
     return median_high(sample.get(resource) for sample in samples)

@@ -107,7 +107,7 @@ def _check_bound(state: SteadyState, name: str, entry: ExpectEntry) -> CheckReco
     if state.is_service and (reason := _explain_unproven(state, figure, bounds, tally.period, finding)):
         return make_undecided(record, f"{finding.message}; but {reason}")
     if finding.result == "fail":
-        if _holds_unstarved(state, bounds, whole.period, during):
+        if _could_pass_without_starvation(state, bounds, whole.period, during):
             record = state.starvation.excuse(record, tally.period.windows, describe_period(during))
         elif (earlier := _check_before_fault(state, entry)) is not None:
             result: Literal["fail", "unknown"] = "fail" if during in BASELINE_PERIODS else "unknown"
@@ -133,7 +133,7 @@ def _compare(state: SteadyState, whole: Tally, bounds: Bounds, during: str) -> t
     return whole, finding
 
 
-def _holds_unstarved(state: SteadyState, bounds: Bounds, period: Period, during: str) -> bool:
+def _could_pass_without_starvation(state: SteadyState, bounds: Bounds, period: Period, during: str) -> bool:
     """Returns whether a broken bound may have held without starvation, overall and in each fault."""
     if not any(map(state.starvation.lost_ns, period.windows)):
         return False
@@ -152,7 +152,7 @@ def _check_before_fault(state: SteadyState, entry: ExpectEntry) -> BoundResult |
         return None
     bounds = state.make_bounds(entry.with_only(healthy))
     finding = bounds.compare(before, "before")
-    if finding.result != "fail" or _holds_unstarved(state, bounds, before.period, "before"):
+    if finding.result != "fail" or _could_pass_without_starvation(state, bounds, before.period, "before"):
         return None
     if figure == "throughput":  # A closed loop may simply send less.
         message = f"{BROKEN_BEFORE}: {finding.message}"
@@ -239,7 +239,7 @@ def _check_recovered(state: SteadyState, name: str, entry: ExpectEntry) -> Check
     window = last.period.windows[0]
     due = Window(min(window.start_ns + round(limit_ns), window.end_ns - MIN_HEALTHY_NS), window.end_ns)
     if state.is_service and (
-        idle := _describe_idle_users(state, last.period.only(due), MAX_IDLE_SHARE_AFTER)
+        idle := _describe_idle_users(state, last.period.restrict_to(due), MAX_IDLE_SHARE_AFTER)
     ):
         raise Unmeasurable(f"after the fault, {idle}")
     before = state.tally("before")

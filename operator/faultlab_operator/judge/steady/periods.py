@@ -41,13 +41,13 @@ class Period(NamedTuple):
         """Returns a period of one window, which is cut off at its end."""
         return cls((Window(start_ns, end_ns),), end_ns)
 
-    def only(self, window: Window) -> "Period":
+    def restrict_to(self, window: Window) -> "Period":
         """Returns a period of this window alone, with the same cutoff."""
         return self._replace(windows=(window,))
 
     def split(self) -> list["Period"]:
         """Returns a period for each of several windows. A period of one window has no such parts."""
-        return [self.only(window) for window in self.windows] if len(self.windows) > 1 else []
+        return [self.restrict_to(window) for window in self.windows] if len(self.windows) > 1 else []
 
     @property
     def length_ns(self) -> int:

@@ -40,7 +40,7 @@ def describe_missed_shutdown(record: RunRecord, requests: RequestClassifier, per
     starts_ns: list[int] = []
     ends_ns: list[int] = []
     users: set[int | str] = set()
-    for request in requests.select(period.only(around)):
+    for request in requests.select(period.restrict_to(around)):
         starts_ns.append(request.operation.start)
         ends_ns.append(request.end_ns)
         users.add(request.user)

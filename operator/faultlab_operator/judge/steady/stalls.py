@@ -136,7 +136,7 @@ def is_deserted(period: Period, before: Tally) -> bool:
     """Returns whether no request was open for most of a window of the period, unlike before the fault."""
     for window in period.windows:
         max_gap_ns = max(window.length_ns / 2, MIN_PAUSE_FACTOR * before.longest_gap.length_ns)
-        requests = before.requests.select(period.only(window))
+        requests = before.requests.select(period.restrict_to(window))
         spans = ((request.operation.start, request.end_ns) for request in requests)
         if any(gap.length_ns > max_gap_ns for gap in iter_uncovered(spans, window)):
             return True
@@ -201,7 +201,7 @@ def _iter_pauses(period: Period, before: Tally) -> Iterator[_Pause]:
     """
     start_ns, end_ns = period.windows[0].start_ns, period.windows[-1].end_ns
     since = dict.fromkeys(before.users, (start_ns, False))
-    whole = period.only(Window(start_ns, end_ns))
+    whole = period.restrict_to(Window(start_ns, end_ns))
     open_polls = (request for request in before.requests.select_pending(whole) if request.timeout.is_long)
     for request in chain(before.requests.select(whole), open_polls):
         from_ns, failed = since.get(request.user, (request.operation.start, False))

@@ -60,7 +60,7 @@ class _Route:
     """The start times of the failures since the latest heal."""
     last: JudgedRequest | None = None
 
-    def succeed(self) -> None:
+    def record_success(self) -> None:
         if self.last is not None:
             self.failures = FailureCounter()
         self.has_worked, self.last, self.unexcused = True, None, 0
@@ -174,7 +174,7 @@ class FailingEndpoints:
         outage = _Outage(window)
         for request, route in self._iter_requests(from_ns, window.end_ns):
             if not request.failed:
-                route.succeed()
+                route.record_success()
                 continue
             outage.add(request)
             if request.operation.start >= window.start_ns:

@@ -21,7 +21,7 @@ from faultlab_operator.judge.summary.blame import (
     describe_nemesis,
     describe_withstood_fault,
 )
-from faultlab_operator.judge.summary.outcome import choose_tone, describe_outcome, is_shown_anomaly
+from faultlab_operator.judge.summary.outcome import choose_tone, describe_outcome, is_demonstrated_anomaly
 from faultlab_operator.judge.summary.remedies import find_remedies
 from faultlab_operator.judge.windows import to_history_ns
 from faultlab_operator.runs.scenario_spec import RecordedSpec
@@ -35,12 +35,14 @@ def compose_summary(
     """Returns the summary of a verdict. `checks` must still have the onsets of their damage."""
     record, spec = run.record, run.record.scenario_spec
     # What an invalid run finds wrong, other than what it was to show, may be the machine's doing.
-    damaged = [check for check in checks if check.damage and (verdict == "Fail" or is_shown_anomaly(check))]
+    damaged = [
+        check for check in checks if check.damage and (verdict == "Fail" or is_demonstrated_anomaly(check))
+    ]
     cause = _find_cause(run, damaged, story)
     advice, no_remedy = find_remedies(
         record.scenario,
         spec,
-        [check.anomaly for check in checks if check.anomaly and is_shown_anomaly(check)],
+        [check.anomaly for check in checks if check.anomaly and is_demonstrated_anomaly(check)],
     )
     remarks = _choose_remarks(story, damaged, cause)
     decided = {check.check for check in checks if check.result != "unknown"}

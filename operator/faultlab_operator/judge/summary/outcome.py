@@ -9,7 +9,7 @@ from faultlab_operator.judge.check_registry import get_declaration
 from faultlab_operator.judge.steady.catalog import AUDIT
 
 
-def is_shown_anomaly(check: CheckRecord) -> bool:
+def is_demonstrated_anomaly(check: CheckRecord) -> bool:
     """Returns whether this is the record of an expected anomaly that the run has shown."""
     return check.anomaly is not None and check.result == "pass" and check.prevented_by is None
 
@@ -28,14 +28,14 @@ def select_passed_audits(checks: Sequence[CheckRecord]) -> list[CheckRecord]:
 def choose_tone(verdict: Verdict, checks: Sequence[CheckRecord]) -> Tone:
     if verdict != "Pass":
         return "broken" if verdict == "Fail" else "unproven"
-    if any(is_shown_anomaly(check) for check in checks):
+    if any(is_demonstrated_anomaly(check) for check in checks):
         return "shown"
     return "prevented" if any(check.prevented_by for check in checks) else "held"
 
 
 def describe_outcome(verdict: Verdict, checks: Sequence[CheckRecord]) -> str:
     """Returns one sentence for each kind of result in the run, beginning with the deciding one."""
-    shown = [_describe_violation(check) for check in checks if is_shown_anomaly(check)]
+    shown = [_describe_violation(check) for check in checks if is_demonstrated_anomaly(check)]
     failed = [_describe_unexpected(check) for check in select_failures(checks)]
     if verdict == "Inconclusive":
         return _join("This run proves nothing either way.", _format_sentence("Seen all the same", shown))

@@ -49,9 +49,7 @@ class HistoryWriters:
                 hub.follow(self._namespace, make_hub_name(pod), status["podIP"], notify=False)
                 if pod not in self._fast_polling:
                     self._fast_polling[pod] = contextlib.ExitStack()
-                    self._fast_polling[pod].enter_context(
-                        hub.fast_polling(self._namespace, make_hub_name(pod))
-                    )
+                    self._fast_polling[pod].enter_context(hub.poll_fast(self._namespace, make_hub_name(pod)))
         merged_status = merge_statuses(get_writer_statuses(hub, self._namespace, pods))
         failed = f"{', '.join(sorted(self._ended))} ended, and the history with it" if self._ended else ""
         return ObservedLoad(exists=True, status=merged_status, failed=failed)

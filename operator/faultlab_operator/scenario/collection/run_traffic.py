@@ -47,7 +47,7 @@ class RunTraffic:
         self._groups = {get_load_pod_name(get_load_name(scenario)): ""}
         """The group of each pod that was ever part of the run, by name. A terminating pod may still serve."""
         self._store_members: set[str] = set()
-        self._sampler = TrafficSampler(agents, self._grouped_pods, self._dashboard_pods)
+        self._sampler = TrafficSampler(agents, self._iter_grouped_pods, self._list_dashboard_pods)
         self._ranked: list[Key] = []
         self._started_s: float | None = None
         self._waits_since_s: float | None = None
@@ -138,10 +138,10 @@ class RunTraffic:
                     self._groups[name] = key.name
                     self._store_members.add(name)
 
-    def _dashboard_pods(self) -> list[Object]:
+    def _list_dashboard_pods(self) -> list[Object]:
         return [dashboard.pod for dashboard in find_dashboards(self._services.cache, self._systems)]
 
-    def _grouped_pods(self) -> Iterator[tuple[Object, Pod]]:
+    def _iter_grouped_pods(self) -> Iterator[tuple[Object, Pod]]:
         self._update_groups()
         for name, group in self._groups.items():
             if (pod := self._services.cache.get("Pod", self._scenario.metadata.namespace, name)) is not None:

@@ -166,5 +166,5 @@ def _downsample(container: ContainerUsage, count: int, onsets_ns: Sequence[int])
         buckets.setdefault((sample.time_ns - start_ns) // step_ns, sample)
     kept = {*buckets.values(), *samples[-MIN_RECENT_SAMPLES:]}
     for onset_ns in onsets_ns[:MAX_BASELINES]:
-        kept.update(container.samples_before(onset_ns, TREND_SAMPLES))
+        kept.update(container.list_samples_before(onset_ns, TREND_SAMPLES))
     return sorted(kept, key=lambda sample: sample.time_ns)

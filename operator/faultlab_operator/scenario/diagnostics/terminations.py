@@ -63,9 +63,9 @@ class TerminationLog:
             )
         for status in list_container_statuses(pod):
             for instance, ended in find_ended_instances(status, self._since_ns):
-                self._add(now_ns, pod, status["name"], instance, ended)
+                self._record_termination(now_ns, pod, status["name"], instance, ended)
             if is_gone and "running" in (status.get("state") or {}):
-                self._add(now_ns, pod, status["name"], status.get("restartCount", 0), {})
+                self._record_termination(now_ns, pod, status["name"], status.get("restartCount", 0), {})
 
     def add_events(self, events: Iterable[Object]) -> None:
         """Attributes terminations to the probes that these `Killing` Events name."""
@@ -94,7 +94,9 @@ class TerminationLog:
             for termination, container_id, _ in self._entries.values()
         ]
 
-    def _add(self, now_ns: int, pod: Object, container: str, instance: int, ended: Object) -> None:
+    def _record_termination(
+        self, now_ns: int, pod: Object, container: str, instance: int, ended: Object
+    ) -> None:
         metadata, spec, exit_code = pod["metadata"], get_container_spec(pod, container), ended.get("exitCode")
         key = (metadata["uid"], container, instance)
         is_finished_init = not spec and exit_code == 0

@@ -32,11 +32,11 @@ def build_plain_spec(scenario: Scenario, system: SystemManifest) -> dict[str, An
         _ensure_path(spec, "selector", "matchLabels").update(scenario_label)
     if system.kind in WORKLOAD_KINDS:
         _ensure_path(spec, "template", "metadata", "labels").update(scenario_label)
-        _secure(_ensure_path(spec, "template", "spec"))
+        _apply_security_defaults(_ensure_path(spec, "template", "spec"))
     return spec
 
 
-def _secure(pod: dict[str, Any]) -> None:
+def _apply_security_defaults(pod: dict[str, Any]) -> None:
     pod.setdefault("automountServiceAccountToken", False)
     security = _ensure_path(pod, "securityContext")
     security.setdefault("runAsNonRoot", True)

@@ -112,7 +112,7 @@ class StatusPoller:
             await check_port(self._http, self.spec.speaks, name, address, port)
         elif not await answers_as_tls(address, port):
             (await asyncio.open_connection(address, port))[1].close()  # Raises if nobody listens at all.
-            raise tls.no_tls_error(f"{name} at {format_host_port(address, port)}")
+            raise tls.make_no_tls_error(f"{name} at {format_host_port(address, port)}")
 
     async def fetch_status(self, name: str, address: str) -> MemberStatus:
         """Polls the member's current status. Raises MemberUnreachable, OSError."""

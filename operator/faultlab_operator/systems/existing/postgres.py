@@ -170,7 +170,7 @@ class PostgresClient:
             session.pgconn.finish()
 
     async def _connect(self, address: str) -> _Session:
-        with _tls_settings(self._trust, address) as settings:
+        with _prepare_tls_settings(self._trust, address) as settings:
             return await psycopg.AsyncConnection.connect(
                 psycopg.conninfo.make_conninfo("", **settings),
                 hostaddr=address,
@@ -191,11 +191,11 @@ class PostgresClient:
         detail = text.strip().partition("\n")[0].rpartition(" failed: ")[2]
         if self._trust is not None:
             if "does not match host name" in text:
-                return tls.wrong_name_error(at, self._trust)
+                return tls.make_wrong_name_error(at, self._trust)
             if "certificate verify failed" in text:
-                return tls.untrusted_error(at, "libpq gives no reason")
+                return tls.make_untrusted_error(at, "libpq gives no reason")
             if "does not support SSL" in text:
-                return tls.no_tls_error(at)
+                return tls.make_no_tls_error(at)
         if "requires a valid client certificate" in text:
             return Unsuitable(
                 "ClientCertificate",
@@ -211,7 +211,7 @@ class PostgresClient:
 
 
 @contextmanager
-def _tls_settings(trust: tls.TlsTrust | None, address: str) -> Iterator[dict[str, str]]:
+def _prepare_tls_settings(trust: tls.TlsTrust | None, address: str) -> Iterator[dict[str, str]]:
     """Yields libpq's TLS settings.
 
     Without a CA, TLS is used if the server offers it, and nothing is verified.

@@ -53,7 +53,7 @@ async def fetch_status(
         try:
             replies = await send_commands(address, port, *auth_commands, *commands, **options)
         except InvalidReply as error:
-            raise _not_redis_error(at, error.last_line or str(error)) from error
+            raise _make_not_redis_error(at, error.last_line or str(error)) from error
         texts = [_extract_text(at, reply) for reply in replies]
         return texts[len(auth_commands) :]
 
@@ -75,7 +75,7 @@ def _extract_text(at: str, reply: Reply) -> str:
     if isinstance(reply, str):
         return reply
     if not isinstance(reply, ErrorReply):
-        raise _not_redis_error(at, repr(reply)[:80])
+        raise _make_not_redis_error(at, repr(reply)[:80])
     text = f"-{reply.message}"
     for prefix, (reason, advice) in _REFUSALS.items():
         if text.startswith(prefix):
@@ -83,7 +83,7 @@ def _extract_text(at: str, reply: Reply) -> str:
     return text
 
 
-def _not_redis_error(at: str, received: str) -> Unsuitable:
+def _make_not_redis_error(at: str, received: str) -> Unsuitable:
     return Unsuitable("NotSpoken", f"{at} does not answer as a Redis server: {received}")
 
 

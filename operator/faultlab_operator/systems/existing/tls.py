@@ -31,7 +31,7 @@ def build_connect_options(trust: TlsTrust | None, address: str) -> dict[str, Any
     return {} if trust is None else {"ssl": trust.context, "server_hostname": trust.server_name or address}
 
 
-def wrong_name_error(at: str, trust: TlsTrust) -> Unsuitable:
+def make_wrong_name_error(at: str, trust: TlsTrust) -> Unsuitable:
     expected_name = trust.server_name or "its pod's address, at which the lab connects"
     return Unsuitable(
         "CertificateName",
@@ -40,7 +40,7 @@ def wrong_name_error(at: str, trust: TlsTrust) -> Unsuitable:
     )
 
 
-def untrusted_error(at: str, reason: str) -> Unsuitable:
+def make_untrusted_error(at: str, reason: str) -> Unsuitable:
     return Unsuitable(
         "CertificateUntrusted",
         f"{at} has a certificate that fails verification ({reason}): it must be unexpired, "
@@ -49,7 +49,7 @@ def untrusted_error(at: str, reason: str) -> Unsuitable:
     )
 
 
-def client_certificate_error(at: str) -> Unsuitable:
+def make_client_certificate_error(at: str) -> Unsuitable:
     return Unsuitable(
         "ClientCertificate",
         f"{at} asks for a client certificate, and the lab has none: let clients log in with a password "
@@ -57,7 +57,7 @@ def client_certificate_error(at: str) -> Unsuitable:
     )
 
 
-def no_tls_error(at: str) -> Unsuitable:
+def make_no_tls_error(at: str) -> Unsuitable:
     return Unsuitable("NoTLS", f"{at} does not speak TLS: write its TLS port in spec.port, or leave tls out")
 
 
@@ -88,8 +88,8 @@ def diagnose_tls_error(at: str, trust: TlsTrust | None, error: BaseException) ->
         return None
     if isinstance(cause, ssl.SSLCertVerificationError):
         if cause.verify_code in _NAME_MISMATCH:
-            return wrong_name_error(at, trust)
-        return untrusted_error(at, cause.verify_message)
+            return make_wrong_name_error(at, trust)
+        return make_untrusted_error(at, cause.verify_message)
     if cause.reason in ("TLSV13_ALERT_CERTIFICATE_REQUIRED", "SSLV3_ALERT_BAD_CERTIFICATE"):
-        return client_certificate_error(at)
+        return make_client_certificate_error(at)
     return None

@@ -36,7 +36,7 @@ from faultlab_operator.systems.raft.resource import RaftCluster
 from faultlab_operator.systems.raft.roller import RolloutController
 from faultlab_operator.systems.raft.rollout import observe_members
 from faultlab_operator.systems.raft.status import build_cluster_status, derive_rollout_event, is_rolled_out
-from faultlab_operator.systems.raft.summary import summarise
+from faultlab_operator.systems.raft.summary import summarize
 from faultlab_operator.systems.raft.validation import find_spec_problem
 
 NOT_READY_REQUEUE_S: Final = 1.0
@@ -106,7 +106,7 @@ class RaftClusterReconciler(BaseReconciler[RaftCluster]):
         views = services.members.get_views(key)
         names = list_member_names(key.name, outcome.membership.pods)
         members = observe_members(names, self._list_pods(cluster), wanted_hash, views)
-        status = build_cluster_status(cluster, summarise(views), members, outcome, now=services.clock.now())
+        status = build_cluster_status(cluster, summarize(views), members, outcome, now=services.clock.now())
         if await services.kube.patch_status(*key, status.wire(), uid=cluster.metadata.uid):
             rolled = derive_rollout_event(cluster.status, status)
             for event in [*derive_membership_events(cluster.status, status), *([rolled] if rolled else [])]:

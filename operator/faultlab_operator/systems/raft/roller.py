@@ -19,7 +19,7 @@ from faultlab_operator.systems.raft.rollout import (
     pick_next_to_restart,
     pick_successor,
 )
-from faultlab_operator.systems.raft.summary import ClusterSummary, summarise
+from faultlab_operator.systems.raft.summary import ClusterSummary, summarize
 
 log = logging.getLogger(__name__)
 
@@ -46,7 +46,7 @@ class RolloutController:
             return
 
         def observe(views: Mapping[str, MemberView]) -> tuple[ClusterSummary, tuple[RolloutMember, ...]]:
-            return summarise(views), observe_members(names, pods(), wanted_hash, views)
+            return summarize(views), observe_members(names, pods(), wanted_hash, views)
 
         summary, members = observe(self._services.members.get_views(key))
         if pick_next_to_restart(members, summary.leader) is None:

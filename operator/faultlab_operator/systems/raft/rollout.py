@@ -18,7 +18,7 @@ from faultlab.contract.run import MemberView
 from faultlab_operator.children.common import CONFIG_HASH
 from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.common.readiness import is_pod_ready
-from faultlab_operator.systems.raft.summary import summarise
+from faultlab_operator.systems.raft.summary import summarize
 
 MAX_LAG_ENTRIES: Final = 1000
 """A member counts as caught up if its log is at most this many entries behind the leader's commit index.
@@ -54,7 +54,7 @@ def observe_members(
 ) -> tuple[RolloutMember, ...]:
     """Returns the members with their problems. `pods` are all of the cluster's, terminating ones too."""
     by_name = {str(pod["metadata"]["name"]): pod for pod in pods}
-    leader = summarise(views).leader
+    leader = summarize(views).leader
     leader_view = views.get(leader or "")
     return tuple(
         _observe_member(name, by_name.get(name), wanted_hash, views.get(name), leader_view) for name in names

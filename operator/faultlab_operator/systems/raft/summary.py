@@ -40,7 +40,7 @@ class ClusterSummary(NamedTuple):
         return self.leader is not None and all(len(group & following) * 2 > len(group) for group in groups)
 
 
-def summarise(views: Mapping[str, MemberView]) -> ClusterSummary:
+def summarize(views: Mapping[str, MemberView]) -> ClusterSummary:
     """Summarises the members' latest statuses, ignoring those of unreachable members."""
     terms = {status.member: status.term for status in select_reachable_statuses(views)}
     leader = find_leader(views)

@@ -7,7 +7,7 @@ from typing import Any
 import httpx
 import pytest
 
-from faultlab_cli.cluster.kube import ApiError, Kube, pod_proxy_path
+from faultlab_cli.cluster.kube import ApiError, Kube, build_pod_proxy_path
 from faultlab_cli.errors import CliError
 from faultlab_cli.manifest_files import read_manifests
 from faultlab_cli.resources import objects
@@ -71,14 +71,14 @@ def kube(server: Server) -> Kube:
 )
 def test_a_kind_is_found_by_every_name_it_has(kube: Kube, name: str) -> None:
     assert (
-        kube.resource(name).path("ns", "demo")
+        kube.find_resource(name).build_path("ns", "demo")
         == "/apis/faultlab.dev/v1alpha1/namespaces/ns/raftclusters/demo"
     )
 
 
 def test_an_unknown_kind_is_answered_with_those_that_exist(kube: Kube) -> None:
     with pytest.raises(CliError, match="pods, raftclusters"):
-        kube.resource("zebras")
+        kube.find_resource("zebras")
 
 
 def test_apply_distinguishes_created_configured_and_unchanged(kube: Kube) -> None:
@@ -127,10 +127,13 @@ def test_a_server_that_is_not_there_is_a_sentence_not_a_traceback() -> None:
 def test_json_that_is_no_list_of_objects_is_a_sentence_too(answer: object) -> None:
     transport = httpx.MockTransport(lambda _: httpx.Response(200, json=answer))
     with pytest.raises(CliError, match="is it an API server"):
-        Kube(httpx.Client(transport=transport, base_url="https://test"), "default").items("/api/v1/pods")
+        Kube(httpx.Client(transport=transport, base_url="https://test"), "default").list_objects(
+            "/api/v1/pods"
+        )
 
 
 def test_a_pods_port_is_reached_through_the_api_server() -> None:
     assert (
-        pod_proxy_path("ns", "demo-load", 8089, "/x") == "/api/v1/namespaces/ns/pods/demo-load:8089/proxy/x"
+        build_pod_proxy_path("ns", "demo-load", 8089, "/x")
+        == "/api/v1/namespaces/ns/pods/demo-load:8089/proxy/x"
     )

@@ -7,7 +7,7 @@ import pytest
 from faultlab.contract.web_ui import derive_page_token
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.cluster.page import get_page_url
-from faultlab_operator.kube.shared_key import extract_key_text, new_secret
+from faultlab_operator.kube.shared_key import build_key_secret, extract_key_text
 
 from tests.unit.cli.cli_cluster import Cluster, operator, proxied, refusal
 
@@ -28,7 +28,7 @@ def page(cluster: Cluster) -> str | None:
 
 
 def test_it_has_the_token_that_the_operator_expects(cluster: Cluster) -> None:
-    secret = new_secret({"name": "faultlab-agent"})
+    secret = build_key_secret({"name": "faultlab-agent"})
     cluster.answers[SECRET] = secret
     key = extract_key_text(secret)
     assert key is not None

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-from faultlab_cli.doctor import Check, embedded_world_can_run, render, run_checks, run_doctor
+from faultlab_cli.doctor import Check, can_run_embedded_world, render, run_checks, run_doctor
 from faultlab_cli.doctor.check import CommandResult, Machine
 from faultlab_cli.doctor.namespaces import find_obstacle
 
@@ -67,19 +67,19 @@ class FakeMachine(Machine):
         self.commands: list[Sequence[str]] = []
         self.__dict__.update(changed)
 
-    def system(self) -> str:
+    def get_system(self) -> str:
         return self.name
 
-    def processor(self) -> str:
+    def get_processor(self) -> str:
         return "x86_64"
 
-    def kernel(self) -> str:
+    def get_kernel_release(self) -> str:
         return "6.8.0"
 
     def find_unbuilt(self, modules: Sequence[str]) -> str | None:
         return self.unbuilt if self.unbuilt in modules else None
 
-    def python(self) -> tuple[int, int, int]:
+    def get_python_version(self) -> tuple[int, int, int]:
         return self.version
 
     def is_root(self) -> bool:
@@ -94,10 +94,10 @@ class FakeMachine(Machine):
     def describe_image(self, name: str) -> str | None:
         return f"etcd {self.etcd} from /usr/bin" if "etcd" in name else None
 
-    def cores(self) -> int:
+    def count_cores(self) -> int:
         return self.core_count
 
-    def free_disk_bytes(self) -> int:
+    def measure_free_disk_bytes(self) -> int:
         return self.disk
 
     def run(self, command: Sequence[str]) -> CommandResult:
@@ -129,7 +129,7 @@ def test_a_machine_that_has_everything_is_told_to_do_nothing() -> None:
     all_checks = run_checks(FakeMachine())
     assert {check.status for check in all_checks} == {"ok"}
     assert [check.fix for check in all_checks if check.fix] == []
-    assert embedded_world_can_run(all_checks)
+    assert can_run_embedded_world(all_checks)
 
 
 def test_every_check_says_what_it_is_for_and_what_was_found() -> None:
@@ -164,7 +164,7 @@ def test_forbidden_user_namespaces_are_traced_to_the_setting_and_one_line_enable
     assert "Operation not permitted" in check.found
     file = "/etc/sysctl.d/60-faultlab.conf"
     assert check.fix == f"echo {setting} | sudo tee {file} && sudo sysctl -p {file}"
-    assert not embedded_world_can_run(run_checks(machine))
+    assert not can_run_embedded_world(run_checks(machine))
 
 
 def test_a_restriction_that_does_not_hinder_is_not_complained_of() -> None:
@@ -227,7 +227,7 @@ def test_shaping_may_be_missing_and_the_command_fits_the_distribution(release: s
     )
     check = found(machine)["shaping"]
     assert (check.status, check.fix) == ("missing", fix)
-    assert embedded_world_can_run(run_checks(machine))
+    assert can_run_embedded_world(run_checks(machine))
 
 
 def test_no_package_is_advised_for_a_module_that_the_kernel_is_built_without() -> None:
@@ -251,7 +251,7 @@ def test_older_connections_that_cannot_be_ended_do_not_rule_out_http_faults() ->
 @pytest.mark.parametrize("name", ["nftables", "bridge", "veth"])
 def test_without_what_partitions_are_made_of_the_world_cannot_run(name: str) -> None:
     machine = FakeMachine(inside=INSIDE | {name: "not in this kernel"})
-    assert not embedded_world_can_run(run_checks(machine))
+    assert not can_run_embedded_world(run_checks(machine))
 
 
 def test_a_clock_that_cannot_be_shifted_is_reported_although_ptrace_works() -> None:
@@ -285,7 +285,7 @@ def test_a_probe_that_breaks_is_shown_not_taken_for_success() -> None:
     check = found(machine)["nftables"]
     assert check.status == "missing"
     assert "pyroute2" in check.found
-    assert not embedded_world_can_run(run_checks(machine))
+    assert not can_run_embedded_world(run_checks(machine))
 
 
 @pytest.mark.parametrize(("name", "shown"), [("Darwin", "macOS"), ("Windows", "Windows")])
@@ -332,7 +332,7 @@ def test_missing_programs_come_with_a_command_and_do_not_hinder_the_embedded_wor
     for name in ("docker client", "kind", "kubectl", "helm"):
         assert after[name].status == "missing"
         assert after[name].fix.startswith(("sudo ", "curl "))
-    assert embedded_world_can_run(run_checks(machine))
+    assert can_run_embedded_world(run_checks(machine))
 
 
 @pytest.mark.parametrize(("system", "fix"), [("Linux", "curl "), ("Darwin", "brew upgrade kind")])
@@ -347,7 +347,7 @@ def test_a_small_machine_is_limited_not_refused() -> None:
     machine = FakeMachine(files=files, disk=GIB, core_count=1)
     after = found(machine)
     assert [after[name].status for name in ("memory", "disk", "cores")] == ["limited"] * 3
-    assert embedded_world_can_run(run_checks(machine))
+    assert can_run_embedded_world(run_checks(machine))
 
 
 def test_a_command_is_printed_on_one_line_however_narrow_the_terminal() -> None:

@@ -92,7 +92,7 @@ def test_programs_get_the_list_and_what_is_done() -> None:
 
 def test_progress_outlasts_the_temporary_world_of_a_run() -> None:
     learn("example", answers="a\na\n")
-    WorldHome(lab.home()).purge()
+    WorldHome(lab.get_home()).purge()
     assert progress.read_done("lessons") == {"example"}
 
 
@@ -106,8 +106,8 @@ def test_a_lesson_that_was_left_is_not_done(answers: str) -> None:
 
 def test_damaged_progress_loses_nothing_else_and_stops_no_lesson() -> None:
     progress.mark_done("exercises", "vote")
-    (progress.progress_folder() / "exercises" / "vote").write_bytes(b"\xff\0")
-    (progress.progress_folder() / "lessons").write_text("a file where a folder belongs")
+    (progress.get_progress_folder() / "exercises" / "vote").write_bytes(b"\xff\0")
+    (progress.get_progress_folder() / "lessons").write_text("a file where a folder belongs")
     assert "It depends." in learn("example", answers="a\na\n")
     assert (progress.read_done("lessons"), progress.read_done("exercises")) == (set(), {"vote"})
     learn("--reset")
@@ -186,11 +186,11 @@ def test_only_zero_is_drawn_as_nothing() -> None:
 def test_the_next_lesson_is_on_the_path_that_the_student_is_on() -> None:
     entries = tuple(Entry(name=name, title="", minutes=5, source="simulated", live=True) for name in "abcde")
     contents = Contents(first_path=("e", "b"), chapters=(Section(name="", title="", lessons=entries),))
-    assert listing.next_lesson(contents, set()) == "e"
-    assert listing.next_lesson(contents, {"e"}, after="e") == "b"
-    assert listing.next_lesson(contents, {"e", "b"}, after="b") == "a"
-    assert listing.next_lesson(contents, {"c"}, after="c") == "d"
-    assert listing.next_lesson(play.build_contents(), {"example"}) is None
+    assert listing.find_next_lesson(contents, set()) == "e"
+    assert listing.find_next_lesson(contents, {"e"}, after="e") == "b"
+    assert listing.find_next_lesson(contents, {"e", "b"}, after="b") == "a"
+    assert listing.find_next_lesson(contents, {"c"}, after="c") == "d"
+    assert listing.find_next_lesson(play.build_contents(), {"example"}) is None
 
 
 def test_the_list_and_a_first_question_import_no_operator_and_no_server() -> None:

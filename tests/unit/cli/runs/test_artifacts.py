@@ -8,7 +8,7 @@ import pytest
 from faultlab.contract.web_ui import TOKEN_HEADER, derive_page_token
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.runs.artifacts import fetch
-from faultlab_operator.kube.shared_key import extract_key_text, new_secret
+from faultlab_operator.kube.shared_key import build_key_secret, extract_key_text
 
 from tests.unit.cli.cli_cluster import Cluster, operator, proxied, refusal
 
@@ -24,7 +24,7 @@ def test_download_depends_on_the_token(
         has_token = request.headers.get(TOKEN_HEADER) == derive_page_token(extract_key_text(secret) or "")
         return httpx.Response(200, text="full" if has_token else "public")
 
-    cluster, secret = Cluster(), new_secret({"name": "faultlab-agent"})
+    cluster, secret = Cluster(), build_key_secret({"name": "faultlab-agent"})
     cluster.has_pods(operator())
     secret_path = "/api/v1/namespaces/faultlab-system/secrets/faultlab-agent"
     cluster.answers[secret_path] = secret if may_read_token else refusal(403, "Forbidden", "no")

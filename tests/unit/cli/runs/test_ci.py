@@ -138,7 +138,7 @@ def test_the_link_leads_where_others_can_follow(page: str | None, environ: dict[
 
 def test_a_run_without_a_verdict_leaves_files_that_are_no_success(tmp_path: Path) -> None:
     reports = CiReports(tmp_path / "new" / "junit.xml", tmp_path / "summary.md")
-    with pytest.raises(CliError), reports.reporting_errors("s"):
+    with pytest.raises(CliError), reports.report_errors("s"):
         raise CliError("no operator runs")
     found = suite((tmp_path / "new" / "junit.xml").read_bytes())
     assert found.get("errors") == "1"
@@ -146,7 +146,7 @@ def test_a_run_without_a_verdict_leaves_files_that_are_no_success(tmp_path: Path
 
 
 def test_files_that_cannot_be_written_are_refused_before_the_run(tmp_path: Path) -> None:
-    with pytest.raises(CliError, match="is a folder"), CiReports(junit=tmp_path).reporting_errors("s"):
+    with pytest.raises(CliError, match="is a folder"), CiReports(junit=tmp_path).report_errors("s"):
         pytest.fail("it ran")
 
 

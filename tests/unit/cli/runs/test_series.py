@@ -115,5 +115,5 @@ def test_no_earlier_file_survives_a_command_that_runs_nothing(arguments: list[st
 
 def test_no_earlier_file_survives_a_run_that_is_killed() -> None:
     Path("j.xml").write_text("of an earlier job")
-    with CiReports(Path("j.xml")).reporting_errors("a"):
+    with CiReports(Path("j.xml")).report_errors("a"):
         assert errors_by_suite("j.xml") == {"a": "1"}

@@ -143,7 +143,7 @@ def test_only_what_is_asked_for_in_vain_is_found(registry: Any, resource: str, t
 
 def own_objects() -> Iterator[Any]:
     """What `faultlab up` starts, what the operator renders, and what the library's scenarios bring along."""
-    yield from (*lab_manifests.initial_objects(), *lab_manifests.static_pods("http://localhost"))
+    yield from (*lab_manifests.build_initial_objects(), *lab_manifests.build_static_pods("http://localhost"))
     yield from (yaml.load(text, yaml.CSafeLoader) for text in lab_manifests.read_crds())
     for golden in (ROOT / "tests/unit/operator/children/golden").glob("*.yaml"):
         yield from yaml.load_all(golden.read_text(), yaml.CSafeLoader)

@@ -84,7 +84,7 @@ class CrdsOnRealApi(RealApi):
             self.install(crd)
 
     def _path(self, kind: str) -> str:
-        return RESOURCES[kind].path("default")
+        return RESOURCES[kind].build_path("default")
 
     def create(self, obj: dict[str, Any]) -> Answer:
         status, answer = self.request("POST", self._path(obj["kind"]), obj)
@@ -105,7 +105,7 @@ class CrdsOnRealApi(RealApi):
         assert status == 200, answer
 
     def take(self, obj: dict[str, Any]) -> Answer:
-        path = RESOURCES[obj["kind"]].path(obj["metadata"]["namespace"])
+        path = RESOURCES[obj["kind"]].build_path(obj["metadata"]["namespace"])
         status, answer = self.request("POST", path + "?fieldValidation=Strict", obj)
         return Answer(status == 201, json.dumps(answer), answer)
 

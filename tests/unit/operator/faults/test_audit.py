@@ -14,7 +14,7 @@ from tests.unit.operator.faults.stepping import SteppedLab
 
 async def test_the_audit_tells_active_faults_from_orphans_traces_and_silent_agents() -> None:
     lab = SteppedLab()
-    lab.agents.leftovers = AsyncMock(return_value=Leftovers(()))
+    lab.agents.fetch_leftovers = AsyncMock(return_value=Leftovers(()))
 
     async def expect(code: int, text: str) -> None:
         console = Console(record=True, width=200)
@@ -30,7 +30,7 @@ async def test_the_audit_tells_active_faults_from_orphans_traces_and_silent_agen
     await expect(1, "fault lab/hit should not be active")
     lab.agents.held.clear()
     await expect(0, "No fault left anything behind")
-    lab.agents.leftovers.return_value = Leftovers((Leftover("demo-3-1", "a table"),))
+    lab.agents.fetch_leftovers.return_value = Leftovers((Leftover("demo-3-1", "a table"),))
     await expect(1, "pod lab/demo-3: a table")
     lab.agents.down.add("node-1")
     await expect(2, "cannot be reached")

@@ -30,7 +30,7 @@ def meters(lab, monkeypatch, reading_of):
 
     monkeypatch.setattr(busiest, "MEASURE_S", 0.001)
     monkeypatch.setattr(lab.agents, "post", answer, raising=False)
-    monkeypatch.setattr(lab.agents, "address", lambda _node: "127.0.0.1", raising=False)
+    monkeypatch.setattr(lab.agents, "get_address", lambda _node: "127.0.0.1", raising=False)
 
 
 async def test_in_a_run_it_takes_the_first_candidate_of_the_ranking_and_stays_with_it(lab: SteppedLab):

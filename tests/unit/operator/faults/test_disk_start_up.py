@@ -32,7 +32,7 @@ SPEC = {
 class TracingAgents(FakeAgents):
     problem: str = STARVED
 
-    states = Agents.states
+    states = Agents.fetch_states
 
     async def active(self, node: str) -> InjectionsStatus:
         await self._asked(node)

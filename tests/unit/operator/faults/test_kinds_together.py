@@ -44,7 +44,7 @@ def _injections(nap: Nap, pods: Mapping[str, PodLocation]) -> dict[str, Any]:
 
 
 async def _prove(agents: Any, nap: Nap, scope: Scope, stands: bool) -> Proof:
-    active = (await agents.active(scope.pods[nap.status.target].node)).injections
+    active = (await agents.fetch_active_injections(scope.pods[nap.status.target].node)).injections
     return Proof(any(state.id == nap.id for state in active) == stands, "it was looked at")
 
 

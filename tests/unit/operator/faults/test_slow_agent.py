@@ -77,8 +77,8 @@ async def test_requests_wait_longer_until_the_agent_is_quick_again(monkeypatch):
     monkeypatch.setattr(agents, "_send", send)
     monkeypatch.setattr(agents_module, "time", clock)
     with pytest.raises(AgentError):
-        await agents.active("node")
-    await agents.active("node")
+        await agents.fetch_active_injections("node")
+    await agents.fetch_active_injections("node")
     await agents.put("node", WantedInjections("owner", ()))
-    await agents.active("node")
+    await agents.fetch_active_injections("node")
     assert timeouts_s[-1] == REQUEST_TIMEOUT_S

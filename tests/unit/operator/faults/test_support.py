@@ -57,7 +57,7 @@ class Cluster(Agents):
         self.answers[node] = Capabilities("0.3.0", "6.1", found)
 
     async def _send(self, _method: str, node: str, *_request: Any) -> tuple[int, bytes]:
-        self.address(node)
+        self.get_address(node)
         if node not in self.answers:
             raise AgentError(f"the agent of node {node} cannot be reached")
         return 200, msgspec.json.encode(self.answers[node])

@@ -13,7 +13,7 @@ from aiohttp import web
 
 from faultlab_embedded.apiserver.credentials import make_certificates
 from faultlab_kube.credentials import Credential
-from faultlab_kube.kubeconfig import KubeContext, service_account_context
+from faultlab_kube.kubeconfig import KubeContext, build_service_account_context
 from faultlab_operator import watch
 from faultlab_operator.core import Cache
 from faultlab_operator.errors import LeadershipLost, Unavailable
@@ -178,10 +178,10 @@ def test_without_a_service_account_and_a_kubeconfig_it_is_reported_what_was_sear
 @pytest.mark.parametrize(("host", "server"), [("10.0.0.1", "10.0.0.1"), ("fd00::1", "[fd00::1]")])
 def test_a_pod_asks_as_its_service_account(tmp_path: Path, host: str, server: str) -> None:
     environ = {"KUBERNETES_SERVICE_HOST": host, "KUBERNETES_SERVICE_PORT": "6443"}
-    assert service_account_context(environ, tmp_path) is None
+    assert build_service_account_context(environ, tmp_path) is None
     (tmp_path / "token").write_text("mounted\n")
     (tmp_path / "ca.crt").write_bytes(make_certificates([]).ca)
-    found = service_account_context(environ, tmp_path)
+    found = build_service_account_context(environ, tmp_path)
     assert found is not None
     connection = KubeConnection(found)
     assert connection.server == f"https://{server}:6443"

@@ -180,7 +180,7 @@ async def test_a_settled_cluster_is_polled_seldom_and_often_in_a_hurry(
 
     pauses_s.clear()
     before = members[0].polls
-    with hub.fast_polling(DEMO):
+    with hub.poll_fast(DEMO):
         await until(lambda: len(pauses_s) >= 3 and members[0].polls >= before + 3)
         assert set(pauses_s) == {follower.FAST_POLL_S}
     await until(lambda: follower.SLOW_POLL_S in pauses_s)

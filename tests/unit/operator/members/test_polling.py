@@ -64,7 +64,7 @@ async def test_a_change_of_leader_a_silence_and_a_restart_are_reported_in_the_se
     def event_messages() -> list[str]:
         return sorted(event.message for event in seen)
 
-    with hub.fast_polling(STORE):
+    with hub.poll_fast(STORE):
         hub.follow(
             STORE, NAMES, {name: f"10.0.0.{name[-1]}" for name in NAMES}, fetch_status=store.fetch_status
         )
@@ -100,7 +100,7 @@ async def test_a_polled_member_is_polled_slowly_unless_hurried(hub: MembersHub) 
     await until(lambda: hub.get_views(STORE)[NAMES[0]].reachable)
     await asyncio.sleep(0.3)
     assert store.asked == 1
-    with hub.fast_polling(STORE):
+    with hub.poll_fast(STORE):
         await until(lambda: store.asked >= 4, within_s=1.0)
 
 
@@ -112,7 +112,7 @@ async def test_a_reconcile_that_fails_in_an_unforeseen_way_is_tried_again(hub: M
             raise failure
         return await store.fetch_status(name, address)
 
-    with hub.fast_polling(STORE):
+    with hub.poll_fast(STORE):
         hub.follow(STORE, NAMES[:1], {NAMES[0]: "10.0.0.0"}, fetch_status=fetch_status)
         await until(lambda: hub.get_views(STORE)[NAMES[0]].reachable)
 

@@ -234,5 +234,5 @@ async def run(lab: Lab, key: Key, reconciler: ScenarioReconciler, until: str = "
 
 
 def events_of(lab: Lab, name: str = "run", uid: str = "one") -> list[RunEvent]:
-    path = lab.store.path(NAMESPACE, name, uid) / "events.ndjson"
+    path = lab.store.get_run_path(NAMESPACE, name, uid) / "events.ndjson"
     return [msgspec.json.decode(line, type=RunEvent) for line in path.read_bytes().splitlines()]

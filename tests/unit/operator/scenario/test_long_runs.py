@@ -132,7 +132,7 @@ async def test_a_transfer_may_outlast_the_final_read(tmp_path: Path, monkeypatch
     monkeypatch.setattr("faultlab_operator.scenario.run.JudgeProcess", JudgeHere)
     monkeypatch.setattr(transfer, "WAIT_S", 0)
     lab = Lab(tmp_path)
-    fetch, directory = lab.hub.fetch_history, lab.store.path(NAMESPACE, "run", "one")
+    fetch, directory = lab.hub.fetch_history, lab.store.get_run_path(NAMESPACE, "run", "one")
 
     async def slowly(*arguments: Any, **options: Any) -> int:
         with monkeypatch.context() as patch:
@@ -156,7 +156,10 @@ async def test_a_dead_judge_leaves_the_history_and_a_command(
     dying = "import signal; print('judging: 5 operations read', flush=True); signal.raise_signal(9)"
     monkeypatch.setattr(judge_process, "COMMAND", (sys.executable, "-c", dying))
     lab = Lab(tmp_path)
-    status, directory = await finished(lab, checkTimeout="10m"), lab.store.path(NAMESPACE, "run", "one")
+    status, directory = (
+        await finished(lab, checkTimeout="10m"),
+        lab.store.get_run_path(NAMESPACE, "run", "one"),
+    )
     assert "the judge was killed" in status["reasons"][0]
     assert (
         "`faultlab report run -n lab --run one --out run`, then `faultlab judge run`" in status["reasons"][0]

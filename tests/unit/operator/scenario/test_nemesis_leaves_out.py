@@ -59,7 +59,7 @@ async def test_another_fault_replaces_it_and_the_verdict_says_so(
     status = await run_nemesis(lab, monkeypatch, *faults)
     assert [fault["kind"] for fault in status["faults"]] == ["NetworkPartition"]
     assert not status.get("brokenOff")
-    stored = (lab.store.path(NAMESPACE, "run", "one") / "verdict.json").read_bytes()
+    stored = (lab.store.get_run_path(NAMESPACE, "run", "one") / "verdict.json").read_bytes()
     assert msgspec.json.decode(stored, type=VerdictDocument).substitutions == (NOTE,)
     assert [event.message for event in events_of(lab)].count(NOTE) == 1
 

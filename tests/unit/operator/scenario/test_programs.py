@@ -37,7 +37,7 @@ async def test_verdict_terminal_and_report_name_every_version_and_substitution(
     await run(lab, key, reconciler)
     await reconciler.close()
 
-    directory = lab.store.path(NAMESPACE, "run", "one")
+    directory = lab.store.get_run_path(NAMESPACE, "run", "one")
     verdict = msgspec.json.decode((directory / "verdict.json").read_bytes(), type=VerdictDocument)
     assert (verdict.programs, verdict.substitutions) == ({"demo": "raft 1.0, raft 1.1"}, (warning,))
     terminal = io.StringIO()

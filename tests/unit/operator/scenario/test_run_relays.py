@@ -187,7 +187,7 @@ def test_the_load_is_created_only_once_the_relays_are_in_place() -> None:
 @pytest.mark.parametrize(("phase", "is_left_over"), [("WarmUp", False), ("Done", True)])
 async def test_doctor_takes_a_relay_for_a_leftover_only_after_its_run(phase: str, is_left_over: bool) -> None:
     lab = relay_lab()
-    lab.agents.leftovers = AsyncMock(return_value=Leftovers(()))
+    lab.agents.fetch_leftovers = AsyncMock(return_value=Leftovers(()))
     metadata = {"name": "run", "namespace": NAMESPACE, "uid": "1"}
     lab.kube.put({"kind": "Scenario", "metadata": metadata, "status": {"phase": phase}})
     await relays_of(lab).renew()

@@ -52,7 +52,7 @@ async def test_a_run_ends_with_a_verdict_its_files_and_a_clean_namespace(tmp_pat
     # Far too little load for more, which is the judge's to say, and comes with its reasons.
     assert status["verdict"] == "Inconclusive"
     assert any("operations were invoked during run-fault-1" in reason for reason in status["reasons"])
-    directory = lab.store.path(NAMESPACE, "run", "one")
+    directory = lab.store.get_run_path(NAMESPACE, "run", "one")
     document = msgspec.json.decode((directory / "verdict.json").read_bytes(), type=VerdictDocument)
     assert document.faults[0].cut_off == ("demo-0",)
     assert {"faultlab", "python", "kernel", "kubernetes", "locust"} <= set(document.versions)
@@ -77,7 +77,7 @@ async def test_a_run_without_a_load_is_judged_by_what_the_systems_own_clients_wr
     await reconciler.close()
     assert lab.hub.followed == {}
     assert not any("operations" in reason or "load" in reason for reason in status["reasons"])
-    directory = lab.store.path(NAMESPACE, "run", "one")
+    directory = lab.store.get_run_path(NAMESPACE, "run", "one")
     assert read_record(directory).history_complete
     events = list(read_events(directory / "history.ndjson"))
     assert [event.process for event in events if event.type == "ok"] == [0, 1]  # one of each pod
@@ -106,7 +106,7 @@ async def test_who_was_a_member_for_a_while_is_held_to_the_same(lab: Lab) -> Non
     reconciler = ScenarioReconciler(lab.services, lab.store)
     status = await run(lab, key, reconciler)
     await reconciler.close()
-    assert "demo-7" in read_record(lab.store.path(NAMESPACE, "run", "one")).passing["demo"]
+    assert "demo-7" in read_record(lab.store.get_run_path(NAMESPACE, "run", "one")).passing["demo"]
     assert_mentions(status["reasons"][0], "two leaders", "term 1", "demo-0 and demo-7")
 
 
@@ -230,7 +230,7 @@ async def test_pods_of_its_own_are_waited_for_used_and_removed_with_the_run(lab:
     assert set(lab.kube.deleted) == {
         ("LoadTest", "store"), ("StatefulSet", "store"), ("ExistingSystem", "store"),
     }  # fmt: skip
-    record = read_record(lab.store.path(NAMESPACE, "run", "one"))
+    record = read_record(lab.store.get_run_path(NAMESPACE, "run", "one"))
     assert record.kinds == {"store": "ExistingSystem"}
     assert record.members == {"store": ("store-0", "store-1")}
 
@@ -261,7 +261,7 @@ async def test_a_system_that_was_there_before_is_used_recorded_and_left_standing
     known = [event for event in events_of(lab) if event.type == "LeaderElected"]
     assert [(event.subject, event.term) for event in known] == [("demo-1", 4)]
     assert not any("were lost" in reason for reason in status["reasons"])
-    record = read_record(lab.store.path(NAMESPACE, "run", "one"))
+    record = read_record(lab.store.get_run_path(NAMESPACE, "run", "one"))
     assert record.existing == ("demo",)
     assert record.kinds == {"demo": "RaftCluster"}
     assert record.members == {"demo": ("demo-0", "demo-1", "demo-2")}

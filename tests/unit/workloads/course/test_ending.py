@@ -124,7 +124,7 @@ def test_a_challenge_is_suggested_by_its_title(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_every_lesson_has_a_reading_and_names_only_a_scenario_of_the_library() -> None:
-    scenarios = SCENARIOS.names()
+    scenarios = SCENARIOS.list_names()
     for name in catalogue.list_lesson_names():
         lesson = catalogue.load(name)
         assert lesson.ending.reading, name

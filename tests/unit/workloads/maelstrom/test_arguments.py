@@ -65,8 +65,8 @@ def test_each_option_reaches_the_run_and_the_command_to_repeat_it(read):
         Options("kafka", ("a", "b"), 1.5, 7, "3n", 20, "uniform", faults, 2, "tree3", 0.9, models, 2, 3, 5)
     ]
     assert job.command == [str(Path("node").absolute()), "--flag", "two words"]
-    assert " --seed 42 " in job.command_line(42)
-    assert read(job.command_line(42).removeprefix("faultlab test")) == job
+    assert " --seed 42 " in job.format_command_line(42)
+    assert read(job.format_command_line(42).removeprefix("faultlab test")) == job
 
 
 @pytest.mark.parametrize("line", ["--nodes a,b,d --node-count 2", "--node-count 2 --nodes a"])
@@ -188,4 +188,4 @@ def test_every_lesson_that_the_chapter_names_exists():
 
 def test_the_command_that_runs_it_again_has_no_secret():
     tested = build_job(sys.executable, ["--api-token", "marker-token", "--fanout", "3"], None, {})
-    assert tested.command_line(7).endswith("-- --api-token __MASKED__ --fanout 3")
+    assert tested.format_command_line(7).endswith("-- --api-token __MASKED__ --fanout 3")

@@ -98,7 +98,7 @@ async def test_pods_of_others_are_taken_in_as_they_are_and_released(
     assert cache.get("Pod", NAMESPACE, "redis-2") is not None, "faults find it there"
     assert cache.get("Pod", NAMESPACE, "another") is None
 
-    with lab.services.members.fast_polling(KEY):
+    with lab.services.members.poll_fast(KEY):
         await send_commands(ADDRESSES[2], port, ("CONFIG", "SET", "requirepass", "new"))
         await until(lambda: read_condition(lab, "Accepted") == ("False", "PasswordMissing"))
         await stores.stop(ADDRESSES[2])

@@ -73,7 +73,7 @@ async def test_a_settled_cluster_is_not_written_to(lab: Lab, members: list[Any])
     before = lab.get("RaftCluster", "demo")
     polls = members[0].polls
     members[0].emit("Applied", index=100, digest="x")
-    with lab.services.members.fast_polling(Key("RaftCluster", NAMESPACE, "demo")):
+    with lab.services.members.poll_fast(Key("RaftCluster", NAMESPACE, "demo")):
         await until(lambda: members[0].polls >= polls + 3)
     assert lab.get("RaftCluster", "demo") == before
 
@@ -182,7 +182,7 @@ async def test_a_rollout_waits_for_a_member_that_is_behind(lab: Lab, members: li
     lab.apply("RaftCluster", "demo", {"electionTimeout": "1s"})
     await until(lambda: lab.condition("RaftCluster", "demo", "Progressing").get("reason") == "RollingOut")
     polls = members[0].polls
-    with lab.services.members.fast_polling(Key("RaftCluster", NAMESPACE, "demo")):
+    with lab.services.members.poll_fast(Key("RaftCluster", NAMESPACE, "demo")):
         await until(lambda: members[0].polls > polls + 3)
     assert lab.deleted_pods == []
     elect(members, 0, 1)

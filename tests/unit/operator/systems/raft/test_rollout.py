@@ -25,7 +25,7 @@ from faultlab_operator.systems.raft.status import (
     derive_rollout_event,
     is_rolled_out,
 )
-from faultlab_operator.systems.raft.summary import summarise
+from faultlab_operator.systems.raft.summary import summarize
 
 from tests.support.sentences import Mentioning, assert_mentions
 from tests.unit.operator.fake_members import configured
@@ -106,7 +106,7 @@ def pods(*changed: dict[str, Any], template: str = OLD) -> list[dict[str, Any]]:
 
 
 def turn(found: list[dict[str, Any]], seen: dict[str, MemberView]) -> str | None:
-    member = pick_next_to_restart(observe_members(NAMES, found, NEW, seen), summarise(seen).leader)
+    member = pick_next_to_restart(observe_members(NAMES, found, NEW, seen), summarize(seen).leader)
     return None if member is None else member.name
 
 
@@ -244,7 +244,7 @@ class Story:
             configured(0, NAMES), seen[LEADER].status, build_initial_membership(self.cluster, 3)
         )
         members = observe_members(NAMES, found, wanted, seen)
-        after = build_cluster_status(self.cluster, summarise(seen), members, outcome, now=NOW)
+        after = build_cluster_status(self.cluster, summarize(seen), members, outcome, now=NOW)
         event = derive_rollout_event(before, after)
         if event is not None:
             self.events.append(event.reason)

@@ -328,7 +328,7 @@ async def test_a_member_that_fell_for_another_reason_is_not_replaced(lab: Lab, f
     refuse(lab, "demo-1", code=1)
     await until(lambda: not is_ready(lab))
     polls = five[0].polls
-    with lab.services.members.fast_polling(Key("RaftCluster", NAMESPACE, "demo")):
+    with lab.services.members.poll_fast(Key("RaftCluster", NAMESPACE, "demo")):
         await until(lambda: five[0].polls > polls + 3)
     assert (raft.orders, lab.deleted_pods) == ([], [])
 
