@@ -28,7 +28,7 @@ from faultlab.contract.own_client import CLIENT_WORKLOADS, FINAL_READS, FinalRea
 from faultlab.contract.run import FaultRecord, PhaseRecord
 from faultlab.history.events import Event, write_events
 from faultlab.intervals import Intervals
-from faultlab.load.own_client.workloads import first_value
+from faultlab.load.own_client.workloads import derive_first_value
 from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_operator.runs.record import HISTORY_FILE, RunRecord, read_verdict, write_record
 
@@ -159,7 +159,7 @@ def wall_time(history_ns: int) -> str:
 
 def history(values: int, lost: range) -> Iterator[Event]:
     """The workload's own mix, and two final reads."""
-    first, stored, now_ns = first_value("bench"), Intervals(), 0
+    first, stored, now_ns = derive_first_value("bench"), Intervals(), 0
 
     def operation(f: str, value: int | None) -> Iterator[Event]:
         nonlocal now_ns

@@ -134,7 +134,7 @@ class _Load:
 
     async def _write(self, number: int) -> None:
         """Sends one client's writes, one after another, at its share of the rate."""
-        process, chance = self._recorder.new_process(), Random(self._chance.random())
+        process, chance = self._recorder.allocate_process(), Random(self._chance.random())
         index = number % NODES
         connection = await _Connection.to(*self._cluster.client_address(index))
         while not self._over:
@@ -143,14 +143,14 @@ class _Load:
             operation = Invocation("incr", chance.choice(self._keys[shard]), None, "counter")
             took_ms, known = await self._ask(connection, process, operation, "INCR", index)
             if not known:
-                process = self._recorder.new_process()
+                process = self._recorder.allocate_process()
             if shard == self._moving:
                 self._slowest_ms = max(self._slowest_ms, took_ms)
         connection.close()
 
     async def _read(self, number: int) -> None:
         """Makes the final reads of one client's share of the keys."""
-        process, index = self._recorder.new_process(), number % NODES
+        process, index = self._recorder.allocate_process(), number % NODES
         connection = await _Connection.to(*self._cluster.client_address(index))
         for key in [key for keys in self._keys.values() for key in keys][number::CLIENTS]:
             await self._ask(connection, process, Invocation("read", key, None, "counter"), "GET", index)
@@ -161,7 +161,7 @@ class _Load:
     ) -> tuple[float, bool]:
         """Sends a request. Returns how long it took, and whether its outcome is known."""
         member = f"m{index}"
-        since_ns = self._recorder.invoke(process, operation, member, None)
+        since_ns = self._recorder.record_invocation(process, operation, member, None)
         answer = await connection.ask(command, operation.key)
         outcome, value, error = "ok", answer, None
         if isinstance(answer, hiredis.ReplyError):

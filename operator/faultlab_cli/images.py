@@ -100,7 +100,7 @@ def _install_requirements(scenario: Mapping[str, Any], console: Console) -> None
             pass
         case _:
             return
-    from faultlab.contract.locustfile.variables import REQUIREMENTS_VARIABLE, requirements_request
+    from faultlab.contract.locustfile.variables import REQUIREMENTS_VARIABLE, encode_requirements_request
     from faultlab_cli.lab_manifests import INSTALLER
     from faultlab_embedded.images.requirements import install, parse_package_request
     from faultlab_operator.loads.locustfile import Locustfile
@@ -109,7 +109,7 @@ def _install_requirements(scenario: Mapping[str, Any], console: Console) -> None
         code = Locustfile.model_validate(code_spec)
         if code.secrets or code.image:
             return  # A Secret may name the index, and only the node can read it.
-        request = requirements_request(code.requirements or (), code.index_url, code.env or {})
+        request = encode_requirements_request(code.requirements or (), code.index_url, code.env or {})
         if requirements := parse_package_request(INSTALLER, {REQUIREMENTS_VARIABLE: request}):
             with suppress(ImageError), show_progress_bar("requirements", console) as progress:
                 install(resolver.cache, requirements, progress)

@@ -262,7 +262,7 @@ class PlaceholderNumbering:
     def __init__(self) -> None:
         self._numbers: dict[str, dict[str, int]] = {}
 
-    def placeholder(self, before: str, secret: str) -> str:
+    def get_placeholder(self, before: str, secret: str) -> str:
         """Returns the placeholder for a secret that follows this text."""
         numbers = self._numbers.setdefault(before, {})
         number = numbers.setdefault(secret, len(numbers) + 1)
@@ -392,7 +392,7 @@ class Masker:
         for parameter in _PARAMETER.finditer(text):
             name, value = unquote(parameter[1]), parameter[2]
             is_api_key = name == "key" and len(value) >= _MIN_API_KEY_LENGTH
-            if is_api_key or _SIGNATURES.fullmatch(name) or self.holds_a_secret(name, value):
+            if is_api_key or _SIGNATURES.fullmatch(name) or self.is_secret_value(name, value):
                 yield parameter.span(2)
 
     def _find_named_values(self, text: str, syntax: Syntax) -> Iterator[Span]:
@@ -406,7 +406,7 @@ class Masker:
                 if value_match := values.match(text, name_match.end()):
                     searched_until = value_match.end()
                     value = value_match["value"].removeprefix(_find_auth_scheme(value_match["value"]))
-                    if self.holds_a_secret(name_match["name"], value):
+                    if self.is_secret_value(name_match["name"], value):
                         yield value_match.end("value") - len(value), value_match.end("value")
         for key in _PRIVATE_KEY.finditer(text):
             yield key.span(1)
@@ -426,12 +426,12 @@ class Masker:
         searched_until = 0
         for key in _KEY_OF_BLOCK.finditer(text):
             if key.start() >= searched_until and key["scalar"] and self.is_secret(key["name"]):
-                for start, searched_until in _lines_of_block(text, key):
+                for start, searched_until in _iter_block_lines(text, key):
                     yield start, searched_until
             elif not key["scalar"] and self.is_list_of_secrets(key["name"]):
-                yield from _items_of_block(text, key)
+                yield from _iter_block_items(text, key)
 
-    def holds_a_secret(self, name: str, value: str) -> bool:
+    def is_secret_value(self, name: str, value: str) -> bool:
         """Returns whether the name is a secret's, and the value is not a fencing token."""
         is_fencing_token = name == "token" and value.rstrip(",.)").isdigit()
         return self.is_secret(name) and not is_fencing_token
@@ -499,7 +499,7 @@ def _find_auth_scheme(value: str) -> str:
     return match[0] if match else ""
 
 
-def _lines_of_block(text: str, key: re.Match[str]) -> Iterator[Span]:
+def _iter_block_lines(text: str, key: re.Match[str]) -> Iterator[Span]:
     """Yields the lines of the YAML block scalar after this key."""
     position = key.end()
     while (line := _LINE.match(text, position)) and (
@@ -509,7 +509,7 @@ def _lines_of_block(text: str, key: re.Match[str]) -> Iterator[Span]:
         position = line.end()
 
 
-def _items_of_block(text: str, key: re.Match[str]) -> Iterator[Span]:
+def _iter_block_items(text: str, key: re.Match[str]) -> Iterator[Span]:
     """Yields the items of the YAML list after this key, up to the first that is not a single value."""
     position = key.end()
     while line := _LINE.match(text, position):

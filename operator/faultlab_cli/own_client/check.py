@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
 
-from faultlab.contract.addresses import bare_host
+from faultlab.contract.addresses import strip_host_brackets
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab_cli.errors import CliError
@@ -91,7 +91,7 @@ def parse_members(options: Sequence[str]) -> list[PeerAddress]:
             raise CliError(f"--member {option}: give each member with a --member of its own")
         if not host or not port.isascii() or not port.isdigit() or len(port) > 5 or not 0 < int(port) < 65536:
             raise CliError(f"--member {option}: write HOST:PORT, such as 127.0.0.1:6379")
-        members.append(PeerAddress(option, bare_host(host), client_port=int(port)))
+        members.append(PeerAddress(option, strip_host_brackets(host), client_port=int(port)))
     return members
 
 

@@ -8,7 +8,7 @@ from typing import Final
 from rich.console import Console
 from rich.text import Text
 
-from faultlab.contract.heat import LEVELS, MAX_LOAD_RATIO, node_levels
+from faultlab.contract.heat import LEVELS, MAX_LOAD_RATIO, compute_node_levels
 from faultlab.contract.run import HeatMap, HeatMark
 
 BLOCKS: Final = "▁▂▃▄▅▆▇█"
@@ -26,7 +26,7 @@ def print_heat(console: Console, heat: HeatMap) -> None:
     """
     rows = [row for row in heat.rows if row.group == heat.rows[0].group]
     name_width = max((len(row.name) for row in rows), default=0)
-    levels = node_levels(heat)
+    levels = compute_node_levels(heat)
     unit = (
         f"{MAX_LOAD_RATIO} times the mean or more, {BLOCKS[0]} is even"
         if levels

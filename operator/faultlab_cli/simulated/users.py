@@ -62,7 +62,7 @@ class SimulatedLoad:
         )
         for _ in range(config.users):
             user = greenlet(self._run_user, parent=self._hub)
-            simulation.loop.after(ONE_WAY_NS, user.switch, self._worker.new_client())
+            simulation.loop.after(ONE_WAY_NS, user.switch, self._worker.create_next_client())
 
     def finish(self) -> None:
         """Simulates `POST /faultlab/finish`: ends the load, does the final reads and closes the history."""

@@ -12,7 +12,7 @@ from collections import defaultdict
 from collections.abc import Iterable
 from typing import Final
 
-from faultlab.contract.clocks import host_labels
+from faultlab.contract.clocks import build_host_labels
 from faultlab.contract.web_ui import Mark
 from faultlab_cli.errors import CliError
 from faultlab_cli.terminal.escaping import escape_to_one_line
@@ -54,4 +54,4 @@ def _label_hosts(namespaces: dict[str, str]) -> dict[str, str]:
     """
     several = len(set(namespaces.values()) - {""}) > 1
     full = {f"{namespace}_{host}" if several else host: host for host, namespace in namespaces.items()}
-    return {full[name]: label for name, label in host_labels(full).items()}
+    return {full[name]: label for name, label in build_host_labels(full).items()}

@@ -16,9 +16,9 @@ from faultlab.contract.locustfile.masking import (
     LOCUST_SETTINGS,
     describe_placeholders,
     find_secret_options,
+    find_variable_for,
     mask_file,
     mask_source,
-    variable_for,
 )
 from faultlab.contract.locustfile.settings import CONFIG_FILES, BadSettings, read_settings
 from faultlab.masking import PLACEHOLDER, Masker, PlaceholderNumbering, SecretFinder, can_be_secret
@@ -94,9 +94,9 @@ def describe_placeholder_problem(spec: Any, *, from_secrets: Collection[str] | N
     """
     fields = list(dict.fromkeys(_find_placeholders(spec, "")))
     if from_secrets is not None:
-        fields = [field for field in fields if variable_for(field) not in from_secrets]
+        fields = [field for field in fields if find_variable_for(field) not in from_secrets]
     elif any(locustfile.get("secrets") for locustfile in _find_locustfiles(spec)) and all(
-        map(variable_for, fields)
+        map(find_variable_for, fields)
     ):
         return ""
     return describe_placeholders(fields)
@@ -169,7 +169,7 @@ def _mask_expectations(masker: Masker, expectations: list[Any]) -> list[Any]:
     numbering = PlaceholderNumbering()
     for before, after in zip(expectations, result, strict=True):
         if isinstance(before, Mapping) and isinstance(before.get("endpoint"), str):
-            after["endpoint"] = masker.mask(before["endpoint"], placeholders=numbering.placeholder)
+            after["endpoint"] = masker.mask(before["endpoint"], placeholders=numbering.get_placeholder)
     return result
 
 
@@ -289,7 +289,7 @@ def _unpack_files(locustfile: Mapping[str, Any]) -> dict[str, bytes]:
             Files(
                 _keep_string_entries(locustfile.get("files")),
                 _keep_string_entries(locustfile.get("packedFiles")),
-            ).unpacked()
+            ).iter_unpacked()
         )
     return contents
 

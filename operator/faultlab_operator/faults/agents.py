@@ -8,7 +8,7 @@ from typing import TypeVar
 import aiohttp
 import msgspec
 
-from faultlab.contract.addresses import url_host
+from faultlab.contract.addresses import format_url_host
 from faultlab_chaos.contract.wire import (
     AGENT_PORT,
     PER_POD_MS,
@@ -213,7 +213,7 @@ class Agents:
         try:
             async with self._http.request(
                 method,
-                f"http://{url_host(self.get_address(node))}:{AGENT_PORT}{path}",
+                f"http://{format_url_host(self.get_address(node))}:{AGENT_PORT}{path}",
                 data=None if body is None else msgspec.json.encode(body),
                 headers={"Authorization": f"Bearer {key}", "Content-Type": "application/json"},
                 timeout=aiohttp.ClientTimeout(total=timeout_s),

@@ -15,7 +15,7 @@ import aiohttp
 from aiohttp import web
 from yarl import URL
 
-from faultlab.contract.addresses import url_host
+from faultlab.contract.addresses import format_url_host
 from faultlab.contract.ports import LOCUST_PORT
 from faultlab_operator.children.ownership import get_controller_uid, is_terminating
 from faultlab_operator.http.guard import require_same_origin
@@ -96,7 +96,7 @@ class LocustProxy:
         if address is None:
             raise web.HTTPBadGateway(text=f"load pod {name} is not running (any more)\n")
         query = request.rel_url.raw_query_string
-        url = f"http://{url_host(address)}:{LOCUST_PORT}/{rest}" + (f"?{query}" if query else "")
+        url = f"http://{format_url_host(address)}:{LOCUST_PORT}/{rest}" + (f"?{query}" if query else "")
         body = await _read_body(request)
         try:
             upstream = await self._client.request(

@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 import aiohttp
 from aiohttp import web
 
-from faultlab.contract.addresses import url_host
+from faultlab.contract.addresses import format_url_host
 from faultlab.contract.ports import ADMIN_PORT
 from faultlab_chaos.contract.wire import AGENT_PORT
 from faultlab_operator.kube.resources import AGENT_APP, APP_NAME, MANAGED_BY
@@ -87,7 +87,7 @@ class ScrapeProxy:
             else:
                 continue
             if address:
-                url = f"http://{url_host(address)}:{port}/metrics"
+                url = f"http://{format_url_host(address)}:{port}/metrics"
                 yield MetricsSource(metadata["namespace"], metadata["name"], url, target_labels)
 
 

@@ -29,7 +29,7 @@ from faultlab.contract.locustfile.variables import (
     INDEX_VARIABLE,
     REQUIREMENTS_VARIABLE,
     SECRET_VARIABLES,
-    requirements_request,
+    encode_requirements_request,
 )
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.ports import LOCUST_PORT
@@ -345,7 +345,7 @@ def _build_pod_spec(
     if secrets is not None:
         env += secrets.to_env()
     if (code := convert_locustfile(load, secrets.variables if secrets else ())) and code.requirements:
-        request = requirements_request(code.requirements, code.index_url, code.env)
+        request = encode_requirements_request(code.requirements, code.index_url, code.env)
         env.append({"name": REQUIREMENTS_VARIABLE, "value": request.replace("$", "$$")})
     return {
         "restartPolicy": "Never",

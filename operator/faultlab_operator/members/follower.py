@@ -14,7 +14,7 @@ from typing import Final
 import aiohttp
 import msgspec
 
-from faultlab.contract.addresses import url_host
+from faultlab.contract.addresses import format_url_host
 from faultlab.contract.member import MemberEvent, MemberStatus
 from faultlab.contract.ports import ADMIN_PORT
 from faultlab.contract.run import MemberView
@@ -80,7 +80,7 @@ class MemberFollower:
         self._decode = msgspec.json.Decoder(status_type).decode
         self.fetch_status = fetch_status
         self._changes = ChangeDetector()
-        self.admin_url = f"http://{url_host(address)}:{port}"
+        self.admin_url = f"http://{format_url_host(address)}:{port}"
         self._needs_fast_polls = needs_fast_polls
         self._system_size = system_size
         self._on_status = on_status

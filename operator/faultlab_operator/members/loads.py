@@ -15,7 +15,7 @@ from typing import Final
 import aiohttp
 import msgspec
 
-from faultlab.contract.addresses import url_host
+from faultlab.contract.addresses import format_url_host
 from faultlab.contract.load import LoadOffer, LoadStatus
 from faultlab.contract.load_timeline import LabUpdate
 from faultlab.contract.ports import LOCUST_PORT
@@ -45,7 +45,7 @@ class _LoadPoller:
     ) -> None:
         self.name = name
         self.address = address
-        self.base_url = f"http://{url_host(address)}:{port}"
+        self.base_url = f"http://{format_url_host(address)}:{port}"
         self.status: LoadStatus | None = None
         self.reachable = False
         self._http = http

@@ -11,7 +11,7 @@ from typing import Final
 import msgspec
 from markupsafe import Markup
 
-from faultlab.contract.heat import EVEN_LOAD_RATIO, LEVELS, MAX_LOAD_RATIO, NODES, node_levels
+from faultlab.contract.heat import EVEN_LOAD_RATIO, LEVELS, MAX_LOAD_RATIO, NODES, compute_node_levels
 from faultlab.contract.run import HeatMap, HeatMark
 from faultlab_operator.common.formatting import format_history_time
 from faultlab_operator.common.times import NS_PER_S
@@ -83,7 +83,7 @@ def draw_heat_map(heat: HeatMap, time_axis: TimeAxis, top: float) -> Markup:
     row_tops: dict[str, float] = {}
     body: list[str] = []
     y = float(TOP)
-    nodes = node_levels(heat)
+    nodes = compute_node_levels(heat)
     for group, rows in groupby(heat.rows, key=lambda row: row.group):
         body.append(element("text", group, class_="heat-group", x=time_axis.left, y=y + HEADING_HEIGHT - 6))
         y += HEADING_HEIGHT

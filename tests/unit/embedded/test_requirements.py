@@ -28,7 +28,7 @@ def write_wheel(folder: Path) -> dict[str, str]:
 
 
 def _wanted(names: list[str], env: dict[str, str], index_url: str | None = None, **own: str):
-    request = variables.requirements_request(names, index_url, env)
+    request = variables.encode_requirements_request(names, index_url, env)
     return requirements.parse_package_request(INSTALLER, {variables.REQUIREMENTS_VARIABLE: request, **own})
 
 

@@ -90,7 +90,9 @@ def check(
     if isinstance(events, Sequence) and model in ("register", "cas-register", "mixed"):
         proven = prove_registers(events, cas=model != "register")
         if proven and (time_limit_s is None or time.monotonic() - started < time_limit_s):
-            return CheckResult("valid", model, *proven, _ms_since(started), _describe_valid(*proven))
+            return CheckResult(
+                "valid", model, *proven, _measure_elapsed_ms(started), _describe_valid(*proven)
+            )
     operations = _pair_operations(
         events, _NON_LOCK_OPERATIONS if isinstance(implementation, MutexModel | FencedMutexModel) else ()
     )
@@ -105,7 +107,7 @@ def check(
     finding, keys = searched.finding, searched.keys
 
     def build_result(verdict: Verdict, message: str) -> CheckResult:
-        return CheckResult(verdict, model, count, keys, _ms_since(started), message)
+        return CheckResult(verdict, model, count, keys, _measure_elapsed_ms(started), message)
 
     where = f"at {finding.name}" + (f" ({_NOT_BY_LINES})" if finding.doubtful else "")
     if finding.kind == "invalid":
@@ -175,7 +177,7 @@ def _build_invalid_result(
         model.name,
         count,
         searched.keys,
-        _ms_since(started),
+        _measure_elapsed_ms(started),
         message,
         finding.name,
         tuple(originals[operation.index] for operation in window.operations),
@@ -184,5 +186,5 @@ def _build_invalid_result(
     )
 
 
-def _ms_since(started: float) -> float:
+def _measure_elapsed_ms(started: float) -> float:
     return round((time.monotonic() - started) * 1000, 3)

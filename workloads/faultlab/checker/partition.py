@@ -49,7 +49,7 @@ class KeySets:
             parent.setdefault(key, key)
         return by_first_key
 
-    def sets(self) -> list[list[str | None]]:
+    def list_sets(self) -> list[list[str | None]]:
         """Returns the keys of each set."""
         members: dict[str | None, list[str | None]] = {}
         for key in self.parent:
@@ -73,7 +73,7 @@ def partition(
     keys = keys or KeySets()
     by_first_key = keys.add(operations, model)
     partitions: list[tuple[str, list[Operation]]] = []
-    for members in keys.sets():
+    for members in keys.list_sets():
         key_operations = sorted(chain.from_iterable(by_first_key.get(key, ()) for key in members), key=_START)
         if len({operation.start for operation in key_operations}) < len(key_operations):
             key_operations.sort(key=_tie_breaking_key)

@@ -108,7 +108,7 @@ def _find_omittable_segments(groups: GroupedBuckets, bucket: int) -> list[Omitte
             if _has_order(segment):
                 proven[last] = _summarize_segment(segment)
             else:
-                needed |= _needed_and_written_values(segment)[0]
+                needed |= _collect_needed_and_written(segment)[0]
     except (_CannotCut, HistoryError):
         return []
     if last not in proven:
@@ -116,7 +116,7 @@ def _find_omittable_segments(groups: GroupedBuckets, bucket: int) -> list[Omitte
     while needed:
         wanted, needed = needed, set()
         for number, segment in enumerate(_split_at_cuts(chunks)):
-            needs, writes = _needed_and_written_values(segment)
+            needs, writes = _collect_needed_and_written(segment)
             if number in proven and not writes.isdisjoint(wanted):
                 del proven[number]
                 needed |= needs
@@ -155,7 +155,7 @@ def _has_order(segment: Sequence[Operation]) -> bool:
     )
 
 
-def _needed_and_written_values(segment: Sequence[Operation]) -> tuple[set[Hashable], set[Hashable]]:
+def _collect_needed_and_written(segment: Sequence[Operation]) -> tuple[set[Hashable], set[Hashable]]:
     """Returns the values that a segment needs and those that it writes.
 
     Failed writes count: they may explain a violation.

@@ -68,7 +68,7 @@ def search_on_disk(
         keys.add(batch, model)
     groups = GroupedBuckets(groups, by=lambda operation: keys.find_root(model.keys(operation)[0]))
     found = _search_buckets(model, groups, deadline, memory_bytes, cores, joined=True)
-    return found._replace(keys=len(keys.sets()))
+    return found._replace(keys=len(keys.list_sets()))
 
 
 def _search_buckets(
@@ -93,7 +93,7 @@ def _search_buckets(
 
     results: dict[int, HistorySearchResult] = {}
     buckets, rounds, workers = list(groups.sizes), 1, groups.count_workers(cores)
-    while buckets and not _buckets_with_outcome(results, "invalid"):
+    while buckets and not _list_buckets_with_outcome(results, "invalid"):
         outcomes = groups.map(
             partial(search, rounds, memory_bytes // workers), buckets, workers, "checking keys"
         )
@@ -104,17 +104,17 @@ def _search_buckets(
             for bucket, outcome in outcomes.items()
             if isinstance(outcome, HistorySearchResult)
         }
-        buckets, rounds = _buckets_with_outcome(results, "unfinished"), 8 * rounds
+        buckets, rounds = _list_buckets_with_outcome(results, "unfinished"), 8 * rounds
         if not buckets and workers > 1:
             # With all of the memory, so that the answer does not depend on the number of cores.
-            buckets, workers = _buckets_with_outcome(results, "out of memory"), 1
+            buckets, workers = _list_buckets_with_outcome(results, "out of memory"), 1
     return _combine_results(groups, results)
 
 
 def _combine_results(groups: GroupedBuckets, results: dict[int, HistorySearchResult]) -> HistorySearchResult:
     keys = sum(result.keys for result in results.values())
     for kind in ("invalid", "out of memory", "out of time"):
-        if buckets := _buckets_with_outcome(results, kind):
+        if buckets := _list_buckets_with_outcome(results, kind):
             first = min(buckets, key=lambda bucket: results[bucket].finding.name)
             return HistorySearchResult(
                 results[first].finding, keys, None, groups.load(first) if kind == "invalid" else ()
@@ -126,7 +126,7 @@ def _combine_results(groups: GroupedBuckets, results: dict[int, HistorySearchRes
     )
 
 
-def _buckets_with_outcome(results: dict[int, HistorySearchResult], kind: str) -> list[int]:
+def _list_buckets_with_outcome(results: dict[int, HistorySearchResult], kind: str) -> list[int]:
     return [bucket for bucket, result in results.items() if result.finding.kind == kind]
 
 

@@ -52,14 +52,14 @@ class Audit:
         """
         return self.counts[order, effect] - self.counts[order, UNDONE_BY[effect]]
 
-    def owed(self) -> int:
+    def compute_amount_owed(self) -> int:
         """Returns the price of what was shipped to the customer, each order counted once."""
         return sum(price for order, price in self.prices.items() if self.net_count(order, "shipped") > 0)
 
 
 def check_money_conserved(audit: Audit) -> Iterator[AuditProblem]:
     """Yields a problem unless the customer's balance fell by the price of what was shipped."""
-    owed = audit.owed()
+    owed = audit.compute_amount_owed()
     if audit.books.spent != owed:
         mismatched = (
             order

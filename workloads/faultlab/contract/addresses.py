@@ -6,12 +6,12 @@ ALL_ADDRESSES: Final = "::"
 """The wildcard listen address, for both IPv6 and IPv4."""
 
 
-def bare_host(host: str) -> str:
+def strip_host_brackets(host: str) -> str:
     """Strips the URL brackets from an IPv6 address; resolvers and sockets reject them."""
     return host[1:-1] if host.startswith("[") and host.endswith("]") else host
 
 
-def url_host(host: str) -> str:
+def format_url_host(host: str) -> str:
     """Formats a host for a URL: IPv6 in brackets, its zone's percent sign escaped (RFC 3986, RFC 6874)."""
     return f"[{host.replace('%', '%25')}]" if ":" in host else host
 
@@ -27,4 +27,4 @@ def listen_host(host: str) -> str | None:
     Given None, `create_server` opens one socket for each family, and skips a family that the kernel lacks.
     Given `::`, it would accept no IPv4.
     """
-    return None if bare_host(host) == ALL_ADDRESSES else bare_host(host)
+    return None if strip_host_brackets(host) == ALL_ADDRESSES else strip_host_brackets(host)

@@ -32,7 +32,7 @@ class Stamp(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
         return not (self.host == other.host or self.happened_before(other) or other.happened_before(self))
 
 
-def host_labels(hosts: Iterable[str]) -> dict[str, str]:
+def build_host_labels(hosts: Iterable[str]) -> dict[str, str]:
     """Maps each host to a readable name, sorted: the member's name for its first host, then `demo-0-life2`
     and so on.
     """

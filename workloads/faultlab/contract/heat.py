@@ -20,7 +20,7 @@ _NOISE: Final = 0.1
 """A share of the highest load of any node. Below it, differences are chance."""
 
 
-def node_levels(heat: HeatMap) -> dict[str, list[int | None]]:
+def compute_node_levels(heat: HeatMap) -> dict[str, list[int | None]]:
     """Returns each node's level for each column: None for an unknown load, 0 for none."""
     rows = [row for row in heat.rows if row.group == NODES]
     columns: list[list[float]] = []
@@ -31,11 +31,13 @@ def node_levels(heat: HeatMap) -> dict[str, list[int | None]]:
     means = [fmean(column) for column in columns]
     levels: dict[str, list[int | None]] = {}
     for row in rows:
-        levels[row.name] = [_level(value, mean, noise) for value, mean in zip(row.values, means, strict=True)]
+        levels[row.name] = [
+            _compute_level(value, mean, noise) for value, mean in zip(row.values, means, strict=True)
+        ]
     return levels
 
 
-def _level(value: float | None, mean: float, noise: float) -> int | None:
+def _compute_level(value: float | None, mean: float, noise: float) -> int | None:
     if value is None:
         return None
     if value <= 0:

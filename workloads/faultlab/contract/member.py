@@ -8,7 +8,7 @@ from typing import Any, Literal
 
 import msgspec
 
-from faultlab.contract.addresses import bare_host
+from faultlab.contract.addresses import strip_host_brackets
 from faultlab.contract.clocks import Stamp
 
 BreakRule = Literal["staleReads", "commitWithoutMajority", "forgetVote"]
@@ -42,7 +42,7 @@ class PeerAddress(msgspec.Struct, frozen=True, rename="camel"):
     name."""
 
     def __post_init__(self) -> None:
-        msgspec.structs.force_setattr(self, "host", bare_host(self.host))
+        msgspec.structs.force_setattr(self, "host", strip_host_brackets(self.host))
 
 
 class RaftConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):

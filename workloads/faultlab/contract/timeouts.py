@@ -24,7 +24,7 @@ class Timeouts(msgspec.Struct, frozen=True, rename="camel"):
     def longest_ms(self) -> float:
         return max([self.request_ms, *self.endpoints_ms.values()])
 
-    def entry_for(self, key: str) -> str | None:
+    def find_entry(self, key: str) -> str | None:
         """Returns the most exact entry of `endpoints_ms` for a request's type and name, such as `GET
         /cart?id=1`.
         """
@@ -39,7 +39,7 @@ class Timeouts(msgspec.Struct, frozen=True, rename="camel"):
 
     def timeout_ms_for(self, key: str) -> float:
         """Returns the timeout of the request with this type and name, in milliseconds."""
-        entry = self.entry_for(key)
+        entry = self.find_entry(key)
         return self.request_ms if entry is None else self.endpoints_ms[entry]
 
 

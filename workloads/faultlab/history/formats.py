@@ -41,7 +41,7 @@ def choose_parser(head: bytes) -> Callable[[BinaryIO], Iterator[Record]] | None:
     if head.startswith(_JEPSENS_BINARY):
         raise HistoryError("it is Jepsen's binary file; its history is in history.edn, in the same folder")
     if transactions.FORMAT_START.match(head):
-        return lambda stream: transactions.parse_transaction_records(numbered_lines(stream))
+        return lambda stream: transactions.parse_transaction_records(iter_numbered_lines(stream))
     if _EDN.match(head):
         return parse_edn_records
     text = head.lstrip()
@@ -54,7 +54,7 @@ def choose_parser(head: bytes) -> Callable[[BinaryIO], Iterator[Record]] | None:
     return None
 
 
-def numbered_lines(stream: BinaryIO) -> Iterator[tuple[int, bytes]]:
+def iter_numbered_lines(stream: BinaryIO) -> Iterator[tuple[int, bytes]]:
     """Yields each line with its number.
 
     Raises HistoryError for a line that is too long, without reading it all.
@@ -113,7 +113,7 @@ def _parse_edn_elements(stream: BinaryIO) -> Iterator[Record]:
 
 def parse_log_records(stream: BinaryIO) -> Iterator[Record]:
     """Parses lines such as `INFO  jepsen.util - 0 :invoke :read nil`, and skips all others."""
-    for number, line in numbered_lines(stream):
+    for number, line in iter_numbered_lines(stream):
         match = _LOG_LINE.match(line.decode(errors="replace").rstrip())
         if match is None:
             continue
@@ -151,7 +151,7 @@ class _Buffer:
         """The number of characters in memory that are not parsed yet."""
         return len(self.text) - self.position
 
-    def next_character(self) -> str:
+    def peek_character(self) -> str:
         """Skips spaces, commas and comments, and returns what follows; "" if nothing more is in memory."""
         text, position = self.text, self.position
         match = _SEPARATORS.match(text, position)
@@ -187,7 +187,7 @@ def _parse_elements(stream: BinaryIO, parse: _Parser) -> Iterator[Record]:
     """Yields the text's elements, which may be in one pair of brackets, without reading all of it at once."""
     buffer, in_brackets = _Buffer(stream), False
     while True:
-        character = buffer.next_character()
+        character = buffer.peek_character()
         if not in_brackets and character in ("[", "("):
             in_brackets = True
             buffer.position += 1

@@ -40,15 +40,15 @@ def is_too_deep(text: bytes, levels: int = MAX_DEPTH) -> bool:
     """Whether the first collection of a JSON or EDN text is nested deeper than `levels`."""
     if len(text.translate(None, _NO_BRACKETS)) <= levels:
         return False
-    return max(takewhile(bool, accumulate(_depth_changes(text))), default=0) > levels
+    return max(takewhile(bool, accumulate(_compute_depth_changes(text))), default=0) > levels
 
 
 def is_closed(text: bytes) -> bool:
     """Whether the first collection of a JSON or EDN text ends within it."""
-    return 0 in accumulate(_depth_changes(text))
+    return 0 in accumulate(_compute_depth_changes(text))
 
 
-def _depth_changes(text: bytes) -> memoryview:
+def _compute_depth_changes(text: bytes) -> memoryview:
     """Returns 1 for each opening bracket and -1 for each closing one.
 
     It has no Python loop, since the text may be megabytes.

@@ -21,7 +21,7 @@ from faultlab.history.formats import (
     build_event_error,
     choose_parser,
     describe_invalid_utf8,
-    numbered_lines,
+    iter_numbered_lines,
     parse_edn_records,
 )
 from faultlab.history.indexed import sort_by_index
@@ -111,7 +111,7 @@ class HistoryReader:
     def _parse_json_lines(self, stream: io.BufferedReader) -> Iterator[tuple[int, Event]]:
         decode, keys = _decoder.decode, self._keys
         short_forms = ShortFormExpander()
-        for number, line in numbered_lines(stream):
+        for number, line in iter_numbered_lines(stream):
             if len(line) > 2 * limits.MAX_DEPTH and limits.is_too_deep(line):
                 raise build_event_error(number, limits.TOO_DEEP)
             try:

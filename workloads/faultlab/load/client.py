@@ -34,7 +34,7 @@ import hiredis
 
 from faultlab.contract.member import PeerAddress
 from faultlab.history.events import EventType
-from faultlab.load.drivers.addresses import is_outdated, pod_name
+from faultlab.load.drivers.addresses import get_pod_name, is_outdated
 from faultlab.load.drivers.contract import (
     ClientError,
     Connect,
@@ -161,7 +161,7 @@ class LoadClient:
         """Finds a key's member, given the home member. Raises NotSent."""
         self._idle: dict[str, MemberConnection] = {}
         """A roaming client's connections to the other members, by name."""
-        self._process = recorder.new_process()
+        self._process = recorder.allocate_process()
         self._first_process = self._process
         """Identifies the client as `session` in the history, across timeouts."""
         self._session: int | None = None
@@ -173,25 +173,27 @@ class LoadClient:
         """Performs the operation once and records its invocation and completion, even if interrupted."""
         self._select_member()
         unroutable = self._follow_route(operation)
-        first_member, pod = self.member, pod_name(self.member)
-        invoked_ns = self._recorder.invoke(self._process, operation, pod, intended_ns, self._first_process)
+        first_member, pod = self.member, get_pod_name(self.member)
+        invoked_ns = self._recorder.record_invocation(
+            self._process, operation, pod, intended_ns, self._first_process
+        )
         since_ns = invoked_ns if intended_ns is None else intended_ns
         try:
             result, attempts = (unroutable, 1) if unroutable else self._execute(operation)
         except BaseException:
             self._disconnect()  # Or the next operation would continue a transaction that is half done.
-            last = pod_name(self.member)
+            last = get_pod_name(self.member)
             self._recorder.complete(
                 self._process, operation, "info", since_ns=since_ns, member=last, error=STOPPED
             )
-            self._process = self._recorder.new_process()
+            self._process = self._recorder.allocate_process()
             raise
         latency_ms = self._recorder.complete(
             self._process,
             operation,
             result.type,
             since_ns=since_ns,
-            member=pod if result.member is first_member else pod_name(result.member),
+            member=pod if result.member is first_member else get_pod_name(result.member),
             value=result.value,
             term=result.term,
             error=result.error,
@@ -199,7 +201,7 @@ class LoadClient:
             version=result.version,
         )
         if result.type == "info":
-            self._process = self._recorder.new_process()
+            self._process = self._recorder.allocate_process()
         return OperationResult(result.type, result.value, latency_ms, result.error, result.decided)
 
     def close(self) -> None:
@@ -215,7 +217,7 @@ class LoadClient:
 
     def _select_member(self) -> None:
         if self._roam:
-            self._next_home = self._members_after(self._home)[0]
+            self._next_home = self._list_members_after(self._home)[0]
         if self._next_home is not self._home:
             self._home = self._next_home
             self._switch_to(self._home)
@@ -236,7 +238,7 @@ class LoadClient:
         number: tuple[str, ...] = ()
         result = None
         if self._sessions and not operation.reads_only:
-            number, result = self._next_number()
+            number, result = self._take_request_number()
         result = result or self._send(operation, number)
         if self._transient_errors:
             return self._retry_refused(operation, result)
@@ -244,14 +246,14 @@ class LoadClient:
             return self._retry(operation, number, result)
         return result, 1
 
-    def _next_number(self) -> tuple[tuple[str, ...], _AttemptResult | None]:
+    def _take_request_number(self) -> tuple[tuple[str, ...], _AttemptResult | None]:
         """Returns the `REQ` prefix for the next write, or a failed result if no session can be opened."""
         if self._session is None:
             member = self.member
             try:
                 reply = self._ensure_connection().request(("SESSION", "OPEN"), self._timeout_s)
             except ClientError as error:
-                self._go_home()
+                self._return_to_home_member()
                 return (), _AttemptResult("fail", member, error=f"no session, so nothing was sent: {error}")
             if not isinstance(reply.value, int):
                 self._handle_error_reply(str(reply.value))
@@ -267,10 +269,10 @@ class LoadClient:
             result = self._attempt(operation, number, self._ensure_connection(), member, self._timeout_s)
         except NotSent as refusal:
             self._replace_lost_home(gone=isinstance(refusal, Gone))
-            self._go_home()
+            self._return_to_home_member()
             return _AttemptResult("fail", member, error=str(refusal))
         except Indefinite as error:
-            self._go_home()
+            self._return_to_home_member()
             return _AttemptResult("info", member, error=str(error))
         self._gone_since_ns = None
         if result.error and not result.decided:
@@ -327,7 +329,7 @@ class LoadClient:
         Returns the result and the number of attempts.
         """
         deadline_ns = self._clock() + int(self._retry_limit_s * 1e9)
-        others = cycle(self._members_after(unknown_result.member))
+        others = cycle(self._list_members_after(unknown_result.member))
         target: PeerAddress | None = None
         attempts = 1
         while (left_s := (deadline_ns - self._clock()) / 1e9) > 0:
@@ -361,7 +363,7 @@ class LoadClient:
         lost = (result.error or "").partition(" ")[0] in _LOST_SESSIONS
         return result._replace(type="info") if lost else result
 
-    def _members_after(self, member: PeerAddress) -> list[PeerAddress]:
+    def _list_members_after(self, member: PeerAddress) -> list[PeerAddress]:
         """Returns all members in ring order, starting after `member` and ending with it."""
         ring = list(self._members.values())
         start = ring.index(member) + 1
@@ -404,10 +406,10 @@ class LoadClient:
         if self._gone_since_ns is None:
             self._gone_since_ns = now_ns
         elif now_ns - self._gone_since_ns > MAX_UNRESOLVABLE_S * 1e9:
-            self._home = self._next_home = self._members_after(self._home)[0]
+            self._home = self._next_home = self._list_members_after(self._home)[0]
             self._gone_since_ns = None
 
-    def _go_home(self) -> None:
+    def _return_to_home_member(self) -> None:
         """Drops the broken connection and returns to the home member."""
         self._disconnect()
         self.member = self._home

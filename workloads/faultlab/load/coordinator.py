@@ -102,7 +102,7 @@ class Coordinator(Generic[WorkerT]):
         """A description of the stop condition that was met; empty while there is none."""
         self._ticks = TickAggregator(config.workers)
         self._ticker: Ticker | None = None
-        self._addresses = addresses.first_addresses(config.members)
+        self._addresses = addresses.get_first_addresses(config.members)
 
     def attach(self, environment: Environment) -> None:
         """Connects this process to Locust's runner, and starts its worker and background tasks."""
@@ -168,7 +168,7 @@ class Coordinator(Generic[WorkerT]):
     @property
     def phase(self) -> LoadPhase:
         """The phase of the whole load."""
-        phase: LoadPhase = self._combine_phases(self._worker_phases())
+        phase: LoadPhase = self._combine_phases(self._list_worker_phases())
         return phase
 
     @property
@@ -331,14 +331,14 @@ class Coordinator(Generic[WorkerT]):
         if self.worker:
             self.worker.recorder.flush()
         yield from merge_history(self._config, list(self._change_log.events()))
-        yield from self._last_events()
+        yield from self._iter_extra_events()
         if self._user_log is not None:
             worker_reports = [report.users for report in self._reports.values() if report.users]
             users = msgspec.to_builtins(merge_reports([self._user_log.report(), *worker_reports]))
             now_ns = time.monotonic_ns() - self._start_ns
             yield encode_event(Event(NEMESIS, "info", USERS, None, users, now_ns)) + b"\n"
 
-    def _last_events(self) -> Iterator[bytes]:
+    def _iter_extra_events(self) -> Iterator[bytes]:
         """Yields further lines for the history, between its operations and the report on its users."""
         return iter(())
 
@@ -462,7 +462,7 @@ class Coordinator(Generic[WorkerT]):
         elif self.environment and self.environment.runner:
             self.environment.runner.send_message("faultlab-follow", {"rate": self.rate})
 
-    def _worker_phases(self) -> list[str]:
+    def _list_worker_phases(self) -> list[str]:
         return [self.worker.phase] if self.worker else [report.phase for report in self.reports()]
 
     def reports(self) -> list[WorkerReport]:

@@ -34,7 +34,7 @@ TASK_DURATION_S = 0.25
 PROTOCOL = DRIVERS[CONFIG.speaks].protocol if CONFIG.own_client is None else "client"
 
 
-def _new_worker(number: int) -> StoreWorker:
+def _create_worker(number: int) -> StoreWorker:
     kind = StoreWorker if CONFIG.own_client is None else OwnClientWorker
     return kind(
         CONFIG,
@@ -46,7 +46,7 @@ def _new_worker(number: int) -> StoreWorker:
     )
 
 
-coordinator = Coordinator(CONFIG, START_NS, _new_worker)
+coordinator = Coordinator(CONFIG, START_NS, _create_worker)
 successes: SuccessBuffer
 """The counter of successful operations. It is created once Locust's statistics exist."""
 
@@ -59,7 +59,7 @@ class MemberUser(User):
     def on_start(self) -> None:
         if coordinator.worker is None:
             raise StopUser
-        self.client: LoadClient = coordinator.worker.new_client()
+        self.client: LoadClient = coordinator.worker.create_next_client()
 
     def on_stop(self) -> None:
         if coordinator.worker is not None:

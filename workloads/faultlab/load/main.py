@@ -9,7 +9,7 @@ from pathlib import Path
 
 import msgspec
 
-from faultlab.contract.addresses import ALL_ADDRESSES, bare_host
+from faultlab.contract.addresses import ALL_ADDRESSES, strip_host_brackets
 from faultlab.contract.load import MAX_SEQUENTIAL_KEYS, SERVICE_PROTOCOLS, Keys, LoadConfig
 from faultlab.contract.own_client import SPEAKS
 from faultlab.contract.ports import LOCUST_PORT
@@ -20,7 +20,7 @@ from faultlab.load.own_client import preparation as own_client
 from faultlab.load.service import settings
 from faultlab.load.service.errors import LocustfileError
 from faultlab.load.service.masking import SECRETS, find_placeholder_problem, mask_output
-from faultlab.load.service.own_file import config_file, prepare, working_copy
+from faultlab.load.service.own_file import config_file, locate_working_copy, prepare
 
 EPILOG = "Locust's page is on the port; beside it /faultlab/status, /faultlab/finish, /faultlab/history."
 
@@ -56,7 +56,7 @@ def _become_locust(config: LoadConfig, options: argparse.Namespace) -> None:
         try:
             prepare(config.locustfile, data_dir)
         finally:  # The error may repeat a secret too.
-            root, host = working_copy(config.locustfile, data_dir).root, settings.build_host(config)
+            root, host = locate_working_copy(config.locustfile, data_dir).root, settings.build_host(config)
             SECRETS.learn_configuration(config.locustfile, host, root, config_file(data_dir))
             mask_output()
     if config.own_client is not None:
@@ -177,6 +177,6 @@ def choose_page_host(listen: str) -> str:
 
     Bound to `::`, it takes both families if the kernel has both.
     """
-    if bare_host(listen) != ALL_ADDRESSES or socket.has_dualstack_ipv6():
-        return bare_host(listen)
+    if strip_host_brackets(listen) != ALL_ADDRESSES or socket.has_dualstack_ipv6():
+        return strip_host_brackets(listen)
     return "0.0.0.0"

@@ -96,14 +96,14 @@ class WorkloadMix:
         workload = self._sole or (self._workload_by_write[f] if f != READ else self._pick_workload_to_read())
         return workload.draw(f, number)
 
-    def final_reads(self) -> list[Invocation]:
+    def list_final_reads(self) -> list[Invocation]:
         """Returns the final reads of all workloads in the mix."""
         reads: list[Invocation] = []
         for workload in self._mixed:
-            reads += workload.last()
+            reads += workload.list_final_reads()
         return reads
 
-    def final_reads_of(self, history: Iterable[Event]) -> list[Invocation]:
+    def list_final_reads_for(self, history: Iterable[Event]) -> list[Invocation]:
         """Returns the final reads of only those keys that a history may have changed, sorted by key."""
         changed = {
             event.key: (self._sole or self._workload_by_write[event.f]).type

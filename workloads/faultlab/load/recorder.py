@@ -92,12 +92,12 @@ class HistoryRecorder:
         self._completions: deque[Completion] = deque()
         self._writes_offered: deque[int] = deque()
 
-    def new_process(self) -> int:
+    def allocate_process(self) -> int:
         """Returns a process number that no client of this run has had."""
         self._processes += 1
         return self._first_process + self._processes - 1
 
-    def invoke(
+    def record_invocation(
         self,
         process: int,
         operation: Invocation,
@@ -197,7 +197,7 @@ class HistoryRecorder:
         if from_ns >= now_ns:
             return None
         seconds = (now_ns - from_ns) / 1e9
-        done = self._completed_since(from_ns)
+        done = self._list_completed_since(from_ns)
         latencies = sorted(
             completion.latency_ms
             for completion in done
@@ -211,15 +211,15 @@ class HistoryRecorder:
             sum(not completion.answered for completion in done) / seconds,
         )
 
-    def completed_between(self, from_ns: int, to_ns: int) -> list[Completion]:
+    def list_completed_between(self, from_ns: int, to_ns: int) -> list[Completion]:
         """Returns the completions in [from_ns, to_ns), latest first. Kept for PACE_NS."""
-        return [completion for completion in self._completed_since(from_ns) if completion.at_ns < to_ns]
+        return [completion for completion in self._list_completed_since(from_ns) if completion.at_ns < to_ns]
 
     def window(self) -> LoadWindow:
         """Summarizes the last second."""
         now_ns = self._clock()
         self._prune(now_ns)
-        completions = self._completed_since(now_ns - WINDOW_NS)
+        completions = self._list_completed_since(now_ns - WINDOW_NS)
         outcomes = [completion.outcome for completion in completions]
         latencies = sorted(completion.latency_ms for completion in completions if completion.outcome == "ok")
         return LoadWindow(
@@ -245,7 +245,7 @@ class HistoryRecorder:
             self._file.close()
             self._file = None
 
-    def _completed_since(self, from_ns: int) -> list[Completion]:
+    def _list_completed_since(self, from_ns: int) -> list[Completion]:
         completions: list[Completion] = []
         for completion in reversed(self._completions):
             if completion.at_ns < from_ns:

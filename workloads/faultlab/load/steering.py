@@ -46,7 +46,7 @@ class Steering:
             if load.phase != "running":
                 continue
             reports = load.reports()
-            begun_ns = self._begun_ns(reports)
+            begun_ns = self._find_start_ns(reports)
             if begun_ns is None:
                 continue
             at_ms = (time.monotonic_ns() - begun_ns) / 1e6
@@ -61,7 +61,7 @@ class Steering:
                 return
             load.set_multiplier(multiplier_at(config.shape, at_ms))
 
-    def _begun_ns(self, reports: list[WorkerReport]) -> int | None:
+    def _find_start_ns(self, reports: list[WorkerReport]) -> int | None:
         """Returns the time from which the shape and the stop conditions count; None before that."""
         if self._config.held_back:
             return self._load.begun_ns

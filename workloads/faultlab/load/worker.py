@@ -175,10 +175,12 @@ class StoreWorker(BaseWorker):
         """The active clients; a client's index determines its home member."""
         self._finishing = False
 
-    def new_client(self) -> LoadClient:
+    def create_next_client(self) -> LoadClient:
         """Returns a client for the next user. Home members are assigned round-robin, across workers too."""
         client = self._create_client(
-            self._home_of(len(self._clients)), roam=self._config.roam, fixed_map=self._config.fixed_map
+            self._get_home_member(len(self._clients)),
+            roam=self._config.roam,
+            fixed_map=self._config.fixed_map,
         )
         self._clients.append(client)
         self.phase = "running" if self.phase == "starting" else self.phase
@@ -198,7 +200,7 @@ class StoreWorker(BaseWorker):
         last = self._clients.pop()
         if last is not client:
             self._clients[index] = last
-            last.set_home(self._home_of(index))
+            last.set_home(self._get_home_member(index))
         self._changed_ns = self._clock()
 
     def run_one(self, client: LoadClient) -> tuple[Invocation, OperationResult] | None:
@@ -231,11 +233,11 @@ class StoreWorker(BaseWorker):
             return
         self._finishing = True
         if self._number == 0 and self._config.record:
-            self._final_read()
+            self._run_final_read()
         self.recorder.close()
         self.phase = "finished"
 
-    def _home_of(self, index: int) -> PeerAddress:
+    def _get_home_member(self, index: int) -> PeerAddress:
         members = self._config.members
         return members[(index * max(self._config.workers, 1) + self._number) % len(members)]
 
@@ -263,13 +265,13 @@ class StoreWorker(BaseWorker):
             clock=self._clock,
         )
 
-    def _events_so_far(self) -> Iterator[Event]:
+    def _read_histories(self) -> Iterator[Event]:
         """Yields the events of all workers' histories, one worker after another."""
         config = self._config
         paths = (history_path(config.data_dir, worker) for worker in range(config.workers))
         return chain.from_iterable(read_events(path) for path in paths if path.exists())
 
-    def _final_read(self) -> None:
+    def _run_final_read(self) -> None:
         transactions = self._config.transactions
         if self._config.reads != "linearizable" or (transactions and transactions.read_everywhere):
             # The final read must show the store's state, not one member's possibly stale copy.
@@ -278,9 +280,9 @@ class StoreWorker(BaseWorker):
             self._connect = follow_pod_changes(self._driver.connect(config, self._login))
         mixture, config = self._mixture, self._config
         reads = (
-            mixture.final_reads_of(self._events_so_far())
+            mixture.list_final_reads_for(self._read_histories())
             if mixture.has_unbounded_keys
-            else mixture.final_reads()
+            else mixture.list_final_reads()
         )
         if config.quiet_ms:
             self._sleep(config.quiet_ms / 1000)

@@ -130,7 +130,7 @@ class EtcdLock(Locker):
 
     def extend(self, hold: Hold, lease_s: float) -> Hold:
         """Renews the lease; an etcd lease keeps the length that it was granted with."""
-        key = _queue_key(hold.name, int(hold.secret, 16))
+        key = _build_queue_key(hold.name, int(hold.secret, 16))
 
         def renew_and_read_key(client: EtcdClient) -> tuple[float, int, Any]:
             began = time.monotonic()
@@ -148,7 +148,7 @@ class EtcdLock(Locker):
     def release(self, hold: Hold) -> None:
         """Releases the lock."""
         lease, rpc, unanswered = int(hold.secret, 16), self._rpc, self._unanswered
-        key = _queue_key(hold.name, lease)
+        key = _build_queue_key(hold.name, lease)
         is_same_key = rpc.Compare(key=key, target=rpc.Compare.CREATE, create_revision=hold.token)
         delete = rpc.RequestOp(request_delete_range=rpc.DeleteRangeRequest(key=key))
         try:
@@ -207,12 +207,12 @@ class EtcdLock(Locker):
 
     def _enqueue(self, client: EtcdClient, name: str, lease: Lease) -> QueuePosition:
         """Appends a key to the queue unless this lease already has one, and renews the lease."""
-        rpc, key, began = self._rpc, _queue_key(name, lease.id), time.monotonic()
+        rpc, key, began = self._rpc, _build_queue_key(name, lease.id), time.monotonic()
         await_ttl = client.keep_alive(lease.id)
         absent = rpc.Compare(key=key, target=rpc.Compare.CREATE, create_revision=0)
         put = rpc.RequestOp(request_put=rpc.PutRequest(key=key, lease=lease.id))
         first = self._build_range_request(
-            **_queue_key_range(name), limit=1, sort_order="ASCEND", sort_target="CREATE"
+            **_build_queue_key_range(name), limit=1, sort_order="ASCEND", sort_target="CREATE"
         )
         response = client.transact([put, first], [absent], [self._build_range_request(key=key), first])
         if (ttl_s := await_ttl()) <= 0:
@@ -229,7 +229,7 @@ class EtcdLock(Locker):
         """Returns the preceding key and the revision to watch it from; None if ours is first."""
         own = self._build_range_request(key=position.key)
         before = self._build_range_request(
-            **_queue_key_range(name),
+            **_build_queue_key_range(name),
             limit=1,
             sort_order="DESCEND",
             sort_target="CREATE",
@@ -314,14 +314,14 @@ def _renew_lease(client: EtcdClient, lease: Lease) -> float:
     return began + ttl_s
 
 
-def _queue_key_range(name: str) -> dict[str, bytes]:
+def _build_queue_key_range(name: str) -> dict[str, bytes]:
     """Returns the prefix range of a lock's keys. Names may contain slashes; ranges must not overlap."""
     prefix = f"{PREFIX}{quote(name, safe='')}".encode()
     return {"key": prefix + b"/", "range_end": prefix + b"0"}
 
 
-def _queue_key(name: str, lease: int) -> bytes:
-    return _queue_key_range(name)["key"] + b"%x" % lease
+def _build_queue_key(name: str, lease: int) -> bytes:
+    return _build_queue_key_range(name)["key"] + b"%x" % lease
 
 
 def _to_ttl_s(lease_s: float) -> int:

@@ -118,7 +118,7 @@ class RaftLock(Locker):
     def extend(self, hold: Hold, lease_s: float) -> Hold:
         """Renews the lease; see `Locker.extend` for errors."""
         began = time.monotonic()
-        (exists,) = self._send(("PEXPIRE", _entry_key(hold.name, hold.secret), _to_ms(lease_s)))
+        (exists,) = self._send(("PEXPIRE", _build_entry_key(hold.name, hold.secret), _to_ms(lease_s)))
         if not exists:
             raise Lost(_EXPIRED_MESSAGE.format(hold.name))
         return hold._replace(valid_until=began + lease_s)
@@ -175,7 +175,9 @@ class RaftLock(Locker):
             if not entry.expired and now - entry.renewed_at <= entry.lease_s * MAX_USED_LEASE_SHARE:
                 return int(index)
             return self._claim(entry, [])
-        (renewed,) = self._send(("PEXPIRE", _entry_key(entry.name, entry.secret), _to_ms(entry.lease_s)))
+        (renewed,) = self._send(
+            ("PEXPIRE", _build_entry_key(entry.name, entry.secret), _to_ms(entry.lease_s))
+        )
         if not renewed:
             return self._claim(entry, [])
         entry.renewed_at = now
@@ -192,10 +194,10 @@ class RaftLock(Locker):
         if not entry.secret:
             entry.secret = secrets.token_hex(8)
             change += (
-                ("SET", _entry_key(name, entry.secret), "", "PX", lease_ms),
+                ("SET", _build_entry_key(name, entry.secret), "", "PX", lease_ms),
                 ("SADD", name, entry.secret),
             )
-        keys = [_entry_key(name, secret) for secret in (entry.secret, *secrets_to_check)]
+        keys = [_build_entry_key(name, secret) for secret in (entry.secret, *secrets_to_check)]
         # Pipelined commands are executed in order.
         *_, (*_, values, queue), token, exists = self._send(
             *(("MULTI",), *change, ("MGET", *keys), ("SMEMBERS", name), ("EXEC",)),
@@ -219,7 +221,7 @@ class RaftLock(Locker):
     def _leave(self, name: str, secret: str) -> bool:
         """Leaves the queue; returns whether the entry still existed."""
         *_, (existed, _) = self._send(
-            ("MULTI",), ("DEL", _entry_key(name, secret)), ("SREM", name, secret), ("EXEC",)
+            ("MULTI",), ("DEL", _build_entry_key(name, secret)), ("SREM", name, secret), ("EXEC",)
         )
         return bool(existed)
 
@@ -293,7 +295,7 @@ def _read_reply(connection: Any) -> Any:
         return error
 
 
-def _entry_key(name: str, secret: str) -> str:
+def _build_entry_key(name: str, secret: str) -> str:
     """Returns the key that backs a position in the queue."""
     return f"{name}:{secret}"
 

@@ -107,7 +107,7 @@ class Redlock(Locker):
 
                 # 3. The lock is acquired if a majority has set the key in time.
                 grants = [reply for reply in replies if is_success(reply)]
-                valid_until = began + _validity_s(lease_s)
+                valid_until = began + _compute_validity_s(lease_s)
                 if len(grants) >= self._quorum and time.monotonic() < valid_until:
                     # 4. The validity counts from step 1, so the time that has passed is already deducted.
                     return Hold(name, secret, valid_until, self._variants.pick_fencing_token(grants))
@@ -126,7 +126,7 @@ class Redlock(Locker):
         """Renews the lease; see `Locker.extend` for errors."""
         began = time.monotonic()
         self._run_if_owner(hold, EXTEND, _to_ms(lease_s))
-        valid_until = began + _validity_s(lease_s)
+        valid_until = began + _compute_validity_s(lease_s)
         if time.monotonic() >= valid_until:
             raise Lost(f"the lease of {hold.name} expired before a majority had renewed it")
         return hold._replace(valid_until=valid_until)
@@ -205,7 +205,7 @@ def _count_unknown(replies: Sequence[Any]) -> int:
     return sum(isinstance(reply, NoAnswer | Refused) for reply in replies)
 
 
-def _validity_s(lease_s: float) -> float:
+def _compute_validity_s(lease_s: float) -> float:
     """Returns how long the holder may rely on a lease, counted from before the request was sent."""
     return lease_s * (1 - MAX_CLOCK_DRIFT) - EXPIRY_PRECISION_S
 

@@ -17,17 +17,17 @@ def _with_partition(options: Options) -> Options:
     return replace(options, nemesis=("partition",))
 
 
-def _efficient_broadcast_runs(bounds: Bounds) -> tuple[Options, ...]:
+def _build_efficient_broadcast_runs(bounds: Bounds) -> tuple[Options, ...]:
     options = Options("broadcast", numbered_nodes(25), time_limit=20, rate=100, latency=100)
     return replace(options, bounds=bounds), _with_partition(options)
 
 
-def _transaction_options(count: int, level: str) -> Options:
+def _build_transaction_options(count: int, level: str) -> Options:
     return Options("txn-rw-register", numbered_nodes(count), 20, 1000, "2n", consistency_models=(level,))
 
 
-def _totally_available_runs(level: str) -> tuple[Options, ...]:
-    options = _transaction_options(2, level)
+def _build_totally_available_runs(level: str) -> tuple[Options, ...]:
+    options = _build_transaction_options(2, level)
     return options, replace(_with_partition(options), availability=1)
 
 
@@ -42,15 +42,20 @@ CHALLENGES: Final = {
     "3a": Challenge("Broadcast on one node", (replace(_BROADCAST, nodes=numbered_nodes(1)),)),
     "3b": Challenge("Broadcast on five nodes", (_BROADCAST,)),
     "3c": Challenge("Broadcast through a partition", (_with_partition(_BROADCAST),)),
-    "3d": Challenge("Fast broadcast", _efficient_broadcast_runs(Bounds(30, 400, 600))),
-    "3e": Challenge("Frugal broadcast", _efficient_broadcast_runs(Bounds(20, 1000, 2000))),
+    "3d": Challenge("Fast broadcast", _build_efficient_broadcast_runs(Bounds(30, 400, 600))),
+    "3e": Challenge("Frugal broadcast", _build_efficient_broadcast_runs(Bounds(20, 1000, 2000))),
     "4": Challenge("A counter that only grows", (_with_partition(_COUNTER),)),
     "5a": Challenge("A log on one node", (replace(_LOG, nodes=numbered_nodes(1)),)),
     "5b": Challenge("A log on two nodes", (_LOG,)),
     "5c": Challenge("A log with fewer messages", (_LOG,)),
     "6a": Challenge(
-        "Transactions on one node", (replace(_transaction_options(1, "read-uncommitted"), availability=1),)
+        "Transactions on one node",
+        (replace(_build_transaction_options(1, "read-uncommitted"), availability=1),),
     ),
-    "6b": Challenge("Available transactions, read uncommitted", _totally_available_runs("read-uncommitted")),
-    "6c": Challenge("Available transactions, read committed", _totally_available_runs("read-committed")),
+    "6b": Challenge(
+        "Available transactions, read uncommitted", _build_totally_available_runs("read-uncommitted")
+    ),
+    "6c": Challenge(
+        "Available transactions, read committed", _build_totally_available_runs("read-committed")
+    ),
 }

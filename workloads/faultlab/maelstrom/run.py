@@ -119,7 +119,7 @@ class Run:
 
         admin = self._admins[node]
         # A node that does not know its name yet cannot answer anybody.
-        self.network.hold(node)
+        self.network.hold_back(node)
         self._host.start(node)
         admin.start(reinitialize())
 
@@ -171,7 +171,7 @@ class Run:
 
     def _offer(self, due_ns: int) -> None:
         """Gives the next operation to a free client, or else to the first that becomes free."""
-        if self._loop.now >= self._load_ends_ns or self._history_is_full():
+        if self._loop.now >= self._load_ends_ns or self._check_history_full():
             return
         free = [client for client in self._load_clients if not client.busy]
         self._overdue = not free
@@ -185,7 +185,7 @@ class Run:
             self._overdue = False
             self._loop.after(0, self._offer, self._loop.now)
 
-    def _history_is_full(self) -> bool:
+    def _check_history_full(self) -> bool:
         full = len(self._history.events) >= MAX_EVENTS or self._history.reply_bytes >= MAX_REPLY_BYTES
         if full:
             self._remarks.append(

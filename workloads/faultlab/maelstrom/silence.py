@@ -45,7 +45,7 @@ def explain_silence(
     later = journal.messages[request.id + 1 : request.id + _MESSAGES_SEARCHED]
     meanwhile = [message for message in later if message.sent_ns < given_up_ns]
     for reply in later[len(meanwhile) :]:
-        if reply.dest == request.origin and _in_reply_to(reply) == request_body["msg_id"]:
+        if reply.dest == request.origin and _read_in_reply_to(reply) == request_body["msg_id"]:
             took = format_seconds(reply.sent_ns - request.sent_ns)
             return SilenceExplanation(f"The reply came after {took}, when the client had given up.", [reply])
     if log and (error := next(find_logged_errors(node, log, request.sent_ns, given_up_ns), None)):
@@ -147,7 +147,7 @@ def _parse_header(message: Message) -> _Header:
         return _Header()
 
 
-def _in_reply_to(message: Message) -> object:
+def _read_in_reply_to(message: Message) -> object:
     return read_body(message.origin, message.body).get("in_reply_to")
 
 
@@ -157,9 +157,9 @@ def _find_ignored_reply(
     """Returns the first message to the waiting client that is not a late reply to an earlier request."""
     if not (to_client := [sent for sent in meanwhile if sent.dest == client]):
         return None
-    answered = {str(_in_reply_to(sent)) for sent in earlier if sent.dest == client}
+    answered = {str(_read_in_reply_to(sent)) for sent in earlier if sent.dest == client}
     for message in to_client:
-        number = _in_reply_to(message)
+        number = _read_in_reply_to(message)
         if type(number) is not int or not 1 <= number < msg_id or str(number) in answered:
             return message
     return None

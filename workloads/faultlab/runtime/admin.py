@@ -70,11 +70,11 @@ class AdminServer(Generic[EventT]):
     async def start(self, host: str, port: int) -> None:
         """Starts listening. Raises ListenError if the port cannot be opened."""
         app = web.Application(middlewares=[_json_error_middleware], client_max_size=MAX_BODY_BYTES)
-        app.router.add_get("/healthz", self._healthz)
-        app.router.add_get("/readyz", self._readyz)
-        app.router.add_get("/status", self._status)
-        app.router.add_get("/events", self._events)
-        app.router.add_get("/metrics", self._metrics)
+        app.router.add_get("/healthz", self._handle_healthz)
+        app.router.add_get("/readyz", self._handle_readyz)
+        app.router.add_get("/status", self._handle_status)
+        app.router.add_get("/events", self._handle_events)
+        app.router.add_get("/metrics", self._handle_metrics)
         for path, action in self._member.actions.items():
             app.router.add_post(path, self._make_action_handler(action))
         self._runner = web.AppRunner(app, access_log=None, handle_signals=False, shutdown_timeout=_SHUTDOWN_S)
@@ -92,17 +92,17 @@ class AdminServer(Generic[EventT]):
         if self._runner is not None:
             await self._runner.cleanup()
 
-    async def _healthz(self, _request: web.Request) -> web.Response:
+    async def _handle_healthz(self, _request: web.Request) -> web.Response:
         return web.Response(text="ok\n")
 
-    async def _readyz(self, _request: web.Request) -> web.Response:
+    async def _handle_readyz(self, _request: web.Request) -> web.Response:
         reason = self._member.not_ready()
         return web.Response(text="ok\n") if reason is None else web.Response(status=503, text=f"{reason}\n")
 
-    async def _status(self, _request: web.Request) -> web.Response:
+    async def _handle_status(self, _request: web.Request) -> web.Response:
         return _json_response(self._member.status())
 
-    async def _metrics(self, _request: web.Request) -> web.Response:
+    async def _handle_metrics(self, _request: web.Request) -> web.Response:
         return web.Response(
             body=await self._member.metrics(),
             headers={"Content-Type": "text/plain; version=0.0.4; charset=utf-8"},
@@ -129,7 +129,7 @@ class AdminServer(Generic[EventT]):
 
         return act
 
-    async def _events(self, request: web.Request) -> web.StreamResponse:
+    async def _handle_events(self, request: web.Request) -> web.StreamResponse:
         after = self._parse_resume_id(request)
         if self._watchers >= MAX_WATCHERS:
             raise web.HTTPServiceUnavailable(text=f"{MAX_WATCHERS} streams are open; close one first")

@@ -64,7 +64,7 @@ class DiskThread:
         self._loop = asyncio.get_running_loop()
         self._jobs: deque[tuple[Callable[[], None], Callable[[], None]] | None] = deque()
         self._pending_eventfd = os.eventfd(0, os.EFD_SEMAPHORE | os.EFD_CLOEXEC)
-        self._thread = threading.Thread(target=self._work, name="disk", daemon=True)
+        self._thread = threading.Thread(target=self._run_jobs, name="disk", daemon=True)
         self._thread.start()
 
     def run(self, job: Callable[[], None], done: Callable[[], None]) -> None:
@@ -97,7 +97,7 @@ class DiskThread:
         os.eventfd_read(self._pending_eventfd)
         return self._jobs.popleft()
 
-    def _work(self) -> None:
+    def _run_jobs(self) -> None:
         while (queued := self._take_job()) is not None:
             job, done = queued
             began_s = time.perf_counter()

@@ -23,7 +23,7 @@ label value.
 """
 
 
-def histograms_of(disk: DiskThread, *servers: RespServer) -> Histograms:
+def collect_histograms(disk: DiskThread, *servers: RespServer) -> Histograms:
     """Returns the histograms that all members have."""
     request_durations: dict[str, list[DurationHistogram]] = {}
     for kind in (Kind.READ, Kind.WRITE):

@@ -52,7 +52,7 @@ class MemberShell(ABC):
         """Releases the data directory. Unless `idle`, the disk thread is still writing to it."""
 
     @abstractmethod
-    def own_metrics(self) -> "tuple[Numbers, Numbers, LabelledNumbers]":
+    def collect_own_metrics(self) -> "tuple[Numbers, Numbers, LabelledNumbers]":
         """Returns the system's gauges, counters and labelled counters."""
 
     async def start(self) -> None:
@@ -95,7 +95,7 @@ class MemberShell(ABC):
         metrics = await asyncio.to_thread(importlib.import_module, "faultlab.runtime.metrics")
         components = self._components
         links, servers = components.transport.links.values(), components.servers.values()
-        gauges, counters, labelled = self.own_metrics()
+        gauges, counters, labelled = self.collect_own_metrics()
         gauges = {
             **gauges,
             "client_connections": ("Clients connected.", sum(server.connections for server in servers)),

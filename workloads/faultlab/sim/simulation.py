@@ -114,7 +114,7 @@ class Simulation(Generic[NodeT]):
             for other in self.machines.values():
                 if other.process is not None and other is not machine:
                     delay_ns = self.network.draw_delay_ns(name, other.name)
-                    self.loop.after(delay_ns, self._connection_lost, other.process, process)
+                    self.loop.after(delay_ns, self._report_connection_lost, other.process, process)
 
     def list_processes(self) -> list[Process[NodeT]]:
         """Returns the running processes, in the order of their machines."""
@@ -170,7 +170,7 @@ class Simulation(Generic[NodeT]):
         self.end_process(name, power=False, reason=str(error))
         self.on_ended(name)
 
-    def _connection_lost(self, process: Process[NodeT], gone: Process[NodeT]) -> None:
+    def _report_connection_lost(self, process: Process[NodeT], gone: Process[NodeT]) -> None:
         if not process.ended and self.network.can_hear(process.machine.name, gone.machine.name):
             process.enter(process.connection_lost, gone.id)
 

@@ -13,8 +13,8 @@ from faultlab.contract.locustfile.files import (
     MAX_SENT_BYTES,
     MAX_UNPACKED_BYTES,
     Files,
+    count_sent_bytes,
     pack,
-    sent_bytes,
 )
 from faultlab.contract.locustfile.left_behind import Reason
 from faultlab.text import format_count
@@ -190,7 +190,7 @@ class Bundle:
         if len(self.contents) + len(paths) > MAX_FILES or unpacked > MAX_UNPACKED_BYTES:
             return False
         contents, packed = dict(self.contents), dict(self._packed)
-        sent = sum(sent_bytes(str(path), text) for path, text in packed.items())
+        sent = sum(count_sent_bytes(str(path), text) for path, text in packed.items())
         for path in paths:
             try:
                 content = path.read_bytes()
@@ -198,7 +198,7 @@ class Bundle:
                 self._withhold(path, Reason.UNREADABLE)
                 continue
             contents[path], packed[path] = content, pack(content)
-            sent += sent_bytes(str(path), packed[path])
+            sent += count_sent_bytes(str(path), packed[path])
             if sent > MAX_SENT_BYTES:
                 return False
         self.contents, self._packed = contents, packed
@@ -220,7 +220,7 @@ class Bundle:
         The smallest files are kept as plain text, and the rest are packed.
         """
         text, packed = {}, {}
-        sent = sum(sent_bytes(str(path), packed_text) for path, packed_text in self._packed.items())
+        sent = sum(count_sent_bytes(str(path), packed_text) for path, packed_text in self._packed.items())
         room = min(MAX_PLAIN_TEXT_BYTES, MAX_SENT_BYTES - sent)
         for path in sorted(
             self.contents.keys() - {inline}, key=lambda path: (len(self.contents[path]), path)
@@ -231,9 +231,9 @@ class Bundle:
             )
             if len(os.fsencode(name)) > MAX_PATH_BYTES or not name.isprintable():
                 raise CliError(f"a load's paths have up to {MAX_PATH_BYTES} bytes of UTF-8: rename {name!r}")
-            if plain is not None and sent_bytes(name, plain) <= room:
+            if plain is not None and count_sent_bytes(name, plain) <= room:
                 text[name] = plain
-                room -= sent_bytes(name, plain)
+                room -= count_sent_bytes(name, plain)
             else:
                 packed[name] = self._packed[path]
         return Files(dict(sorted(text.items())), dict(sorted(packed.items())))

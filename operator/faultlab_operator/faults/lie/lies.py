@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
-from faultlab.contract.addresses import url_host
+from faultlab.contract.addresses import format_url_host
 from faultlab.contract.ports import ADMIN_PORT
 from faultlab_chaos.contract.wire import AnyInjection, InjectionState, LieInjection
 from faultlab_operator.faults.contract import LEASE_MS, Proof, Scope, Verb
@@ -117,7 +117,7 @@ async def _fetch_statuses(scope: Scope) -> dict[str, Mapping[str, Any]]:
 
     async def read(http: aiohttp.ClientSession, name: str) -> None:
         with suppress(TimeoutError, aiohttp.ClientError, OSError, ValueError):
-            url = f"http://{url_host(scope.pods[name].addresses[0])}:{ADMIN_PORT}/status"
+            url = f"http://{format_url_host(scope.pods[name].addresses[0])}:{ADMIN_PORT}/status"
             async with http.get(url, raise_for_status=True, allow_redirects=False) as response:
                 statuses[name] = await response.json()
 

@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 import aiohttp
 import msgspec
 
-from faultlab.contract.addresses import url_host
+from faultlab.contract.addresses import format_url_host
 from faultlab.contract.web_ui import Answer
 from faultlab_operator.members.resp import MAX_REPLY_BYTES, ErrorReply, InvalidReply, Reply, send_commands
 
@@ -103,7 +103,7 @@ async def _send_to_etcd(http: aiohttp.ClientSession, member: MemberAddress, requ
     body = {"key": _encode_base64(request.key)}
     if request.value is not None:
         body["value"] = _encode_base64(request.value)
-    url = f"http://{url_host(member.host)}:{member.port}/v3/kv/{'range' if request.value is None else 'put'}"
+    url = f"http://{format_url_host(member.host)}:{member.port}/v3/kv/{'range' if request.value is None else 'put'}"
     async with http.post(url, json=body, allow_redirects=False) as response:
         raw = b""
         while len(raw) <= MAX_REPLY_BYTES and (more := await response.content.read(MAX_REPLY_BYTES)):

@@ -6,7 +6,7 @@ from itertools import combinations
 from string import ascii_uppercase
 from typing import Final
 
-from faultlab.contract.clocks import host_labels
+from faultlab.contract.clocks import build_host_labels
 from faultlab.contract.run import TableRecord
 from faultlab.text import format_count, join_names, pluralize
 from faultlab_operator.common.formatting import format_duration
@@ -99,7 +99,7 @@ def _choose_events(order: CausalOrder, inversion: Inversion | None, since_ns: in
 
 
 def _build_events_table(events: LetteredEvents) -> TableRecord:
-    hosts = host_labels(stamped.clocks.host for _, stamped in events)
+    hosts = build_host_labels(stamped.clocks.host for _, stamped in events)
     rows: list[tuple[str, ...]] = []
     for letter, stamped in events:
         vector = ", ".join(str(stamped.clocks.vector.get(host, 0)) for host in hosts)

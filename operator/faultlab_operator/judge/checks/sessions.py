@@ -7,7 +7,7 @@ a read shows by itself, a lower version or a missing element of a list, so they 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
-from faultlab.checker.consistency.steps import is_transaction, session_of
+from faultlab.checker.consistency.steps import get_session, is_transaction
 from faultlab.history.operations import Operation
 
 
@@ -50,7 +50,7 @@ def _find_violating_reads(operations: Iterable[Operation], *, of_writes: bool) -
             lists.add(operation.key)
         if operation.outcome != "ok" or is_transaction(operation):
             continue
-        required = required_by_session.setdefault((session_of(operation), operation.key), _RequiredState())
+        required = required_by_session.setdefault((get_session(operation), operation.key), _RequiredState())
         if not operation.is_write and required.is_missed_by(operation):
             yield operation
         if operation.is_write == of_writes:

@@ -271,7 +271,7 @@ def _make_timeout(timeouts: Timeouts, entry: str | None) -> RequestTimeout:
 
 
 def _find_timeout(timeouts: Timeouts, key: str) -> RequestTimeout:
-    return _make_timeout(timeouts, timeouts.entry_for(key))
+    return _make_timeout(timeouts, timeouts.find_entry(key))
 
 
 @once_per_run

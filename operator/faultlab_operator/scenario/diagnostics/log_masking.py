@@ -83,7 +83,7 @@ def _mask_printed_fields(text: str, masker: Masker) -> str:
         # Backwards, so that a replacement does not move the remaining matches.
         for field in reversed(list(name_pattern.finditer(text))):
             match = value_pattern.match(text, field.end()) if masker.is_secret(field["name"]) else None
-            if match and masker.holds_a_secret(field["name"], match["value"]):
+            if match and masker.is_secret_value(field["name"], match["value"]):
                 start, end = match.span("value")
                 text = text[:start] + masker.hide(match["value"]) + text[end:]
     return text

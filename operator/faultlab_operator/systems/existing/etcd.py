@@ -6,7 +6,7 @@ from typing import Any, Final
 import aiohttp
 import msgspec
 
-from faultlab.contract.addresses import format_host_port, url_host
+from faultlab.contract.addresses import format_host_port, format_url_host
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.server_status import Login, ServerStatus
 from faultlab_operator.systems.existing.tls import TlsTrust, build_connect_options
@@ -97,7 +97,7 @@ class EtcdClient:
         )
 
     async def _post(self, address: str, endpoint: str, body: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        url = f"{'https' if self._trust else 'http'}://{url_host(address)}:{self._port}/v3/{endpoint}"
+        url = f"{'https' if self._trust else 'http'}://{format_url_host(address)}:{self._port}/v3/{endpoint}"
         options = build_connect_options(self._trust, address)
         headers = {"Authorization": self._token} if self._token is not None else {}
         async with self._http.post(

@@ -9,7 +9,7 @@ from typing import Final, Literal
 
 import aiohttp
 
-from faultlab.contract.addresses import format_host_port, url_host
+from faultlab.contract.addresses import format_host_port, format_url_host
 from faultlab_operator.systems.existing.etcd import read_limited
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.resource import ClientProtocol
@@ -86,7 +86,7 @@ async def _detect_http_server(
     http: aiohttp.ClientSession, address: str, port: int
 ) -> DetectedProtocol | None:
     """Returns `etcd`, `http` or `tls` from the response to `GET /version`; None without a response."""
-    url = f"http://{url_host(address)}:{port}/version"
+    url = f"http://{format_url_host(address)}:{port}/version"
     try:
         timeout = aiohttp.ClientTimeout(total=PROBE_TIMEOUT_S)
         async with http.get(url, allow_redirects=False, timeout=timeout) as response:

@@ -77,7 +77,7 @@ def measure_money_mismatch(shop: ShopRun) -> Cost:
             shop, orders, join_names(clauses), *((charged, given) if over else (given, charged))
         )
     # The ledgers are right, so a violation lies in the accounts themselves.
-    off = sum(abs(audit.books.spent - audit.owed()) for audit in shop.audits)
+    off = sum(abs(audit.books.spent - audit.compute_amount_owed()) for audit in shop.audits)
     clause = f"the customers' accounts are off by {format_dollars(off)}"
     return Cost(Damage(off, "dollars", clause), (charged, given))
 

@@ -63,7 +63,7 @@ def send(file: str = "locustfile.py", own: Any = None, **options: Any) -> Sent:
     spec = Locustfile.model_validate(document["spec"]["load"]["locustfile"])
     left = read_left_behind(spec.left_behind) if spec.left_behind else LeftBehind()
     spec = spec.model_copy(update={"left_behind": None})
-    return Sent(spec, dict(spec.get_files().unpacked()), "\n".join(lines), left)
+    return Sent(spec, dict(spec.get_files().iter_unpacked()), "\n".join(lines), left)
 
 
 def git_init(monkeypatch: pytest.MonkeyPatch) -> None:

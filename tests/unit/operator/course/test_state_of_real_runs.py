@@ -223,7 +223,7 @@ def test_the_sql_is_what_the_load_sends(
         transactions=settings, options={}, reads="", members=(), ca_file="", server_name=""
     )
     connection = PostgresConnection(PeerAddress("db-0", "", 0), 1, cast("Any", config), None, iter(()))
-    keyspace = SimpleNamespace(numbered=lambda *_: "g", value=lambda: "v")
+    keyspace = SimpleNamespace(format_numbered_key=lambda *_: "g", value=lambda: "v")
     workload = ListTransactions(cast("Any", keyspace), settings, random.Random(1))
     channel = SimpleNamespace(request=lambda *request: connection.request(*request).value)
     invocation: Invocation = workload.draw("txn", 0)

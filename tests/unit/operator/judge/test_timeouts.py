@@ -159,4 +159,4 @@ def test_a_latency_bound_that_only_the_poll_breaks_says_so(tmp_path: Path) -> No
 )
 def test_the_most_exact_entry_applies(key: str, entry: str | None) -> None:
     names = ("/a", "GET /a", "GET /a?wait=1", "/rooms/{id}/events")
-    assert Timeouts(endpoints_ms=dict.fromkeys(names, 1.0)).entry_for(key) == entry
+    assert Timeouts(endpoints_ms=dict.fromkeys(names, 1.0)).find_entry(key) == entry

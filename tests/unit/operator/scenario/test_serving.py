@@ -53,7 +53,7 @@ class Store:
         for _ in range(rounds):
             self.now_ns += seconds * NS_PER_S // rounds
             for member, error in errors.items():
-                self.recorder.invoke(0, READ, member, None)
+                self.recorder.record_invocation(0, READ, member, None)
                 self.recorder.complete(
                     0, READ, "fail" if error else "ok", since_ns=0, member=member, error=error
                 )
@@ -119,7 +119,7 @@ def test_a_member_that_served_briefly_has_not_recovered() -> None:
 def test_silence_counts_until_the_load_has_left_the_member(rounds, seconds, hangs) -> None:
     store = Store(ALL_SERVE)
     if hangs:
-        store.recorder.invoke(1, READ, "b", None)
+        store.recorder.record_invocation(1, READ, "b", None)
     store.send({"a": None}, rounds, seconds)
     assert store.find_problems() == {"b": Mentioning("no operation", "heal")}
 

@@ -75,7 +75,7 @@ class Load:
         config = LoadConfig("demo", addresses, data_dir=str(folder), **settings)
         self._history = history_path(str(folder), 0)
         self.worker = StoreWorker(config, number=0, workers=1, start_ns=time.monotonic_ns(), sleep=time.sleep)
-        self.clients = [self.worker.new_client() for _ in range(users or len(addresses))]
+        self.clients = [self.worker.create_next_client() for _ in range(users or len(addresses))]
 
     def each(self, operations: int) -> None:
         """Lets every client perform the given number of operations, all clients concurrently."""

@@ -83,7 +83,7 @@ def _homes(worker: StoreWorker, clients: list[LoadClient], path: Path) -> Counte
 def test_whichever_users_go_every_member_keeps_its_share_of_the_others(tmp_path: Path, seed: int) -> None:
     clock = Clock()
     worker = _worker(tmp_path, clock, Answering(clock), Arrival())
-    clients = [worker.new_client() for _ in range(12)]
+    clients = [worker.create_next_client() for _ in range(12)]
     random.Random(seed).shuffle(clients)
     while len(clients) > 3:
         worker.retire(clients.pop())
@@ -95,7 +95,7 @@ def test_whichever_users_go_every_member_keeps_its_share_of_the_others(tmp_path:
 def test_a_client_that_waits_for_a_far_turn_hears_of_a_higher_rate(tmp_path: Path) -> None:
     clock = Clock()
     worker = _worker(tmp_path, clock, Answering(clock), Arrival("constantRate", 0.1))
-    client = worker.new_client()
+    client = worker.create_next_client()
     worker.run_one(client)
     clock.at[2 * SECOND] = lambda: worker.reset_rate(100.0)
     worker.run_one(client)
@@ -106,7 +106,7 @@ def test_an_operation_whose_client_is_stopped_has_an_end_in_the_history(tmp_path
     clock = Clock()
     member = Answering(clock)
     worker = _worker(tmp_path, clock, member, Arrival())
-    client = worker.new_client()
+    client = worker.create_next_client()
     worker.run_one(client)
     member.stops = True
     with pytest.raises(Stopped):
@@ -121,7 +121,7 @@ def test_the_pace_is_that_of_the_load_as_it_is_now(tmp_path: Path) -> None:
     clock = Clock()
     slow = Answering(clock, took_ns=SECOND // 50)
     worker = _worker(tmp_path, clock, slow, Arrival("constantRate", 100.0))
-    client = worker.new_client()
+    client = worker.create_next_client()
     assert worker.pace() is None
     while clock.now < 6 * SECOND:
         worker.run_one(client)

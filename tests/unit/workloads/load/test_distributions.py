@@ -143,7 +143,7 @@ def test_the_final_read_has_what_all_processes_wrote_and_nothing_that_never_came
         for number in range(2)
     ]  # fmt: skip
     for worker, operations in zip(workers, (100, 300), strict=True):
-        client = worker.new_client()
+        client = worker.create_next_client()
         for _ in range(operations):
             worker.run_one(client)
         worker.drain()

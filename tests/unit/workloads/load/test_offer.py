@@ -123,7 +123,7 @@ def test_no_list_is_offered_more_than_its_share_and_the_final_reads_reach_all_of
     appended = Counter(operation.key for operation in drawn if operation.f == "append")
     assert max(appended.values()) == LIST_LENGTH
     assert len(appended) > 10
-    assert {operation.key for operation in drawn} <= {read.key for read in mixture.final_reads()}
+    assert {operation.key for operation in drawn} <= {read.key for read in mixture.list_final_reads()}
 
 
 def test_appended_values_can_be_distinguished_when_they_are_written_one_after_the_other() -> None:

@@ -42,7 +42,7 @@ def run(
         clock=lambda: next(ticks) + int(sum(slept) * 1e9),
         connect=connect,
     )
-    client = worker.new_client()
+    client = worker.create_next_client()
     for _ in range(operations):
         worker.run_one(client)
     worker.retire(client)

@@ -67,7 +67,7 @@ def offered(folder: Path) -> str:
             clock=lambda now=now: next(now),
             connect=members.connect,
         )
-        clients = [worker.new_client() for _ in range(3)]
+        clients = [worker.create_next_client() for _ in range(3)]
         for number in range(operations):
             worker.run_one(clients[number % 3])
         worker.drain()

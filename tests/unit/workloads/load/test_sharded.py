@@ -33,7 +33,7 @@ class Lab:
         self.worker = StoreWorker(
             config, number=0, workers=1, start_ns=0, sleep=self._sleep, clock=lambda: self.now_ns
         )
-        self.client = self.worker.new_client()
+        self.client = self.worker.create_next_client()
 
     def _sleep(self, seconds: float) -> None:
         self.now_ns += int(seconds * 1e9)
@@ -96,7 +96,7 @@ def test_who_was_at_home_at_a_node_that_has_left_finds_another_home(tmp_path: Pa
         lab = Lab(tmp_path, member)
         stays = lab.client.member
         gone = PeerAddress("m-9", "m-9.store.invalid", 1)
-        lab.client = lab.worker.new_client()
+        lab.client = lab.worker.create_next_client()
         lab.client._members[gone.host, gone.client_port] = gone
         lab.client.set_home(gone)
         assert lab.write().type == "fail"

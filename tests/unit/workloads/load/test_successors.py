@@ -54,7 +54,7 @@ def test_a_client_leaves_a_terminating_pod_that_still_answers_for_its_successor(
     with serving(store()) as old, serving(store(), "127.0.0.2", old.port) as new:
         members = (PeerAddress("old", "127.0.0.1", client_port=old.port),)
         worker = worker_of(tmp_path, members, keys=1)
-        client = worker.new_client()
+        client = worker.create_next_client()
         worker.run_one(client)
         addresses.update(members, {"new": "127.0.0.2"})
         worker.run_one(client)

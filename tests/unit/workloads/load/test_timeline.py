@@ -36,7 +36,7 @@ def test_ticks_hold_what_was_answered_in_them_by_member() -> None:
     ]
     for at_ms, operation, outcome, member, error in done:
         now_ms = at_ms
-        since_ns = recorder.invoke(1, operation, member, None) - 4_000_000
+        since_ns = recorder.record_invocation(1, operation, member, None) - 4_000_000
         recorder.complete(1, operation, outcome, since_ns=since_ns, member=member, error=error)
     now_ms = 1600
     first, second = ticker.take_completed()

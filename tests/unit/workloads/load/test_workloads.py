@@ -38,7 +38,7 @@ def _history(folder: Path, mix: Mix, members: Members) -> list[Event]:
         clock=lambda: next(times),
         connect=members.connect,
     )
-    client = worker.new_client()
+    client = worker.create_next_client()
     for _ in range(200):
         worker.run_one(client)
     worker.drain()
@@ -81,7 +81,7 @@ def test_what_is_drawn_is_asked_for_or_a_change_in_its_place(name: str) -> None:
 def test_the_final_read_has_every_key_that_was_drawn(name: str) -> None:
     mixture = WorkloadMix(_only(name), Keys(count=4), seed=1, worker=0)
     drawn = {mixture.draw().key for _ in range(1000)}
-    last = mixture.final_reads()
+    last = mixture.list_final_reads()
     assert all(read.reads_only for read in last)
     assert drawn <= {read.key for read in last}
 

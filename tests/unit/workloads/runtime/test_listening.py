@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from faultlab.contract.addresses import format_host_port, url_host
+from faultlab.contract.addresses import format_host_port, format_url_host
 from faultlab.contract.member import PeerAddress
 from faultlab.load.main import choose_page_host
 from faultlab.runtime.admin import AdminServer
@@ -129,5 +129,5 @@ def test_ipv6_is_bracketed_before_a_port_and_in_a_url() -> None:
         "10.0.0.1:7000",
         "[fd00::1]:7000",
     ]
-    assert url_host("fe80::1%eth0") == "[fe80::1%25eth0]"
-    assert url_host("demo-0") == "demo-0"
+    assert format_url_host("fe80::1%eth0") == "[fe80::1%25eth0]"
+    assert format_url_host("demo-0") == "demo-0"

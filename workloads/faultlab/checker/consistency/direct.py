@@ -14,7 +14,7 @@ from typing import Any
 
 from faultlab.checker.consistency.history import BYTES_PER_STEP, find_separator, overlaps, split_joined
 from faultlab.checker.consistency.result import Budget
-from faultlab.checker.consistency.steps import is_transaction, list_steps, session_of
+from faultlab.checker.consistency.steps import get_session, is_transaction, list_steps
 from faultlab.checker.search.zones import NO_VALUE, zones_have_order
 from faultlab.checker.values import freeze
 from faultlab.history.events import HistoryError
@@ -104,7 +104,7 @@ class _AccessesByKey:
             return True
         if not operation_steps:
             return True
-        start, end, session = 2 * operation.index, inf, session_of(operation)
+        start, end, session = 2 * operation.index, inf, get_session(operation)
         before = self._acknowledged.get(session)
         if before is not None and (before[1] > start or overlaps(before[0], operation)):
             return False

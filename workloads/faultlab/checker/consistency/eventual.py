@@ -6,7 +6,7 @@ from collections.abc import Hashable, Iterable, Sequence
 from typing import Any
 
 from faultlab.checker.consistency.result import Undecided, Violation
-from faultlab.checker.consistency.steps import describe_operation, list_steps, session_of
+from faultlab.checker.consistency.steps import describe_operation, get_session, list_steps
 from faultlab.checker.values import freeze
 from faultlab.contract.own_client import CLIENT_PROBLEM, FINAL_READS
 from faultlab.history.events import Event
@@ -75,7 +75,7 @@ def _collect_final_reads(
     final: dict[str, _Reads] = {key: {} for key in sorted(written)}
     for operation in operations:
         if operation.outcome == "ok" and operation.start >= from_ns:
-            member = operation.last_member or f"session {session_of(operation)}"
+            member = operation.last_member or f"session {get_session(operation)}"
             for f, key, value in list_steps(operation):
                 if f == "r" and key in final:
                     final[key][member] = _normalize_content(value, written[key]), operation

@@ -162,7 +162,7 @@ class DependencyGraph:
         while queue and start not in onward:
             node = queue.popleft()
             derived = [edge for edge in self.derived.get(node, {}).values() if edge.round < before_round]
-            for edge in (*session_edges(node, visited), *read_edges(node), *derived):
+            for edge in (*iter_session_edges(node, visited), *read_edges(node), *derived):
                 if edge.before not in onward:
                     onward[edge.before] = edge
                     queue.append(edge.before)
@@ -176,7 +176,7 @@ class DependencyGraph:
         return min((self.find_path(node, node) for node in likely), key=len)
 
 
-def session_edges(node: Node, visited: set[Node]) -> Iterator[Edge]:
+def iter_session_edges(node: Node, visited: set[Node]) -> Iterator[Edge]:
     """Yields an edge from each earlier operation of the node's session that is not in `visited`, and adds it
     there.
     """

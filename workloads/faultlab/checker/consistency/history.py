@@ -16,9 +16,9 @@ from faultlab.checker.consistency.steps import (
     Step,
     abbreviate_value,
     describe_operation,
+    get_session,
     is_transaction,
     list_steps,
-    session_of,
 )
 from faultlab.checker.models.base import build_operation_error
 from faultlab.checker.values import freeze
@@ -197,7 +197,7 @@ class ResolvedHistory:
         last: dict[Hashable, Node] = {}
         known: dict[tuple[Hashable, Key], tuple[int, ...]] = {}
         for node in self.nodes:
-            operation, session = node.operation, session_of(node.operation)
+            operation, session = node.operation, get_session(node.operation)
             node.previous = last.get(session)
             _require_sequential(node)
             if operation.outcome == "ok":

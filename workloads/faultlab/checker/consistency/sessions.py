@@ -14,7 +14,7 @@ from enum import Enum
 from itertools import chain, groupby
 from typing import NamedTuple
 
-from faultlab.checker.consistency.graph import Cycle, DependencyGraph, Edge, read_edges, session_edges
+from faultlab.checker.consistency.graph import Cycle, DependencyGraph, Edge, iter_session_edges, read_edges
 from faultlab.checker.consistency.history import Key, Node, Read, ResolvedHistory, iter_set_bits
 from faultlab.checker.consistency.visibility import find_inversions
 
@@ -78,7 +78,7 @@ class _SessionCheck:
         self._graph = graph = DependencyGraph(history)
         self._carried = {key: [0] * len(key.writers) for key in history.keys.values() if key.is_list}
         registers = [key for key in history.keys.values() if key.writers and not key.is_list]
-        self._by_version = {key: order for key in registers if (order := _version_order(key))}
+        self._by_version = {key: order for key in registers if (order := _compute_version_order(key))}
         if len(self._by_version) < len(registers):
             graph.compute_write_order()
         graph.earlier.update(self._by_version)
@@ -197,7 +197,7 @@ class _SessionCheck:
                 visited: set[Node] = set()
                 longer_paths: dict[Node, list[Edge]] = {}
                 for node, path in paths.items():
-                    for edge in read_edges(node) if kind == "wr" else session_edges(node, visited):
+                    for edge in read_edges(node) if kind == "wr" else iter_session_edges(node, visited):
                         longer_paths[edge.before] = [edge, *path]
                 paths = longer_paths
             if writer in paths:
@@ -205,7 +205,7 @@ class _SessionCheck:
         raise AssertionError("every required write has a path of its guarantee's shape")
 
 
-def _version_order(key: Key) -> list[int] | None:
+def _compute_version_order(key: Key) -> list[int] | None:
     """Returns, for each write, the set of writes with a lower version; None if an effective write has no
     version.
     """

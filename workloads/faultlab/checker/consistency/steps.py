@@ -23,7 +23,7 @@ def is_transaction(operation: Operation) -> bool:
     return "txn" in (operation.f, operation.model)
 
 
-def session_of(operation: Operation) -> int | str:
+def get_session(operation: Operation) -> int | str:
     """Returns the session, which defaults to the process."""
     return operation.process if operation.session is None else operation.session
 
@@ -67,4 +67,4 @@ def describe_operation(operation: Operation) -> str:
         phrases[_MAX_STEPS:] = [f"and {len(phrases) - _MAX_STEPS} more steps"]
     member = f" at {operation.last_member}" if operation.last_member else ""
     outcome = {"ok": "", "fail": " (failed)", "info": " (no answer)"}[operation.outcome]
-    return f"#{operation.index} session {session_of(operation)}{member} {', '.join(phrases)}{outcome}"
+    return f"#{operation.index} session {get_session(operation)}{member} {', '.join(phrases)}{outcome}"

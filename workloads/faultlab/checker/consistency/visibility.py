@@ -33,13 +33,13 @@ def _build_missed_write_cycle(graph: DependencyGraph, read: Read, number: int) -
     return Cycle(graph, [*graph.find_path(writer, read.node, graph.round), back])
 
 
-def _distinct_lists(reads: Iterable[Read]) -> Iterable[Read]:
+def _deduplicate_list_reads(reads: Iterable[Read]) -> Iterable[Read]:
     return {(read.key, read.observed): read for read in reads if read.elements}.values()
 
 
 def order_elements(graph: DependencyGraph, reads: Iterable[Read]) -> None:
     """Adds edges that order appends as these reads list them."""
-    for read in _distinct_lists(reads):
+    for read in _deduplicate_list_reads(reads):
         graph.history.budget.check()
         for first, second in pairwise(read.observed):
             graph.add(read.key.writers[first], read.key.writers[second], "ww", read)
@@ -47,7 +47,7 @@ def order_elements(graph: DependencyGraph, reads: Iterable[Read]) -> None:
 
 def find_inversions(key: Key, earlier: Sequence[int]) -> Iterator[Edge]:
     """Yields an edge for each pair of appends that a read lists in the opposite order to `earlier`."""
-    for read in _distinct_lists(key.reads):
+    for read in _deduplicate_list_reads(key.reads):
         later = read.elements
         for number in read.observed:
             later ^= 1 << number

@@ -37,7 +37,7 @@ _CYCLES: Final = {
 """A description that fits every cycle of each class. `_everyday_name` has the names of particular cycles."""
 
 
-def weakest_forbidding_level(finding: Finding) -> Level:
+def find_weakest_forbidding_level(finding: Finding) -> Level:
     """Returns the weakest level that forbids a finding."""
     return find_weakest_level(_FINDINGS[finding.name][2], Order.NONE)
 
@@ -57,7 +57,13 @@ def anomaly_from_finding(transactions: Transactions, finding: Finding) -> Anomal
     values = [[*map(thaw, value)] if type(value) is list else thaw(value) for value in finding.values]
     operations = tuple(map(transactions.operation, dict.fromkeys(finding.transactions)))
     return Anomaly(
-        name, plain, weakest_forbidding_level(finding).name, operations, cycle, finding.key.name, (*values,)
+        name,
+        plain,
+        find_weakest_forbidding_level(finding).name,
+        operations,
+        cycle,
+        finding.key.name,
+        (*values,),
     )
 
 
@@ -108,7 +114,7 @@ def _may_overlap(transactions: Transactions, one: int, other: int) -> bool:
 def _choose_plain_name(transactions: Transactions, shape: Shape, cases: Sequence[Sequence[Link]]) -> str:
     """Returns the everyday name of an anomaly if one fits every case, and otherwise a general description."""
     names = {
-        _everyday_name(transactions, case) if classify_cycle(case).base == shape.base else None
+        _find_common_name(transactions, case) if classify_cycle(case).base == shape.base else None
         for case in cases
     }
     if len(names) == 1 and len(cases) < MAX_CASES and (name := names.pop()):
@@ -116,7 +122,7 @@ def _choose_plain_name(transactions: Transactions, shape: Shape, cases: Sequence
     return _EVERY_ORDER if len(cases) > 1 else _CYCLES[shape.base]
 
 
-def _everyday_name(transactions: Transactions, cycle: Sequence[Link]) -> str | None:
+def _find_common_name(transactions: Transactions, cycle: Sequence[Link]) -> str | None:
     """Returns the name of Berenson et al. (1995) or of Sovran et al. (2011), if the cycle has their form."""
     # Each rw edge, with the label of the edge that leads to its reader.
     misses = [(cycle[index - 1].label, link) for index, link in enumerate(cycle) if link.label.kind == "rw"]
@@ -128,10 +134,10 @@ def _everyday_name(transactions: Transactions, cycle: Sequence[Link]) -> str | N
         return "long fork" if observers and len(missed_keys) == 2 else None
     if len(misses) != 1:
         return None
-    return _name_with_one_miss(transactions, cycle, *misses[0])
+    return _name_cycle_with_one_miss(transactions, cycle, *misses[0])
 
 
-def _name_with_one_miss(
+def _name_cycle_with_one_miss(
     transactions: Transactions, cycle: Sequence[Link], entry: Label, miss: Link
 ) -> str | None:
     """Names a cycle whose only rw edge is `miss`. `entry` is the edge that leads to its reader."""
@@ -168,18 +174,18 @@ def _build_edges(transactions: Transactions, cycle: Sequence[Link]) -> tuple[Edg
 def _find_edge_values(link: Link, key: Key, before: Operation, after: Operation) -> tuple[Any, Any]:
     """Returns what each of the two transactions read or wrote, of the steps that make the edge."""
     if link.label.kind == "wr":
-        return _find_wr_values(key, _values_written(before, key), _values_read(after, key))
+        return _find_wr_values(key, _list_values_written(before, key), _list_values_read(after, key))
     if link.label.kind == "rw":
-        return _find_rw_values(key, _values_read(before, key), _values_written(after, key))
-    return _find_ww_values(link, key, _values_written(before, key), _values_written(after, key))
+        return _find_rw_values(key, _list_values_read(before, key), _list_values_written(after, key))
+    return _find_ww_values(link, key, _list_values_written(before, key), _list_values_written(after, key))
 
 
-def _values_read(operation: Operation, key: Key) -> list[Any]:
+def _list_values_read(operation: Operation, key: Key) -> list[Any]:
     """Returns the results of a transaction's reads of a key."""
     return [value for f, name, value in list_steps(operation) if name == key.name and f == "r"]
 
 
-def _values_written(operation: Operation, key: Key) -> list[Any]:
+def _list_values_written(operation: Operation, key: Key) -> list[Any]:
     """Returns the values that a transaction wrote or appended to a key."""
     return [value for f, name, value in list_steps(operation) if name == key.name and f != "r"]
 

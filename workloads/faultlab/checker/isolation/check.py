@@ -13,8 +13,8 @@ from faultlab.checker.isolation.anomalies import (
     anomaly_from_cases,
     anomaly_from_cycle,
     anomaly_from_finding,
+    find_weakest_forbidding_level,
     has_non_repeatable_read,
-    weakest_forbidding_level,
 )
 from faultlab.checker.isolation.cycles import find_shortest_cycles
 from faultlab.checker.isolation.descriptions import explain
@@ -110,7 +110,7 @@ class _LevelChecker:
                 has_non_repeatable_read(self.transactions, number, finding.key)
                 for number in finding.transactions
             )
-            if top.includes(weakest_forbidding_level(finding)) and not misnamed:
+            if top.includes(find_weakest_forbidding_level(finding)) and not misnamed:
                 self._record_anomalies(anomaly_from_finding(self.transactions, finding))
         # Most histories meet their level, and then one graph answers for all.
         proofs = None if self.anomalies else self._decide_level(top, share=0.7 if len(levels) > 1 else 1)
@@ -186,7 +186,7 @@ class _LevelChecker:
         if proofs := self._find_cycle_anomalies(graph):
             return proofs
         # `map` frees each graph before the next one is built.
-        if any(map(partial(_finds_order, deadline=deadline), self._iter_stricter_graphs(graph))):
+        if any(map(partial(_can_find_order, deadline=deadline), self._iter_stricter_graphs(graph))):
             return []
         cases = refute(graph, deadline)
         return [anomaly_from_cases(self.transactions, graph.level, cases)] if cases else []
@@ -241,7 +241,7 @@ class _LevelChecker:
             findings = [
                 finding
                 for finding in resolved.findings.values()
-                if level.includes(weakest_forbidding_level(finding))
+                if level.includes(find_weakest_forbidding_level(finding))
             ]
             try:
                 found = [anomaly_from_finding(self.transactions, finding) for finding in findings[:1]]
@@ -255,7 +255,7 @@ class _LevelChecker:
         return [msgspec.structs.replace(proofs[0], level=level.name, ambiguous=True)]
 
 
-def _finds_order(graph: IsolationGraph, deadline: float) -> bool:
+def _can_find_order(graph: IsolationGraph, deadline: float) -> bool:
     """Returns whether an order is found within half of the time that is left. False proves nothing."""
     if graph.find_unordered_nodes():
         return False

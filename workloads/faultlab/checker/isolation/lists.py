@@ -11,7 +11,7 @@ from faultlab.checker.isolation.versions import Pairs, Resolved, Run, Versions
 _Read = tuple[int, list[Hashable]]
 
 
-def observed_writers(key: Key) -> Iterator[int | None]:
+def iter_observed_writers(key: Key) -> Iterator[int | None]:
     """Yields the writer of each element that was read, None where there is none."""
     elements = chain(key.longest, *[read for _, read in key.strays])
     return map(key.writer.get, elements)

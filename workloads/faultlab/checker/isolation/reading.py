@@ -14,7 +14,7 @@ import msgspec
 from faultlab.checker.isolation.transactions import Transactions
 from faultlab.history import limits
 from faultlab.history.events import Event, EventType, HistoryError
-from faultlab.history.formats import numbered_lines
+from faultlab.history.formats import iter_numbered_lines
 from faultlab.history.operations import NEMESIS, Operation, pair_events
 from faultlab.history.source import DECOMPRESSION_ERRORS, open_plain
 
@@ -44,11 +44,11 @@ def is_too_long(path: Path) -> bool:
     max_events = limits.MAX_EVENTS_IN_MEMORY
     try:
         with open_plain(path) as stream:
-            if next(islice(numbered_lines(stream), max_events, None), None) is None:
+            if next(islice(iter_numbered_lines(stream), max_events, None), None) is None:
                 return False
         decode = msgspec.json.Decoder(_Process).decode
         with open_plain(path) as stream:
-            for _, text in islice(numbered_lines(stream), max_events + 1):
+            for _, text in islice(iter_numbered_lines(stream), max_events + 1):
                 decode(text)
     except (msgspec.DecodeError, HistoryError, ValueError, RecursionError, *DECOMPRESSION_ERRORS):
         return False
@@ -101,7 +101,7 @@ def _read_transactions(path: Path) -> Transactions:
     opened: dict[int, tuple[int, _Line, bytes]] = {}
     earliest: dict[int, int] = {}
     with open_plain(path) as stream:
-        for number, text in numbered_lines(stream):
+        for number, text in iter_numbered_lines(stream):
             try:
                 line = decode(text)
             except msgspec.ValidationError:

@@ -6,7 +6,7 @@ left out, which can only remove dependencies. Its own reads say nothing.
 
 from collections.abc import Mapping
 
-from faultlab.checker.isolation.lists import observed_writers, resolve_list
+from faultlab.checker.isolation.lists import iter_observed_writers, resolve_list
 from faultlab.checker.isolation.registers import INITIAL, Read, find_possible_sources, resolve_register
 from faultlab.checker.isolation.transactions import Key, Transactions
 from faultlab.checker.isolation.versions import Resolved
@@ -67,7 +67,7 @@ class Resolver:
         if "info" in outcomes:
             observed: set[int | None] = set(source_of.values())
             for key in self._lists:
-                observed.update(observed_writers(key))
+                observed.update(iter_observed_writers(key))
             for number in observed:
                 if number is not None and number != INITIAL:
                     resolved.committed[number] = True

@@ -8,7 +8,7 @@ from collections.abc import Callable, Hashable, Iterable, Sequence
 from itertools import chain
 from typing import Any, Final, NamedTuple
 
-from faultlab.checker.consistency.steps import Step, is_transaction, list_steps, session_of
+from faultlab.checker.consistency.steps import Step, get_session, is_transaction, list_steps
 from faultlab.checker.models.base import build_operation_error
 from faultlab.checker.values import freeze
 from faultlab.history.events import HistoryError
@@ -204,7 +204,7 @@ def from_operations(operations: Iterable[Operation]) -> Transactions:
             for f, name, value in operation_steps
         ]
         transactions.add(operation.outcome, frozen)
-        transactions.sessions.append(session_of(operation))
+        transactions.sessions.append(get_session(operation))
         transactions.starts.append(operation.start)
         transactions.ends.append(operation.start if operation.end is None else operation.end)
         transactions.invocations.append(operation.index)

@@ -151,7 +151,7 @@ class AppendModel:
         for get in sorted(gets, key=lambda get: (get.result or "", get.index)):
             text: str = get.result or ""
             # The common prefix of two results was checked already.
-            earliest_times = earliest_times[: _common_prefix_length(before, text) + 1]
+            earliest_times = earliest_times[: _measure_common_prefix(before, text) + 1]
             updates.extend_earliest_times(earliest_times, text)
             before = text
             if get.end is not None and earliest_times[-1] > get.end:
@@ -163,8 +163,8 @@ class _Updates:
     """The texts that were put or appended, each with the start of its first operation."""
 
     def __init__(self, updates: Sequence[Operation]) -> None:
-        self._appends = _earliest_start_by_text(operation for operation in updates if operation.f == "append")
-        self._puts = _earliest_start_by_text(operation for operation in updates if operation.f != "append")
+        self._appends = _find_earliest_starts(operation for operation in updates if operation.f == "append")
+        self._puts = _find_earliest_starts(operation for operation in updates if operation.f != "append")
         self._append_lengths = sorted({len(text) for text in self._appends if text})
         self._put_lengths = {len(text) for text in self._puts}
 
@@ -186,7 +186,7 @@ class _Updates:
             earliest_times.append(earliest)
 
 
-def _common_prefix_length(one: str, other: str) -> int:
+def _measure_common_prefix(one: str, other: str) -> int:
     low, high = 0, min(len(one), len(other))
     while low < high:
         middle = (low + high + 1) // 2
@@ -197,7 +197,7 @@ def _common_prefix_length(one: str, other: str) -> int:
     return low
 
 
-def _earliest_start_by_text(operations: Iterable[Operation]) -> dict[str, float]:
+def _find_earliest_starts(operations: Iterable[Operation]) -> dict[str, float]:
     """Returns the start of the first operation with each text."""
     starts: dict[str, float] = {}
     for operation in operations:

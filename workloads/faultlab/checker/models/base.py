@@ -143,7 +143,7 @@ class RegisterModel:
         """Returns whether the operation is a read."""
         return operation.f == "read"
 
-    def _effect(self, operation: Operation) -> tuple[tuple[Any] | None, tuple[Any] | None]:
+    def _get_effect(self, operation: Operation) -> tuple[tuple[Any] | None, tuple[Any] | None]:
         """Returns the value that the operation requires and the value that it writes.
 
         Each is wrapped in a tuple, since null is a value, or is None if there is no such value.
@@ -159,7 +159,7 @@ class RegisterModel:
     def _to_steps(self, operations: Sequence[Operation], values: ValueNumbering) -> list[Step]:
         steps: list[Step] = []
         for operation in operations:
-            need, make = self._effect(operation)
+            need, make = self._get_effect(operation)
             steps.append(
                 Step(
                     NOTHING if need is None else values.number(need[0]),
@@ -191,7 +191,7 @@ class RegisterModel:
 
     def step(self, state: Any, operation: Operation) -> Hashable | None:
         """Applies the operation to a state, which is a frozen value in a tuple, since null is a state too."""
-        need, make = self._effect(operation)
+        need, make = self._get_effect(operation)
         state = state or (freeze(None),)
         if need is not None and (freeze(need[0]),) != state:
             return None
@@ -210,7 +210,7 @@ class RegisterModel:
         writers: dict[Hashable, list[int]] = {}
         needed: dict[int, Hashable] = {}
         for index, operation in enumerate(operations):
-            need, make = self._effect(operation)
+            need, make = self._get_effect(operation)
             if make is not None:
                 writers.setdefault(freeze(make[0]), []).append(index)
             if need is not None:
@@ -229,11 +229,11 @@ class RegisterModel:
         """Finds a read or cas that observed a value which was written only later, or never."""
         writers: dict[Hashable, list[Operation]] = {}
         for operation in operations:
-            _, make = self._effect(operation)
+            _, make = self._get_effect(operation)
             if make is not None:
                 writers.setdefault(freeze(make[0]), []).append(operation)
         for operation in operations:
-            need, _ = self._effect(operation)
+            need, _ = self._get_effect(operation)
             if operation.end is None or need is None or need[0] is None:
                 continue
             if not has_possible_predecessor(operation, writers.get(freeze(need[0]), ())):
@@ -251,7 +251,7 @@ class MutexModel(RegisterModel):
         """Returns the lock's key."""
         return lock_keys(self.name, operation)
 
-    def _effect(self, operation: Operation) -> tuple[tuple[Any] | None, tuple[Any] | None]:
+    def _get_effect(self, operation: Operation) -> tuple[tuple[Any] | None, tuple[Any] | None]:
         return ((None,), ("held",)) if operation.f == "acquire" else (("held",), (None,))
 
     def format_state(self, state: Any) -> str:

@@ -30,7 +30,7 @@ from faultlab.checker.models.kv_commands import (
     SetArguments,
     analyze_access,
     changes_nothing,
-    named_keys,
+    list_named_keys,
     parse_command,
     parse_number,
     step,
@@ -59,7 +59,7 @@ class KvModel:
             raise build_operation_error(
                 operation, f"the model kv knows {', '.join(KNOWN)}, not {operation.f}"
             )
-        keys = named_keys(operation)
+        keys = list_named_keys(operation)
         parse_command(operation, dict.fromkeys(keys, 0))
         return keys
 
@@ -95,7 +95,7 @@ class KvModel:
         partition's keys.
         """
         cells = dict(state)
-        keys = list(dict.fromkeys(named_keys(operation)))
+        keys = list(dict.fromkeys(list_named_keys(operation)))
         kind = parse_command(operation, {key: index for index, key in enumerate(keys)})
         after = step(tuple(cells.get(key) for key in keys), kind)
         if after is None:
@@ -118,7 +118,7 @@ class KvModel:
         if len(cell_by_key) != 1 or any(operation.f == "multi" for operation in operations):
             return {index for index, op in enumerate(operations) if not self.is_read_only(op)} - kept
         exposures = [analyze_access(parse_command(operation, cell_by_key)) for operation in operations]
-        return _visible_writes(exposures, kept) - kept
+        return _find_visible_writes(exposures, kept) - kept
 
     def find_phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
         """Finds an operation that saw a value which nobody had begun to write, nor could have counted to, by
@@ -127,14 +127,14 @@ class KvModel:
         kinds = [parse_command(operation, cell_by_key) for operation in operations]
         writers: dict[tuple[int, str | int | None], list[Operation]] = {}
         for operation, kind in zip(operations, kinds, strict=True):
-            for cell, value in _written_values(kind):
+            for cell, value in _list_written_values(kind):
                 writers.setdefault((cell, value), []).append(operation)
                 if value is not None and (counted := parse_number(value)) is not None:
                     writers.setdefault((cell, counted), []).append(operation)
         for operation, kind in zip(operations, kinds, strict=True):
             if operation.end is None:
                 continue
-            for cell, seen in _required_values(kind):
+            for cell, seen in _list_required_values(kind):
                 # The value None stands for the commands that leave an unknown number.
                 if not any(
                     has_possible_predecessor(operation, writers.get((cell, made), ()))
@@ -147,7 +147,7 @@ class KvModel:
 _REGISTER = RegisterModel("kv", cas=True)
 
 
-def _visible_writes(exposures: Sequence[CellAccess], kept: set[int]) -> set[int]:
+def _find_visible_writes(exposures: Sequence[CellAccess], kept: set[int]) -> set[int]:
     """Returns the indexes of the writes that a kept operation could see, and transitively of those that they
     could.
     """
@@ -162,7 +162,7 @@ def _visible_writes(exposures: Sequence[CellAccess], kept: set[int]) -> set[int]
         access = exposures[pending.pop()]
         # Writes leave `writers` and `counting` when they are found, so each is followed only once.
         fresh: list[int] = []
-        for value in _visible_values(access, writers):
+        for value in _find_visible_values(access, writers):
             fresh += writers.pop(value, [])
         if (
             access.everything
@@ -176,7 +176,7 @@ def _visible_writes(exposures: Sequence[CellAccess], kept: set[int]) -> set[int]
     return visible
 
 
-def _visible_values(access: CellAccess, written: Iterable[str | None]) -> Sequence[str | None]:
+def _find_visible_values(access: CellAccess, written: Iterable[str | None]) -> Sequence[str | None]:
     """Returns the values that a command may depend on, given those that were written."""
     if access.everything:
         return list(written)
@@ -191,7 +191,7 @@ def _as_register(operations: Sequence[Operation]) -> list[Operation] | None:
         return None
     result: list[Operation] = []
     for operation in operations:
-        kind = parse_command(operation, dict.fromkeys(named_keys(operation), 0))
+        kind = parse_command(operation, dict.fromkeys(list_named_keys(operation), 0))
         if kind.f == "get":
             result.append(_to_register_operation(operation, "read", None, kind.answer))
         elif kind.f == "set" and kind.argument.plain:
@@ -214,7 +214,7 @@ def _assign_cells(operations: Sequence[Operation]) -> dict[str | None, int]:
     """Maps each key that the operations name to the index of its cell in the state."""
     names: set[str | None] = set()
     for operation in operations:
-        names.update(named_keys(operation))
+        names.update(list_named_keys(operation))
     return {key: index for index, key in enumerate(sorted(names, key=str))}
 
 
@@ -227,7 +227,7 @@ def _build_search(operations: Sequence[Operation], start: str | None) -> Search:
     if any(kind.f == "multi" for kind in kinds):
         slack = None
     if slack is not None:
-        kinds = _without_unseen_values(kinds, slack)
+        kinds = _replace_unseen_values(kinds, slack)
     calls = [
         Call(kind, changes_nothing(kind), operation.start, operation.end)
         for kind, operation in zip(kinds, operations, strict=True)
@@ -238,7 +238,7 @@ def _build_search(operations: Sequence[Operation], start: str | None) -> Search:
     return search
 
 
-def _observed_values(kind: KvCommand) -> Iterable[str | None]:
+def _list_observed_values(kind: KvCommand) -> Iterable[str | None]:
     """Returns the exact values that the command can distinguish from all others."""
     if kind.f == "mget":
         return kind.answer  # type: ignore[no-any-return]
@@ -247,7 +247,7 @@ def _observed_values(kind: KvCommand) -> Iterable[str | None]:
     return () if kind.f == "mset" else analyze_access(kind).exact
 
 
-def _written_values(kind: KvCommand) -> Iterable[tuple[int, str | None]]:
+def _list_written_values(kind: KvCommand) -> Iterable[tuple[int, str | None]]:
     """Returns (cell, value) for each value that the command may write.
 
     The value None means an unknown number.
@@ -257,7 +257,7 @@ def _written_values(kind: KvCommand) -> Iterable[tuple[int, str | None]]:
     if kind.f == "multi":
         written: list[tuple[int, str | None]] = []
         for command in kind.argument:
-            written += [(kind.cells[cell], value) for cell, value in _written_values(command)]
+            written += [(kind.cells[cell], value) for cell, value in _list_written_values(command)]
         return written
     access = analyze_access(kind)
     if access.counts:
@@ -267,7 +267,7 @@ def _written_values(kind: KvCommand) -> Iterable[tuple[int, str | None]]:
     )
 
 
-def _required_values(kind: KvCommand) -> Iterable[tuple[int, str | int]]:
+def _list_required_values(kind: KvCommand) -> Iterable[tuple[int, str | int]]:
     """Returns (cell, value) for each value that must have been there; a number if any spelling will do."""
     if kind.f == "incr":
         before = kind.answer - kind.argument
@@ -276,16 +276,16 @@ def _required_values(kind: KvCommand) -> Iterable[tuple[int, str | int]]:
         return ()  # A transaction may have written what it sees.
     return [
         (cell, value)
-        for cell, value in zip(kind.cells, _observed_values(kind), strict=False)
+        for cell, value in zip(kind.cells, _list_observed_values(kind), strict=False)
         if value is not None
     ]
 
 
-def _without_unseen_values(kinds: Sequence[KvCommand], slack: int) -> list[KvCommand]:
+def _replace_unseen_values(kinds: Sequence[KvCommand], slack: int) -> list[KvCommand]:
     """Replaces each written value that no command observes by UNSEEN_TEXT or UNSEEN_NUMBER."""
     observed: set[str] = set()
     for kind in kinds:
-        observed.update(value for value in _observed_values(kind) if value is not None)
+        observed.update(value for value in _list_observed_values(kind) if value is not None)
     numbers = sorted({found for value in observed if (found := parse_number(value)) is not None})
 
     def choose_substitute(value: str) -> str:

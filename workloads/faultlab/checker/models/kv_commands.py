@@ -62,13 +62,13 @@ class KvCommand(NamedTuple):
     """Whether `answer` is known. For a cas it always is, since a cas that did not swap had no effect."""
 
 
-def named_keys(operation: Operation) -> Sequence[str | None]:
+def list_named_keys(operation: Operation) -> Sequence[str | None]:
     """Returns the keys that the operation touches, in the order of its cells."""
     value = operation.value
     if operation.f == "multi":
         keys: list[str | None] = []
         for command in _split_transaction(operation):
-            keys += named_keys(command)
+            keys += list_named_keys(command)
         return list(dict.fromkeys(keys))
     if operation.f == "mset":
         if not isinstance(value, dict) or not value:
@@ -89,7 +89,7 @@ def parse_command(operation: Operation, cell_by_key: dict[str | None, int]) -> K
     Raises HistoryError if its value or result does not have the shape given in the module's table.
     """
     f = operation.f
-    cells = tuple(cell_by_key[key] for key in named_keys(operation))
+    cells = tuple(cell_by_key[key] for key in list_named_keys(operation))
     if f == "multi":
         return _parse_multi(operation, cells)
     if f in GETS:
@@ -152,7 +152,7 @@ def _parse_multi(operation: Operation, cells: tuple[int, ...]) -> KvCommand:
 
     Its argument is its commands, whose cells are indexes into the transaction's cells.
     """
-    cell_by_key = {key: index for index, key in enumerate(named_keys(operation))}
+    cell_by_key = {key: index for index, key in enumerate(list_named_keys(operation))}
     happened = operation.outcome != "ok" or operation.result is not None
     commands = (
         tuple(parse_command(command, cell_by_key) for command in _split_transaction(operation))

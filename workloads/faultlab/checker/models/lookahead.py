@@ -139,7 +139,7 @@ class ValueLookahead:
         self._sorted_numbers = sorted(self._made_numbers)
         self._orphans = self._find_orphans()
 
-    def _last_maker(self, value: str | None) -> int:
+    def _find_last_maker(self, value: str | None) -> int:
         last = self._last_makers.get(value, -1)
         needed = parse_number(value)
         if self._slack and value is not None and needed is not None:
@@ -154,7 +154,7 @@ class ValueLookahead:
         intervals = sorted(
             (last + 1, -observers[-1], index, value)
             for index, (value, observers) in enumerate(self._observers.items())
-            if observers[-1] > (last := self._last_maker(value))
+            if observers[-1] > (last := self._find_last_maker(value))
         )
         result: list[tuple[str | None, ...]] = []
         active: list[tuple[int, int, str | None]] = []
@@ -178,7 +178,7 @@ class ValueLookahead:
         return current != ANY and any(
             value != current
             and not self._can_count_up_to(current, value)
-            and self._still_needed(value, frontier, mask)
+            and self._is_still_needed(value, frontier, mask)
             for value in self._orphans[frontier]
         )
 
@@ -191,7 +191,7 @@ class ValueLookahead:
             low is not None and high is not None and low <= high <= low + self._slack
         )
 
-    def _still_needed(self, value: str | None, frontier: int, mask: int) -> bool:
+    def _is_still_needed(self, value: str | None, frontier: int, mask: int) -> bool:
         timeline = self._timeline
         for index in reversed(self._observers[value]):
             if index < frontier:

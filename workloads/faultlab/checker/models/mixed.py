@@ -45,7 +45,7 @@ class MixedModel:
         """`models` are those that an operation may name."""
         self._models = models or {}
 
-    def _model_of_operation(self, operation: Operation) -> Model:
+    def _get_operation_model(self, operation: Operation) -> Model:
         if operation.model is not None:
             if operation.model not in self._models:
                 raise build_operation_error(
@@ -58,14 +58,14 @@ class MixedModel:
             )
         return _BY_F[operation.f]
 
-    def model_of(self, operations: Sequence[Operation]) -> Model:
+    def get_key_model(self, operations: Sequence[Operation]) -> Model:
         """Returns the model of one key. Raises HistoryError if the key is used as several data types."""
         typed = [operation for operation in operations if operation.f != "read" or operation.model]
         if not typed:
             return _REGISTER
-        chosen = self._model_of_operation(typed[0])
+        chosen = self._get_operation_model(typed[0])
         for operation in operations if typed[0].model else typed:
-            if self._model_of_operation(operation) is not chosen:
+            if self._get_operation_model(operation) is not chosen:
                 raise build_operation_error(
                     operation, f"{typed[0].describe()} uses the same key as another data type"
                 )
@@ -76,7 +76,7 @@ class MixedModel:
 
     def keys(self, operation: Operation) -> Sequence[str | None]:
         """Delegates to the operation's model."""
-        return self._model_of_operation(operation).keys(operation)
+        return self._get_operation_model(operation).keys(operation)
 
     def is_read_only(self, operation: Operation) -> bool:
         """Returns whether the operation is a read."""
@@ -84,11 +84,11 @@ class MixedModel:
 
     def search(self, operations: Sequence[Operation]) -> Search:
         """Searches from null, the empty list, or 0."""
-        return self.model_of(operations).search(operations)
+        return self.get_key_model(operations).search(operations)
 
     def searches_from_any_state(self, operations: Sequence[Operation]) -> list[Search] | None:
         """Delegates to the key's model."""
-        return self.model_of(operations).searches_from_any_state(operations)
+        return self.get_key_model(operations).searches_from_any_state(operations)
 
     def initial(self) -> Hashable:
         """Returns the state of a key whose type is still unknown."""
@@ -100,7 +100,7 @@ class MixedModel:
         """
         model, inner = state
         if model is None and (operation.f != "read" or operation.model):
-            model = self._model_of_operation(operation)
+            model = self._get_operation_model(operation)
             inner = model.initial()
         after = (model or _REGISTER).step(inner, operation)
         return None if after is None else (model, after)
@@ -112,8 +112,8 @@ class MixedModel:
 
     def find_phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
         """Finds a phantom read with the key's model."""
-        return self.model_of(operations).find_phantom_read(operations)
+        return self.get_key_model(operations).find_phantom_read(operations)
 
     def dependencies(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
         """Returns the dependencies according to the key's model."""
-        return self.model_of(operations).dependencies(operations, kept)
+        return self.get_key_model(operations).dependencies(operations, kept)

@@ -49,7 +49,7 @@ class SiblingsModel:
 
     def search(self, operations: Sequence[Operation]) -> Search:
         """Searches from the empty set."""
-        calls = [Call(_effect(op), op.f == "read", op.start, op.end) for op in operations]
+        calls = [Call(_get_effect(op), op.f == "read", op.start, op.end) for op in operations]
         return StateSearch(calls, self.initial(), _step, find_process_links(operations))
 
     def searches_from_any_state(self, _operations: Sequence[Operation]) -> list[Search] | None:
@@ -62,7 +62,7 @@ class SiblingsModel:
 
     def step(self, state: Any, operation: Operation) -> Hashable | None:
         """Applies an update, or compares a read."""
-        return _step(state, _effect(operation))
+        return _step(state, _get_effect(operation))
 
     def format_state(self, state: Any) -> str:
         """Formats the values as a JSON list."""
@@ -72,7 +72,7 @@ class SiblingsModel:
         """Returns the updates that add a value which a kept read saw, or remove a kept update's value."""
         adds: dict[Hashable, list[int]] = {}
         removes: dict[Hashable, list[int]] = {}
-        effects = [_effect(operation) for operation in operations]
+        effects = [_get_effect(operation) for operation in operations]
         for index, (seen, added) in enumerate(effects):
             for value in added:
                 adds.setdefault(value, []).append(index)
@@ -89,15 +89,17 @@ class SiblingsModel:
         """Finds a read of a value that nobody had begun to write."""
         writers: dict[Hashable, list[Operation]] = {}
         for operation in operations:
-            for value in _effect(operation)[1]:
+            for value in _get_effect(operation)[1]:
                 writers.setdefault(value, []).append(operation)
         for read in filter(self.is_read_only, operations):
-            if not all(has_possible_predecessor(read, writers.get(value, ())) for value in _effect(read)[0]):
+            if not all(
+                has_possible_predecessor(read, writers.get(value, ())) for value in _get_effect(read)[0]
+            ):
                 return read
         return None
 
 
-def _effect(operation: Operation) -> tuple[Values, Values]:
+def _get_effect(operation: Operation) -> tuple[Values, Values]:
     """Returns two sets: the values that the operation saw, and the value that it added (empty for a read)."""
     if operation.f == "read":
         return frozenset(map(freeze, operation.result or ())), frozenset()

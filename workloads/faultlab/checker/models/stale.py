@@ -35,7 +35,7 @@ class StaleReadsModel(MixedModel):
             for operation in operations
             if operation.f == "read" and operation.result is not None and operation.end is not None
         ]
-        model = self.model_of(operations)
+        model = self.get_key_model(operations)
         check = _CHECKS.get(model.name)
         phantom = check(updates, reads) if check else model.find_phantom_read(operations) is not None
         return _NoOrder() if phantom else super().search(updates)

@@ -158,7 +158,7 @@ class RegisterSearch:
                 ((frontier * self._states + state) << self.timeline.width) | mask, used
             ):
                 continue
-            stack.extend(self._successors(frontier, mask, state, used))
+            stack.extend(self._list_successors(frontier, mask, state, used))
         return False
 
     def _settle(self, frontier: int, mask: int, state: int, used: int) -> _Configuration | None:
@@ -191,7 +191,7 @@ class RegisterSearch:
             if not moved or not mask & bits[frontier]:
                 return frontier, mask, state, used
 
-    def _successors(self, frontier: int, mask: int, state: int, used: int) -> list[_Configuration]:
+    def _list_successors(self, frontier: int, mask: int, state: int, used: int) -> list[_Configuration]:
         """Returns the successor configurations, the most promising last so that it is popped first."""
         bits, needs, makes = self.timeline.bits, self.needs, self.makes
         forced = self._find_forced_writer(frontier, mask, state)
@@ -206,11 +206,11 @@ class RegisterSearch:
         for index in waiting:
             if needs[index] == NOTHING and self._last_observer[makes[index]] < frontier:
                 dead |= bits[index]
-        result = self._successors_by_info(frontier, mask, state, used, waiting, dead)
-        result += self._successors_by_write(frontier, mask, state, used, waiting, dead)
+        result = self._list_successors_by_info(frontier, mask, state, used, waiting, dead)
+        result += self._list_successors_by_write(frontier, mask, state, used, waiting, dead)
         return result
 
-    def _successors_by_write(
+    def _list_successors_by_write(
         self, frontier: int, mask: int, state: int, used: int, waiting: list[int], dead: int
     ) -> list[_Configuration]:
         """Returns the configurations after each certain write that may come next (rules 3 and 6).
@@ -261,7 +261,7 @@ class RegisterSearch:
             found = index
         return found
 
-    def _successors_by_info(
+    def _list_successors_by_info(
         self, frontier: int, mask: int, state: int, used: int, waiting: list[int], dead: int
     ) -> list[_Configuration]:
         """Returns the configurations after each info operation whose value may be needed next (rules 2 and
@@ -271,7 +271,7 @@ class RegisterSearch:
             return []
         needed_values = {self.needs[index] for index in waiting}
         for twin in self._conditional:
-            if self._next_info(twin, frontier, mask, used) is not None:
+            if self._find_next_info(twin, frontier, mask, used) is not None:
                 needed_values.add(self._info_classes[twin][0])
         needed_values -= {NOTHING, state}
         certain = {(self.needs[index], self.makes[index]) for index in waiting}
@@ -283,13 +283,13 @@ class RegisterSearch:
                 need = self._info_classes[twin][0]
                 if need not in (NOTHING, state) or (need, value) in certain:
                     continue
-                number = self._next_info(twin, frontier, mask, used)
+                number = self._find_next_info(twin, frontier, mask, used)
                 if number is not None:
                     absorbed = dead if need == NOTHING else 0
                     result.append((frontier, mask | absorbed, value, used | 1 << number))
         return result
 
-    def _next_info(self, twin: int, frontier: int, mask: int, used: int) -> int | None:
+    def _find_next_info(self, twin: int, frontier: int, mask: int, used: int) -> int | None:
         """Returns the first unused info operation of a class of twins that may come next, or None."""
         for number in self._info_classes[twin][2]:
             if used >> number & 1:

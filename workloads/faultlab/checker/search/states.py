@@ -201,7 +201,7 @@ class StateSearch:
         for kind, numbers in self._infos.items():
             if kind in certain:
                 continue
-            number = self._next_info(numbers, frontier, mask, used)
+            number = self._find_next_info(numbers, frontier, mask, used)
             if number is None:
                 continue
             after = self._transition(state, kind)
@@ -214,7 +214,7 @@ class StateSearch:
                 self._stack.append(successor)
         self._stack.extend(promising)
 
-    def _next_info(self, twins: Sequence[int], frontier: int, mask: int, used: int) -> int | None:
+    def _find_next_info(self, twins: Sequence[int], frontier: int, mask: int, used: int) -> int | None:
         """Returns the first of `twins`, info operations of one kind in invocation order, that may come next;
         or None.
         """

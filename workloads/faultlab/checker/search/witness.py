@@ -103,7 +103,7 @@ def walk_finds_order(accesses: Sequence[Access]) -> bool:
         choice = (position, pending, state, used)
         if choice not in seen:
             seen.add(choice)
-            stack += _next_choices(choice, horizon, unknown)
+            stack += _list_next_choices(choice, horizon, unknown)
     return False
 
 
@@ -116,7 +116,7 @@ def _split_by_outcome(accesses: Sequence[Access]) -> tuple[list[Access], _Unknow
     return certain, unknown
 
 
-def _next_choices(choice: _Choice, horizon: float, unknown: _Unknown) -> list[_Choice]:
+def _list_next_choices(choice: _Choice, horizon: float, unknown: _Unknown) -> list[_Choice]:
     """Returns the possible next steps, the most promising last.
 
     `horizon` is the first end of a pending access.

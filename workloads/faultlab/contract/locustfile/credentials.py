@@ -29,7 +29,7 @@ _KEYS: Final = (
 """The patterns of private keys. They count in any file, even in a module."""
 
 
-def _field(name: bytes, value: bytes = b"") -> bytes:
+def _build_field_pattern(name: bytes, value: bytes = b"") -> bytes:
     """Returns the pattern of a field in YAML or JSON."""
     pattern = rb"""%s["']?[ \t]*:""" % name
     return pattern + rb"""\s*["']?(?:%s)\b""" % value if value else pattern
@@ -37,14 +37,33 @@ def _field(name: bytes, value: bytes = b"") -> bytes:
 
 _LOGIN_IN_URL: Final = rb"://[^\s/:@]{0,256}:[^\s/@${<][^\s/@]{0,256}@"
 _FORMATS: Final = {
-    "kubeconfig": (_field(b"kind", b"Config"), _field(b"users")),
-    "kubeconfig without a kind": (_field(b"clusters"), _field(b"contexts"), _field(b"users")),
-    "Kubernetes Secret": (_field(b"kind", b"Secret|SecretList"), _field(rb"\b(?:data|stringData)")),
-    "Google account": (_field(b"type", b"service_account|authorized_user"), rb"private_key|refresh_token"),
-    "Azure service principal": (_field(b"clientSecret"), _field(b"subscriptionId")),
-    "private JSON Web Key": (_field(b'"kty'), _field(b'"[dk]')),
-    "Terraform state or plan": (_field(b"terraform_version"), _field(b"(?:lineage|planned_values)")),
-    "Docker's config.json": (_field(b'"auths'), _field(b'"(?:auth|password|identitytoken)')),
+    "kubeconfig": (_build_field_pattern(b"kind", b"Config"), _build_field_pattern(b"users")),
+    "kubeconfig without a kind": (
+        _build_field_pattern(b"clusters"),
+        _build_field_pattern(b"contexts"),
+        _build_field_pattern(b"users"),
+    ),
+    "Kubernetes Secret": (
+        _build_field_pattern(b"kind", b"Secret|SecretList"),
+        _build_field_pattern(rb"\b(?:data|stringData)"),
+    ),
+    "Google account": (
+        _build_field_pattern(b"type", b"service_account|authorized_user"),
+        rb"private_key|refresh_token",
+    ),
+    "Azure service principal": (
+        _build_field_pattern(b"clientSecret"),
+        _build_field_pattern(b"subscriptionId"),
+    ),
+    "private JSON Web Key": (_build_field_pattern(b'"kty'), _build_field_pattern(b'"[dk]')),
+    "Terraform state or plan": (
+        _build_field_pattern(b"terraform_version"),
+        _build_field_pattern(b"(?:lineage|planned_values)"),
+    ),
+    "Docker's config.json": (
+        _build_field_pattern(b'"auths'),
+        _build_field_pattern(b'"(?:auth|password|identitytoken)'),
+    ),
     "netrc": (rb"(?m)^[ \t]*(?:machine[ \t]+\S+|default)\s+(?:login\s+\S+\s+)?password\s+\S",),
     "pip.conf": (rb"index[-_]url *[=:]", _LOGIN_IN_URL),
     "pypirc": (rb"\[(?:distutils|pypi|testpypi)\]", rb"password *[=:]"),

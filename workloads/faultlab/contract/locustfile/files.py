@@ -41,7 +41,7 @@ class Files(msgspec.Struct, frozen=True):
     def check(self) -> None:
         """Checks all that needs no unpacking. Raises BadFiles."""
         entries = [*self.text.items(), *self.packed.items()]
-        sizes = {path: sent_bytes(path, content) for path, content in entries}
+        sizes = {path: count_sent_bytes(path, content) for path, content in entries}
         if len(sizes) > MAX_FILES or sum(sizes.values()) > MAX_SENT_BYTES:
             largest = ", ".join(sorted(sizes, key=sizes.__getitem__, reverse=True)[:3])
             raise BadFiles(f"a load may have {LIMITS}: leave some out; the largest are {largest}")
@@ -53,7 +53,7 @@ class Files(msgspec.Struct, frozen=True):
                 if str(folder) in sizes:
                     raise BadFiles(f"{folder} is a file, and also the folder of {path}: rename one")
 
-    def unpacked(self) -> Iterator[tuple[str, bytes]]:
+    def iter_unpacked(self) -> Iterator[tuple[str, bytes]]:
         """Yields each path with its content. Raises BadFiles."""
         self.check()
         room = MAX_UNPACKED_BYTES
@@ -77,7 +77,7 @@ def check_path(path: str) -> None:
         )
 
 
-def sent_bytes(path: str, content: str) -> int:
+def count_sent_bytes(path: str, content: str) -> int:
     """Returns how many bytes a file adds to a Kubernetes object, whose managedFields repeat its path."""
     return len(msgspec.json.encode([path, path, content]))
 

@@ -79,7 +79,7 @@ def _format_fields(fields: Sequence[str], limit: int, noun: str) -> str:
     )
 
 
-def variable_for(field: str) -> str | None:
+def find_variable_for(field: str) -> str | None:
     """Returns the variable by which a Secret can supply this field of a scenario; None if it cannot."""
     if not field.startswith(("load.locustfile.", "load.client.")):
         return None

@@ -47,7 +47,7 @@ def find_secret_literals(masker: Masker, source: str) -> list[Span]:
 
 def _iter_secret_expressions(masker: Masker, node: ast.AST) -> Iterator[ast.expr]:
     """Yields the expressions that this statement or call treats as secrets."""
-    if isinstance(node, ast.Call) and _name_of(node.func) in _LOGINS:
+    if isinstance(node, ast.Call) and _get_name(node.func) in _LOGINS:
         yield from node.args[1:2]
     elif isinstance(node, ast.Assign | ast.AnnAssign) and node.value is not None:
         for target in node.targets if isinstance(node, ast.Assign) else [node.target]:
@@ -56,7 +56,7 @@ def _iter_secret_expressions(masker: Masker, node: ast.AST) -> Iterator[ast.expr
                 pairs = list(zip(target.elts, node.value.elts, strict=False))
             for name, value in pairs:
                 is_collection = isinstance(value, ast.List | ast.Tuple | ast.Set | ast.Dict)
-                if (masker.is_list_of_secrets if is_collection else masker.is_secret)(_name_of(name)):
+                if (masker.is_list_of_secrets if is_collection else masker.is_secret)(_get_name(name)):
                     yield value
 
 
@@ -75,7 +75,7 @@ def _iter_string_literals(node: ast.expr) -> Iterator[ast.Constant]:
         parts = [value for key, value in zip(node.keys, node.values, strict=True) if not _is_ordinary(key)]
     elif isinstance(node, ast.IfExp):
         parts = [node.body, node.orelse]
-    elif isinstance(node, ast.Call) and _name_of(node.func) in _WRAPPERS:
+    elif isinstance(node, ast.Call) and _get_name(node.func) in _WRAPPERS:
         parts = [*node.args[:1], *(keyword.value for keyword in node.keywords if keyword.arg == "default")]
     for part in parts:
         yield from _iter_string_literals(part)
@@ -86,7 +86,7 @@ def _is_ordinary(key: ast.expr | None) -> bool:
     return isinstance(key, ast.Constant) and is_secret_metadata_name(str(key.value))
 
 
-def _name_of(node: ast.expr) -> str:
+def _get_name(node: ast.expr) -> str:
     if isinstance(node, ast.Attribute):
         return node.attr
     if isinstance(node, ast.Name):

@@ -20,7 +20,9 @@ NOT_INSTALLED_VARIABLE: Final = "FAULTLAB_NOT_INSTALLED"
 """The reason why such a node could not install the packages."""
 
 
-def requirements_request(requirements: Sequence[str], index_url: str | None, env: Mapping[str, str]) -> str:
+def encode_requirements_request(
+    requirements: Sequence[str], index_url: str | None, env: Mapping[str, str]
+) -> str:
     """Returns the value of REQUIREMENTS_VARIABLE for a load with this index and these variables."""
     variables = {name: value for name, value in env.items() if name.startswith("PIP_")}
     if index_url:
@@ -28,6 +30,6 @@ def requirements_request(requirements: Sequence[str], index_url: str | None, env
     return json.dumps({"requirements": list(requirements), "variables": variables}, sort_keys=True)
 
 
-def secret_variables() -> list[str]:
+def list_secret_variables() -> list[str]:
     """Returns the names of this process's variables that came from a Secret."""
     return [name for name in os.environ.get(SECRET_VARIABLES, "").split(",") if name]

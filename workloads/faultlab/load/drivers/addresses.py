@@ -21,7 +21,7 @@ _current: dict[str, str | None] = {}
 _names: dict[str, str] = {}
 
 
-def first_addresses(members: tuple[PeerAddress, ...]) -> dict[str, str | None]:
+def get_first_addresses(members: tuple[PeerAddress, ...]) -> dict[str, str | None]:
     """Returns the members' initial IP addresses by name. Members that have a host name are left out."""
     return {member.name: member.host for member in members if is_ip_address(member.host)}
 
@@ -58,19 +58,19 @@ def update(members: tuple[PeerAddress, ...], addresses: Addresses) -> None:
         _names[member.name] = name
 
 
-def current_address(host: str) -> str | None:
+def get_current_address(host: str) -> str | None:
     """Returns the current address of the member whose first address was `host`; None if it has no pod."""
     return _current.get(host, host)
 
 
-def pod_name(member: PeerAddress) -> str:
+def get_pod_name(member: PeerAddress) -> str:
     """Returns the name of the pod that currently serves as this member."""
     return _names.get(member.name, member.name)
 
 
 def resolve_host(host: str) -> str:
     """Returns the address to connect to for a member's `host`. Raises Gone if the member has no pod."""
-    address = current_address(host)
+    address = get_current_address(host)
     if address is None:
         raise Gone(f"the pod that was at {host} is gone, and no other has taken its place")
     return address
@@ -101,17 +101,17 @@ class _PodConnection:
 
     def __init__(self, connect: Connect, member: PeerAddress, timeout_s: float) -> None:
         self._member = member
-        self._pod = pod_name(member)
+        self._pod = get_pod_name(member)
         self._connection = connect(member, timeout_s)
 
     @property
     def outdated(self) -> bool:
-        return pod_name(self._member) != self._pod
+        return get_pod_name(self._member) != self._pod
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:
         if self.outdated:
             self.close()
-            raise NotSent(f"{self._pod} was replaced by {pod_name(self._member)}")
+            raise NotSent(f"{self._pod} was replaced by {get_pod_name(self._member)}")
         return self._connection.request(command, timeout_s)
 
     def close(self) -> None:

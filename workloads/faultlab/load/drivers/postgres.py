@@ -35,7 +35,7 @@ from faultlab.contract.load import ABORTS, LoadConfig, TransactionSettings
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.postgres import UNREPLICATED as UNREPLICATED
 from faultlab.contract.sql import TABLE as TABLE
-from faultlab.load.drivers.addresses import pod_name
+from faultlab.load.drivers.addresses import get_pod_name
 from faultlab.load.drivers.contract import (
     REFUSES_LOGIN,
     WANTS_LOGIN,
@@ -266,13 +266,13 @@ class PostgresConnection:
         """
         if not self._others or not next(self._at_replica):
             return self._member, self._wire
-        if self._replica and pod_name(self._replica[0]) != self._replica_pod:
+        if self._replica and get_pod_name(self._replica[0]) != self._replica_pod:
             # The history would credit the replies of a terminating pod to its successor.
             self._replica[1].close()
             self._replica = None
         if self._replica is None:
             member = self._others[next(self._replica_counter) % len(self._others)]
-            self._replica_pod = pod_name(member)
+            self._replica_pod = get_pod_name(member)
             self._replica = member, self._open(member, deadline)
         if self._config.options.get("waitForPosition") == "true":
             self._await_replay(self._replica[1], deadline)

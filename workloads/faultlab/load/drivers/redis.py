@@ -24,7 +24,7 @@ import hiredis
 
 from faultlab.contract.load import LoadConfig
 from faultlab.contract.member import PeerAddress
-from faultlab.load.drivers.addresses import current_address
+from faultlab.load.drivers.addresses import get_current_address
 from faultlab.load.drivers.contract import (
     REFUSES_LOGIN,
     WANTS_LOGIN,
@@ -228,13 +228,13 @@ class PrimarySelector:
                 listed = {
                     (address.decode(), int(replica_port)) for address, replica_port, _ in member_role[2]
                 }
-                if link != b"connected" or (current_address(replica.host), replica.client_port) in listed:
+                if link != b"connected" or (get_current_address(replica.host), replica.client_port) in listed:
                     return member
                 primaries.append(member)
         return next(iter(primaries), replica)
 
     def _resolve(self, host: bytes, port: int) -> PeerAddress | None:
-        named, hosts = (host, port), [current_address(member.host) for member in self._members]
+        named, hosts = (host, port), [get_current_address(member.host) for member in self._members]
         if (named, hosts) != (self._reported_address, self._hosts) or self._clock() >= self._resolve_at:
             self._reported_member = find_member(host.decode(), port, self._members)
             self._reported_address, self._hosts, self._resolve_at = (
@@ -252,7 +252,7 @@ def find_member(host: str, port: int, members: Sequence[PeerAddress]) -> PeerAdd
     by_address = {
         address: member
         for member in members
-        if member.client_port == port and (address := current_address(member.host))
+        if member.client_port == port and (address := get_current_address(member.host))
     }
     if host in by_address:
         return by_address[host]

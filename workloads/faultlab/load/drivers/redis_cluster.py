@@ -20,7 +20,7 @@ import hiredis
 from faultlab.contract.load import LoadConfig
 from faultlab.contract.member import PeerAddress
 from faultlab.load.drivers import redis
-from faultlab.load.drivers.addresses import current_address
+from faultlab.load.drivers.addresses import get_current_address
 from faultlab.load.drivers.contract import (
     ClientError,
     Connect,
@@ -47,10 +47,10 @@ def _find_announced_member(
     """
     valid_for = (
         time.monotonic() // redis.RESOLVE_EVERY_S,
-        *(current_address(member.host) for member in members),
+        *(get_current_address(member.host) for member in members),
     )
     return _find_member_cached(
-        host or current_address(reporter_host) or reporter_host, port, members, valid_for
+        host or get_current_address(reporter_host) or reporter_host, port, members, valid_for
     )
 
 
@@ -106,17 +106,17 @@ class ClusterConnection(redis.RedisConnection):
 
     def _send_to_importer(self, target: PeerAddress, command: tuple[str, ...], deadline: float) -> Reply:
         """Sends the command to the node that imports its slot."""
-        with closing(self._open(target, _left_s(deadline))) as importer:
+        with closing(self._open(target, _compute_remaining_s(deadline))) as importer:
             try:
                 importer.exchange(("ASKING",), deadline)
             except Indefinite as error:
                 raise NotSent(f"{target.name} did not answer ASKING: {error}") from error
             # A second redirect is not followed from here, or two nodes could pass it back and forth.
-            reply = redis.RedisConnection.request(importer, command, _left_s(deadline))
+            reply = redis.RedisConnection.request(importer, command, _compute_remaining_s(deadline))
         return reply._replace(answered_by=target)
 
 
-def _left_s(deadline: float) -> float:
+def _compute_remaining_s(deadline: float) -> float:
     return max(deadline - time.monotonic(), 0.001)
 
 

@@ -208,7 +208,7 @@ class FinalReadRounds:
     def run(self, together: TaskRunner) -> None:
         """Returns once all members that answer show every write, or the time is over."""
         slice_ns = int(self._limit_s * 1e9 / TIME_SLICES)
-        for number, pause_s in enumerate(self._pauses(), 1):
+        for number, pause_s in enumerate(self._iter_pauses(), 1):
             round_ns = self._clock()
             together([partial(self._check_member, member) for member in self._clients])
             now_ns = self._clock()
@@ -223,7 +223,7 @@ class FinalReadRounds:
                 return
             self._sleep(pause_s)
 
-    def _pauses(self) -> Iterator[float]:
+    def _iter_pauses(self) -> Iterator[float]:
         pause_s = FIRST_PAUSE_S
         while True:
             yield pause_s

@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from contextlib import closing, suppress
 from typing import Final
 
-from faultlab.contract.addresses import bare_host, format_host_port
+from faultlab.contract.addresses import format_host_port, strip_host_brackets
 from faultlab.contract.member import PeerAddress
 from faultlab.load.drivers import addresses
 from faultlab.load.drivers.contract import ClientError, Connect
@@ -22,10 +22,10 @@ VIEW_TTL_S: Final = 2.0
 
 def resolve_pod_name(address: str, members: Sequence[PeerAddress]) -> str | None:
     """Returns the pod that `kafka-0`, `kafka-0.kafka:9092` or `10.0.0.7:9092` means; None if none."""
-    without_port = bare_host(address.rpartition(":")[0] or address)
+    without_port = strip_host_brackets(address.rpartition(":")[0] or address)
     for matches_port in (True, False):  # Members on one machine differ only by their ports.
         for member in members:
-            name, host = addresses.pod_name(member), addresses.current_address(member.host) or ""
+            name, host = addresses.get_pod_name(member), addresses.get_current_address(member.host) or ""
             if matches_port and address in (name, format_host_port(host, member.client_port)):
                 return name
             if not matches_port and (
@@ -51,7 +51,7 @@ class LeaderViews:
         self._ended_at = math.inf
         """When polling ended. From then on the views stay as they were."""
 
-    def views(self) -> dict[str, str | None]:
+    def get_views(self) -> dict[str, str | None]:
         """Returns the leader that each member named; see `LoadStatus.leaders`.
 
         Members without a recent reply are left out.
@@ -72,10 +72,10 @@ class LeaderViews:
                     if isinstance(reply, Exception):
                         break
                     leader = resolve_pod_name(reply, self._members) if reply else None
-                    self._answers[addresses.pod_name(member)] = leader, time.monotonic()
+                    self._answers[addresses.get_pod_name(member)] = leader, time.monotonic()
                     sleep(INTERVAL_S)
             # What a member said before it crashed must not count as its view after the restart.
             if should_continue() and self._is_down(member):
-                self._answers.pop(addresses.pod_name(member), None)
+                self._answers.pop(addresses.get_pod_name(member), None)
             sleep(AFTER_ERROR_S)
         self._ended_at = min(time.monotonic(), self._ended_at)

@@ -57,7 +57,7 @@ def prepare(client: OwnClient, data_dir: Path) -> None:
         # Only the client's process gets the packages, so they cannot replace the load's own.
         own_file.prepare(replace(code, requirements=()), data_dir)
     finally:  # An error may repeat a secret too.
-        root = own_file.working_copy(code, data_dir).root
+        root = own_file.locate_working_copy(code, data_dir).root
         SECRETS.learn_configuration(code, "", root, own_file.config_file(data_dir))
         mask_output()
     if code.requirements:

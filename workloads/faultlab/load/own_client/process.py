@@ -94,7 +94,7 @@ class ClientProcess:
         self, code: ClientCode, members: Sequence[PeerAddress], on_trouble: Callable[[ClientProblem], None]
     ) -> None:
         self._code, self._members = code, members
-        self.on_trouble = on_trouble
+        self.on_problem = on_trouble
         self.on_assertion: Callable[[FailedAssertion], None] = lambda _: None
         self.methods: frozenset[str] = frozenset()
         """The names of the methods that the client has; known after `start`."""
@@ -176,7 +176,7 @@ class ClientProcess:
         # Drivers take longer to connect than to answer. This still fits `LoadConfig.longest_operation_s`.
         timeout_s = 3 * timeout_s + 2
         own_address = format_host_port(addresses.resolve_host(member.host), member.client_port)
-        hosts = ((addresses.current_address(peer.host), peer.client_port) for peer in self._members)
+        hosts = ((addresses.get_current_address(peer.host), peer.client_port) for peer in self._members)
         all_addresses = [format_host_port(host, port) for host, port in hosts if host is not None]
         deadline = time.monotonic() + timeout_s
         connection = self._open_connection(deadline)
@@ -234,12 +234,12 @@ class ClientProcess:
         with self._replacing:
             if process is not self._process:
                 return
-            self.on_trouble(ClientProblem("restart", reason))
+            self.on_problem(ClientProblem("restart", reason))
             self.stop(0)
             try:
                 self.start()
             except ClientContractError as mistake:
-                self.on_trouble(ClientProblem("mistake", str(mistake)))
+                self.on_problem(ClientProblem("mistake", str(mistake)))
 
 
 class ClientConnection:
@@ -281,7 +281,7 @@ class ClientConnection:
             return Reply(hiredis.ReplyError(text))
         self.close()
         if kind == "mistake":
-            self._process.on_trouble(ClientProblem("mistake", text))
+            self._process.on_problem(ClientProblem("mistake", text))
         raise Indefinite(text)
 
     def close(self) -> None:

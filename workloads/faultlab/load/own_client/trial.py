@@ -17,12 +17,12 @@ from typing import Any, Final
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.own_client import ClientProblem
 from faultlab.intervals import Intervals
-from faultlab.load.drivers.addresses import pod_name
+from faultlab.load.drivers.addresses import get_pod_name
 from faultlab.load.drivers.contract import ClientError
 from faultlab.load.own_client.leaders import resolve_pod_name
 from faultlab.load.own_client.process import ClientProcess, sanitize_text
 from faultlab.load.own_client.results import ClientContractError
-from faultlab.load.own_client.workloads import SET_READ_TIMEOUT_S, first_value
+from faultlab.load.own_client.workloads import SET_READ_TIMEOUT_S, derive_first_value
 
 log = logging.getLogger("faultlab.load")
 
@@ -60,7 +60,7 @@ class _Attempt:
         self.methods = process.methods
         name = uuid.uuid4().hex[:8]
         self.key, self.other_key = f"{name}-trial0", f"{name}-trial1"
-        self.values = count(first_value(name) + 1)
+        self.values = count(derive_first_value(name) + 1)
         """Unused values for a set or a queue. Under a key of its own, small numbers will do."""
 
     def call(self, method: str, *arguments: Any, timeout_s: float = 0.0) -> Any:
@@ -222,7 +222,7 @@ class ClientTrial:
     def run(self, workload: str) -> None:
         """Runs the trial. Raises `ClientContractError`, which says what does not work."""
         process = self._process
-        previous_handler, process.on_trouble = process.on_trouble, self._record_problem
+        previous_handler, process.on_problem = process.on_problem, self._record_problem
         try:
             if "setup" in process.methods:
                 self._retry_until_deadline(
@@ -234,7 +234,7 @@ class ClientTrial:
             if "leader" in process.methods:
                 self._retry_until_deadline("leader", self._try_leader)
         finally:
-            process.on_trouble = previous_handler
+            process.on_problem = previous_handler
 
     def _record_problem(self, problem: ClientProblem) -> None:
         restart = f"the client's process had to be restarted, because {problem.message}"
@@ -245,19 +245,19 @@ class ClientTrial:
     def _try_leader(self, attempt: _Attempt) -> None:
         answer = attempt.call("leader")
         if answer is None or resolve_pod_name(answer, self._members) is None:
-            pods = ", ".join(map(pod_name, self._members))
+            pods = ", ".join(map(get_pod_name, self._members))
             raise _WrongResult(f"leader must name one of {pods}, or its address, and returned {answer!r}")
-        leading = [pod_name(member) for member in self._members if self._names_itself(member)]
+        leading = [get_pod_name(member) for member in self._members if self._is_own_leader(member)]
         if len(leading) > 1:
             raise _WrongResult(
                 f"leader must name the store's one leader, but {' and '.join(leading)} each name themselves: "
                 "return None at a member that does not know, and leave leader out if there are several"
             )
 
-    def _names_itself(self, member: PeerAddress) -> bool:
+    def _is_own_leader(self, member: PeerAddress) -> bool:
         with suppress(ClientError), closing(self._process.connect(member, self._timeout_s)) as connection:
             answer = connection.request(("leader",), self._timeout_s).value
-            return isinstance(answer, str) and resolve_pod_name(answer, self._members) == pod_name(member)
+            return isinstance(answer, str) and resolve_pod_name(answer, self._members) == get_pod_name(member)
         return False
 
     def _retry_until_deadline(self, step_name: str, step: Callable[[_Attempt], object]) -> None:
@@ -279,11 +279,11 @@ class ClientTrial:
                 wrong_result = sanitize_text(str(error))
             except ClientError as error:
                 if errors.get(member.name) != str(error):
-                    log.info("%s does not work yet at %s: %s", step_name, pod_name(member), error)
+                    log.info("%s does not work yet at %s: %s", step_name, get_pod_name(member), error)
                 errors[member.name] = str(error)
             else:
                 if not self._first_problem:
-                    log.info("%s succeeded at %s", step_name, pod_name(member))
+                    log.info("%s succeeded at %s", step_name, get_pod_name(member))
                     return
             if self._first_problem:
                 raise ClientContractError(self._first_problem)

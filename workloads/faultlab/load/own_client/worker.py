@@ -37,8 +37,8 @@ from faultlab.load.own_client.preparation import PACKAGES
 from faultlab.load.own_client.process import ClientCode, ClientConnection, ClientProcess
 from faultlab.load.own_client.results import ClientContractError
 from faultlab.load.own_client.trial import ClientTrial
-from faultlab.load.own_client.workloads import first_value, workload_for
-from faultlab.load.service.own_file import working_copy
+from faultlab.load.own_client.workloads import derive_first_value, get_workload_factory
+from faultlab.load.service.own_file import locate_working_copy
 from faultlab.load.worker import StoreWorker
 
 log = logging.getLogger("faultlab.load")
@@ -70,7 +70,10 @@ class OwnClientWorker(StoreWorker):
     ) -> None:
         assert config.own_client is not None
         self._own_client = config.own_client
-        code, source = self._own_client.code, working_copy(self._own_client.code, Path(config.data_dir))
+        code, source = (
+            self._own_client.code,
+            locate_working_copy(self._own_client.code, Path(config.data_dir)),
+        )
         path = [*code.env.get("PYTHONPATH", "").split(":"), *PACKAGES]
         client_code = ClientCode(
             source.file, source.root, self._own_client.workload, path, code.env, code.left_behind or ""
@@ -101,13 +104,13 @@ class OwnClientWorker(StoreWorker):
         threading.Thread(target=self._set_up, daemon=True).start()
 
     def leaders(self) -> dict[str, str | None] | None:
-        return None if self._leaders is None else self._leaders.views()
+        return None if self._leaders is None else self._leaders.get_views()
 
-    def new_client(self) -> LoadClient:
+    def create_next_client(self) -> LoadClient:
         """Returns a new client, after waiting for the setup."""
         while not self._is_set_up and self.phase == "starting":
             self._sleep(WAIT_S)
-        return super().new_client()
+        return super().create_next_client()
 
     def finish(self) -> None:
         super().finish()
@@ -151,7 +154,7 @@ class OwnClientWorker(StoreWorker):
                     "the mix has cas, but Client has no method cas: write def cas(self, key, old, new)"
                 )
             weights["write"] += weights.pop("cas")
-        first = first_value(config.key_prefix) if own_client.workload in ("set", "queue") else 0
+        first = derive_first_value(config.key_prefix) if own_client.workload in ("set", "queue") else 0
         return WorkloadMix(
             weights,
             config.keys,
@@ -159,7 +162,7 @@ class OwnClientWorker(StoreWorker):
             worker=self._number,
             workers=config.workers,
             prefix=config.key_prefix,
-            sole=workload_for(own_client.workload, first),
+            sole=get_workload_factory(own_client.workload, first),
             numbers_from=first,
         )
 
@@ -201,16 +204,16 @@ class OwnClientWorker(StoreWorker):
         now_ns = self._clock() - self.start_ns
         self.recorder.note(Event(NEMESIS, "info", f, None, msgspec.to_builtins(facts), now_ns))
 
-    def _final_read(self) -> None:
+    def _run_final_read(self) -> None:
         if not self._is_set_up:
             return
         config, own_client = self._config, self._own_client
-        audit = TRACKERS[own_client.workload](stream_operations(self._events_so_far()))
+        audit = TRACKERS[own_client.workload](stream_operations(self._read_histories()))
         self._switch_to_reader()
         self._sleep(config.quiet_ms / 1000)
         limit_s = own_client.final_read_timeout_ms / 1000
         timeout_s = max(self._timeout_s, limit_s / TIME_SLICES)
-        members = {addresses.pod_name(member): member for member in config.members}
+        members = {addresses.get_pod_name(member): member for member in config.members}
         clients = {name: self._create_client(member, timeout_s=timeout_s) for name, member in members.items()}
         rounds = FinalReadRounds(audit, clients, limit_s, sleep=self._sleep, clock=self._clock)
         rounds.run(self._together)
@@ -241,7 +244,7 @@ def _note_if_down(member: PeerAddress, down: list[str]) -> None:
     A member that is up may refuse reads by design, as a secondary does. One that is down may have data.
     """
     if _is_down(member):
-        down.append(addresses.pod_name(member))
+        down.append(addresses.get_pod_name(member))
 
 
 def _is_down(member: PeerAddress) -> bool:

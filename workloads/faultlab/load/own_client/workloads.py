@@ -28,13 +28,13 @@ MAX_RANGES: Final = 100_000
 """The most ranges in one read of a set, which must fit into one event of a history."""
 
 
-def first_value(key_prefix: str) -> int:
+def derive_first_value(key_prefix: str) -> int:
     """Returns where the block of a run's values begins, derived from the run's key prefix."""
     blocks = _ALL_RUNS[::RUN_VALUES]
     return blocks[int.from_bytes(hashlib.sha256(key_prefix.encode()).digest()[:8]) % len(blocks)]
 
 
-def _values_of_other_runs(first: int) -> Intervals:
+def _compute_other_runs_values(first: int) -> Intervals:
     return Intervals([(_ALL_RUNS.start, _ALL_RUNS.stop - 1)]) - Intervals([(first, first + RUN_VALUES - 1)])
 
 
@@ -44,7 +44,7 @@ class Sets:
     type = "set"
 
     def __init__(self, keyspace: Keyspace, first: int) -> None:
-        self._keyspace, self._ignored = keyspace, _values_of_other_runs(first)
+        self._keyspace, self._ignored = keyspace, _compute_other_runs_values(first)
 
     def draw(self, f: str, number: int) -> Invocation:
         del number
@@ -68,7 +68,7 @@ class Queues:
     type = "queue"
 
     def __init__(self, keyspace: Keyspace, first: int) -> None:
-        self._keyspace, self._ignored = keyspace, _values_of_other_runs(first)
+        self._keyspace, self._ignored = keyspace, _compute_other_runs_values(first)
 
     def draw(self, f: str, number: int) -> Invocation:
         del number
@@ -96,7 +96,7 @@ class Logs:
         self._next: dict[str, int] = {}
 
     def draw(self, f: str, number: int) -> Invocation:
-        key = self._keyspace.numbered("g", number)
+        key = self._keyspace.format_numbered_key("g", number)
         if f == "send":
             return Invocation(f, key, int(self._keyspace.value()), self.type)
         return poll_from(key, self._next.get(key, 0))
@@ -140,7 +140,7 @@ class ClientTransactions(ListTransactions):
     """The list-append workload for a user's client, which gets a whole transaction in one call."""
 
     def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
-        steps = operation.value or [["r", key, None] for key in self._lists(operation.key)]
+        steps = operation.value or [["r", key, None] for key in self._list_keys(operation.key)]
         requested = [[f, key, None if value is None else int(value)] for f, key, value in steps]
         done = channel.request(("txn", requested), timeout_s)
         return Answer("ok", [[f, key, _as_text(value)] for f, key, value in done])
@@ -150,7 +150,7 @@ def _as_text(value: Any) -> Any:
     return list(map(str, value)) if isinstance(value, list) else str(value)
 
 
-def workload_for(name: str, first: int) -> Callable[[Keyspace, random.Random], SoleWorkload]:
+def get_workload_factory(name: str, first: int) -> Callable[[Keyspace, random.Random], SoleWorkload]:
     """Returns the constructor of the workload with this name. `first` is the run's `first_value`."""
     makers: Mapping[str, Callable[[Keyspace, random.Random], SoleWorkload]] = {
         "set": lambda keyspace, _: Sets(keyspace, first),

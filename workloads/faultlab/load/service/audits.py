@@ -180,7 +180,7 @@ def _unwrap_listener(listener: Listener, source: UserCode) -> tuple[str, CodeTyp
         if inner is None:
             break
         function = inner
-    return getattr(function, "__name__", type(function).__name__), _code_of(function)
+    return getattr(function, "__name__", type(function).__name__), _get_code(function)
 
 
 def _find_wrapped_function(wrapper: Any, source: UserCode) -> Listener | None:
@@ -188,7 +188,7 @@ def _find_wrapped_function(wrapper: Any, source: UserCode) -> Listener | None:
 
     Such a wrapper is recognised by containing exactly one function that may assert.
     """
-    code = _code_of(wrapper)
+    code = _get_code(wrapper)
     if code is None or (has_assertion(code) and not code.co_flags & inspect.CO_VARARGS):
         return None
     values = [] if inspect.isroutine(wrapper) else list(getattr(wrapper, "__dict__", {}).values())
@@ -203,6 +203,6 @@ def _find_wrapped_function(wrapper: Any, source: UserCode) -> Listener | None:
     return inner[0] if len(inner) == 1 else None
 
 
-def _code_of(function: Any) -> CodeType | None:
+def _get_code(function: Any) -> CodeType | None:
     code = getattr(function, "__code__", None) or getattr(type(function).__call__, "__code__", None)
     return code if isinstance(code, CodeType) else None

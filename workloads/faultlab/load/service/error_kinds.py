@@ -97,7 +97,7 @@ def classify(error: object, *, has_status: bool = False) -> ErrorKind:
     chain = list(iter_causes(error))
     class_kinds: list[ErrorKind | None] = []
     for cause in chain:
-        class_kinds += map(_classify_by_class, class_names(cause))
+        class_kinds += map(_classify_by_class, get_class_names(cause))
     kind_by_class = _pick_most_specific(class_kinds)
     if has_status:
         return "status" if any(map(_is_status, chain)) else kind_by_class or "rejected"
@@ -112,11 +112,11 @@ def classify(error: object, *, has_status: bool = False) -> ErrorKind:
         # pymongo calls a refused connection a timeout, and socket.io a timeout a connection error.
         return _pick_most_specific((kind_by_class, kind_by_text)) or kind_by_class
     # locust-plugins passes on a browser's errors as CatchResponseError.
-    if any(class_names(cause) & (_REJECTION_CLASSES - {"CatchResponseError"}) for cause in chain):
+    if any(get_class_names(cause) & (_REJECTION_CLASSES - {"CatchResponseError"}) for cause in chain):
         return "rejected"
     if kind_by_text:
         return kind_by_text
-    is_own = isinstance(error, _LOCUSTFILE_ERRORS) or "CatchResponseError" in class_names(error)
+    is_own = isinstance(error, _LOCUSTFILE_ERRORS) or "CatchResponseError" in get_class_names(error)
     return "rejected" if is_own else "unclassified"
 
 
@@ -126,12 +126,12 @@ def find_status(error: object) -> int | None:
     """
     chain = list(iter_causes(error))
     for cause in chain:
-        if status := _carried_status(cause):
+        if status := _find_carried_status(cause):
             return status
         if _classify_by_code(cause):
             return None
     if isinstance(error, _LOCUSTFILE_ERRORS) or any(
-        _classify_by_class(name) for name in class_names(chain[-1])
+        _classify_by_class(name) for name in get_class_names(chain[-1])
     ):
         return None
     match = _STATUS.search(_normalize_text(error))
@@ -151,7 +151,7 @@ def iter_causes(error: object) -> Iterator[object]:
             return
 
 
-def class_names(error: object) -> set[str]:
+def get_class_names(error: object) -> set[str]:
     return {kind.__name__ for kind in type(error).__mro__}
 
 
@@ -159,7 +159,7 @@ def find_grpc_code(error: object) -> str | None:
     """Returns the name of a gRPC status, such as `UNAVAILABLE`, from an error or its text; None if there is
     none.
     """
-    if "RpcError" in class_names(error) and callable(code := _safe_getattr(error, "code")):
+    if "RpcError" in get_class_names(error) and callable(code := _safe_getattr(error, "code")):
         return str(_safe_getattr(code(), "name"))
     if isinstance(error, _LOCUSTFILE_ERRORS):
         return None
@@ -177,16 +177,16 @@ def _classify_by_code(error: object) -> ErrorKind | None:
     if isinstance(error, OSError) and error.errno in _NO_ROUTE:
         return "notSent"
     # How PyMySQL and mysqlclient say that the connection is closed.
-    if "InterfaceError" in class_names(error) and _safe_getattr(error, "args") == (0, ""):
+    if "InterfaceError" in get_class_names(error) and _safe_getattr(error, "args") == (0, ""):
         return "broken"
     return None
 
 
 def _is_status(error: object) -> bool:
-    return bool(_carried_status(error) or class_names(error) & _LOCUST_STATUS_ERRORS)
+    return bool(_find_carried_status(error) or get_class_names(error) & _LOCUST_STATUS_ERRORS)
 
 
-def _carried_status(error: object) -> int | None:
+def _find_carried_status(error: object) -> int | None:
     response = _safe_getattr(error, "response")
     candidates = [_safe_getattr(error, name) for name in ("status_code", "status", "errcode")]
     candidates.append(_safe_getattr(response, "status_code"))

@@ -49,7 +49,7 @@ class FileWatch:
         self._source = source
         self._files = MissedFiles(left_behind, source.root)
         # A task may make the same request thousands of times in a second.
-        self._missed_by = lru_cache(_CACHE_SIZE)(self._files.missed_by)
+        self._missed_by = lru_cache(_CACHE_SIZE)(self._files.find_missed)
         self._noted: dict[tuple[Access, str], tuple[list[str], _Caller]] = {}
 
     def install(self) -> None:
@@ -69,7 +69,7 @@ class FileWatch:
         """Returns what was missed so far, in the order in which the code asked for it."""
         misses: list[Miss] = []
         for (access, requested), (names, caller) in list(self._noted.items()):
-            names[:] = self._files.still_missed(access, requested, names)
+            names[:] = self._files.filter_still_missed(access, requested, names)
             if names:
                 misses.append(self._files.build_miss(access, requested, names, caller.file, caller.line))
         return tuple(misses)

@@ -100,7 +100,7 @@ def _wrap_user_stop(worker: ServiceWorker, end: Method) -> Method:
     @wraps(end)
     def stop(user: Any, *more: Any, **options: Any) -> Any:
         if getcurrent() is not user.greenlet:  # A task may call `self.stop()`.
-            worker.user_of(user.greenlet).dismissed = True
+            worker.get_user(user.greenlet).dismissed = True
         return end(user, *more, **options)
 
     return stop
@@ -111,7 +111,7 @@ def _wrap_execute_task(worker: ServiceWorker, run: Method) -> Method:
 
     @wraps(run)
     def execute_next_task(tasks: Any) -> None:
-        user, task = worker.user_of(getcurrent()), tasks._task_queue[0]
+        user, task = worker.get_user(getcurrent()), tasks._task_queue[0]
         name = getattr(task, "__qualname__", None) or type(task).__name__
         user.begin_task(name)
         if not isinstance(task, type):  # A TaskSet may have an `on_start` of its own.

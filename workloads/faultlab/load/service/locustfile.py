@@ -47,7 +47,7 @@ START_NS = int(os.environ["FAULTLAB_LOAD_START_NS"])
 SOURCE = (
     UserCode(Path(default_users.__file__), Path(default_users.__file__).parent)
     if CONFIG.locustfile is None
-    else own_file.working_copy(CONFIG.locustfile, Path(CONFIG.data_dir))
+    else own_file.locate_working_copy(CONFIG.locustfile, Path(CONFIG.data_dir))
 )
 LOG = UserLog(SOURCE, lambda: time.monotonic_ns() - START_NS)
 AUDIT_TIMEOUT_S = read_audit_timeout_s({} if CONFIG.locustfile is None else CONFIG.locustfile.env)
@@ -56,7 +56,7 @@ USER_CLASSES = UserClassTracker()
 PROBE = ConnectionProbe(CONFIG, START_NS)
 
 
-def _new_worker(number: int) -> ServiceWorker:
+def _create_worker(number: int) -> ServiceWorker:
     random.seed(f"{CONFIG.seed}/{number}")  # Locust draws tasks and wait times from this generator.
     return ServiceWorker(CONFIG, LOG, ENDING, number=number, start_ns=START_NS)
 
@@ -80,13 +80,15 @@ class _ServiceCoordinator(Coordinator[ServiceWorker]):
         super().finish()
         if self.worker is None:
             # The master's listeners may sum up what those of the workers have sent.
-            ENDING.conclude(lambda: all(phase in ("finished", "failed") for phase in self._worker_phases()))
+            ENDING.conclude(
+                lambda: all(phase in ("finished", "failed") for phase in self._list_worker_phases())
+            )
 
     def history(self) -> Iterator[bytes]:
         LOG.needed_users = USER_CLASSES.needed_users()
         return super().history()
 
-    def _last_events(self) -> Iterator[bytes]:
+    def _iter_extra_events(self) -> Iterator[bytes]:
         return PROBE.history()
 
     def _drain(self) -> None:
@@ -108,7 +110,7 @@ class _ServiceCoordinator(Coordinator[ServiceWorker]):
         return "finishing" if phase == "finished" and not ENDING.is_over else phase
 
 
-coordinator = _ServiceCoordinator(CONFIG, START_NS, _new_worker, LOG)
+coordinator = _ServiceCoordinator(CONFIG, START_NS, _create_worker, LOG)
 
 
 @events.init.add_listener
@@ -151,7 +153,7 @@ def _take_turn() -> bool:
 
 def _request_failed() -> bool:
     assert coordinator.worker is not None, "users run in workers"
-    return coordinator.worker.user_of(getcurrent()).after == "failure"
+    return coordinator.worker.get_user(getcurrent()).after == "failure"
 
 
 def _load_classes() -> dict[str, Any]:

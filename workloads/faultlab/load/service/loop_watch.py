@@ -124,8 +124,8 @@ class LoopWatch:
         return _Counters(
             at_ns=time.monotonic_ns(),
             cpu_ns=time.clock_gettime_ns(self._cpu_clock),
-            queued_ns=_queued_ns(self._schedstat),
-            sampler_queued_ns=_queued_ns(own_schedstat),
+            queued_ns=_read_queued_ns(self._schedstat),
+            sampler_queued_ns=_read_queued_ns(own_schedstat),
             sampler_sleeps=resource.getrusage(resource.RUSAGE_THREAD).ru_nvcsw,
             page_faults=resource.getrusage(resource.RUSAGE_SELF).ru_majflt,
         )
@@ -173,7 +173,7 @@ def _build_sample(before: _Counters, now: _Counters, location: CodeLocation | No
     )
 
 
-def _queued_ns(schedstat: int) -> int:
+def _read_queued_ns(schedstat: int) -> int:
     buffer = ctypes.create_string_buffer(80)
     _pread(schedstat, buffer, len(buffer) - 1, 0)
     return int(buffer.value.split()[1])

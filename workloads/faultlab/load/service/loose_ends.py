@@ -57,7 +57,7 @@ class LooseEnds:
         self._timers: list[Any] = []
 
     def on_enter(self, frame: FrameType) -> None:
-        if next(self._own_frames(frame.f_back), None) is None:
+        if next(self._iter_user_frames(frame.f_back), None) is None:
             self._running.add(frame)
 
     def on_return(self, frame: FrameType) -> None:
@@ -65,7 +65,7 @@ class LooseEnds:
 
     def on_spawn(self, greenlet: Any) -> None:
         """Records a greenlet that may assert and will start, perhaps much later."""
-        if code := self._asserting_code_of(getattr(greenlet, "_run", None)):
+        if code := self._get_asserting_code(getattr(greenlet, "_run", None)):
             self._spawned.append((greenlet, code))
 
     def on_timer_start(self, timer: Any) -> None:
@@ -86,7 +86,7 @@ class LooseEnds:
             self._failed[location].held_last = False
         if not isinstance(error, AssertionError):
             return
-        frames = list(self._own_frames(frame))
+        frames = list(self._iter_user_frames(frame))
         if frames[-1] not in self._running:
             return
         known = next((assertion for assertion in self._failed.values() if error in assertion.failures), None)
@@ -126,7 +126,7 @@ class LooseEnds:
         codes = [frame.f_code for frame in self._running if may_assert(frame.f_code, self._source)]
         codes += [code for greenlet, code in self._spawned if not greenlet.dead]
         waiting = (timer for timer in self._timers if not timer.finished.is_set())
-        codes += filter(None, (self._asserting_code_of(timer.function) for timer in waiting))
+        codes += filter(None, (self._get_asserting_code(timer.function) for timer in waiting))
         return min((code.co_name for code in codes), default="")
 
     def _may_be_retried(self, error: BaseException, caught: ErrorSighting) -> bool:
@@ -143,11 +143,11 @@ class LooseEnds:
             loops += classify_enclosing_loops(file, line)
         return any(loops) if loops else not caught.is_in_background
 
-    def _asserting_code_of(self, function: Any) -> CodeType | None:
+    def _get_asserting_code(self, function: Any) -> CodeType | None:
         code = getattr(getattr(function, "func", function), "__code__", None)
         return code if isinstance(code, CodeType) and may_assert(code, self._source) else None
 
-    def _own_frames(self, frame: FrameType | None) -> Iterator[FrameType]:
+    def _iter_user_frames(self, frame: FrameType | None) -> Iterator[FrameType]:
         """Yields the frames of the user's code, from this frame outwards."""
         while frame is not None:
             if self._source.contains(frame.f_code.co_filename):

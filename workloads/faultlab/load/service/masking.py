@@ -21,11 +21,11 @@ from faultlab.contract.locustfile.masking import (
     SYSTEM_SECRETS,
     describe_placeholders,
     find_secret_options,
+    find_variable_for,
     mask_file,
-    variable_for,
 )
 from faultlab.contract.locustfile.settings import BadSettings, read_settings
-from faultlab.contract.locustfile.variables import secret_variables
+from faultlab.contract.locustfile.variables import list_secret_variables
 from faultlab.contract.spreadsheets import USER_TEXT_COLUMNS
 from faultlab.load.service.numbering import SharedNumbering
 from faultlab.masking import PLACEHOLDER, Masker, SecretFinder, split_secret
@@ -74,7 +74,7 @@ class LoadSecrets:
         ]
         self._names |= find_secret_options(sources) or set()
         from_secrets = SecretFinder(self._names)
-        for name in secret_variables():
+        for name in list_secret_variables():
             whole = os.environ.get(name, "")
             for value in split_secret(whole):
                 # The manifest shows the code, so its words are public, as is the user `orders` in `/orders`.
@@ -133,10 +133,10 @@ SECRETS: Final = LoadSecrets()
 
 def find_placeholder_problem(locustfile: Locustfile) -> str:
     """Returns why the load cannot run with these variables and settings; empty if no masked value is left."""
-    from_secrets = secret_variables()
+    from_secrets = list_secret_variables()
     values = {f"env.{name}": value for name, value in locustfile.env.items() if name != ENDPOINTS}
     for name, value in locustfile.settings.items():
-        if variable_for(f"load.locustfile.settings.{name}") not in from_secrets:
+        if find_variable_for(f"load.locustfile.settings.{name}") not in from_secrets:
             values[f"settings.{name}"] = value
     values["indexUrl"] = locustfile.index_url or ""
     return describe_placeholders(

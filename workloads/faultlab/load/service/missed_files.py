@@ -45,23 +45,23 @@ class MissedFiles:
         self._root, self._command_folder = _to_name(left_behind.root), _to_name(left_behind.command_folder)
         self._files = {_to_name(path): reason for path, reason in left_behind.files.items()}
         self._unlisted = {_to_name(path): reason for path, reason in left_behind.folders.items()}
-        self._folders = set(chain.from_iterable(map(_parents, self._files)))
+        self._folders = set(chain.from_iterable(map(_list_parents, self._files)))
         self._sent = {self._name_of(str(path)) for path in root.rglob("*") if path.is_file()}
-        self._sent_folders = set(chain.from_iterable(map(_parents, self._sent)))
+        self._sent_folders = set(chain.from_iterable(map(_list_parents, self._sent)))
         # `..` stops at the pod's `/`, where it may climb on to one of these on the user's machine.
         self._above_pod = [
-            folder for folder in _parents(self._name_of("/")) if folder.startswith(_to_name("."))
+            folder for folder in _list_parents(self._name_of("/")) if folder.startswith(_to_name("."))
         ]
         absolute = {os.path.expanduser(path): _to_name(name) for path, name in left_behind.absolute.items()}
         self._absolute = {path: name for path, name in absolute.items() if not _exists_or_matches(path)}
 
-    def missed_by(self, request: FileRequest) -> tuple[str, list[str]]:
+    def find_missed(self, request: FileRequest) -> tuple[str, list[str]]:
         """Returns the name that was asked for, and the names of the files that the request missed.
 
         It must not look at the disk, which would be a further request.
         """
         path = os.path.normpath(os.path.join(request.working_directory, request.path))
-        if request.access != "import" and (absolute := self._absolute_for(path, request.access)):
+        if request.access != "import" and (absolute := self._find_absolute_path(path, request.access)):
             return absolute, [absolute]
         candidates = [self._name_of(path)]
         if not os.path.isabs(request.path):
@@ -79,21 +79,22 @@ class MissedFiles:
                 return name, missed
         return candidates[0], []
 
-    def still_missed(self, access: Access, requested: str, names: Sequence[str]) -> list[str]:
+    def filter_still_missed(self, access: Access, requested: str, names: Sequence[str]) -> list[str]:
         """Returns the names without those that the load has since made itself."""
         if requested in self._absolute:
             return [] if _exists_or_matches(requested) else list(names)
         if access in ("glob", "list"):
             written = {
-                folder: self._extensions_written(folder) for folder in set(map(os.path.dirname, names))
+                folder: self._collect_written_extensions(folder)
+                for folder in set(map(os.path.dirname, names))
             }
             return [
                 name
                 for name in names
                 if _extension(name) not in written[os.path.dirname(name)]
-                and not os.path.exists(self._in_pod(name))
+                and not os.path.exists(self._to_pod_path(name))
             ]
-        return [] if os.path.exists(self._in_pod(requested)) else list(names)
+        return [] if os.path.exists(self._to_pod_path(requested)) else list(names)
 
     def build_miss(self, access: Access, requested: str, names: Sequence[str], file: str, line: int) -> Miss:
         """Returns the fact for the judge, with paths as the user would type them."""
@@ -110,44 +111,44 @@ class MissedFiles:
             file,
             line,
             self._to_user_path(first),
-            self._reason(first),
+            self._get_reason(first),
             len(names),
             include,
         )
 
-    def _absolute_for(self, path: str, access: Access) -> str | None:
+    def _find_absolute_path(self, path: str, access: Access) -> str | None:
         """Returns the absolute path or pattern of the code that this request is for, if the pod lacks it."""
         parts = PurePosixPath(path).parts
         for known in self._absolute:
             if path == known or _matches(parts, PurePosixPath(known).parts):
                 return known
         # A test for a file in such a folder may well fail on the user's machine too.
-        folders = (folder for folder in _parents(path) if folder in self._absolute and access != "probe")
+        folders = (folder for folder in _list_parents(path) if folder in self._absolute and access != "probe")
         return next(folders, None)
 
     def _find_missed(self, access: Access, name: str) -> list[str]:
         if access == "import":
             modules = [module for module in (f"{name}/__init__.py", f"{name}.py") if module in self._files]
-            return modules[:1] or [file for file in self._files_below(name) if file.endswith(".py")]
+            return modules[:1] or [file for file in self._list_files_below(name) if file.endswith(".py")]
         if access == "list":
             # A subfolder that is missing altogether is missing from the listing too.
-            return self._pick_needed(name, self._absent_entries(name, lambda _: True))
+            return self._pick_needed(name, self._list_absent_entries(name, lambda _: True))
         if access == "glob":
-            return self._missed_by_glob(name)
+            return self._find_missed_by_glob(name)
         if name in self._files:
             return [name]
         if name in self._sent or name in self._sent_folders:
             return []
         if access == "probe" and name in self._folders:
-            return self._pick_needed(name, self._files_below(name))
-        return self._unlisted_around(name)
+            return self._pick_needed(name, self._list_files_below(name))
+        return self._find_unlisted_parent(name)
 
-    def _missed_by_glob(self, pattern: str) -> list[str]:
+    def _find_missed_by_glob(self, pattern: str) -> list[str]:
         parts = PurePosixPath(pattern).parts
-        start = next(folder for folder in _parents(pattern) if not _has_wildcard(folder))
-        found = [name for name in self._files_below(start) if _matches(PurePosixPath(name).parts, parts)]
+        start = next(folder for folder in _list_parents(pattern) if not _has_wildcard(folder))
+        found = [name for name in self._list_files_below(start) if _matches(PurePosixPath(name).parts, parts)]
         if parts[-1] == "*" and os.path.dirname(pattern) == start:
-            found = self._absent_entries(start, lambda entry: not entry.startswith("."))
+            found = self._list_absent_entries(start, lambda entry: not entry.startswith("."))
         return self._pick_needed(start, found, is_selective=parts[-1].strip("*.") != "")
 
     def _pick_needed(self, folder: str, names: list[str], *, is_selective: bool = False) -> list[str]:
@@ -157,7 +158,7 @@ class MissedFiles:
         """
         ordinary = [name for name in names if self._files[name] not in _PRIVATE]
         if folder not in self._sent_folders:
-            return ordinary or names or self._unlisted_around(folder)
+            return ordinary or names or self._find_unlisted_parent(folder)
         if is_selective:
             return ordinary
         # Code that lists its own folder skips the README there, by a test that cannot be seen from here.
@@ -170,28 +171,28 @@ class MissedFiles:
             or (not used and _extension(name) != ".py")
         ]
 
-    def _absent_entries(self, folder: str, is_listed: Callable[[str], bool]) -> list[str]:
+    def _list_absent_entries(self, folder: str, is_listed: Callable[[str], bool]) -> list[str]:
         """Returns the files in this folder, and all those in its subfolders that the pod does not have."""
         absent: list[str] = []
-        for name in self._files_below(folder):
+        for name in self._list_files_below(folder):
             entry = PurePosixPath(name).relative_to(folder).parts[0]
             if is_listed(entry) and os.path.join(folder, entry) not in self._sent_folders:
                 absent.append(name)
         return absent
 
-    def _files_below(self, folder: str) -> list[str]:
+    def _list_files_below(self, folder: str) -> list[str]:
         if folder not in self._folders:
             return []
         prefix = os.path.join(folder, "")
         return sorted(name for name in self._files if name.startswith(prefix))
 
-    def _unlisted_around(self, name: str) -> list[str]:
+    def _find_unlisted_parent(self, name: str) -> list[str]:
         """Returns, in a list, the innermost enclosing folder that was too large to list and of which nothing
         was sent.
 
         Such a folder represents its files.
         """
-        around = (name, *_parents(name))
+        around = (name, *_list_parents(name))
         return [folder for folder in around if folder in self._unlisted and folder not in self._sent_folders][
             :1
         ]
@@ -203,9 +204,9 @@ class MissedFiles:
         return name in self._sent or name in self._sent_folders
 
     def _is_data(self, name: str) -> bool:
-        return self._reason(name) not in _PRIVATE and os.path.basename(name) not in _PROJECT_FILES
+        return self._get_reason(name) not in _PRIVATE and os.path.basename(name) not in _PROJECT_FILES
 
-    def _extensions_written(self, folder: str) -> set[str]:
+    def _collect_written_extensions(self, folder: str) -> set[str]:
         """Returns the extensions of the files in a folder that the load has created itself.
 
         If the load has written logs there, the logs that were left behind are only older output.
@@ -213,13 +214,13 @@ class MissedFiles:
         if folder in self._sent_folders:
             return set()
         try:
-            return set(map(_extension, os.listdir(self._in_pod(folder))))
+            return set(map(_extension, os.listdir(self._to_pod_path(folder))))
         except OSError:
             return set()
 
     def _suggest_includes(self, access: Access, requested: str, names: Sequence[str]) -> Iterable[str]:
         """Returns the paths or patterns that the user should pass to `--include`."""
-        if len(names) <= MAX_INCLUDES or self._reason(names[0]) in _PRIVATE:
+        if len(names) <= MAX_INCLUDES or self._get_reason(names[0]) in _PRIVATE:
             return names[:MAX_INCLUDES]  # A pattern does not send a credential.
         if access == "glob" and _extension(requested):
             return [requested]
@@ -230,13 +231,13 @@ class MissedFiles:
         is_flat = all(os.path.dirname(name) == folder for name in names)
         return [os.path.join(folder, f"*{ending}" if is_flat else f"**/*{ending}") for ending in endings]
 
-    def _reason(self, name: str) -> Reason:
+    def _get_reason(self, name: str) -> Reason:
         return self._files.get(name) or self._unlisted[name]
 
     def _name_of(self, path_in_pod: str) -> str:
         return os.path.normpath(os.path.join(self._root, os.path.relpath(path_in_pod, self._pod_root)))
 
-    def _in_pod(self, name: str) -> str:
+    def _to_pod_path(self, name: str) -> str:
         return os.path.normpath(os.path.join(self._pod_root, os.path.relpath(name, self._root)))
 
     def _to_user_path(self, name: str) -> str:
@@ -256,7 +257,7 @@ def _exists_or_matches(path: str) -> bool:
     return os.path.exists(path) or any(glob.iglob(path, recursive=True))
 
 
-def _parents(name: str) -> list[str]:
+def _list_parents(name: str) -> list[str]:
     return [str(folder) for folder in PurePosixPath(name).parents]
 
 

@@ -55,7 +55,7 @@ class SharedNumbering:
             self._read_bytes += _RECORD_BYTES
             if len(self._placeholders) < MAX_NUMBERED:
                 before, secret = record[:_DIGEST_BYTES].hex(), record[_DIGEST_BYTES:].hex()
-                self._placeholders[record] = self._numbering.placeholder(before, secret)
+                self._placeholders[record] = self._numbering.get_placeholder(before, secret)
 
 
 def _digest(text: str) -> bytes:

@@ -5,7 +5,13 @@ from typing import Final
 
 from faultlab.contract.users import UNCLASSIFIED
 from faultlab.history.events import EventType
-from faultlab.load.service.error_kinds import class_names, classify, find_grpc_code, find_status, iter_causes
+from faultlab.load.service.error_kinds import (
+    classify,
+    find_grpc_code,
+    find_status,
+    get_class_names,
+    iter_causes,
+)
 from faultlab.load.service.masking import SECRETS
 
 MAX_DETAIL_LENGTH: Final = 200
@@ -28,7 +34,7 @@ def classify_failure(exception: object, status: int | None) -> tuple[EventType, 
         return "fail" if kind == "notSent" else "info", f"connection: {cause}"
     if kind == "unclassified":
         return "fail", f"{UNCLASSIFIED}{_describe(exception)}"
-    has_own_message = class_names(exception) & {"ResponseError", "CatchResponseError"}
+    has_own_message = get_class_names(exception) & {"ResponseError", "CatchResponseError"}
     return "fail", f"rejected: {_sanitize(exception) if has_own_message else _describe(exception)}"
 
 

@@ -18,7 +18,7 @@ from faultlab.load.service.errors import LocustfileError, UserCode, explain
 from faultlab.load.service.file_watch import FileWatch
 
 
-def working_copy(locustfile: Locustfile, data_dir: Path) -> UserCode:
+def locate_working_copy(locustfile: Locustfile, data_dir: Path) -> UserCode:
     """Returns the location of the copy that runs, which is in a folder that it can write to."""
     root = data_dir / "locustfile"
     return UserCode(root / (locustfile.place or Path(locustfile.path).name), root)
@@ -34,13 +34,13 @@ def prepare(locustfile: Locustfile, data_dir: Path) -> None:
 
     Raises `LocustfileError`.
     """
-    copy = working_copy(locustfile, data_dir)
+    copy = locate_working_copy(locustfile, data_dir)
     working_directory = copy.root / (locustfile.working_directory or "")
     try:
         for path in filter(None, (locustfile.place, locustfile.working_directory)):
             check_path(path)
         working_directory.mkdir(parents=True, exist_ok=True)
-        _lay_out(locustfile, copy)
+        _write_files(locustfile, copy)
     except (BadFiles, OSError) as error:
         raise LocustfileError(f"the files of the locustfile: {error}") from error
     if not copy.file.is_file():
@@ -55,9 +55,11 @@ def prepare(locustfile: Locustfile, data_dir: Path) -> None:
     os.chdir(working_directory)
 
 
-def _lay_out(locustfile: Locustfile, copy: UserCode) -> None:
+def _write_files(locustfile: Locustfile, copy: UserCode) -> None:
     if locustfile.files is not None:
-        for path, content in msgspec.json.decode(Path(locustfile.files).read_bytes(), type=Files).unpacked():
+        for path, content in msgspec.json.decode(
+            Path(locustfile.files).read_bytes(), type=Files
+        ).iter_unpacked():
             (copy.root / path).parent.mkdir(parents=True, exist_ok=True)
             (copy.root / path).write_bytes(content)
     given = Path(locustfile.path)

@@ -82,7 +82,7 @@ def _is_installed(requirement: Requirement, path: list[str], depth: int = 0) -> 
     return True
 
 
-def index_options(index_url: str | None) -> list[str]:
+def build_index_options(index_url: str | None) -> list[str]:
     """Returns pip's options for the index. pip ignores one over plain HTTP, such as a local mirror, unless it
     is trusted.
 
@@ -107,7 +107,7 @@ def _install(requirements: Sequence[str], index_url: str | None, folder: Path) -
     python = sys.executable if importlib.util.find_spec("pip") else f"{sys.base_prefix}/bin/python3"
     command = [python, "-m", "pip", "install", "--target", str(folder / "site"), "-c", str(constraints)]
     command += ["--no-cache-dir", "--no-input", "--no-compile", "--disable-pip-version-check"]
-    command += ["--retries", "1", "--timeout", "10", *index_options(index_url)]
+    command += ["--retries", "1", "--timeout", "10", *build_index_options(index_url)]
     try:
         done = subprocess.run(
             [*command, "--", *requirements],

@@ -113,7 +113,7 @@ class RequestRecorder(HistoryRecorder):
             )
             lane.free_ns, process, key = end_ns, lane.process, mask(f"{method} {name}")[:MAX_KEY_LENGTH]
             if outcome == "info":
-                lane.process = self.new_process()
+                lane.process = self.allocate_process()
             invoke = Event(process, "invoke", "request", key, None, begin_ns - zero)
             if intended_ns is not None:
                 invoke.intended = intended_ns - zero
@@ -141,13 +141,13 @@ class RequestRecorder(HistoryRecorder):
         for lane in lanes:
             if lane.free_ns < begin_ns:
                 return lane
-        process = self.new_process()
+        process = self.allocate_process()
         lanes.append(Lane(process, lanes[0].session if lanes else process))
         return lanes[-1]
 
-    def _completed_since(self, from_ns: int) -> list[Completion]:
+    def _list_completed_since(self, from_ns: int) -> list[Completion]:
         self._process_ended()
-        return super()._completed_since(from_ns)
+        return super()._list_completed_since(from_ns)
 
     def flush(self) -> None:
         """Writes the events that have waited long enough."""

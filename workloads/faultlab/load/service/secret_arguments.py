@@ -3,7 +3,7 @@
 from typing import Any
 
 from faultlab.contract.locustfile.settings import LAB_SETTINGS
-from faultlab.contract.locustfile.variables import secret_variables
+from faultlab.contract.locustfile.variables import list_secret_variables
 
 
 def take_from_secrets(parser: Any, **_: Any) -> None:
@@ -12,7 +12,7 @@ def take_from_secrets(parser: Any, **_: Any) -> None:
     Locust reads a variable only for an argument that declares one. Here `LOCUST_API_TOKEN` from a Secret sets
     `--api-token` in any case, so that the token need not appear in locust.conf.
     """
-    variables = secret_variables()
+    variables = list_secret_variables()
     for action in parser._actions:  # argparse has no public list of them.
         for option in action.option_strings:
             setting = option.lstrip("-")

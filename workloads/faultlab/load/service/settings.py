@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from faultlab.contract.addresses import url_host
+from faultlab.contract.addresses import format_url_host
 from faultlab.contract.load import SERVICE_PROTOCOLS, Keys, LoadConfig, Mix
 
 STOP_TIMEOUT_S: Final = 3
@@ -12,7 +12,7 @@ STOP_TIMEOUT_S: Final = 3
 def build_host(config: LoadConfig) -> str:
     """Returns Locust's `host`: a URL for HTTP, and otherwise NAME:PORT."""
     service = config.members[0]
-    address = f"{url_host(service.host)}:{service.client_port}"
+    address = f"{format_url_host(service.host)}:{service.client_port}"
     if config.speaks != "http":
         return address
     return f"{'https' if config.ca_file else 'http'}://{address}"

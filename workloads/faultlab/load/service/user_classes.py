@@ -38,11 +38,11 @@ class UserClassTracker:
         """Returns how many users each class takes until it gets one; see `UsersReport.needed_users`."""
         needed: dict[str, int] = {}
         for choice in self._choices:
-            needed |= _needed_users(choice)
+            needed |= _compute_needed_users(choice)
         return needed
 
 
-def _needed_users(classes: Sequence[Any]) -> dict[str, int]:
+def _compute_needed_users(classes: Sequence[Any]) -> dict[str, int]:
     """Returns the user count at which each class gets its first user, in Locust's order: fixed counts, then
     weights.
     """

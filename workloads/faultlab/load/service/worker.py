@@ -135,7 +135,7 @@ class ServiceWorker(BaseWorker):
         user = self._users[greenlet] = UserState(user_class, active_ns=_now())
         self.log.record_start(user_class)
         greenlet.spawn_tree_locals = {_SPAWN_TREE_KEY: user}
-        greenlet.rawlink(self._user_ended)
+        greenlet.rawlink(self._on_user_ended)
         self._changed_ns = _now()
         self._first_user_ns = self._first_user_ns or self._changed_ns
         if self.phase == "starting":
@@ -149,17 +149,17 @@ class ServiceWorker(BaseWorker):
     def on_user_exception(self, error: BaseException) -> None:
         """Counts an exception that the locustfile raised in this greenlet, unless the load is ending."""
         if self._ends_ns is None:
-            self._count_exception(self.user_of(getcurrent()), error)
+            self._count_exception(self.get_user(getcurrent()), error)
 
     def wait_for_schedule(self) -> bool:
         """Waits until the current user's next request is due; False where there is no schedule."""
-        due_ns = self.user_of(getcurrent()).intended_ns = self._wait_for_arrival()
+        due_ns = self.get_user(getcurrent()).intended_ns = self._wait_for_arrival()
         return due_ns is not None
 
     def begin_request(self, greenlet: Any, method: Any, name: Any) -> OpenRequest:
         """Registers a request that starts now, and returns it."""
         self.end_setup()
-        request = OpenRequest(method, name, self._users.get(greenlet) or self.user_of(greenlet), _now())
+        request = OpenRequest(method, name, self._users.get(greenlet) or self.get_user(greenlet), _now())
         self._open.add(request)
         return request
 
@@ -178,7 +178,7 @@ class ServiceWorker(BaseWorker):
         request = self.reporting.pop(greenlet, None)
         if request is None:
             self.end_setup()
-            user, end_ns = self.user_of(greenlet), _now()
+            user, end_ns = self.get_user(greenlet), _now()
             begin_ns = max(end_ns - max(int((response_time or 0) * 1e6), 1), self._start_ns)
             request, earliest_ns = OpenRequest("", "", user, begin_ns), begin_ns - REPORT_LAG_NS
         elif request in self._open:
@@ -291,13 +291,13 @@ class ServiceWorker(BaseWorker):
         if self.phase != "failed":
             self.phase = "finished"
 
-    def user_of(self, greenlet: Any) -> UserState:
+    def get_user(self, greenlet: Any) -> UserState:
         """Returns the user that runs in this greenlet, or that has spawned it."""
         shared = getattr(greenlet, "spawn_tree_locals", None)
         user: UserState = shared.get(_SPAWN_TREE_KEY, self._no_user) if shared else self._no_user
         return user
 
-    def _user_ended(self, greenlet: Any) -> None:
+    def _on_user_ended(self, greenlet: Any) -> None:
         user, error = self._users.pop(greenlet), greenlet.exception
         self._changed_ns = _now()
         if not self._users:

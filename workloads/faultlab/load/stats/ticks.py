@@ -56,7 +56,7 @@ class Ticker:
         while self._reported_ms < last_ms:
             end_ns = now_ns - (now_ms - self._reported_ms - TICK_MS) * NS_PER_MS
             self._reported_ms += TICK_MS
-            done = self._recorder.completed_between(end_ns - TICK_MS * NS_PER_MS, end_ns)
+            done = self._recorder.list_completed_between(end_ns - TICK_MS * NS_PER_MS, end_ns)
             ticks.append(build_tick(self._reported_ms, done))
         return ticks
 

@@ -98,7 +98,7 @@ class Keyspace:
         """
         return f"{self._prefix}{name}"
 
-    def numbered(self, letter: str, number: int, suffix: str = "") -> str:
+    def format_numbered_key(self, letter: str, number: int, suffix: str = "") -> str:
         """Returns the name of a numbered key: `PREFIX-k7`.
 
         With `in_order` it is `k000007-PREFIX`. The order of the bytes is then that of the numbers, so a store
@@ -111,16 +111,16 @@ class Keyspace:
             return self.key(f"{letter}{number}{suffix}")
         return f"{letter}{number:06}{suffix}-{self._prefix}".rstrip("-")
 
-    def padded(self, value: str) -> str:
+    def pad(self, value: str) -> str:
         """Returns a value as it is sent. The history records it without the padding."""
         return value.ljust(self._value_bytes, ".")
 
-    def unpadded(self, stored: str | None) -> str | None:
+    def unpad(self, stored: str | None) -> str | None:
         """Reverses `padded`. A value with damaged padding is marked, so that it matches no write."""
         if stored is None or not self._value_bytes:
             return stored
         value = stored.rstrip(".")
-        return value if self.padded(value) == stored else f"{value} ({len(stored)} bytes)"
+        return value if self.pad(value) == stored else f"{value} ({len(stored)} bytes)"
 
     def value(self) -> str:
         """Returns a value unique in this run, so that a read identifies the write it saw."""
@@ -150,7 +150,7 @@ class Workload(Protocol):
         """
         ...
 
-    def last(self) -> list[Invocation]:
+    def list_final_reads(self) -> list[Invocation]:
         """Returns the final reads: one for each key that this process or another may have changed."""
         ...
 
@@ -173,11 +173,11 @@ class SoleWorkload(Protocol):
     def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer: ...
 
 
-def unexpected(operation: Invocation, reply: Any) -> Answer:
+def classify_unexpected(operation: Invocation, reply: Any) -> Answer:
     """Classifies an impossible reply as `info`, since its effect is unknown."""
     return Answer("info", error=f"unexpected reply to {operation.f}: {reply!r}"[:200])
 
 
-def text(value: bytes | None) -> str | None:
+def decode_text(value: bytes | None) -> str | None:
     """Decodes a value for the history; invalid UTF-8 survives the round trip."""
     return None if value is None else value.decode("utf-8", "surrogateescape")

@@ -15,8 +15,8 @@ from faultlab.load.workloads.contract import (
     Invocation,
     Keyspace,
     Workload,
-    text,
-    unexpected,
+    classify_unexpected,
+    decode_text,
 )
 
 
@@ -32,9 +32,9 @@ class Counters(Workload):
 
     def draw(self, f: str, number: int) -> Invocation:
         """Returns a read or an incr of counter `number`. Neither has a value."""
-        return Invocation(f, self._keyspace.numbered("c", number), None, self.type)
+        return Invocation(f, self._keyspace.format_numbered_key("c", number), None, self.type)
 
-    def last(self) -> list[Invocation]:
+    def list_final_reads(self) -> list[Invocation]:
         """Returns a read of every counter."""
         return [self.draw(READ, number) for number in range(self._keyspace.count)]
 
@@ -43,9 +43,9 @@ class Counters(Workload):
         if operation.f == READ:
             reply = channel.request(("GET", operation.key), timeout_s)
             if reply is None or isinstance(reply, bytes):
-                return Answer("ok", text(reply))
+                return Answer("ok", decode_text(reply))
         else:
             reply = channel.request(("INCR", operation.key), timeout_s)
             if isinstance(reply, int):
                 return Answer("ok", reply)
-        return unexpected(operation, reply)
+        return classify_unexpected(operation, reply)

@@ -16,7 +16,15 @@ from typing import Final
 import msgspec
 
 from faultlab.contract.shop import PRICES, SOLD_OUT
-from faultlab.load.workloads.contract import READ, Answer, Channel, Invocation, Keyspace, Workload, unexpected
+from faultlab.load.workloads.contract import (
+    READ,
+    Answer,
+    Channel,
+    Invocation,
+    Keyspace,
+    Workload,
+    classify_unexpected,
+)
 
 _ITEMS: Final = tuple(product for product in PRICES if product != SOLD_OUT)
 """An order that inventory refuses has no effects, so a fault that hits it would show nothing."""
@@ -42,7 +50,7 @@ class Customers(Workload):
 
     def draw(self, f: str, number: int) -> Invocation:
         """Returns an operation of customer `number`. A customer who has nothing to cancel orders instead."""
-        customer = self._keyspace.numbered("c", number)
+        customer = self._keyspace.format_numbered_key("c", number)
         if f == READ:
             return Invocation(READ, customer, list(self._unseen[customer]), self.type)
         if f == "cancel" and self._placed[customer]:
@@ -54,9 +62,11 @@ class Customers(Workload):
         order = {"order": self._keyspace.key(name), "item": items[item], "units": units + 1}
         return Invocation("order", customer, order, self.type)
 
-    def last(self) -> list[Invocation]:
+    def list_final_reads(self) -> list[Invocation]:
         """Returns an audit of every customer."""
-        customers = (self._keyspace.numbered("c", number) for number in range(self._keyspace.count))
+        customers = (
+            self._keyspace.format_numbered_key("c", number) for number in range(self._keyspace.count)
+        )
         return [Invocation(READ, customer, None, self.type) for customer in customers]
 
     def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
@@ -66,7 +76,7 @@ class Customers(Workload):
             return self._read(channel, operation, timeout_s)
         reply = channel.request((f.upper(), customer, *map(str, value.values())), timeout_s)
         if not isinstance(reply, bytes):
-            return unexpected(operation, reply)
+            return classify_unexpected(operation, reply)
         if f == "order" and reply != b"rejected":
             self._placed[customer].append(value["order"])
             self._unseen[customer].append(value["order"])
@@ -81,4 +91,4 @@ class Customers(Workload):
             for order in states.keys() & self._unseen[customer]:
                 self._unseen[customer].remove(order)
             return Answer("ok", states)
-        return unexpected(operation, reply)
+        return classify_unexpected(operation, reply)

@@ -15,8 +15,8 @@ from faultlab.load.workloads.contract import (
     Invocation,
     Keyspace,
     Workload,
-    text,
-    unexpected,
+    classify_unexpected,
+    decode_text,
 )
 
 
@@ -40,7 +40,7 @@ class Decisions(Workload):
             f, self._keyspace.key("decision"), None if f == READ else self._keyspace.value(), self.type
         )
 
-    def last(self) -> list[Invocation]:
+    def list_final_reads(self) -> list[Invocation]:
         """Returns a read of the chosen value."""
         return [self.draw(READ, 0)]
 
@@ -49,5 +49,5 @@ class Decisions(Workload):
         command = ("CHOSEN",) if operation.f == READ else ("PROPOSE", str(operation.value))
         reply = channel.request(command, timeout_s)
         if isinstance(reply, bytes) or (reply is None and operation.f == READ):
-            return Answer("ok", text(reply))
-        return unexpected(operation, reply)
+            return Answer("ok", decode_text(reply))
+        return classify_unexpected(operation, reply)

@@ -19,7 +19,7 @@ from collections import Counter, deque
 from typing import Any, Final
 
 from faultlab.contract.load import LIST_APPEND, TransactionSettings, is_long_fork
-from faultlab.load.workloads.contract import READ, Answer, Channel, Invocation, Keyspace, text
+from faultlab.load.workloads.contract import READ, Answer, Channel, Invocation, Keyspace, decode_text
 
 _LISTS: Final = {
     "random": ("a", "b", "c"),
@@ -38,7 +38,7 @@ def _parse_entries(stored: bytes | None) -> list[str]:
 
     Any text after the last comma becomes an entry too, so that it matches no append.
     """
-    *entries, rest = (text(stored) or "").split(",")
+    *entries, rest = (decode_text(stored) or "").split(",")
     return [*entries, rest] if rest else entries
 
 
@@ -68,11 +68,11 @@ class ListTransactions:
         """
         pattern = self._settings.pattern
         group_number, position = divmod(self._drawn[number], 2 if pattern == "onCall" else GROUP_TRANSACTIONS)
-        group = self._keyspace.numbered("t", number, f".{group_number}")
+        group = self._keyspace.format_numbered_key("t", number, f".{group_number}")
         if f == READ:
             return Invocation(READ, group, None, self.type)
         self._drawn[number] += 1
-        lists = self._lists(group)
+        lists = self._list_keys(group)
         if pattern == "random":
             keys = sorted(self._random.choices(lists, k=self._random.randint(2, 4)))
             functions = ["append", *self._random.choices(("r", "append"), k=len(keys) - 1)]
@@ -94,11 +94,11 @@ class ListTransactions:
         def send(*command: str) -> Any:
             return channel.request(command, max(deadline - time.monotonic(), 0))
 
-        steps = operation.value or [["r", key, None] for key in self._lists(operation.key)]
-        send("BEGIN", *(("READ",) if operation.reads_only else ("WRITE", *self._lists(operation.key))))
+        steps = operation.value or [["r", key, None] for key in self._list_keys(operation.key)]
+        send("BEGIN", *(("READ",) if operation.reads_only else ("WRITE", *self._list_keys(operation.key))))
         done: list[list[Any]] = []
         if pattern == "independent" and operation.reads_only:
-            keys = self._lists(operation.key)
+            keys = self._list_keys(operation.key)
             done = [
                 ["r", key, _parse_entries(value)]
                 for key, value in zip(keys, send("MGET", *keys), strict=True)
@@ -129,5 +129,5 @@ class ListTransactions:
         self.saw_long_fork |= any(is_long_fork(snapshot, other) for other in others)
         self._snapshots.append((group, snapshot))
 
-    def _lists(self, group: str) -> list[str]:
+    def _list_keys(self, group: str) -> list[str]:
         return [f"{group}.{name}" for name in _LISTS[self._settings.pattern]]

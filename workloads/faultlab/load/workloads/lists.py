@@ -18,8 +18,8 @@ from faultlab.load.workloads.contract import (
     Invocation,
     Keyspace,
     Workload,
-    text,
-    unexpected,
+    classify_unexpected,
+    decode_text,
 )
 
 LIST_LENGTH = 64
@@ -48,7 +48,7 @@ class Lists(Workload):
         self._appended[number] += 1
         return Invocation("append", key, f"{self._keyspace.value()},", self.type)
 
-    def last(self) -> list[Invocation]:
+    def list_final_reads(self) -> list[Invocation]:
         """Returns a read of every list up to one past this process's current list: others may be ahead."""
         reads: list[Invocation] = []
         for number in range(self._keyspace.count):
@@ -62,15 +62,15 @@ class Lists(Workload):
         if f == READ:
             reply = channel.request(("LRANGE", key, "0", "-1"), timeout_s)
             if isinstance(reply, list):
-                return Answer("ok", text(b"".join(reply)) if reply else None)
+                return Answer("ok", decode_text(b"".join(reply)) if reply else None)
         else:
             reply = channel.request(("RPUSH", key, value), timeout_s)
             if isinstance(reply, int):
                 return Answer("ok", value)
-        return unexpected(operation, reply)
+        return classify_unexpected(operation, reply)
 
     def _current_list_index(self, number: int) -> int:
         return self._appended[number] // LIST_LENGTH
 
     def _key(self, number: int, index: int) -> str:
-        return self._keyspace.numbered("l", number, f".{index}")
+        return self._keyspace.format_numbered_key("l", number, f".{index}")

@@ -16,8 +16,8 @@ from faultlab.load.workloads.contract import (
     Invocation,
     Keyspace,
     Workload,
-    text,
-    unexpected,
+    classify_unexpected,
+    decode_text,
 )
 
 
@@ -40,7 +40,7 @@ class Registers(Workload):
 
         A cas becomes a write if no value has been seen that it could expect.
         """
-        key = self._keyspace.numbered("k", number)
+        key = self._keyspace.format_numbered_key("k", number)
         if f in (READ, "delete"):
             return Invocation(f, key, None, self.type)
         new, expected = self._keyspace.value(), self._seen.get(key)
@@ -48,7 +48,7 @@ class Registers(Workload):
             return Invocation("write", key, new, self.type)
         return Invocation("cas", key, [expected, new], self.type)
 
-    def last(self) -> list[Invocation]:
+    def list_final_reads(self) -> list[Invocation]:
         """Returns a read of every register."""
         return [self.draw(READ, number) for number in range(self._keyspace.count)]
 
@@ -58,10 +58,10 @@ class Registers(Workload):
         if f == READ:
             reply = channel.request(("GET", key), timeout_s)
             if reply is None or isinstance(reply, bytes):
-                self._seen[key] = self._keyspace.unpadded(text(reply))
+                self._seen[key] = self._keyspace.unpad(decode_text(reply))
                 return Answer("ok", self._seen[key])
         elif f == "write":
-            reply = channel.request(("SET", key, self._keyspace.padded(value)), timeout_s)
+            reply = channel.request(("SET", key, self._keyspace.pad(value)), timeout_s)
             if reply == b"OK":
                 self._seen[key] = value
                 return Answer("ok", value)
@@ -72,10 +72,10 @@ class Registers(Workload):
                 return Answer("ok")
         else:
             expected, new = value
-            reply = channel.request(("CAS", key, *map(self._keyspace.padded, (expected, new))), timeout_s)
+            reply = channel.request(("CAS", key, *map(self._keyspace.pad, (expected, new))), timeout_s)
             if reply == 1:
                 self._seen[key] = new
                 return Answer("ok", value)
             if reply == 0:
                 return Answer("fail", error=CAS_MISMATCH)
-        return unexpected(operation, reply)
+        return classify_unexpected(operation, reply)

@@ -15,8 +15,8 @@ from faultlab.load.workloads.contract import (
     Invocation,
     Keyspace,
     Workload,
-    text,
-    unexpected,
+    classify_unexpected,
+    decode_text,
 )
 
 
@@ -36,14 +36,14 @@ class Siblings(Workload):
 
         An update carries its context, so that a retry sends the same command.
         """
-        key = self._keyspace.numbered("s", number)
+        key = self._keyspace.format_numbered_key("s", number)
         if f == READ:
             return Invocation(READ, key, None, self.type)
         context, values = self._seen.get(key, ("", []))
         update = {"value": self._keyspace.value(), "replaces": values, "context": context}
         return Invocation("update", key, update, self.type)
 
-    def last(self) -> list[Invocation]:
+    def list_final_reads(self) -> list[Invocation]:
         """Returns a read of every key."""
         return [self.draw(READ, number) for number in range(self._keyspace.count)]
 
@@ -52,10 +52,10 @@ class Siblings(Workload):
         f, key, update, _ = operation
         if f != READ:
             reply = channel.request(("MVSET", key, update["context"], update["value"]), timeout_s)
-            return Answer("ok", update) if reply == b"OK" else unexpected(operation, reply)
+            return Answer("ok", update) if reply == b"OK" else classify_unexpected(operation, reply)
         match reply := channel.request(("MVGET", key), timeout_s):
             case [bytes(context), list(found)] if all(isinstance(value, bytes) for value in found):
-                values = [text(value) for value in sorted(found)]
+                values = [decode_text(value) for value in sorted(found)]
                 self._seen[key] = (context.decode(errors="replace"), values)
                 return Answer("ok", values)
-        return unexpected(operation, reply)
+        return classify_unexpected(operation, reply)

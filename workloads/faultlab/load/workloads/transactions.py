@@ -19,8 +19,8 @@ from faultlab.load.workloads.contract import (
     Invocation,
     Keyspace,
     Workload,
-    text,
-    unexpected,
+    classify_unexpected,
+    decode_text,
 )
 
 GROUP = "abc"
@@ -40,14 +40,14 @@ class Transactions(Workload):
 
     def draw(self, f: str, number: int) -> Invocation:
         """Draws an operation on group `number`."""
-        group, value = self._keyspace.numbered("t", number), self._keyspace.value
+        group, value = self._keyspace.format_numbered_key("t", number), self._keyspace.value
         if f == READ:
             return Invocation(READ, group, None, self.type)
         x, y, z = (f"{group}.{suffix}" for suffix in next(self._orders))
         steps = [["r", x, None], ["r", y, None], ["w", y, value()], ["w", z, value()]]
         return Invocation("txn", group, steps, self.type)
 
-    def last(self) -> list[Invocation]:
+    def list_final_reads(self) -> list[Invocation]:
         """Returns a read of every group."""
         return [self.draw(READ, number) for number in range(self._keyspace.count)]
 
@@ -59,10 +59,10 @@ class Transactions(Workload):
             command += ("GET", key) if f == "r" else ("SET", key, value)
         reply = channel.request(tuple(command), timeout_s)
         if not isinstance(reply, list) or len(reply) != len(steps):
-            return unexpected(operation, reply)
+            return classify_unexpected(operation, reply)
         done: list[list[Any]] = []
         for (f, key, value), result in zip(steps, reply, strict=True):
             if not (isinstance(result, bytes | None) if f == "r" else result == b"OK"):
-                return unexpected(operation, reply)
-            done.append([f, key, text(result) if f == "r" else value])
+                return classify_unexpected(operation, reply)
+            done.append([f, key, decode_text(result) if f == "r" else value])
         return Answer("ok", done)

@@ -95,7 +95,7 @@ class Nemesis:
             self._host.kill(node)
         else:
             injection.description = f"{node} is paused"
-            self._network.hold(node)
+            self._network.hold_back(node)
             self._host.pause(node)
 
     def _heal(self, injection: Injection) -> None:

@@ -112,7 +112,7 @@ class Network:
                 node, f"{node} sent a message from {format_value(src)}: set src to the node_id from init"
             )
         if self.sent > self._message_budget:
-            raise self._flood_error(f"the nodes sent {self.sent:,} messages")
+            raise self._build_flood_error(f"the nodes sent {self.sent:,} messages")
         if dest in self.sent_to_peers:
             if dest != node:
                 self.sent_to_peers[node] += 1
@@ -153,7 +153,7 @@ class Network:
         else:
             self._deliver(message)
 
-    def hold(self, node: str) -> None:
+    def hold_back(self, node: str) -> None:
         """Holds back what nodes and clients send to this node until `release`. Services still reach it."""
         self._held.setdefault(node, [])
 
@@ -214,7 +214,7 @@ class Network:
         """Adds a message to the waiting bytes. Raises NodeError if they exceed the limit."""
         self._waiting_bytes += len(message.body) + _OVERHEAD
         if self._waiting_bytes > MAX_WAITING_BYTES:
-            raise self._flood_error(
+            raise self._build_flood_error(
                 f"more than {MAX_WAITING_BYTES >> 20} MiB of messages were under way at once"
             )
 
@@ -270,7 +270,7 @@ class Network:
         else:
             (self.clients.get(dest) or self.services[dest])(message)
 
-    def _flood_error(self, symptom: str) -> NodeError:
+    def _build_flood_error(self, symptom: str) -> NodeError:
         latest = self.journal.messages[-1]
         return NodeError(
             latest.origin,

@@ -27,7 +27,7 @@ _canonical: Final = msgspec.json.Encoder(order="sorted").encode
 """Keys and values are kept as JSON in one form, so that equal bytes mean equal values."""
 
 
-def _error(code: int, text: str) -> Body:
+def _build_error(code: int, text: str) -> Body:
     return {"type": "error", "code": code, "text": text}
 
 
@@ -37,11 +37,13 @@ def _apply(request: Body, value: bytes | None) -> tuple[Body, bytes | None]:
     if kind == "write":
         return {"type": "write_ok"}, _canonical(request["value"])
     if value is None and not (kind == "cas" and request.get("create_if_not_exists")):
-        return _error(NO_SUCH_KEY, "key does not exist"), value
+        return _build_error(NO_SUCH_KEY, "key does not exist"), value
     if value is not None and kind == "read":
         return {"type": "read_ok", "value": msgspec.Raw(value)}, value
     if value is not None and value != (expected := _canonical(request["from"])):
-        return _error(PRECONDITION_FAILED, f"the value is {excerpt(value)}, not {excerpt(expected)}"), value
+        return _build_error(
+            PRECONDITION_FAILED, f"the value is {excerpt(value)}, not {excerpt(expected)}"
+        ), value
     return {"type": "cas_ok"}, _canonical(request["to"])
 
 
@@ -75,7 +77,7 @@ class TimestampService(Service):
 
     def answer(self, _sender: str, request: Body) -> tuple[Body, str]:
         if request.get("type") != "ts":
-            return _error(NOT_SUPPORTED, f"{self.name} knows only the type ts"), ""
+            return _build_error(NOT_SUPPORTED, f"{self.name} knows only the type ts"), ""
         return {"type": "ts_ok", "ts": next(self._next)}, ""
 
 
@@ -90,9 +92,9 @@ class Store(Service):
     def answer(self, sender: str, request: Body) -> tuple[Body, str]:
         kind = request.get("type")
         if not isinstance(kind, str) or kind not in _REQUIRED_FIELDS:
-            return _error(NOT_SUPPORTED, f"{self.name} knows the types read, write and cas"), ""
+            return _build_error(NOT_SUPPORTED, f"{self.name} knows the types read, write and cas"), ""
         if not all(field in request for field in _REQUIRED_FIELDS[kind]):
-            return _error(MALFORMED, f"{kind} needs {', '.join(_REQUIRED_FIELDS[kind])}"), ""
+            return _build_error(MALFORMED, f"{kind} needs {', '.join(_REQUIRED_FIELDS[kind])}"), ""
         return self.run(sender, _canonical(request["key"]), request)
 
     def run(self, sender: str, key: bytes, request: Body) -> tuple[Body, str]:

@@ -138,7 +138,7 @@ class Kafka(Workload):
         progress_ns = began_ns = client.now
         while behind:
             before = dict(behind)
-            for keys in _batches(list(behind)):
+            for keys in _split_into_batches(list(behind)):
                 if client.now > min(progress_ns + _TIMEOUT_NS, began_ns + _MAX_FINAL_NS):
                     return
                 reply = yield _poll_request({key: behind[key] for key in keys})
@@ -156,7 +156,7 @@ class Kafka(Workload):
         ends_ns = client.now + _TIMEOUT_NS
         while behind:
             fresh: set[str] = set()
-            for keys in _batches(behind):
+            for keys in _split_into_batches(behind):
                 reply = yield _list_request(keys)
                 if reply.outcome == "ok":
                     fresh |= {key for key in keys if self._commits.is_current(key, reply.value.get(key))}
@@ -171,5 +171,5 @@ class Kafka(Workload):
         yield offsets.judge(record)
 
 
-def _batches(keys: Sequence[str]) -> Iterator[Sequence[str]]:
+def _split_into_batches(keys: Sequence[str]) -> Iterator[Sequence[str]]:
     return (keys[start : start + _BATCH_KEYS] for start in range(0, len(keys), _BATCH_KEYS))

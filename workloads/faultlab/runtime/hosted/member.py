@@ -36,7 +36,7 @@ from .calls import DriverCalls
 from .event_recorder import EventRecorder
 from .node import Host, HostedNode, encode_request
 from .protocol import Event, MemberContext
-from .settings import check_config, members_by_role
+from .settings import check_config, group_members_by_role
 from .signing import Signer
 from .storage import Storage
 from .system import HostedSystem
@@ -82,7 +82,7 @@ class HostedMember(MemberShell):
             Event(type="Started", message=f"{member} starts as {address.role}", role=address.role)
         )
         self.incarnation, self.events = self._recorder.incarnation, self._recorder.events
-        self._group = members_by_role(system, config)
+        self._group = group_members_by_role(system, config)
         context = MemberContext(
             member,
             self._group,
@@ -230,7 +230,7 @@ class HostedMember(MemberShell):
         reason: str | None = getattr(self._protocol, "why_not_ready", lambda _: None)(reachable)
         return reason
 
-    def own_metrics(self) -> "tuple[Numbers, Numbers, LabelledNumbers]":
+    def collect_own_metrics(self) -> "tuple[Numbers, Numbers, LabelledNumbers]":
         return (
             {"clients_waiting": ("Requests that are not answered yet.", self._node.waiting)},
             {"syncs": ("Times that the disk has made something durable.", self._node.syncs)},

@@ -17,7 +17,7 @@ def check_config(system: HostedSystem, config: GroupConfig, member: str) -> Grou
         raise ConfigError(f"members: a name occurs twice in {', '.join(names)}; name each once")
     if member not in names:
         raise ConfigError(f"member {member!r} is not among the members ({', '.join(names)})")
-    group = members_by_role(system, config)
+    group = group_members_by_role(system, config)
     _check_members(system, config, group)
     if not config.data_dir:
         raise ConfigError('dataDir is ""; name the directory where members keep their data, such as /data')
@@ -60,7 +60,7 @@ def _check_rules(system: HostedSystem, config: GroupConfig, names: list[str]) ->
             raise ConfigError(f"memberRules: {rule!r} must be one of {', '.join(system.rules)}")
 
 
-def members_by_role(system: HostedSystem, config: GroupConfig) -> dict[str, tuple[str, ...]]:
+def group_members_by_role(system: HostedSystem, config: GroupConfig) -> dict[str, tuple[str, ...]]:
     """Returns the names of all members and servers by role."""
     group: dict[str, tuple[str, ...]] = {}
     for role in (*system.roles, *system.drivers):

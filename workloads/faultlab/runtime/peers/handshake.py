@@ -177,7 +177,7 @@ class DiallingHandshake:
         """Returns the format version that the peer announced; 0 if none."""
         return self._challenge.language if self._challenge is not None else 0
 
-    def hello(self) -> bytes:
+    def encode_opening(self) -> bytes:
         """Returns the HELLO frame that opens the handshake."""
         return encode_hello(self._hello)
 

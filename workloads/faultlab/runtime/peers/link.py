@@ -280,7 +280,7 @@ class PeerLink:
                 )
                 if connection.transport.is_closing():
                     raise ConnectionResetError(connection.reason)
-                connection.transport.write(dialling.hello())
+                connection.transport.write(dialling.encode_opening())
                 await connection.welcome
         except BaseException:
             if connection is not None:

@@ -78,7 +78,7 @@ class Permissions:
         """
         if not spec.first_key:
             return True
-        keys = spec.keys_in(args)
+        keys = spec.extract_keys(args)
         reads = spec.kind is Kind.READ or not spec.changes
         required = self.readable if reads else self._writable
         if not all(key.startswith(required) for key in keys):

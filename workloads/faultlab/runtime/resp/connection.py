@@ -250,7 +250,7 @@ class RespConnection(asyncio.Protocol):
                 spec, args = self._waiting
                 self._waiting = None
             other_kind = self._slots and (spec.kind is not self._kind or spec.kind is Kind.LOCAL)
-            if other_kind or (spec.may_overtake and not self._reserve_keys(spec.keys_in(args))):
+            if other_kind or (spec.may_overtake and not self._reserve_keys(spec.extract_keys(args))):
                 self._waiting = (spec, args)
                 return False
             self._start(spec, args)

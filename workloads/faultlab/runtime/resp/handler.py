@@ -50,7 +50,7 @@ class CommandSpec(msgspec.Struct, frozen=True):
     If so, the connection delays it while one of its own writes to the same key is in flight.
     """
 
-    def keys_in(self, args: list[bytes]) -> list[bytes]:
+    def extract_keys(self, args: list[bytes]) -> list[bytes]:
         """Returns the keys among a request's arguments."""
         if not self.first_key:
             return []

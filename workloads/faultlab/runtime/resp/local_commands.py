@@ -317,31 +317,33 @@ def _config(_state: ClientState, server: ServerInfo, args: list[bytes]) -> Resul
     return {name: value for name, value in sorted(settings.items()) if is_requested(name)}
 
 
-def _local_spec(name: str, arity: int, summary: str, *flags: str) -> CommandSpec:
+def _build_local_spec(name: str, arity: int, summary: str, *flags: str) -> CommandSpec:
     return CommandSpec(name, arity, Kind.LOCAL, summary, ("fast", *flags))
 
 
 LOCAL_COMMANDS: dict[str, CommandSpec] = {
     spec.name: spec
     for spec in (
-        _local_spec("PING", -1, "Answers PONG, or its argument."),
-        _local_spec("ECHO", 2, "Answers its argument."),
-        _local_spec(
+        _build_local_spec("PING", -1, "Answers PONG, or its argument."),
+        _build_local_spec("ECHO", 2, "Answers its argument."),
+        _build_local_spec(
             "HELLO", -1, "Chooses RESP2 or RESP3, logs in with AUTH, and describes the server.", "no_multi"
         ),
-        _local_spec("AUTH", -2, "Logs in: [USER] PASSWORD.", "no_multi"),
-        _local_spec("ACL", -2, "WHOAMI: who has logged in."),
-        _local_spec("CLIENT", -2, "This connection: its id, name, library, and META ON|OFF (who answered)."),
-        _local_spec("COMMAND", -1, "The commands that this member knows."),
-        _local_spec("CONFIG", -2, "GET NAME ...: settings that clients of Redis ask for."),
-        _local_spec("INFO", -1, "Text about the server, its role and its keys."),
-        _local_spec("SELECT", 2, "There is only database 0."),
-        _local_spec("MULTI", 1, "What follows is queued, until EXEC does it all at once."),
-        _local_spec("EXEC", 1, "Discards the transaction: this store has none."),
-        _local_spec("DISCARD", 1, "Forgets what was queued since MULTI."),
-        _local_spec("UNWATCH", 1, "Forgets what WATCH was asked for."),
-        _local_spec("QUIT", -1, "Closes the connection."),
-        _local_spec("RESET", 1, "Forgets the connection's settings."),
+        _build_local_spec("AUTH", -2, "Logs in: [USER] PASSWORD.", "no_multi"),
+        _build_local_spec("ACL", -2, "WHOAMI: who has logged in."),
+        _build_local_spec(
+            "CLIENT", -2, "This connection: its id, name, library, and META ON|OFF (who answered)."
+        ),
+        _build_local_spec("COMMAND", -1, "The commands that this member knows."),
+        _build_local_spec("CONFIG", -2, "GET NAME ...: settings that clients of Redis ask for."),
+        _build_local_spec("INFO", -1, "Text about the server, its role and its keys."),
+        _build_local_spec("SELECT", 2, "There is only database 0."),
+        _build_local_spec("MULTI", 1, "What follows is queued, until EXEC does it all at once."),
+        _build_local_spec("EXEC", 1, "Discards the transaction: this store has none."),
+        _build_local_spec("DISCARD", 1, "Forgets what was queued since MULTI."),
+        _build_local_spec("UNWATCH", 1, "Forgets what WATCH was asked for."),
+        _build_local_spec("QUIT", -1, "Closes the connection."),
+        _build_local_spec("RESET", 1, "Forgets the connection's settings."),
     )
 }
 

@@ -29,7 +29,7 @@ class Member(Witness):
     """A member that is honest, unless a fault or the settings make it lie."""
 
     def __init__(self, context: MemberContext, durable: DurableState) -> None:
-        liars = context.settings.liars_among(context.group["member"])
+        liars = context.settings.select_liars(context.group["member"])
         self._permanent_lie = Lie(context.settings.lie, liars) if context.name in liars else None
         self._switch = context.lies
         self._lie: Lie | None = None

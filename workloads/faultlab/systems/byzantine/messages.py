@@ -102,7 +102,7 @@ class Settings(msgspec.Struct, frozen=True, rename="camel"):
     first_liar: Annotated[int, msgspec.Meta(ge=0)] = 0
     lie: LieKind = "equivocate"
 
-    def liars_among(self, members: tuple[str, ...]) -> tuple[str, ...]:
+    def select_liars(self, members: tuple[str, ...]) -> tuple[str, ...]:
         """Returns the members that lie all the time."""
         return members[self.first_liar : self.first_liar + self.liars]
 

@@ -47,7 +47,7 @@ class Invariants(Observer):
 
     def configured(self, settings: Settings, rules: Mapping[str, str]) -> None:
         del rules
-        self._liars, self._lie = settings.liars_among(tuple(self.members)), settings.lie
+        self._liars, self._lie = settings.select_liars(tuple(self.members)), settings.lie
         self._signed: dict[str, list[Signed]] = {name: [] for name in self.members}
         self._accepted: dict[int, bytes] = {}
         self._commits: dict[tuple[int, bytes], set[str]] = defaultdict(set)

@@ -57,7 +57,7 @@ class Witness(Replica):
     def record(self, statement: Signed) -> None:
         """Compares a new statement with its signer's earlier ones, and publishes each kind of lie once."""
         member = statement.member
-        for earlier in self.signed_by(member):
+        for earlier in self.list_signed_by(member):
             lie = find_contradiction(earlier, statement)
             if lie and self.would_accuse(member) and lie not in self.evidence.setdefault(member, {}):
                 self.evidence[member][lie] = [str(earlier), str(statement)]
@@ -69,7 +69,7 @@ class Witness(Replica):
                 )
         super().record(statement)
 
-    def signed_by(self, member: str) -> list[Signed]:
+    def list_signed_by(self, member: str) -> list[Signed]:
         """Returns a member's statements in the log."""
         statements: list[Signed] = []
         for logged in self.log.values():

@@ -55,7 +55,7 @@ def covers(clock: Clock, version: Version) -> bool:
     return version.timestamp <= clock.get(version.site, 0)
 
 
-def clock_of(register: Register) -> Clock:
+def compute_clock(register: Register) -> Clock:
     """Returns the clock of all writes that a register has seen, current or replaced."""
     return join_clocks(register.replaced, {version.site: version.timestamp for version in register.versions})
 
@@ -85,30 +85,30 @@ class Item:
     def put(self, type_: DataType, register_id: bytes, register: Register) -> None:
         """Replaces one register."""
         self.registers.setdefault(type_, {})[register_id] = register
-        self.seen = join_clocks(self.seen, clock_of(register))
+        self.seen = join_clocks(self.seen, compute_clock(register))
 
     def read(self, command: str, args: list[bytes]) -> tuple[Result, int | None]:
         """Returns the reply and, for a value, its version. Raises `CommandRefused`."""
-        match self._type_for(command):
+        match self._resolve_type(command):
             case "counter":
-                return b"%d" % self._total(), None
+                return b"%d" % self._sum_counter(), None
             case "set":
-                return [*self._elements("set")], None
+                return [*self._list_elements("set")], None
             case "list":
                 start, stop = map(_parse_integer, args)
                 end = None if stop == -1 else stop + 1  # As in Redis, `stop` is included and -1 is the last.
-                return [*self._elements("list")[start:end]], None
-        register, values = self.register("value"), self._values()
+                return [*self._list_elements("list")[start:end]], None
+        register, values = self.register("value"), self._list_values()
         version = register.versions[-1].timestamp if register.versions else None
         if command == "MVGET":
-            context = msgspec.json.encode(clock_of(register)) if version else b""
+            context = msgspec.json.encode(compute_clock(register)) if version else b""
             return [context, [*values]], version
         latest = values[-1] if values else None
         return latest, version
 
     def plan_change(self, command: str, args: list[bytes], site: str, timestamp: int) -> Change:
         """Turns a command into the write of one register. Raises `CommandRefused`."""
-        type_ = self._type_for(command)
+        type_ = self._resolve_type(command)
         registers = self.registers.get(type_, {})
         register_id = b""
         value = args[-1] if args else None
@@ -119,7 +119,7 @@ class Item:
                 # Each site writes only its own share, so concurrent increments cannot overwrite each other.
                 register_id = site.encode()
                 value = b"%d" % (self._get_site_share(register_id) + step)
-                result = self._total() + step
+                result = self._sum_counter() + step
             else:
                 result = self._get_number() + step
                 value = b"%d" % result
@@ -138,16 +138,16 @@ class Item:
                 f"-ERR a {type_} has at most {MAX_ELEMENTS} elements, including removed ones"
             )
         if command == "MVSET":
-            replaces = self._replaced_by(_parse_context(args[0]))
+            replaces = self._compute_replaced(_parse_context(args[0]))
         else:
             # A write replaces only what its site has seen, so a concurrent one survives it.
-            replaces = clock_of(self.register(type_, register_id))
+            replaces = compute_clock(self.register(type_, register_id))
         return Change(type_, register_id, value, replaces, result)
 
-    def _replaced_by(self, context: Clock) -> Clock:
+    def _compute_replaced(self, context: Clock) -> Clock:
         """Returns what an MVSET replaces: with `keepBoth`, only the versions that its client has read."""
         register = self.register("value")
-        replaces = seen = clock_of(register)
+        replaces = seen = compute_clock(register)
         if self.settings.conflicts == "keepBoth":
             replaces = {}
             for site, claimed in context.items():
@@ -167,14 +167,14 @@ class Item:
 
     def _get_number(self) -> int:
         """Returns a plain value as the number that an increment starts from."""
-        values = self._values()
+        values = self._list_values()
         if len(values) > 1:
             raise CommandRefused(
                 f"-CONFLICT the key has {len(values)} values; resolve them by MVGET and MVSET"
             )
         return _parse_integer(values[0]) if values else 0
 
-    def _type_for(self, command: str) -> DataType:
+    def _resolve_type(self, command: str) -> DataType:
         """Returns the type that a command works on, and raises `CommandRefused` if the key has another.
 
         A key keeps its type. If sites chose different ones at once, the first in the alphabet counts.
@@ -190,13 +190,13 @@ class Item:
             raise CommandRefused(f"-WRONGTYPE the key holds a {actual}, and {command} needs a {required}")
         return required
 
-    def _values(self) -> list[bytes]:
+    def _list_values(self) -> list[bytes]:
         register = self.register("value")
         if self.settings.conflicts == "keepBoth":
             return _get_live_values(register)
         return _get_live_values(Register(register.versions[-1:]))  # The last writer wins.
 
-    def _elements(self, type_: DataType) -> list[bytes]:
+    def _list_elements(self, type_: DataType) -> list[bytes]:
         registers = self.registers.get(type_, {})
         return [
             values[-1]
@@ -204,8 +204,8 @@ class Item:
             if (values := _get_live_values(registers[register_id]))
         ]
 
-    def _total(self) -> int:
-        return sum(map(int, self._elements("counter")))
+    def _sum_counter(self) -> int:
+        return sum(map(int, self._list_elements("counter")))
 
 
 def _get_live_values(register: Register) -> list[bytes]:

@@ -138,7 +138,7 @@ class Site(ProtocolRole[m.DurableState]):
         """Saves a local write in the outbox, so that it is sent even after a crash, and starts to send it."""
         if not self.peers:
             return
-        self.table[outbox_row(write)] = write
+        self.table[build_outbox_key(write)] = write
         self.enqueue(write)
         stream = stream_of(write.key)
         for peer in self.peers:
@@ -169,7 +169,7 @@ class Site(ProtocolRole[m.DurableState]):
         while queue and queue[0].version.timestamp <= timestamp:
             write = queue.popleft()
             if self.is_confirmed_by_all(write, stream):
-                del self.table[outbox_row(write)]
+                del self.table[build_outbox_key(write)]
                 self.outbox_size -= 1
         if len(queue) < waiting:
             self.ship(peer, stream)
@@ -246,6 +246,6 @@ def stream_of(key: bytes) -> int:
     return zlib.crc32(key) % STREAMS
 
 
-def outbox_row(write: m.Write) -> tuple[str, bytes, bytes]:
+def build_outbox_key(write: m.Write) -> tuple[str, bytes, bytes]:
     """Returns a write's key in the table. These sort by timestamp, so a restart keeps the streams' order."""
     return "outbox", b"", write.version.timestamp.to_bytes(8)

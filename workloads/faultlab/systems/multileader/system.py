@@ -24,7 +24,7 @@ _COMMANDS = {
 }
 
 
-def _command(name: str, arity: int, summary: str) -> Command:
+def _define_command(name: str, arity: int, summary: str) -> Command:
     kind = Kind.READ if name in READS else Kind.WRITE
     return Command(
         CommandSpec(name.lower(), arity, kind, summary, first_key=1, last_key=1, step=1), ("site",)
@@ -36,7 +36,7 @@ SYSTEM = HostedSystem(
     roles={"site": Site},
     first=DurableState(),
     messages=Messages,
-    commands={name: _command(name, *described) for name, described in _COMMANDS.items()},
+    commands={name: _define_command(name, *described) for name, described in _COMMANDS.items()},
     own_rules=tuple(rule.value for rule in BrokenRule),
     settings=Settings,
     table=dict[tuple[str, bytes, bytes], Register | Write],

@@ -116,7 +116,7 @@ class FailoverAgentMember:
         self._server.grant(agent.lease_until - time.monotonic())
         self._reporter.after_step(now, self._observed, action)
         if self._observed is not None:
-            self._reporter.report_progress(now, self._server.progress(self._observed))
+            self._reporter.report_progress(now, self._server.describe_progress(self._observed))
         if action is not None:
             await self._call_server(self._server.perform(action))
         report = msgspec.msgpack.encode(agent.report(now))
@@ -153,7 +153,7 @@ class FailoverAgentMember:
             log.warning("dropped a message from %s: %s", peer, error)
             return
         if report.member == peer and any(peer == member.name for member in self._config.members):
-            self._agent.hear(report, time.monotonic())
+            self._agent.receive_report(report, time.monotonic())
 
     async def _handle_fenced(self, body: bytes) -> tuple[int, msgspec.Struct]:
         fence = msgspec.json.decode(body, type=Fence)

@@ -114,7 +114,7 @@ class FailoverAgent:
         self._progress = (0, now)
         """The server's position, and when it last moved or was up to date."""
 
-    def hear(self, report: Report, now: float) -> None:
+    def receive_report(self, report: Report, now: float) -> None:
         """Takes another agent's report. Reports may be lost, late and out of order."""
         self._heard[report.member] = report, now
 
@@ -158,11 +158,11 @@ class FailoverAgent:
                 DurableState(leader.kept.term, leader.member, (leader.member,)),
                 leader.member,
             )
-            self._back(leader)
+            self._promise_support(leader)
             return self._follow(now, leader)
         for peer in peers:
-            if peer.role == "candidate" and self._backs(self.durable, peer.member, peer.kept.term):
-                self._back(peer)
+            if peer.role == "candidate" and self._is_backing(self.durable, peer.member, peer.kept.term):
+                self._promise_support(peer)
         server, lost = self._server, now - self._backed_at >= self._after_s
         self._progress = (0, now)
         if lost:
@@ -182,7 +182,7 @@ class FailoverAgent:
         """
         if not self._empty:
             return None
-        if lost and self._settings.by_majority and self._all_logs_known(peers):
+        if lost and self._settings.by_majority and self._are_all_logs_known(peers):
             self._vote(max(_get_settled_positions(peers).values(), default=(0, 0)), peers)
         return Create() if self._others_are_empty(peers) and self.name == self._members[0] else None
 
@@ -205,7 +205,7 @@ class FailoverAgent:
         """Returns whether all other members have reported, and none of them has data."""
         return len(peers) == len(self._members) - 1 and all(peer.empty for peer in peers)
 
-    def _back(self, peer: Report) -> None:
+    def _promise_support(self, peer: Report) -> None:
         """Promises to vote for nobody during `after` from when this report arrived."""
         self._backed_at = max(self._backed_at, self._heard[peer.member][1])
         self._echo = peer.beat
@@ -244,7 +244,7 @@ class FailoverAgent:
             asks = peer.role == "candidate" and peer.kept.term > self.durable.term
             if asks and peer.server is not None and peer.server.position >= position:
                 self._promise(peer.kept.term, peer.member)
-                self._back(peer)
+                self._promise_support(peer)
                 return True
         return False
 
@@ -254,9 +254,9 @@ class FailoverAgent:
         logs = {self.name: server.position} | _get_settled_positions(free)
         best = max(logs, key=lambda member: (logs[member], -self._members.index(member)))
         enough = len(logs) >= votes_needed(len(self._members), self._settings.acks)
-        return best == self.name and (enough or self._all_logs_known(free))
+        return best == self.name and (enough or self._are_all_logs_known(free))
 
-    def _all_logs_known(self, peers: list[Report]) -> bool:
+    def _are_all_logs_known(self, peers: list[Report]) -> bool:
         """Returns whether every other member has reported its log's position, or that it is empty.
 
         A member without data may have lost it, so it votes only for the longest of all logs.
@@ -278,14 +278,14 @@ class FailoverAgent:
         self.role, self.leader, self._echo = "candidate", None, None
         # Until it has won, this is only the time that it waits for votes.
         self.lease_until = now + self._lease_s
-        self._won = self._next_history(server) if unopposed else None
+        self._won = self._build_next_history(server) if unopposed else None
 
     def _step_candidate(self, server: Server, peers: list[Report]) -> Action | None:
         if self._won is None:
-            voters = [peer for peer in peers if self._backs(peer.kept, self.name, self.durable.term)]
+            voters = [peer for peer in peers if self._is_backing(peer.kept, self.name, self.durable.term)]
             if 1 + len(voters) < votes_needed(len(self._members), self._settings.acks):
                 return None
-            self._won = self._next_history(server)
+            self._won = self._build_next_history(server)
             suspects = set(self.durable.suspects).union(*(voter.kept.suspects for voter in voters))
             suspects -= {self.name, *(voter.member for voter in voters)}
             if suspects and self._settings.mode == "fenced":
@@ -298,7 +298,7 @@ class FailoverAgent:
         self.durable = DurableState(self.durable.term, self.name, (self.name,))
         return None
 
-    def _next_history(self, server: Server) -> History:
+    def _build_next_history(self, server: Server) -> History:
         return (*server.written, Epoch(self.durable.term, self.name, server.lsn))
 
     def _renew_lease(self, now: float) -> bool:
@@ -306,7 +306,7 @@ class FailoverAgent:
         echoes = [
             peer.echo
             for peer, _ in self._heard.values()
-            if peer.echo is not None and self._backs(peer.kept, self.name, self.durable.term)
+            if peer.echo is not None and self._is_backing(peer.kept, self.name, self.durable.term)
         ]
         latest = sorted([now, *echoes], reverse=True)
         needed = len(self._members) // 2 + 1 if self._settings.by_majority else 1
@@ -320,5 +320,5 @@ class FailoverAgent:
         self.fence = self._won = None
 
     @staticmethod
-    def _backs(durable: DurableState, member: str, term: int) -> bool:
+    def _is_backing(durable: DurableState, member: str, term: int) -> bool:
         return (durable.term, durable.backs) == (term, member)

@@ -104,7 +104,7 @@ class LocalServer:
         settled = self._is_settled(int(lsn), int(received), idle=idle and not attached)
         return Server(history, int(lsn), primary, attached, streaming, settled)
 
-    def progress(self, observed: Server) -> Progress:
+    def describe_progress(self, observed: Server) -> Progress:
         """Describes the server for the lab's page. `observed` is the latest result of `observe`."""
         epochs = [None, None, *(f"{epoch.term}/{epoch.leader}" for epoch in observed.history)]
         return Progress(

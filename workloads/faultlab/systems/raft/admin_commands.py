@@ -41,7 +41,10 @@ class AdminCommands:
         self._node = node
         self._core = node.core
         self._timeout_s = 1.5 * config.election_timeout_ms / 1000
-        self.actions: Mapping[str, Action] = {"/transfer": self.transfer, "/membership": self.membership}
+        self.actions: Mapping[str, Action] = {
+            "/transfer": self.transfer,
+            "/membership": self.handle_membership,
+        }
 
     async def transfer(self, body: bytes) -> tuple[int, msgspec.Struct]:
         """Handles `POST /transfer`: 200 once the target or another member leads, and 409 otherwise.
@@ -68,7 +71,7 @@ class AdminCommands:
             return 200, self._make_leader_reply()
         return 409, self._make_leader_reply()
 
-    async def membership(self, body: bytes) -> tuple[int, msgspec.Struct]:
+    async def handle_membership(self, body: bytes) -> tuple[int, msgspec.Struct]:
         """Handles `POST /membership`; raises ValueError for an invalid request.
 
         The status is 200 once the goal is reached, 202 while the change is in progress, and 409 from a

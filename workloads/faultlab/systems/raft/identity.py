@@ -14,7 +14,7 @@ import msgspec
 from faultlab.contract.member import RaftConfig
 from faultlab.runtime.files import FileSystem
 from faultlab.systems.raft.core.configuration import Configuration, NodeId
-from faultlab.systems.raft.node.membership import address_of
+from faultlab.systems.raft.node.membership import to_address
 
 from .errors import RaftError
 from .storage.directories import is_initialised, list_ids, parse_join_index
@@ -64,5 +64,5 @@ def make_initial_configuration(config: RaftConfig, identity: Identity) -> Config
     member that joins or restarts."""
     if identity.start != "bootstrap":
         return None
-    addresses = {peer.name: address_of(peer) for peer in config.members}
+    addresses = {peer.name: to_address(peer) for peer in config.members}
     return Configuration(tuple(addresses), (), (), addresses)

@@ -184,7 +184,7 @@ class RaftMember(MemberShell):
         """Returns why the member is not ready, or None if it is."""
         return explain_not_ready(self._node, self._replay_until)
 
-    def own_metrics(self) -> "tuple[Numbers, Numbers, LabelledNumbers]":
+    def collect_own_metrics(self) -> "tuple[Numbers, Numbers, LabelledNumbers]":
         access = self._resp.access
         counters = {
             **collect_counters(self._node),

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import msgspec
 
-from faultlab.contract.addresses import format_host_port, url_host
+from faultlab.contract.addresses import format_host_port, format_url_host
 from faultlab.contract.member import (
     KEY_HEADER,
     MembershipReply,
@@ -89,7 +89,7 @@ class _AdminClient:
         log.info(
             "looking for the leader of %s among %s, for %.0f s", self._config.cluster, names, _DEADLINE_S
         )
-        for _ in self._attempts("a leader to be found"):
+        for _ in self._iter_attempts("a leader to be found"):
             for peer in self._others:
                 status = self._fetch_status(peer)
                 if status is not None and status.role == "leader":
@@ -108,7 +108,7 @@ class _AdminClient:
 
     def request_until_new_id(self, request: MembershipRequest, lost: list[str]) -> dict[str, str]:
         """Repeats the request until the member has an id that is not in `lost`; returns all ids by name."""
-        for _ in self._attempts(f"a new id of {self._name}"):
+        for _ in self._iter_attempts(f"a new id of {self._name}"):
             reply = self._request_membership(request)
             if reply is not None and reply.committed:
                 configuration = reply.configuration
@@ -147,7 +147,7 @@ class _AdminClient:
         """Returns the status code and body of an HTTP call, a POST if `body` is given; None without a
         response.
         """
-        url = f"http://{url_host(peer.host)}:{peer.admin_port}{path}"
+        url = f"http://{format_url_host(peer.host)}:{peer.admin_port}{path}"
         request = urllib.request.Request(url, body, self._headers, method="POST" if body else "GET")
         try:
             with urllib.request.urlopen(request, timeout=_TIMEOUT_S) as response:
@@ -160,7 +160,7 @@ class _AdminClient:
         except OSError:
             return None
 
-    def _attempts(self, waiting_for: str) -> Iterator[None]:
+    def _iter_attempts(self, waiting_for: str) -> Iterator[None]:
         """Yields once per attempt, with pauses, and raises NotReplaced at the deadline."""
         end_s = time.monotonic() + _DEADLINE_S
         while time.monotonic() < end_s:

@@ -126,7 +126,7 @@ class ShardMember(MemberShell):
         scatter_gather = ScatterGather(member, self._node.router, self._node.maps, loop)
         client_server, cluster_server = (
             RespServer(
-                endpoint(scatter_gather, self._info),
+                endpoint(scatter_gather, self._build_info),
                 software="faultlab-shards",
                 version=__version__,
                 access=access,
@@ -179,7 +179,7 @@ class ShardMember(MemberShell):
             exit_refused(log, f"{reason}; cannot prepare its replacement: {error}")
         exit_refused(log, f"{reason}. Start it again: it will rejoin under a new id and copy its shards")
 
-    def _info(self) -> InfoSections:
+    def _build_info(self) -> InfoSections:
         return {"Shards": {"map_version": self._node.maps.version, "groups": len(self._node.groups)}}
 
     # The admin port (runtime/admin.py).
@@ -192,7 +192,7 @@ class ShardMember(MemberShell):
         """Returns why the process is not ready, or None if it is."""
         return explain_not_ready(self._node)
 
-    def own_metrics(self) -> "tuple[Numbers, Numbers, LabelledNumbers]":
+    def collect_own_metrics(self) -> "tuple[Numbers, Numbers, LabelledNumbers]":
         groups = self._node.groups.values()
         gauges = {
             "groups": ("Raft groups that this node is a member of.", len(groups)),

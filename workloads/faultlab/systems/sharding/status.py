@@ -13,7 +13,7 @@ from .placement.shard_map import DIRECTORY, ShardId, ShardMap
 
 def explain_not_ready(node: ShardNode) -> str | None:
     """Returns why the node cannot serve, or None if it can."""
-    if (waiting := node.rejoin.waiting_for()) is not None:
+    if (waiting := node.rejoin.explain_waiting()) is not None:
         return waiting
     if node.maps.current is None:
         return explain_unavailable(node.maps, None)
@@ -39,7 +39,7 @@ def build_status(node: ShardNode, cluster: str, name: str, started_at: str) -> S
         leader=leader,
         ready=reason is None,
         not_ready_reason=reason,
-        rejoining=node.rejoin.waiting_for() is not None,
+        rejoining=node.rejoin.explain_waiting() is not None,
         started_at=started_at,
         cluster=cluster,
         map_version=node.maps.version,

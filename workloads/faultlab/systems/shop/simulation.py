@@ -30,7 +30,7 @@ from .servers.commands import Fetch, Transaction
 from .servers.fakes import FakePostgres, FakeRabbitMQ
 from .services.contract import STEPS, failpoint_before
 from .storefront import combine_books
-from .system import SYSTEM, service_of
+from .system import SYSTEM, get_service
 from .transactions.coordinators import Alive
 
 _CUSTOMERS: Final = ("ann", "bob", "eve")
@@ -152,7 +152,7 @@ def read_books(states: Mapping[str, FinalState], settings: Settings, customer: s
     """Returns what an audit would find, straight from the fake databases and the projector's table."""
     found: dict[str, Any] = {}
     for role in SERVICES:
-        service, database = service_of(role, settings), states[f"{role}-db-0"].fake
+        service, database = get_service(role, settings), states[f"{role}-db-0"].fake
         assert database is not None
         entries = database.execute("audit", Transaction((service.entries,), {"customer": customer})).rows
         total = database.execute("audit", Transaction((service.total,), {"customer": customer})).rows

@@ -45,10 +45,10 @@ class Storefront:
     def __init__(self, member: Member, database: Database, transactions: Transactions) -> None:
         self._member, self._database, self._transactions = member, database, transactions
         self._commands = {
-            "ORDER": self._order,
+            "ORDER": self._handle_order,
             "CANCEL": self._cancel,
             "ORDERS": self._read,
-            "AUDIT": self._audit,
+            "AUDIT": self._handle_audit,
         }
         member.on(Request, self._serve)
 
@@ -63,7 +63,7 @@ class Storefront:
                 result = f"-UNKNOWN {error}"
         self._member.send(request.sender, Answer, result)
 
-    async def _order(self, *arguments: str) -> bytes | str:
+    async def _handle_order(self, *arguments: str) -> bytes | str:
         customer, name, item, units = arguments
         if item not in PRICES:
             return f"-ERR there is no {item}; the shop has {', '.join(PRICES)}"
@@ -90,7 +90,7 @@ class Storefront:
         )
         return msgspec.json.encode(states)
 
-    async def _audit(self, *arguments: str) -> bytes | str:
+    async def _handle_audit(self, *arguments: str) -> bytes | str:
         """Answers AUDIT once no member has had work for a while, as the databases share no snapshot."""
         member, (customer,) = self._member, arguments
         deadline_ms = member.tasks.now_ms + _AUDIT_WAIT_MS

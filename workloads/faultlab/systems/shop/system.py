@@ -42,7 +42,7 @@ _COMPONENTS: Final = {
 }
 
 
-def service_of(role: str, settings: Settings) -> Service:
+def get_service(role: str, settings: Settings) -> Service:
     orders = EVENT_SOURCED if settings.orders == "eventSourced" else ROWS
     return next(service for service in (orders, INVENTORY, PAYMENTS, SHIPPING) if service.name == role)
 
@@ -55,7 +55,7 @@ def add_role(member: Member, role: str) -> None:
     elif role == "projector":
         Projector(member)
     else:
-        database = Database(member, service_of(role, member.settings))
+        database = Database(member, get_service(role, member.settings))
         if role == "orders":
             Storefront(member, database, components.orders(member, database))
         else:
@@ -84,23 +84,23 @@ def _check_settings(settings: Settings, group: Group) -> None:
 # The drivers are imported late: a member loads only those that it calls, and the simulator none.
 
 
-def _postgres(server: GroupMember) -> Driver:
+def _create_postgres_driver(server: GroupMember) -> Driver:
     from .servers.postgres import Postgres
 
     return Postgres(server)
 
 
-def _rabbitmq(server: GroupMember) -> Driver:
+def _create_rabbitmq_driver(server: GroupMember) -> Driver:
     from .servers.rabbitmq import RabbitMQ
 
     return RabbitMQ(server)
 
 
-def _command(name: str, arity: int, kind: Kind, summary: str) -> tuple[str, Command]:
+def _define_command(name: str, arity: int, kind: Kind, summary: str) -> tuple[str, Command]:
     return name.upper(), Command(CommandSpec(name, arity, kind, summary), ("orders",))
 
 
-def _failpoints_before_actions() -> list[str]:
+def _list_action_failpoints() -> list[str]:
     names: list[str] = []
     for step in STEPS:
         names += [failpoint_before(step.action), failpoint_before(step.compensation)]
@@ -111,7 +111,10 @@ SYSTEM = HostedSystem(
     name="shop",
     roles={role: partial(_assemble, role) for role in (*SERVICES, "coordinator", "projector")},
     optional_roles=("coordinator", "projector", "broker"),
-    drivers={**{f"{service}-db": _postgres for service in SERVICES}, "broker": _rabbitmq},
+    drivers={
+        **{f"{service}-db": _create_postgres_driver for service in SERVICES},
+        "broker": _create_rabbitmq_driver,
+    },
     first=DurableState(),
     table=dict[str, Envelope | int],
     messages=Ask
@@ -125,12 +128,14 @@ SYSTEM = HostedSystem(
     | two_phase.Inquiry,
     commands=dict(
         (
-            _command("order", 5, Kind.WRITE, "ORDER customer name item units: place an order."),
-            _command("cancel", 3, Kind.WRITE, "CANCEL customer name: cancel a confirmed order."),
-            _command(
+            _define_command("order", 5, Kind.WRITE, "ORDER customer name item units: place an order."),
+            _define_command("cancel", 3, Kind.WRITE, "CANCEL customer name: cancel a confirmed order."),
+            _define_command(
                 "orders", -2, Kind.READ, "ORDERS customer [unseen...]: the states of her latest orders."
             ),
-            _command("audit", 2, Kind.READ, "AUDIT customer: what all databases say, once the shop is idle."),
+            _define_command(
+                "audit", 2, Kind.READ, "AUDIT customer: what all databases say, once the shop is idle."
+            ),
         )
     ),
     own_rules=tuple(rule.value for rule in BrokenRule),
@@ -146,7 +151,7 @@ SYSTEM = HostedSystem(
         "received",
         "overtaken",
         "halfWritten",
-        *_failpoints_before_actions(),
+        *_list_action_failpoints(),
     ),
     patience_s=5.0,
     slow_links=True,

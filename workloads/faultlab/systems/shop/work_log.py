@@ -47,7 +47,7 @@ class WorkLog:
         self._offset = next_offset
 
     @contextmanager
-    def waiting(self) -> Iterator[None]:
+    def track_waiting(self) -> Iterator[None]:
         """Marks the time in which the member waits for a message."""
         self._is_waiting = True
         try:

@@ -87,5 +87,5 @@ def test_a_customer_cancels_and_looks_for_only_what_the_shop_accepted():
     assert shop.sent == ("ORDERS", "p-c0", "p-o0-2")
     assert customers.draw("read", 0).value == []
     assert customers.draw("cancel", 0).value == {"order": "p-o0-2"}
-    customers.perform(shop, customers.last()[0], 1)
+    customers.perform(shop, customers.list_final_reads()[0], 1)
     assert shop.sent == ("AUDIT", "p-c0")

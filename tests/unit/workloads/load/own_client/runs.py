@@ -115,7 +115,7 @@ def run(
 ) -> VerdictDocument:
     """Two users take turns, so the order of the operations is the same in every run."""
     with worker_for(folder, workload, body, **settings) as worker:
-        clients = [worker.new_client(), worker.new_client()]
+        clients = [worker.create_next_client(), worker.create_next_client()]
         assert worker.phase == "running", worker.problem
         for number in range(operations):
             worker.run_one(clients[number % 2])

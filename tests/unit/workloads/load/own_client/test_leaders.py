@@ -17,4 +17,4 @@ def test_an_answer_outlasts_a_failed_call_but_not_a_crash(is_down: bool, views: 
     pauses: list[float] = []
     leaders = LeaderViews([MEMBER], lambda *_: connection, 60, lambda _: is_down)
     leaders.watch(MEMBER, should_continue=lambda: len(pauses) < 2, sleep=pauses.append)
-    assert leaders.views() == views
+    assert leaders.get_views() == views

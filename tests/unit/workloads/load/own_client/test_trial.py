@@ -101,7 +101,7 @@ def test_what_a_base_class_only_declares_counts_as_absent(tmp_path):
 @pytest.mark.parametrize(("weights", "phase"), [(None, "running"), ({"write": 1, "cas": 1}, "failed")])
 def test_cas_is_needed_only_if_the_mix_asks_for_it(tmp_path, weights, phase):
     with worker_for(tmp_path, "register", "cas = None", weights=weights) as worker:
-        client = worker.new_client()
+        client = worker.create_next_client()
         assert worker.phase == phase
         done = [worker.run_one(client) for _ in range(50)]
         client.close()

@@ -5,7 +5,7 @@ import pytest
 from faultlab.contract.locustfile.left_behind import LeftBehind, Reason
 from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab.load.own_client import process
-from faultlab.load.own_client.workloads import first_value
+from faultlab.load.own_client.workloads import derive_first_value
 from faultlab_operator.judge.checks.levels import LEVEL_CHECKS
 
 from tests.support.polling import wait_until
@@ -347,7 +347,7 @@ def test_what_an_earlier_run_left_is_not_unexpected(tmp_path, workload, method):
     def {method}(self, value):
         super().{method}(value)
         if nth_write() == 20:
-            super().{method}({first_value("earlier-") + 1})
+            super().{method}({derive_first_value("earlier-") + 1})
     """
     assert run(tmp_path, workload, body).verdict == "Pass"
 

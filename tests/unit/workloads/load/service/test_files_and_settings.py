@@ -106,14 +106,14 @@ PYTEST_STYLE = """
 )
 def test_bad_files_are_refused(files: Files, says: str) -> None:
     with pytest.raises(BadFiles, match=says):
-        list(files.unpacked())
+        list(files.iter_unpacked())
 
 
 def test_all_files_together_unpack_to_no_more_than_the_limit() -> None:
     half = pack(bytes(MAX_UNPACKED_BYTES // 2))
-    assert len(list(Files(packed={"a": half, "b": half}).unpacked())) == 2
+    assert len(list(Files(packed={"a": half, "b": half}).iter_unpacked())) == 2
     with pytest.raises(BadFiles, match="c is too large"):
-        list(Files(packed={"a": half, "b": half, "c": pack(b"x")}).unpacked())
+        list(Files(packed={"a": half, "b": half, "c": pack(b"x")}).iter_unpacked())
 
 
 @needs_linux

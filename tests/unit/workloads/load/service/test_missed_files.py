@@ -116,7 +116,7 @@ def sent_with(code: str, file: str = "locustfile.py", **options: Sequence[str]) 
 def misses_in_pod(project: Path, sent: Locustfile) -> list[Miss]:
     root = project.parent / f"pod-{len(list(project.parent.iterdir()))}" / "pod/data/locustfile"
     for name, content in [
-        *sent.get_files().unpacked(),
+        *sent.get_files().iter_unpacked(),
         (sent.get_entry_path(), (sent.inline or "").encode()),
     ]:
         (root / name).parent.mkdir(parents=True, exist_ok=True)
@@ -234,7 +234,7 @@ def test_a_path_is_missed_even_if_it_climbs_higher_than_the_pod_has_folders() ->
     left = LeftBehind("a/b/c/d", "a/b/c/d", {"shared/1.json": Reason.OUTSIDE})
     files = MissedFiles(left, Path("/no-data/locustfile"))
     for path in ("../../../../shared/1.json", "/shared/1.json"):
-        asked, names = files.missed_by(FileRequest("open", path, "/no-data/locustfile"))
+        asked, names = files.find_missed(FileRequest("open", path, "/no-data/locustfile"))
         assert files.build_miss("open", asked, names, "", 1).include == ("../../../../shared/1.json",)
 
 
@@ -299,7 +299,7 @@ def test_code_that_finds_its_root_by_a_marker_finds_it_in_the_pod(
     )
     sent = sent_with(code, os.path.relpath(project / "load/shop.py"))
     assert misses_in_pod(project, sent) == []
-    assert [content for _, content in sent.get_files().unpacked()] == [b"", b""]
+    assert [content for _, content in sent.get_files().iter_unpacked()] == [b"", b""]
 
 
 LEFT = LeftBehind(files={"users.csv": Reason.IGNORED, "orders.csv": Reason.UNNAMED}).packed()

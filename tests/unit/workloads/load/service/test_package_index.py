@@ -4,7 +4,7 @@ import pytest
 
 from faultlab.load.service import packages
 from faultlab.load.service.errors import LocustfileError
-from faultlab.load.service.packages import index_options
+from faultlab.load.service.packages import build_index_options
 
 
 @pytest.mark.parametrize(
@@ -16,7 +16,7 @@ from faultlab.load.service.packages import index_options
     ],
 )
 def test_only_an_index_without_tls_is_trusted_unverified(url, trusted):
-    assert index_options(url) == ["--index-url", url, *trusted]
+    assert build_index_options(url) == ["--index-url", url, *trusted]
 
 
 @pytest.mark.parametrize(

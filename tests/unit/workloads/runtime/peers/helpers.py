@@ -106,7 +106,7 @@ class Stranger:
     async def shake_hands(self, own: Identity, to: str) -> tuple[int, bytes]:
         """Shakes hands as a member with the identity `own`, and returns the last frame of the reply."""
         dialling = DiallingHandshake(own, to, lambda _id, _uuid: None)
-        frame = await self.exchange(dialling.hello())
+        frame = await self.exchange(dialling.encode_opening())
         if (proof := dialling.received(*frame)) is not None:
             frame = await self.exchange(proof)
         return frame

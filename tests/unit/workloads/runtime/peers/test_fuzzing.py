@@ -213,7 +213,7 @@ def recorded() -> list[bytes]:
     """Everything that passes when a comes to b, both ways, and what it says then."""
     one = DiallingHandshake(A, "b", lambda *_: None)
     other = AnsweringHandshake(B, lambda _hello: None, lambda *_: None)
-    hello = one.hello()
+    hello = one.encode_opening()
     challenge = other.received(*unframed(hello))
     proof = one.received(*unframed(challenge))
     assert proof is not None
@@ -255,7 +255,7 @@ def test_a_peer_whose_bytes_are_bent_is_accepted_up_to_there_and_cut_off(data: s
         member.broken = broken
         connection, socket = member.connect()
         dialling = DiallingHandshake(A, "b", lambda *_: None)
-        connection.data_received(dialling.hello())
+        connection.data_received(dialling.encode_opening())
         proof = dialling.received(*unframed(bytes(socket.out)))
         assert proof is not None
         assert member.delivered == []
@@ -291,10 +291,10 @@ def test_who_dials_believes_nobody_without_the_key(answers: list[tuple[int, byte
 def test_who_dials_is_not_fooled_by_bent_or_reordered_answers(data: st.DataObject) -> None:
     one = DiallingHandshake(A, "b", lambda *_: None)
     other = AnsweringHandshake(B, lambda _hello: None, lambda *_: None)
-    challenge = other.received(*unframed(one.hello()))
+    challenge = other.received(*unframed(one.encode_opening()))
     old = recorded()
     bent = data.draw(mutated(challenge))
-    answers = data.draw(shuffled_and_repeated([bent, *old, one.hello()]))
+    answers = data.draw(shuffled_and_repeated([bent, *old, one.encode_opening()]))
     reader = FrameReader(MAX_HANDSHAKE_BYTES)
     try:
         for answer in answers:

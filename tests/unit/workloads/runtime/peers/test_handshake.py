@@ -76,7 +76,7 @@ def problem(known: dict[str, str], member: str, uuid: str) -> str | None:
 
 def test_both_sides_end_up_knowing_each_other() -> None:
     one, other = dialling(), answering()
-    proof = one.received(*payload(other.received(*payload(one.hello()))))
+    proof = one.received(*payload(other.received(*payload(one.encode_opening()))))
     assert proof is not None
     assert not one.done
     assert other.peer is None, "welcome before it has proved anything"
@@ -92,7 +92,9 @@ def test_who_answers_without_the_key_learns_no_proof() -> None:
     one = dialling()
     with pytest.raises(Refusal, match="did not prove") as refused:
         one.received(
-            *payload(answering(msgspec.structs.replace(B, key=OTHER_KEY)).received(*payload(one.hello())))
+            *payload(
+                answering(msgspec.structs.replace(B, key=OTHER_KEY)).received(*payload(one.encode_opening()))
+            )
         )
     assert refused.value.reason == "key"
 
@@ -101,7 +103,9 @@ def test_who_answers_without_the_key_learns_no_proof() -> None:
 def test_who_dials_without_the_key_is_refused(key: bytes | None) -> None:
     other = answering()
     liar = DiallingHandshake(msgspec.structs.replace(A, key=key), "b", lambda *_: None)
-    challenge = msgspec.msgpack.decode(payload(other.received(*payload(liar.hello())))[1], type=Challenge)
+    challenge = msgspec.msgpack.decode(
+        payload(other.received(*payload(liar.encode_opening())))[1], type=Challenge
+    )
     with pytest.raises(Refusal, match="did not prove") as refused:
         other.received(PROOF, challenge.proof)  # the other side's own proof, sent back
     assert refused.value.reason == "key"
@@ -110,11 +114,11 @@ def test_who_dials_without_the_key_is_refused(key: bytes | None) -> None:
 
 def test_a_recorded_handshake_is_worth_nothing_later() -> None:
     one, first = dialling(), answering()
-    proof = one.received(*payload(first.received(*payload(one.hello()))))
+    proof = one.received(*payload(first.received(*payload(one.encode_opening()))))
     assert proof is not None
     first.received(*payload(proof))
     later = answering()
-    later.received(*payload(one.hello()))
+    later.received(*payload(one.encode_opening()))
     with pytest.raises(Refusal) as refused:
         later.received(*payload(proof))
     assert refused.value.reason == "key"
@@ -125,14 +129,17 @@ def test_each_word_of_the_handshake_is_covered_by_the_proofs() -> None:
     for who, at in itertools.product(("hello", "challenge", "proof"), range(400)):
         one, other = dialling(), answering()
         try:
-            challenge = other.received(*payload(flip(one.hello(), at if who == "hello" else None)))
+            challenge = other.received(*payload(flip(one.encode_opening(), at if who == "hello" else None)))
             proof = one.received(*payload(flip(challenge, at if who == "challenge" else None)))
             assert proof is not None
             other.received(*payload(flip(proof, at if who == "proof" else None)))
         except (Refusal, RefusedByPeer):
             assert other.peer is None
             continue
-        assert at >= {"hello": len(one.hello()), "challenge": len(challenge), "proof": len(proof)}[who] - 5
+        assert (
+            at
+            >= {"hello": len(one.encode_opening()), "challenge": len(challenge), "proof": len(proof)}[who] - 5
+        )
 
 
 def flip(data: bytes, at: int | None) -> bytes:
@@ -144,7 +151,7 @@ def flip(data: bytes, at: int | None) -> bytes:
 
 def test_only_a_member_that_has_proved_itself_can_refuse_an_identity() -> None:
     one, other = dialling(), answering(known={"a": "another"})
-    proof = one.received(*payload(other.received(*payload(one.hello()))))
+    proof = one.received(*payload(other.received(*payload(one.encode_opening()))))
     assert proof is not None
     with pytest.raises(Refusal, match="lost its data") as refused:
         other.received(*payload(proof))
@@ -162,7 +169,7 @@ def test_only_a_member_that_has_proved_itself_can_refuse_an_identity() -> None:
 def test_a_member_that_answers_under_another_uuid_is_left() -> None:
     one = dialling(known={"b": "another"})
     with pytest.raises(Refusal) as refused:
-        one.received(*payload(answering().received(*payload(one.hello()))))
+        one.received(*payload(answering().received(*payload(one.encode_opening()))))
     assert refused.value.reason == "identity"
 
 
@@ -256,11 +263,11 @@ async def test_a_replayed_handshake_is_refused_and_counted(pair: Members) -> Non
     a = await pair.start("a", key=KEY)
     stranger = await Stranger.connect(pair.ports["a"])
     recorded = DiallingHandshake(msgspec.structs.replace(B, uuid=""), "a", lambda *_: None)
-    proof = recorded.received(*await stranger.exchange(recorded.hello()))
+    proof = recorded.received(*await stranger.exchange(recorded.encode_opening()))
     assert proof is not None
     assert (await stranger.exchange(proof))[0] == WELCOME
     again = await Stranger.connect(pair.ports["a"])
-    assert (await again.exchange(recorded.hello()))[0] == REFUSED
+    assert (await again.exchange(recorded.encode_opening()))[0] == REFUSED
     assert a.refusals() == {"replayed": 1}
     assert a.transport._incoming["b"].peer == "b", "the replay ended the connection that it was recorded from"
 

@@ -71,7 +71,7 @@ class Simulation:
             self.flying = [delivery for delivery in self.flying if delivery[0] > self.now]
             for _, pod, report in due:
                 if pod.agent and (report.member, pod.name) not in self.cuts:
-                    pod.agent.hear(report, self.now * pod.speed)
+                    pod.agent.receive_report(report, self.now * pod.speed)
             for pod in self.rng.sample(list(self.pods.values()), len(self.pods)):
                 self._run_server(pod)
                 self._run_agent(pod)

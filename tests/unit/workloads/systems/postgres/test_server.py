@@ -64,13 +64,13 @@ async def test_a_primary_whose_failover_agent_falls_silent_restarts_as_a_standby
     server.grant(60)
     await server.perform(Promote((Epoch(1, "a", fresh.lsn),)))
     leading = await once(server, lambda seen: seen.primary)
-    assert server.progress(leading) == Progress(0, "1/a", None, 0)
+    assert server.describe_progress(leading) == Progress(0, "1/a", None, 0)
     await server._execute("SET synchronous_commit = local")
     for statement in ("CREATE TABLE t (n int)", "INSERT INTO t VALUES (1), (2)", "TABLE t"):
         await server._execute(statement)
     server.grant(0.2)
     after = await once(server, lambda seen: seen.settled)
     assert not after.primary
-    assert server.progress(after) == Progress(2, "1/a")
+    assert server.describe_progress(after) == Progress(2, "1/a")
     assert after.position >= leading.position > (1, fresh.lsn)
     await server.close()

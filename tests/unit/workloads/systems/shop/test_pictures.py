@@ -62,7 +62,7 @@ def test_a_consumer_says_once_that_it_has_caught_up():
     log = WorkLog()
     log.record_taken(7)
     assert second(log) == Work(taken=1, offset=7)
-    with log.waiting():
+    with log.track_waiting():
         assert second(log) == Work(offset=7, keeps_up=True)
         assert second(log) is None
 

@@ -13,7 +13,7 @@ class ByzantineAdapter(HostedAdapter):
     @property
     def liars(self) -> tuple[str, ...]:
         """The members that lie."""
-        liars: tuple[str, ...] = self.simulation.settings.liars_among(self.names)
+        liars: tuple[str, ...] = self.simulation.settings.select_liars(self.names)
         return liars
 
     def describe_member(self, name: str) -> Member:

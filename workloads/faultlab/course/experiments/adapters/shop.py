@@ -13,7 +13,7 @@ from faultlab.sim.trace import Trace
 from faultlab.systems.shop.projector import Projector
 from faultlab.systems.shop.servers.commands import Envelope
 from faultlab.systems.shop.simulation import read_books
-from faultlab.systems.shop.transactions.two_phase_commit import order_of
+from faultlab.systems.shop.transactions.two_phase_commit import parse_order_id
 from faultlab.text import format_count
 
 from ..mechanisms.shop import ShopTracker
@@ -46,7 +46,7 @@ class ShopAdapter(HostedAdapter):
         role = self.simulation.roles[name]
         if role in SERVICES:
             if prepared := self._get_fake(f"{role}-db-0").prepared:
-                caption = f"{', '.join(map(order_of, prepared))} prepared"
+                caption = f"{', '.join(map(parse_order_id, prepared))} prepared"
                 return Member(name=name, role="service", caption=caption, tone="warn")
             return Member(name=name, role="service", caption=_describe_holdings(role, self.read_audits()))
         if role == "coordinator":

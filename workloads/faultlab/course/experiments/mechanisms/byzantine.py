@@ -8,7 +8,7 @@ from faultlab.systems.byzantine.protocol import Replica
 
 def build_byzantine_panels(simulation: HostedSimulation) -> tuple[Panel, ...]:
     """Returns the honest members' state. What a liar believes explains nothing."""
-    liars = simulation.settings.liars_among(tuple(simulation.machines))
+    liars = simulation.settings.select_liars(tuple(simulation.machines))
     honest: list[Replica] = [protocol for name, protocol in simulation.protocols.items() if name not in liars]
     return (
         Table(

@@ -26,7 +26,7 @@ from faultlab.systems.shop.servers.commands import LOCKED, Envelope, Sql, Transa
 from faultlab.systems.shop.servers.fakes import FakePostgres, FakeRabbitMQ
 from faultlab.systems.shop.services.contract import REFUSALS, STEPS
 from faultlab.systems.shop.transactions import two_phase_commit
-from faultlab.systems.shop.transactions.two_phase_commit import order_of
+from faultlab.systems.shop.transactions.two_phase_commit import parse_order_id
 
 _MAX_ORDERS = 3
 _MAX_MESSAGES = 4
@@ -130,12 +130,14 @@ class ShopTracker:
     def _build_transaction_cell(self, service: str, order: str) -> Cell:
         """Returns the state of an order's transaction in one service's database."""
         for name, (_, held) in self._get_database(service).prepared.items():
-            if order_of(name) == order:
+            if parse_order_id(name) == order:
                 locks = [f"{key} in {table}" for table, key in sorted(held) if table not in _BOOKKEEPING]
                 return Cell(text="prepared", detail=f"locks {', '.join(locks)}" if locks else "", tone="warn")
         if effects := self._list_effects(service, order):
             return Cell(text="committed", detail=", then ".join(effects), tone="good")
-        votes = next((own for name, own in reversed(self._votes.items()) if order_of(name) == order), {})
+        votes = next(
+            (own for name, own in reversed(self._votes.items()) if parse_order_id(name) == order), {}
+        )
         voter = f"{service}-0"
         if voter not in votes:
             return Cell(text="-")
@@ -147,8 +149,8 @@ class ShopTracker:
     def _build_awaited_cell(self, order: str) -> Cell:
         for service in SERVICES:
             for name in self._get_database(service).prepared:
-                if order_of(name) == order:
-                    coordinator = two_phase_commit.coordinator_of(name)
+                if parse_order_id(name) == order:
+                    coordinator = two_phase_commit.parse_coordinator(name)
                     if self._is_down(coordinator):
                         return Cell(text=coordinator, detail="which is down", tone="bad")
                     return Cell(text=coordinator)
@@ -158,7 +160,7 @@ class ShopTracker:
         rows = []
         for name in self._simulation.options.group.get("coordinator", ()):
             on_disk = self._simulation.get_final_states()[name].table
-            logged = [f"commit {order_of(transaction)}" for transaction in on_disk]
+            logged = [f"commit {parse_order_id(transaction)}" for transaction in on_disk]
             rows.append(make_row(name, Cell(text=", ".join(logged), tone="main") if logged else "empty"))
         return Table(
             title="Decisions",
@@ -171,13 +173,13 @@ class ShopTracker:
         )
 
     def _build_votes_panel(self) -> Quorums:
-        latest = {order_of(name): name for name in self._votes}
+        latest = {parse_order_id(name): name for name in self._votes}
         quorums = []
         for order in self._orders:
             if order in latest:
                 name = latest[order]
                 votes = tuple(self._build_vote(service, name) for service in SERVICES)
-                title = f"{order} ({self._items[order]}), at {two_phase_commit.coordinator_of(name)}"
+                title = f"{order} ({self._items[order]}), at {two_phase_commit.parse_coordinator(name)}"
                 quorums.append(Quorum(name=title, needed=len(SERVICES), votes=votes))
         return Quorums(title="Votes", quorums=tuple(quorums))
 
@@ -300,7 +302,7 @@ class ShopTracker:
     def _build_queues_table(self, readers: Sequence[str]) -> Table:
         rows = []
         for role in dict.fromkeys(self._simulation.roles[reader] for reader in readers):
-            held = self._broker.unacknowledged(role)
+            held = self._broker.list_unacknowledged(role)
             delivered = Cell(text="-")
             if held:
                 holders = ", ".join(dict.fromkeys(consumer for consumer, _ in held))

@@ -95,7 +95,7 @@ class Client:
             return
         tenure = self._acquire(self._locker, contenders or None, min(self._wait_s, left_s))
         if tenure is not None:
-            self._work(self._locker, tenure)
+            self._run_critical_section(self._locker, tenure)
             self._stopping.wait(self._config.rest_ms / 1000)
         elif self._time_slots.steps:  # a step is probably ending, so do not retry at once
             self._stopping.wait(PAUSE_S)
@@ -164,7 +164,7 @@ class Client:
         """The name of the current tenure, unique within the comparison."""
         return f"{self._config.name}/{self.number}-{self._tenure_count}"
 
-    def _work(self, locker: Locker, tenure: Hold) -> None:
+    def _run_critical_section(self, locker: Locker, tenure: Hold) -> None:
         """Runs the critical section."""
         self.tenure = tenure
         lost = threading.Event()
@@ -187,17 +187,17 @@ class Client:
                 on_extended=self._on_extended,
             ) as kept:
                 self._write(lambda: kept.hold.valid_until, lost)
-                self._stay(lost)
+                self._wait_for_work_end(lost)
             tenure = kept.hold
         else:
             self._write(lambda: tenure.valid_until, lost)
-            self._stay(lost)
+            self._wait_for_work_end(lost)
         left_at = time.monotonic()
         self._guard.send("LEAVE", self._config.backend, self._tenure_name)
         self._release(locker, tenure, left_at)
         self.tenure = None
 
-    def _stay(self, lost: threading.Event) -> None:
+    def _wait_for_work_end(self, lost: threading.Event) -> None:
         """Stays in the critical section until the work is done or has to stop."""
         until = time.monotonic() + self._config.work_ms / 1000
         while not self._stopping.is_set() and (left_s := until - time.monotonic()) > 0:

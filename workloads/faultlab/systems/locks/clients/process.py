@@ -191,7 +191,7 @@ class LockClientsProcess:
         app = web.Application()
         app.router.add_get("/faultlab/status", self._load_status)
         app.router.add_post("/faultlab/finish", self._finish)
-        app.router.add_get("/faultlab/history", self._history)
+        app.router.add_get("/faultlab/history", self._handle_history)
         self._runner = web.AppRunner(app, access_log=None, handle_signals=False, shutdown_timeout=0.2)
         await self._runner.setup()
         try:
@@ -211,7 +211,7 @@ class LockClientsProcess:
         self._stopping.set()
         return web.Response(status=202, text="{}")
 
-    async def _history(self, _request: "web.Request") -> "web.Response":
+    async def _handle_history(self, _request: "web.Request") -> "web.Response":
         from aiohttp import web
 
         lines = await asyncio.to_thread(self._recorder.history)

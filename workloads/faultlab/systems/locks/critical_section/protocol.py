@@ -162,7 +162,7 @@ class Guard(ProtocolRole[NoState]):
     @property
     def numbers(self) -> dict[str, tuple[str, str, dict[str, int]]]:
         """Returns labelled counters for `/metrics`, in the format of `runtime.metrics`."""
-        counts = self._counts()
+        counts = self._collect_counts()
         return {
             "lock_overlaps": (
                 "Times that a client entered while another holder's lease was still valid.",
@@ -181,7 +181,7 @@ class Guard(ProtocolRole[NoState]):
             ),
         }
 
-    def _counts(self) -> dict[str, LockCounts]:
+    def _collect_counts(self) -> dict[str, LockCounts]:
         now_ms = self._now_ms
         return {lock: section.get_counts(now_ms) for lock, section in self._sections.items()}
 
@@ -189,7 +189,7 @@ class Guard(ProtocolRole[NoState]):
         if command == "CLOCK":
             return self._now_ms
         if command == "COUNTS":
-            return msgspec.json.encode(self._counts())
+            return msgspec.json.encode(self._collect_counts())
         if command == "CONTENTS":
             section = self._sections.get(args[0]) or Section()
             return msgspec.json.encode(Contents(section.open.snapshot(), section.fenced.snapshot()))

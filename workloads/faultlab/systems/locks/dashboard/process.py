@@ -108,7 +108,7 @@ class Dashboard:
         while not stopping.wait(REPORT_INTERVAL_S):
             self._master.update_states(time.time())
 
-    def _status(self) -> LoadStatus:
+    def _build_status(self) -> LoadStatus:
         totals = self._counts.totals
         return LoadStatus(
             name=self._config.comparison,
@@ -143,7 +143,7 @@ class Dashboard:
 
         @app.get("/faultlab/status")
         def status() -> Response:
-            return Response(msgspec.json.encode(self._status()), mimetype="application/json")
+            return Response(msgspec.json.encode(self._build_status()), mimetype="application/json")
 
     def _create_reports_app(self) -> Flask:
         app = Flask(__name__)

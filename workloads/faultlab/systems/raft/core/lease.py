@@ -68,7 +68,7 @@ class Lease:
     def update_expiry(self) -> None:
         """Recomputes the lease's end from the promises of a quorum."""
         if not self._disabled:
-            self._end_ns = self._state.quorum.agreed_value(self._get_promise_end)
+            self._end_ns = self._state.quorum.find_agreed_value(self._get_promise_end)
 
     def discard_promises(self) -> None:
         """Discards the promises so far, because the voters have changed."""

@@ -29,7 +29,7 @@ class Quorum:
         """The members of each half of the configuration, with the number of them that is a majority."""
         self._half, self._needed = self._halves[0]
 
-    def agreed_value(self, value: Callable[[NodeId], int]) -> int:
+    def find_agreed_value(self, value: Callable[[NodeId], int]) -> int:
         """Returns the highest value that a quorum has reached. The configuration must have voters.
 
         `value` returns a member's value, such as its match index or the latest round that it confirmed.

@@ -113,7 +113,7 @@ class Leadership:
         self._now += 1
         if config.check_quorum and self._now >= self._quorum_until:
             self._quorum_until = (
-                self._state.quorum.agreed_value(self._get_last_contact) + config.election_ticks
+                self._state.quorum.find_agreed_value(self._get_last_contact) + config.election_ticks
             )
             if self._now >= self._quorum_until:
                 return False
@@ -277,7 +277,7 @@ class Leadership:
         index = (
             log.synced
             if rule == "commitWithoutMajority"
-            else state.quorum.agreed_value(self._get_match_index)
+            else state.quorum.find_agreed_value(self._get_match_index)
         )
         if rule != "commitOldTerms":
             index = next_commit(log.commit, index, log.term, state.term)
@@ -394,7 +394,7 @@ class Leadership:
         """Updates the lease, and completes the read round if a quorum has confirmed it."""
         self._lease.update_expiry()
         if self._reads.in_flight:
-            self._release_reads(self._state.quorum.agreed_value(self._get_confirmed_round))
+            self._release_reads(self._state.quorum.find_agreed_value(self._get_confirmed_round))
 
     def _release_reads(self, number: int) -> None:
         """Releases the reads in flight if heartbeat round `number` is late enough to confirm them."""

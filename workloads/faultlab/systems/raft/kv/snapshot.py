@@ -85,12 +85,12 @@ class FrozenStore(msgspec.Struct, frozen=True):
         else:
             yield MAGIC + _encode_frame([_HEAD, VERSION, *position, self.log_version])
         yield from map(
-            _encode_frame, _value_frames(_consume_items(self.data) if consume else self.data.items())
+            _encode_frame, _iter_value_frames(_consume_items(self.data) if consume else self.data.items())
         )
-        yield from map(_encode_frame, _session_frames(self.sessions))
+        yield from map(_encode_frame, _iter_session_frames(self.sessions))
         deadlines = ((key, (deadline_ms,)) for key, deadline_ms in self.expires.items())
-        yield from map(_encode_frame, _numbered_frames(_DEADLINES, deadlines))
-        yield from map(_encode_frame, _numbered_frames(_WATCHED, self.watched.items()))
+        yield from map(_encode_frame, _iter_numbered_frames(_DEADLINES, deadlines))
+        yield from map(_encode_frame, _iter_numbered_frames(_WATCHED, self.watched.items()))
         if self.record:
             yield _encode_frame([_RECORD, self.record])
         yield _encode_frame([_END, len(self.data), len(self.sessions)])
@@ -148,7 +148,7 @@ def _consume_items(data: Data) -> Iterator[tuple[bytes, Value]]:
         yield key, value
 
 
-def _value_frames(items: Iterable[tuple[bytes, Value]]) -> Iterator[list[Any]]:
+def _iter_value_frames(items: Iterable[tuple[bytes, Value]]) -> Iterator[list[Any]]:
     """Yields the frames for all keys and values. A long list or collection spans several frames."""
     frame: list[Any] = [_VALUES]
     size = 0
@@ -160,7 +160,7 @@ def _value_frames(items: Iterable[tuple[bytes, Value]]) -> Iterator[list[Any]]:
             if len(frame) > 1:
                 yield frame
             frame, size = [_VALUES], 0
-            yield from _collection_frames(key, value)
+            yield from _iter_collection_frames(key, value)
         else:
             assert isinstance(value, ListValue)
             *full, rest = _split_list(value.items, SLICE_BYTES - size)
@@ -180,7 +180,7 @@ def _value_frames(items: Iterable[tuple[bytes, Value]]) -> Iterator[list[Any]]:
         yield frame
 
 
-def _collection_frames(key: bytes, value: Collection) -> Iterator[list[Any]]:
+def _iter_collection_frames(key: bytes, value: Collection) -> Iterator[list[Any]]:
     """Yields the frames of one set, hash or sorted set, each of about SLICE_BYTES."""
     frame: list[Any] = [_COLLECTION, value.kind, key]
     size = 0
@@ -207,7 +207,7 @@ def _split_list(items: list[bytes], first_bytes: int) -> list[list[bytes]]:
     return slices
 
 
-def _session_frames(sessions: Sequence[Session]) -> Iterator[list[Any]]:
+def _iter_session_frames(sessions: Sequence[Session]) -> Iterator[list[Any]]:
     """Yields the frames of all sessions, each of about SLICE_BYTES."""
     frame: list[Any] = [_SESSIONS]
     size = 0
@@ -224,7 +224,7 @@ def _session_frames(sessions: Sequence[Session]) -> Iterator[list[Any]]:
         yield frame
 
 
-def _numbered_frames(kind: int, keys: Iterable[tuple[bytes, Sequence[int]]]) -> Iterator[list[Any]]:
+def _iter_numbered_frames(kind: int, keys: Iterable[tuple[bytes, Sequence[int]]]) -> Iterator[list[Any]]:
     """Yields frames of the given kind in which each key is followed by its numbers."""
     frame: list[Any] = [kind]
     size = 0

@@ -115,7 +115,7 @@ def plan_next_step(
         return _plan_removal(current, leader, to_remove, available)
     missing = goal.members.keys() - map(name_of, ids)
     if missing:
-        added = {make_node_id(name, next_index): address_of(goal.members[name]) for name in sorted(missing)}
+        added = {make_node_id(name, next_index): to_address(goal.members[name]) for name in sorted(missing)}
         return Propose(_build_configuration(current, current.voters, (*current.learners, *added), added))
     moved = _find_changed_addresses(goal, current)
     if step := _prepare_learners(current, moved, caught_up):
@@ -184,7 +184,7 @@ def _format_names(ids: Iterable[NodeId]) -> str:
 def _find_changed_addresses(goal: Goal, current: Configuration) -> dict[NodeId, Address]:
     """Returns the goal's address for each member whose current address differs."""
     peers = {node: goal.members.get(name_of(node)) for node in current.members}
-    addresses = {node: address_of(peer) for node, peer in peers.items() if peer is not None}
+    addresses = {node: to_address(peer) for node, peer in peers.items() if peer is not None}
     return {node: address for node, address in addresses.items() if current.addresses.get(node) != address}
 
 
@@ -214,7 +214,7 @@ def _build_configuration(
     )
 
 
-def address_of(peer: PeerAddress) -> Address:
+def to_address(peer: PeerAddress) -> Address:
     """Converts a peer's address to the form stored in a configuration."""
     return Address(peer.host, peer.client_port, peer.peer_port, peer.admin_port)
 

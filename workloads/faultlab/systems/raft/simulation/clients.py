@@ -202,14 +202,14 @@ class Client:
         pool = self._pool
         pool.record(self._process, outcome, request, value, error)
         if outcome == "info":
-            self._process = pool.new_process()
+            self._process = pool.allocate_process()
         pool.count_completion(succeeded=error is None)
         self._finish()
 
     def _finish(self) -> None:
         pool = self._pool
         self._request = None
-        pool.loop.after(pool.think_ns(), self.begin)
+        pool.loop.after(pool.draw_think_ns(), self.begin)
 
 
 class ClientPool:
@@ -257,18 +257,18 @@ class ClientPool:
     def start(self) -> None:
         """Starts the clients, staggered."""
         for client in self._clients:
-            self.loop.after(self.think_ns(), client.begin)
+            self.loop.after(self.draw_think_ns(), client.begin)
 
     def add_operations(self, operations: int) -> None:
         """Adds operations, and runs them and all remaining ones without delay."""
         self._remaining += operations
-        self.burst(self._remaining)
+        self.start_burst(self._remaining)
 
-    def burst(self, operations: int) -> None:
+    def start_burst(self, operations: int) -> None:
         """Runs the next `operations` without think time."""
         self._burst_remaining = operations
         for client in self._clients:
-            self.loop.after(self.think_ns(), client.begin)
+            self.loop.after(self.draw_think_ns(), client.begin)
 
     @property
     def remaining(self) -> int:
@@ -341,7 +341,7 @@ class ClientPool:
         """Counts a finished operation if it got a reply other than an error."""
         self.completions += succeeded
 
-    def new_process(self) -> int:
+    def allocate_process(self) -> int:
         """Returns a new process number for a client whose last operation has an unknown outcome."""
         self._processes += 1
         return self._processes - 1
@@ -362,7 +362,7 @@ class ClientPool:
         """Returns the delay before a retry."""
         return int(self._delay_ns * self.rng.uniform(1, 2) * (1 << min(tries, 6)))
 
-    def think_ns(self) -> int:
+    def draw_think_ns(self) -> int:
         """Returns the think time before a client's next operation."""
         mean_ns = self._delay_ns if self._burst_remaining else self._think_ns
         return int(mean_ns * self.rng.uniform(0.2, 1.8))

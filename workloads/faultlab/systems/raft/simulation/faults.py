@@ -111,7 +111,7 @@ class RaftFaults(Faults):
 
     def load(self, action: Action, _name: str) -> Undo | None:
         """Sends a burst of client requests."""
-        self._pool.burst(int(action.amount))
+        self._pool.start_burst(int(action.amount))
         return undo_nothing
 
     kinds: ClassVar[Mapping[str, Callable[[Any, Action, str], Undo | None]]] = {

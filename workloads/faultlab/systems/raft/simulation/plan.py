@@ -24,7 +24,7 @@ def draw_plan(rng: Random, options: Options) -> tuple[Action, ...]:
     drafts: list[Action] = []
     kinds: Sequence[FaultKind] = sorted(options.faults)
     for kind in kinds:
-        for _ in range(_poisson(rng, options.faults[kind])):
+        for _ in range(_draw_poisson(rng, options.faults[kind])):
             action = _draw_action(rng, kind, options)
             drafts += [action, *_draw_companions(rng, action, options)]
     drafts.sort(key=lambda action: action.at_ns)
@@ -77,7 +77,7 @@ def _make_bipartition(side: list[str], other: list[str]) -> Cut:
     return {**{name: list(other) for name in side}, **{name: list(side) for name in other}}
 
 
-def _poisson(rng: Random, mean: float) -> int:
+def _draw_poisson(rng: Random, mean: float) -> int:
     """Draws from a Poisson distribution with Knuth's algorithm."""
     count, remaining = -1, mean
     while remaining >= 0:

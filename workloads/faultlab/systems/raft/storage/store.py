@@ -155,14 +155,14 @@ class Storage:
 
         Index 0 has no payload.
         """
-        return snapshots.read_payload(self._files, self._path_of(meta), meta)
+        return snapshots.read_payload(self._files, self._get_snapshot_path(meta), meta)
 
     def read_snapshot_chunk(self, meta: SnapshotMeta, offset: int, count: int) -> bytes | None:
         """Returns at most `count` bytes of a snapshot; None if its file is gone.
 
         May be called in a disk job.
         """
-        return snapshots.read_chunk(self._files, self._path_of(meta), meta, offset, count)
+        return snapshots.read_chunk(self._files, self._get_snapshot_path(meta), meta, offset, count)
 
     def close(self) -> None:
         """Writes the buffered records and unlocks the directory. The disk queue must have stopped."""
@@ -180,9 +180,9 @@ class Storage:
         kept = [*(other for other in self._snapshots if other.index != meta.index), meta]
         kept, dropped = kept[-KEPT_SNAPSHOTS:], kept[:-KEPT_SNAPSHOTS]
         self._snapshots = kept
-        return partial(self._remove_snapshots, [self._path_of(other) for other in dropped])
+        return partial(self._remove_snapshots, [self._get_snapshot_path(other) for other in dropped])
 
-    def _path_of(self, meta: SnapshotMeta) -> Path:
+    def _get_snapshot_path(self, meta: SnapshotMeta) -> Path:
         return self._member_dir / SNAPSHOTS / snapshot_name(meta.index, meta.term)
 
     def _remove_snapshots(self, paths: list[Path]) -> None:

@@ -35,9 +35,9 @@ class AdminCommands:
         self._maps = maps
         self._leads = leads
         self._leader = leader
-        self.actions: Mapping[str, Action] = {"/settings": self.settings, "/moves": self.moves}
+        self.actions: Mapping[str, Action] = {"/settings": self.handle_settings, "/moves": self.handle_moves}
 
-    async def settings(self, body: bytes) -> tuple[int, msgspec.Struct]:
+    async def handle_settings(self, body: bytes) -> tuple[int, msgspec.Struct]:
         """Handles `POST /settings`: 200 once the store matches the settings, and 202 until then.
 
         Raises ValueError for an invalid request.
@@ -50,7 +50,7 @@ class AdminCommands:
         waiting_for = changes.describe_waiting_for(current, desired)
         return (202 if waiting_for else 200), SettingsReply(waiting_for is None, waiting_for)
 
-    async def moves(self, body: bytes) -> tuple[int, msgspec.Struct]:
+    async def handle_moves(self, body: bytes) -> tuple[int, msgspec.Struct]:
         """Handles `POST /moves`: 200 with the id of the started or cancelled move, or 409 if it is refused.
 
         Raises ValueError for an invalid request.

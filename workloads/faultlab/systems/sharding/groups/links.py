@@ -60,7 +60,7 @@ class GroupLinks:
         """Returns the node's own link to `peer`, or None."""
         return self._links.get(peer)
 
-    def outbox(self, peer: str) -> _Outbox:
+    def get_outbox(self, peer: str) -> _Outbox:
         """Returns the queue that is sent at the end of this iteration of the event loop."""
         outbox = self._outboxes.get(peer)
         if outbox is None:
@@ -104,19 +104,19 @@ class GroupLink:
     def send_urgent(self, channel: int, payload: bytes) -> None:
         """Queues an urgent message. The channel is ignored, because groups send only Raft messages."""
         del channel
-        self._links.outbox(self._peer).urgent += self._address(payload)
+        self._links.get_outbox(self._peer).urgent += self._add_address(payload)
 
     def send_bulk(self, channel: int, payload: bytes) -> None:
         """Queues a bulk message."""
         del channel
-        self._links.outbox(self._peer).bulk += self._address(payload)
+        self._links.get_outbox(self._peer).bulk += self._add_address(payload)
 
     def send_request(self, channel: int, payload: bytes) -> bool:
         """Sends nothing, because the router forwards requests (router/)."""
         del channel, payload
         return False
 
-    def _address(self, payload: bytes) -> tuple[int, bytes]:
+    def _add_address(self, payload: bytes) -> tuple[int, bytes]:
         """Returns the (group, payload) pair for the frame, with the Raft ids if they are needed."""
         if self._ids is None:
             return self._group, payload

@@ -80,14 +80,14 @@ def choose_mitigation(
     return None
 
 
-def explain_no_action(spot: HotSpot, picture: LoadSnapshot, settings: Mitigation) -> str:
+def explain_no_action(spot: HotSpot, snapshot: LoadSnapshot, settings: Mitigation) -> str:
     """Returns a sentence that says why a hot spot is not mitigated, naming what the settings rule out."""
     mitigations = list(chain.from_iterable(MITIGATIONS_BY_CAUSE[spot.kind]))
 
     def find_helpful(assumed: Mitigation) -> set[MitigationKind]:
         return {
             candidate.proposal.mitigation
-            for candidate in _find_candidates(spot, picture, assumed, mitigations)
+            for candidate in _find_candidates(spot, snapshot, assumed, mitigations)
         }
 
     allowed = find_helpful(settings) & set(settings.allow)
@@ -115,15 +115,15 @@ def describe_heat(spot: HotSpot) -> str:
 
 
 def _find_candidates(
-    spot: HotSpot, picture: LoadSnapshot, settings: Mitigation, mitigations: Iterable[MitigationKind]
+    spot: HotSpot, snapshot: LoadSnapshot, settings: Mitigation, mitigations: Iterable[MitigationKind]
 ) -> list[_Candidate]:
     """Collects the proposals for the given kinds of mitigation, and returns those worth their cost."""
-    heat = picture.expected_heat(spot.node)
+    heat = snapshot.expected_heat(spot.node)
     candidates: list[_Candidate] = []
     for mitigation in mitigations:
         min_relief = 0.0 if mitigation == "move" else MIN_SHARE_OF_EXCESS * (heat - settings.cool_at)
-        for proposal in STRATEGIES[mitigation](spot, picture, settings):
-            relief = heat - max(picture.max_heat_after(spot.node, proposal.shift), settings.cool_at)
+        for proposal in STRATEGIES[mitigation](spot, snapshot, settings):
+            relief = heat - max(snapshot.max_heat_after(spot.node, proposal.shift), settings.cool_at)
             if relief >= max(min_relief, proposal.cost / MAX_COST_PER_RELIEF):
                 candidates.append(_Candidate(proposal, relief))
     return candidates

@@ -100,7 +100,7 @@ class Mitigator:
     @property
     def hot_spots(self) -> tuple[HotSpot, ...]:
         """The current hot spots, hottest first. Each has its current heat and the cause first detected."""
-        return tuple(hot.first_spot._replace(heat=hot.spot.heat) for hot in self._hottest_first())
+        return tuple(hot.first_spot._replace(heat=hot.spot.heat) for hot in self._sort_hottest_first())
 
     def evaluate(self, now_s: float, shard_map: ShardMap, samples: Iterable[NodeSample]) -> list[Decision]:
         """Returns the decisions to take now, given the latest sample of every live node.
@@ -163,7 +163,7 @@ class Mitigator:
     def _mitigate(self, now_s: float, snapshot: LoadSnapshot) -> list[Decision]:
         """Returns the decisions for the hot nodes, hottest first, up to the first one with an action."""
         decisions: list[Decision] = []
-        for hot in self._hottest_first():
+        for hot in self._sort_hottest_first():
             decision = self._mitigate_node(now_s, snapshot, hot)
             if decision is None:
                 continue
@@ -254,5 +254,5 @@ class Mitigator:
         self._pending.add(action, shift, now_s, effect_delay_s)
         snapshot.expect_shift(shift)
 
-    def _hottest_first(self) -> list[_HotNode]:
+    def _sort_hottest_first(self) -> list[_HotNode]:
         return sorted(self._hot_nodes.values(), key=lambda hot: -hot.spot.heat)

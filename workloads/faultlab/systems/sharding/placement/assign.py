@@ -72,7 +72,7 @@ class _Assignment:
 
     def fill(self, replicas: int) -> None:
         """Gives each shard exactly `replicas` nodes, adding the emptiest or dropping the fullest."""
-        for shard in self._weights.heaviest_first():
+        for shard in self._weights.sort_heaviest_first():
             members = self.nodes_of[shard]
             while len(members) < replicas:
                 self.moved.add(shard)

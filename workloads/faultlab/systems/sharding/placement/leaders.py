@@ -23,7 +23,7 @@ def choose_leaders(
     A shard keeps its previous leader if that is still a member, unless the shard is in `movable`.
     """
     assignment = _LeaderAssignment(members, weights)
-    for shard in weights.heaviest_first():
+    for shard in weights.sort_heaviest_first():
         if members[shard]:
             old = previous.get(shard)
             assignment.set_leader(
@@ -93,7 +93,7 @@ class _LeaderAssignment:
             limit = self.heat(source) - self._weights.min_gain
             if (
                 self.heat(source) <= self._weights.balanced_heat
-                or self._heat_with(by_heat[0], min_weight) > limit
+                or self._compute_heat_with(by_heat[0], min_weight) > limit
             ):
                 break
             if chain := self._search_chain(source, limit, shards):
@@ -119,7 +119,7 @@ class _LeaderAssignment:
                 weight = self._weights.shard_loads[shard]
                 if shard not in shards or not weight:
                     continue
-                if received and self._heat_with(giver, received_weight - weight) > max(
+                if received and self._compute_heat_with(giver, received_weight - weight) > max(
                     self.heat(giver), limit
                 ):
                     continue
@@ -127,7 +127,7 @@ class _LeaderAssignment:
                     if taker in received_from:
                         continue
                     received_from[taker] = shard, giver
-                    if self._heat_with(taker, weight) <= limit:
+                    if self._compute_heat_with(taker, weight) <= limit:
                         return self._trace_back(received_from, taker)
                     queue.append(taker)
         return []
@@ -143,5 +143,5 @@ class _LeaderAssignment:
             to = giver
         return chain
 
-    def _heat_with(self, name: str, extra_load: float) -> float:
+    def _compute_heat_with(self, name: str, extra_load: float) -> float:
         return (self._load[name] + extra_load) / self._weights.capacities[name]

@@ -31,6 +31,6 @@ class LoadWeights:
         self.balanced_heat, self.min_gain = BALANCED_HEAT * mean, MIN_GAIN * mean
         """The heat at which a node needs no relief, and the smallest relief that is worth a change."""
 
-    def heaviest_first(self) -> list[ShardId]:
+    def sort_heaviest_first(self) -> list[ShardId]:
         """Returns all shards, sorted by descending load."""
         return sorted(self.shard_loads, key=self.shard_loads.__getitem__, reverse=True)

@@ -85,7 +85,7 @@ class RejoinManager:
             return Founding(replacement.version, Configuration())
         return Founding(current.version, Configuration(nodes))
 
-    def waiting_for(self) -> str | None:
+    def explain_waiting(self) -> str | None:
         """Returns why this node is not a full member yet, or None if it is."""
         if not self.is_admitted:
             nodes = ", ".join(self.maps.members_of(DIRECTORY))
@@ -174,4 +174,4 @@ class RejoinManager:
         self.controller.change(admit(current, node, request.disk), on_done)
 
     def _send(self, peer: str, message: msgspec.Struct) -> None:
-        self.shared.links.outbox(peer).urgent += (CONTROL, msgspec.msgpack.encode(message))
+        self.shared.links.get_outbox(peer).urgent += (CONTROL, msgspec.msgpack.encode(message))

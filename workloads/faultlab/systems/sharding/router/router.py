@@ -330,7 +330,7 @@ class Router:
             and not request.failed_attempts
             and group in self._readers
         ):
-            reader = self._next_reader(group)
+            reader = self._choose_next_reader(group)
             if reader == self._node and member is not None and member.leader is not None:
                 self._serve(member, request.kind, request.command, request, request.is_internal)
                 return
@@ -372,7 +372,7 @@ class Router:
             if placement.readers
         }
 
-    def _next_reader(self, group: GroupId) -> str:
+    def _choose_next_reader(self, group: GroupId) -> str:
         """Returns the group's next reader in rotation, so that a node's own clients do not overload it."""
         self._round_robin += 1
         readers = self._readers[group]

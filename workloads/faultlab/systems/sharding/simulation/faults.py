@@ -55,7 +55,7 @@ class ShardsFaults(Faults):
             return None
         for other in self._wiped - {name}:
             process = sim.machines[other].process
-            if process is None or process.node.rejoin.waiting_for() is not None:
+            if process is None or process.node.rejoin.explain_waiting() is not None:
                 return None
         undo = self.stop(action, name, power=True)
         if undo is not None:

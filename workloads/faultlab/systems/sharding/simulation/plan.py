@@ -35,15 +35,15 @@ def draw_plan(rng: Random, options: Options) -> tuple[Action, ...]:
     """Draws a run's actions from the seed's random stream `plan`, and returns them in order of time."""
     drafts: list[Action] = []
     for kind, mean in options.faults.items():
-        drafts += [_draw_fault(rng, kind, options) for _ in _poisson_range(rng, mean)]
-    drafts += [_draw_shard_operation(rng, options) for _ in _poisson_range(rng, options.orders)]
-    drafts += [_draw_targeted_fault(rng, options) for _ in _poisson_range(rng, options.aimed)]
-    drafts += [_draw_fault(rng, "wipe", options) for _ in _poisson_range(rng, options.wipes)]
+        drafts += [_draw_fault(rng, kind, options) for _ in _draw_poisson_range(rng, mean)]
+    drafts += [_draw_shard_operation(rng, options) for _ in _draw_poisson_range(rng, options.orders)]
+    drafts += [_draw_targeted_fault(rng, options) for _ in _draw_poisson_range(rng, options.aimed)]
+    drafts += [_draw_fault(rng, "wipe", options) for _ in _draw_poisson_range(rng, options.wipes)]
     drafts.sort(key=lambda action: action.at_ns)
     return tuple(msgspec.structs.replace(action, id=position) for position, action in enumerate(drafts))
 
 
-def _poisson_range(rng: Random, mean: float) -> range:
+def _draw_poisson_range(rng: Random, mean: float) -> range:
     """Returns a range whose length is drawn from a Poisson distribution with this mean."""
     count, elapsed = 0, rng.expovariate(1)
     while elapsed < mean:

@@ -115,14 +115,14 @@ def _recover(sim: ShardsSimulation, faults: ShardsFaults, pool: StoreClientPool,
         machine.repair()
         sim.start(name)
     sim.recorder.record("phase", text="recovery")
-    pool.burst(pool.remaining)
+    pool.start_burst(pool.remaining)
     end_ns = sim.loop.now + sim.options.recovery_ns
     unfinished: str | None = ""
     while unfinished is not None and sim.loop.now < end_ns and sim.violation is None:
         sim.loop.run(sim.loop.now + _POLL_NS)
         unfinished = describe_unfinished_work(sim)
     pool.unread = dict.fromkeys(keys)
-    pool.burst(len(keys))
+    pool.start_burst(len(keys))
     while unfinished is None and pool.unread and sim.loop.now < end_ns and sim.violation is None:
         sim.loop.run(sim.loop.now + _POLL_NS)
     if sim.violation is None and (unfinished is not None or pool.unread):
@@ -144,7 +144,7 @@ def describe_unfinished_work(sim: ShardsSimulation) -> str | None:
         name, node = process.machine.name, process.node
         if node.maps.version != current.version:
             return f"{name} has version {node.maps.version} of the map, and there is {current.version}"
-        if (waiting := node.rejoin.waiting_for()) is not None:
+        if (waiting := node.rejoin.explain_waiting()) is not None:
             return f"{name} is not ready: {waiting}"
         expected = {*current.groups_of(name), *([DIRECTORY] if name in sim.config.directory else [])}
         if expected != {*node.groups}:

@@ -73,7 +73,7 @@ class Consumer:
         fetch = Fetch(self._role, member.settings.poll_ms, self._limit, unfinished)
         if position is not None:
             fetch = position.locate(fetch)
-        with member.work.waiting():
+        with member.work.track_waiting():
             found: list[Delivery] | Diverged = await member.execute(self._server, fetch)
         if isinstance(found, Diverged):
             assert position is not None, "only a log diverges"
@@ -113,11 +113,11 @@ class Consumer:
 
     async def _handle_in_order(self, delivery: Delivery) -> None:
         """Waits for the order's earlier messages, so that a refund does not overtake its charge here."""
-        while self._oldest_unfinished(delivery.envelope.order.id) != delivery:
+        while self._find_oldest_unfinished(delivery.envelope.order.id) != delivery:
             await self._member.tasks.wait(self)
         await self._handle(delivery)
 
-    def _oldest_unfinished(self, order: str) -> Delivery:
+    def _find_oldest_unfinished(self, order: str) -> Delivery:
         return next(taken for taken in self._unfinished if taken.envelope.order.id == order)
 
     async def _acknowledge(self, delivery: Delivery) -> None:

@@ -132,7 +132,7 @@ class _Log:
 
     def read(self, fetch: Fetch) -> list[Delivery] | Diverged:
         offset = fetch.offset or 0
-        if fetch.follows is not None and self._origin_at(offset - 1) != fetch.follows:
+        if fetch.follows is not None and self._get_origin_at(offset - 1) != fetch.follows:
             return Diverged()
         self._handled = max(self._handled, min((offset, *fetch.unfinished)))
         return self._entries[offset : offset + fetch.room]
@@ -141,7 +141,7 @@ class _Log:
     def envelopes(self) -> list[Envelope]:
         return [delivery.envelope for delivery in self._entries]
 
-    def _origin_at(self, offset: int) -> str | None:
+    def _get_origin_at(self, offset: int) -> str | None:
         return self._entries[offset].origin if 0 <= offset < len(self._entries) else None
 
     def write_back(self) -> None:
@@ -224,7 +224,7 @@ class FakeRabbitMQ(Fake):
         """Returns all messages of a log, or those that a queue has yet to deliver."""
         return self._logs[name].envelopes if name in self._logs else list(self._queues[name])
 
-    def unacknowledged(self, queue: str) -> list[tuple[str, Envelope]]:
+    def list_unacknowledged(self, queue: str) -> list[tuple[str, Envelope]]:
         """Returns the messages that a queue has delivered and still keeps, each with its consumer."""
         return [
             (held.consumer, held.delivery.envelope) for held in self._held.values() if held.queue == queue

@@ -86,15 +86,15 @@ class _Session:
     async def run(self, command: Declare | Publish | Fetch | Acknowledge) -> Any:
         match command:
             case Declare(subscriptions, retention_s):
-                channel = await self._channel()
+                channel = await self._get_channel()
                 for name, kinds in subscriptions.items():
                     queue = await channel.declare_queue(
-                        name, durable=True, arguments=_queue_arguments(retention_s)
+                        name, durable=True, arguments=_build_queue_arguments(retention_s)
                     )
                     for kind in kinds:
                         await queue.bind(_EXCHANGE, kind)
             case Publish(envelopes, confirm):
-                exchange = await (await self._channel(confirm)).get_exchange(_EXCHANGE, ensure=False)
+                exchange = await (await self._get_channel(confirm)).get_exchange(_EXCHANGE, ensure=False)
                 await asyncio.gather(
                     *(
                         exchange.publish(_encode_message(envelope, self._origin), envelope.kind)
@@ -167,7 +167,7 @@ class _Session:
             self._arrived.set()
 
         # An acknowledgement to a queue must share its channel with the round trip that follows it.
-        channel = await (self._channel() if offset is None else self._connection.channel())
+        channel = await (self._get_channel() if offset is None else self._connection.channel())
         await channel.set_qos(prefetch_count=_get_prefetch_count(fetch))
         queue = await channel.get_queue(fetch.source, ensure=False)
         await queue.consume(receive, arguments=None if offset is None else {"x-stream-offset": offset})
@@ -175,9 +175,9 @@ class _Session:
         return channel
 
     async def _round_trip(self) -> None:
-        await (await self._channel()).get_exchange(_EXCHANGE, ensure=True)
+        await (await self._get_channel()).get_exchange(_EXCHANGE, ensure=True)
 
-    async def _channel(self, confirms: bool | None = None) -> AbstractChannel:
+    async def _get_channel(self, confirms: bool | None = None) -> AbstractChannel:
         """Returns the channel for publishing with or without confirms, or with None the one for everything
         else.
         """
@@ -206,7 +206,7 @@ def _encode_message(envelope: Envelope, origin: str) -> aio_pika.Message:
     )
 
 
-def _queue_arguments(retention_s: int | None) -> dict[str, Any]:
+def _build_queue_arguments(retention_s: int | None) -> dict[str, Any]:
     if retention_s is None:
         # By default RabbitMQ drops a message after its 20th delivery.
         return {"x-queue-type": "quorum", "x-delivery-limit": -1}

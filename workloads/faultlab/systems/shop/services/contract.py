@@ -63,7 +63,7 @@ def record(effect: str, condition: str = "TRUE") -> Sql:
     return Sql(f"INSERT INTO ledger SELECT :id, :customer, '{effect}', :units, :price, :at WHERE {condition}")
 
 
-def result_of(action: str) -> str:
+def get_action_result(action: str) -> str:
     """Returns the effect of a committed action, such as `charged`, or the orders service's new state."""
     for step in STEPS:
         if action in (step.action, step.compensation):

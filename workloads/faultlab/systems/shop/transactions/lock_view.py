@@ -35,7 +35,7 @@ class LockView:
         member.tasks.spawn(self._refresh())
 
     @contextmanager
-    def preparing(self, order: Order) -> Iterator[None]:
+    def track_preparing(self, order: Order) -> Iterator[None]:
         """Marks the time in which the database works on an order, or lets it wait for a lock."""
         entry = WaitingOrder(order.id, self._describe_row(order))
         self._preparing.append(entry)

@@ -9,7 +9,7 @@ import msgspec
 from faultlab.contract.shop import Order
 
 from ..member import Member
-from ..services.contract import REFUSALS, STEPS, Step, failpoint_before, result_of
+from ..services.contract import REFUSALS, STEPS, Step, failpoint_before, get_action_result
 from ..services.database import Database
 from .coordinators import Coordinators, send_heartbeats
 
@@ -83,7 +83,7 @@ class Callee:
             await database.run(database.transaction(parsed_order, database.service.actions[action]))
         ).refusal
         if refusal is None or refusal in REFUSALS:
-            self._member.work.step(parsed_order, refusal or result_of(action))
+            self._member.work.step(parsed_order, refusal or get_action_result(action))
         return refusal
 
 

@@ -18,7 +18,7 @@ from ..messaging.publisher import Publisher
 from ..messaging.routes import CANCELLING, PLACED, UNDONE, get_reactions
 from ..rules import BrokenRule
 from ..servers.commands import LOCKED, Delivery, Envelope, Sql, Transaction, TransactionResult
-from ..services.contract import STEPS, failpoint_before, result_of
+from ..services.contract import STEPS, failpoint_before, get_action_result
 from ..services.database import DUPLICATE, Database, once
 
 _LEAVE_NOTE: Final = "INSERT INTO inbox VALUES (:step, TRUE) ON CONFLICT DO NOTHING"
@@ -179,7 +179,7 @@ class SagaOrders(_Worker):
             self._database.transaction(order, statements)._replace(moment=before_commit)
         )
         if outcome.refusal is None:
-            self._member.work.step(order, result_of(action))
+            self._member.work.step(order, get_action_result(action))
         if after_commit:
             await self._member.reach_failpoints(after_commit)
         self._relay.notify(statements)

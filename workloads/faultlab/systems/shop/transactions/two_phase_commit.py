@@ -108,7 +108,7 @@ class Coordinator:
         if not may_commit(participants, {voter: refusal is None for voter, refusal in votes.items()}):
             # Presumed abort: nothing is logged or repeated, because whoever misses this will ask.
             self._publish_decision(begin.order, self._votes.pop(name), committed=False)
-            member.send(participants, Decision, name, _first_refusal(participants, votes))
+            member.send(participants, Decision, name, _find_first_refusal(participants, votes))
             return
 
         # Phase 2: log the decision. The host sends nothing until the log is on disk.
@@ -182,7 +182,7 @@ class Participant:
         # A duplicate of this message must not prepare again what has been committed.
         transaction = database.transaction(prepare.order, (once(prepare.name), *action))
         try:
-            with self._view.preparing(prepare.order):
+            with self._view.track_preparing(prepare.order):
                 refusal = (await database.run(transaction._replace(prepare_as=prepare.name))).refusal
         except Unavailable:
             refusal = _ABORTED
@@ -203,10 +203,10 @@ class Participant:
         self._view.on_finished(name)
         if self._polls.pop(name, 0) >= _IN_DOUBT_POLLS:
             text = (
-                f"{'commits' if commit else 'aborts'} {strip_load_prefix(order_of(name))}, "
+                f"{'commits' if commit else 'aborts'} {strip_load_prefix(parse_order_id(name))}, "
                 f"and releases its locks"
             )
-            self._member.report("DoubtResolved", text, Resolution(order_of(name), commit))
+            self._member.report("DoubtResolved", text, Resolution(parse_order_id(name), commit))
         if commit:
             self._member.send(decision.sender, Finished, name)
 
@@ -238,7 +238,7 @@ class Participant:
     def _handle_in_doubt(self, prepared: Prepared, reconnected: bool) -> None:
         """Asks the coordinator, which is all that a participant may do: the others may have committed."""
         member, name = self._member, prepared.name
-        coordinator, order, polls = coordinator_of(name), order_of(name), self._polls[name]
+        coordinator, order, polls = parse_coordinator(name), parse_order_id(name), self._polls[name]
         if polls > 1:
             member.send(coordinator, Inquiry, name)
             self._view.on_found(name, coordinator, order)
@@ -305,7 +305,7 @@ class CommittingOrders(Participant):
             self._member.tasks.wake(("decision", _request_of(decision.name)), decision)
 
 
-def _first_refusal(participants: list[str], votes: dict[str, str | None]) -> str:
+def _find_first_refusal(participants: list[str], votes: dict[str, str | None]) -> str:
     """Returns the reason for an abort, on which the customer's answer depends."""
     for participant in participants:
         if refusal := votes.get(participant, _ABORTED):
@@ -313,7 +313,7 @@ def _first_refusal(participants: list[str], votes: dict[str, str | None]) -> str
     return _ABORTED
 
 
-def coordinator_of(name: str) -> str:
+def parse_coordinator(name: str) -> str:
     """Returns the coordinator in a transaction's name."""
     return name.partition(" ")[0]
 
@@ -322,6 +322,6 @@ def _request_of(name: str) -> str:
     return name.split(" ")[2]
 
 
-def order_of(name: str) -> str:
+def parse_order_id(name: str) -> str:
     """Returns the order in a transaction's name."""
     return name.rpartition(" ")[2]

@@ -33,7 +33,7 @@ def test_reached_is_the_highest_value_that_a_majority_has(size: int) -> None:
         expected = max(v for v in range(3) if sum(x >= v for x in values) >= majority(size))
         nodes = tuple("abcde"[:size])
         assert (
-            Quorum(Configuration(nodes)).agreed_value(dict(zip(nodes, values, strict=True)).__getitem__)
+            Quorum(Configuration(nodes)).find_agreed_value(dict(zip(nodes, values, strict=True)).__getitem__)
             == expected
         )
 

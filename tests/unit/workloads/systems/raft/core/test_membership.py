@@ -318,17 +318,17 @@ def test_4_2_1_a_learner_gets_the_log_and_counts_for_nothing() -> None:
 
 def test_4_2_1_learners_answers_confirm_no_quorum() -> None:
     quorum = Quorum(Configuration(("a", "b", "c"), (), ("d", "e")))
-    assert quorum.agreed_value({"a": 5, "b": 0, "c": 0, "d": 5, "e": 5}.__getitem__) == 0
+    assert quorum.find_agreed_value({"a": 5, "b": 0, "c": 0, "d": 5, "e": 5}.__getitem__) == 0
     assert quorum.outcome({"a": True, "d": True, "e": True}) == "open"
     broken = Quorum(Configuration(("a", "b", "c"), (), ("d", "e")), "countLearners")
-    assert broken.agreed_value({"a": 5, "b": 0, "c": 0, "d": 5, "e": 5}.__getitem__) == 5
+    assert broken.find_agreed_value({"a": 5, "b": 0, "c": 0, "d": 5, "e": 5}.__getitem__) == 5
 
 
 def test_one_majority_forgets_the_outgoing_voters() -> None:
     joint = Configuration(("a", "b", "c"), ("d", "e", "f"))
     values = {"a": 5, "b": 5, "c": 0, "d": 0, "e": 0, "f": 0}.__getitem__
-    assert Quorum(joint).agreed_value(values) == 0
-    assert Quorum(joint, "oneMajority").agreed_value(values) == 5
+    assert Quorum(joint).find_agreed_value(values) == 0
+    assert Quorum(joint, "oneMajority").find_agreed_value(values) == 5
 
 
 @pytest.mark.parametrize("joins", [True, False])

@@ -16,9 +16,9 @@ from faultlab.systems.raft.node.membership import (
     Reached,
     Step,
     Wait,
-    address_of,
     choose_successor,
     plan_next_step,
+    to_address,
 )
 
 from tests.support.sentences import assert_mentions
@@ -33,7 +33,7 @@ def goal(names: Iterable[str], replace: Iterable[str] = ()) -> Goal:
 
 
 def first(*names: str) -> Configuration:
-    return Configuration(names, (), (), {name: address_of(peer(name)) for name in names})
+    return Configuration(names, (), (), {name: to_address(peer(name)) for name in names})
 
 
 class Change:
@@ -201,7 +201,7 @@ def test_voters_move_one_at_a_time_and_only_while_the_others_are_a_majority_with
         MembershipRequest((peer("a", "10.0.0.7"), peer("b", "10.0.0.8"), peer("c", "10.0.0.9")))
     )
     assert isinstance(change.step(nowhere), Propose)
-    assert change.now.addresses == {**first("a", "b", "c").addresses, "a": address_of(peer("a", "10.0.0.7"))}
+    assert change.now.addresses == {**first("a", "b", "c").addresses, "a": to_address(peer("a", "10.0.0.7"))}
     change.leader, change.cut_off = "b", {"a"}  # nobody answers there
     before = change.now
     assert isinstance(waiting := change.step(nowhere), Wait)
@@ -217,14 +217,14 @@ def test_a_change_of_voters_leaves_the_addresses_of_those_who_stay_alone() -> No
     wanted = Goal.from_request(MembershipRequest((peer("a", "10.0.0.7"), peer("b", "10.0.0.8"), peer("d"))))
     assert isinstance(change.run(wanted), Wait)
     assert names(change.now.voters) == {"a", "b", "d"}
-    assert change.now.addresses["a"] == address_of(peer("a"))
+    assert change.now.addresses["a"] == to_address(peer("a"))
 
 
 def test_a_learner_at_a_wrong_address_can_be_put_right() -> None:
     change = Change(first("a", "b", "c"), "a")
     change.step(Goal.from_request(MembershipRequest((*map(peer, "abc"), peer("d", "10.0.0.9")))))
     change.step(goal("abcd"))
-    assert change.now.addresses["d#100"] == address_of(peer("d"))
+    assert change.now.addresses["d#100"] == to_address(peer("d"))
     assert change.now.learners == ("d#100",)
 
 

@@ -11,7 +11,7 @@ from faultlab.runtime.hosted.protocol import Call, CallResult, Event, Ready
 from faultlab.sim.loop import MS, Loop
 from faultlab.systems.shop.messaging.routes import PLACED
 from faultlab.systems.shop.servers.commands import Acknowledge, Delivery, Envelope, Fetch, Publish
-from faultlab.systems.shop.transactions.two_phase_commit import Decision, Prepare, Vote, order_of
+from faultlab.systems.shop.transactions.two_phase_commit import Decision, Prepare, Vote, parse_order_id
 
 from ...mechanisms.shop import ShopTracker
 from ...storyboard import Storyboard
@@ -84,7 +84,7 @@ class Narrator:
         self._tracker.on_message(message, lost=arrow.lost)
         if not isinstance(message, Prepare | Vote | Decision) or "phases" not in self._show:
             return
-        order = order_of(message.name)
+        order = parse_order_id(message.name)
         if order not in self.scripted:
             return
         if isinstance(message, Vote):

@@ -48,7 +48,7 @@ class Collection(msgspec.Struct):
             old_item = self.items[member]
             if old_item == item:
                 return False
-            self._unaccount(member, old_item)
+            self._subtract_member(member, old_item)
         self.items[member] = item
         self.size += size_of_item(member, item)
         if self._ranked is not None:
@@ -59,14 +59,14 @@ class Collection(msgspec.Struct):
         """Removes a member; returns whether it existed."""
         if member not in self.items:
             return False
-        self._unaccount(member, self.items.pop(member))
+        self._subtract_member(member, self.items.pop(member))
         return True
 
     def copy(self, generation: int) -> "Collection":
         """Returns an independent copy in the given generation."""
         return Collection(self.kind, self.items.copy(), self.size, generation)
 
-    def _unaccount(self, member: bytes, item: Item) -> None:
+    def _subtract_member(self, member: bytes, item: Item) -> None:
         """Removes a member from `size` and from the cached ranking."""
         self.size -= size_of_item(member, item)
         if self._ranked is not None:

@@ -58,7 +58,7 @@ class NodeKeyLister:
             on_result(replies if isinstance(replies, str) else listing.MERGE_LISTINGS[args[0]](replies))
 
         group_filter = None if all_shards else self._topology.is_responsible_for
-        groups = list(filter(group_filter, self._owned_ranges.within(EVERYTHING[0])))
+        groups = list(filter(group_filter, self._owned_ranges.find_owners_within(EVERYTHING[0])))
         command = listing.encode_for_shard(args, len(groups))
         ShardScan(
             self._router,

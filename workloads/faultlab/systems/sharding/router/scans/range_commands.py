@@ -55,7 +55,7 @@ class RangeCommands:
         elif end is not None and start >= end:
             respond([END_CURSOR, []] if name == b"RANGE" else 0, ())
         elif name == b"RANGE":
-            self._range(current.space, start, end, limit, values, respond)
+            self._read_range(current.space, start, end, limit, values, respond)
         else:
             self._count(current.space, start, end, name == b"SUM", respond)
 
@@ -88,7 +88,7 @@ class RangeCommands:
             find_stored_ranges(space, self._shards.router.rule_book, start, end), query, on_counted, respond
         )
 
-    def _range(
+    def _read_range(
         self, space: TokenSpace, start: bytes, end: bytes | None, limit: int, values: bool, respond: Respond
     ) -> None:
         """Reads one page of the range from all its stored intervals, and merges them in key order."""

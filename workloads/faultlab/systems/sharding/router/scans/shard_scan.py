@@ -35,7 +35,7 @@ class OwnedRanges:
         self._cached_map: ShardMap | None = None
         self._by_group: dict[GroupId, Intervals] = {}
 
-    def within(self, region: Interval) -> dict[GroupId, Intervals]:
+    def find_owners_within(self, region: Interval) -> dict[GroupId, Intervals]:
         """Returns the groups that own some of the region, each with its ranges within the region."""
         current = self._maps.current
         if current is not None and current is not self._cached_map:
@@ -102,7 +102,7 @@ class ShardScan:
     def advance(self) -> None:
         """Queries the groups of the latest map that have not replied yet, or delivers the result if
         all have."""
-        if not self._owned_ranges.within(self._region):
+        if not self._owned_ranges.find_owners_within(self._region):
             self._retry_later(explain_unavailable(self._maps, None))
             return
         targets = self._find_targets()
@@ -135,7 +135,7 @@ class ShardScan:
 
     def _find_targets(self) -> dict[GroupId, Intervals]:
         """Returns the groups to query according to the latest map, each with its ranges."""
-        groups = self._owned_ranges.within(self._region)
+        groups = self._owned_ranges.find_owners_within(self._region)
         return {
             group: ranges
             for group, ranges in groups.items()

@@ -63,7 +63,7 @@ class CounterCorrections:
         for key, names in self._names:
             sub_shard_values = values[offset : offset + len(names)]
             offset += len(names)
-            weights = [_weight(value, total=total) for value in sub_shard_values]
+            weights = [_get_contribution(value, total=total) for value in sub_shard_values]
             reported = sum(
                 weight for name, weight in zip(names, weights, strict=True) if inside.contains(name)
             )
@@ -82,7 +82,7 @@ class CounterCorrections:
         return totals
 
 
-def _weight(value: Any, *, total: bool) -> int:
+def _get_contribution(value: Any, *, total: bool) -> int:
     """Returns what a stored value contributes to a count, or with `total` to a sum."""
     if value is None:
         return 0
