@@ -147,7 +147,7 @@ async def _serve(
     stop = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, stop.set)
-    app = Agent(finder, key, _get_version(), heals_at_end).app()
+    app = Agent(finder, key, _get_version(), heals_at_end).build_app()
     runner = web.AppRunner(app, access_log=None, shutdown_timeout=_SHUTDOWN_S)
     await runner.setup()
     try:

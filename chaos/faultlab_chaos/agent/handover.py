@@ -62,7 +62,7 @@ class ApiServer:
     url: str
     namespace: str
     daemon_set: str
-    account: Path
+    service_account_dir: Path
     """The directory with the service account's files, such as its token."""
 
     @classmethod
@@ -70,7 +70,7 @@ class ApiServer:
         cls,
         daemon_set: str,
         environment: Mapping[str, str] | None = None,
-        account: Path = SERVICE_ACCOUNT_DIR,
+        service_account_dir: Path = SERVICE_ACCOUNT_DIR,
     ) -> "ApiServer":
         """Reads the environment variables that kubelet sets. Outside a pod, the result's `url` is empty."""
         variables = os.environ if environment is None else environment
@@ -78,9 +78,11 @@ class ApiServer:
             variables.get("KUBERNETES_SERVICE_HOST", ""),
             variables.get("KUBERNETES_SERVICE_PORT", "443"),
         )
-        namespace = variables.get("POD_NAMESPACE", "") or _read_text_or_empty(account / "namespace")
+        namespace = variables.get("POD_NAMESPACE", "") or _read_text_or_empty(
+            service_account_dir / "namespace"
+        )
         bracketed = f"[{host}]" if ":" in host else host
-        return cls(f"https://{bracketed}:{port}" if host else "", namespace, daemon_set, account)
+        return cls(f"https://{bracketed}:{port}" if host else "", namespace, daemon_set, service_account_dir)
 
 
 async def check_handover(api: ApiServer, timeout_s: float = HANDOVER_TIMEOUT_S) -> Handover:
@@ -137,12 +139,12 @@ async def _get_status_and_body(session: aiohttp.ClientSession, path: str) -> tup
 def _open_session(api: ApiServer) -> aiohttp.ClientSession:
     """Opens a session with the pod's token. Raises OSError if the cluster's CA certificate is unreadable."""
     headers = {
-        "Authorization": f"Bearer {_read_text_or_empty(api.account / 'token')}",
+        "Authorization": f"Bearer {_read_text_or_empty(api.service_account_dir / 'token')}",
         "Accept": _ACCEPT_METADATA_ONLY,
     }
     options: dict[str, Any] = {"base_url": api.url, "headers": headers}
     if api.url.startswith("https:"):
-        tls_context = ssl.create_default_context(cafile=str(api.account / "ca.crt"))
+        tls_context = ssl.create_default_context(cafile=str(api.service_account_dir / "ca.crt"))
         tls_context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # Python 3.13 rejects older EKS and MicroK8s CAs.
         options["connector"] = aiohttp.TCPConnector(ssl=tls_context)
     return aiohttp.ClientSession(**options)

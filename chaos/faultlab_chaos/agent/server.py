@@ -81,13 +81,13 @@ class Agent:
         self._capabilities: asyncio.Task[Capabilities] | None = None
         self._collector = Metrics()
 
-    def app(self) -> web.Application:
+    def build_app(self) -> web.Application:
         """Builds the aiohttp application that serves the agent's routes."""
         app = web.Application(
             middlewares=[self._count_responses, self._guard], client_max_size=MAX_BODY_BYTES
         )
-        app.router.add_get("/healthz", self._healthz)
-        app.router.add_get("/metrics", self._metrics)
+        app.router.add_get("/healthz", self._get_health)
+        app.router.add_get("/metrics", self._get_metrics)
         app.router.add_put("/v1/injections", self._put_injections)
         app.router.add_get("/v1/injections", self._get_injections)
         app.router.add_get("/v1/leftovers", self._get_leftovers)
@@ -181,34 +181,34 @@ class Agent:
     async def _guard(self, request: web.Request, handler: Handler) -> web.StreamResponse:
         """Checks the key and calls the handler. Turns every failure into a response with a `Problem`."""
         if request.path not in _PUBLIC_PATHS and not self._is_authorized(request):
-            return _problem_response(401, "wrong or missing key: send `Authorization: Bearer KEY`")
+            return _make_problem_response(401, "wrong or missing key: send `Authorization: Bearer KEY`")
         try:
             return await handler(request)
         except (msgspec.DecodeError, RequestRefused) as error:
-            return _problem_response(400, str(error))
+            return _make_problem_response(400, str(error))
         except RequestTooLate as error:
-            return _problem_response(409, str(error))
+            return _make_problem_response(409, str(error))
         except UnicodeDecodeError:
-            return _problem_response(400, "the body is not UTF-8: send JSON")
+            return _make_problem_response(400, "the body is not UTF-8: send JSON")
         except web.HTTPRequestEntityTooLarge:
-            return _problem_response(
+            return _make_problem_response(
                 413, f"the body is longer than {MAX_BODY_BYTES} bytes: send fewer at once"
             )
         except web.HTTPException as error:
-            return _problem_response(error.status, f"{request.method} {request.path}: {error.reason}")
+            return _make_problem_response(error.status, f"{request.method} {request.path}: {error.reason}")
         except Exception as error:
             _log.exception("%s %s", request.method, request.path)
-            return _problem_response(500, f"{type(error).__name__}: {error}")
+            return _make_problem_response(500, f"{type(error).__name__}: {error}")
 
     def _is_authorized(self, request: web.Request) -> bool:
         scheme, _, key = request.headers.get("Authorization", "").partition(" ")
         presented_key = key.strip().encode(errors="surrogateescape")
         return hmac.compare_digest(presented_key, self._key()) and scheme.lower() == "bearer"
 
-    async def _healthz(self, _request: web.Request) -> web.Response:
+    async def _get_health(self, _request: web.Request) -> web.Response:
         return web.Response(text="ok\n")
 
-    async def _metrics(self, _request: web.Request) -> web.Response:
+    async def _get_metrics(self, _request: web.Request) -> web.Response:
         return web.Response(
             body=await asyncio.to_thread(self._collector.render),
             headers={"Content-Type": "text/plain; version=0.0.4; charset=utf-8"},
@@ -282,6 +282,6 @@ def _make_json_response(value: Any) -> web.Response:
     return web.Response(body=msgspec.json.encode(value), content_type="application/json")
 
 
-def _problem_response(status: int, message: str) -> web.Response:
+def _make_problem_response(status: int, message: str) -> web.Response:
     body = msgspec.json.encode(Problem(error=message))
     return web.Response(status=status, body=body, content_type="application/json")

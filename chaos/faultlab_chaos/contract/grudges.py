@@ -189,7 +189,7 @@ def merge(*grudges: Grudge) -> Grudge:
     return _normalize(merged)
 
 
-def edges(grudge: Grudge) -> tuple[Edge, ...]:
+def list_cut_edges(grudge: Grudge) -> tuple[Edge, ...]:
     """Returns the cut edges, sorted. `Edge(a, b)` means that packets from a do not reach b."""
     cut_edges: list[Edge] = []
     for target, unheard in grudge.items():
@@ -197,9 +197,9 @@ def edges(grudge: Grudge) -> tuple[Edge, ...]:
     return tuple(sorted(cut_edges))
 
 
-def affected(grudge: Grudge) -> frozenset[str]:
+def find_affected_nodes(grudge: Grudge) -> frozenset[str]:
     """Returns the nodes at either end of any cut edge."""
-    return frozenset(chain.from_iterable(edges(grudge)))
+    return frozenset(chain.from_iterable(list_cut_edges(grudge)))
 
 
 def validate(nodes: Sequence[str], grudge: Mapping[str, Iterable[str]]) -> Grudge:

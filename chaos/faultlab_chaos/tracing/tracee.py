@@ -75,8 +75,8 @@ class Tracee:
         self._call(scratch, "mmap", address, 2 * mmap.PAGESIZE, mmap.PROT_READ | mmap.PROT_EXEC, flags, -1, 0)
         self._call(scratch, "mprotect", address, mmap.PAGESIZE, mmap.PROT_READ | mmap.PROT_WRITE)
 
-    def in_system_call(self) -> bool:
-        return NATIVE.in_system_call(self)
+    def is_in_system_call(self) -> bool:
+        return NATIVE.is_in_system_call(self)
 
     def signal_info(self) -> tuple[int, int]:
         """Returns `si_code` and `si_value` of the signal that is being delivered."""

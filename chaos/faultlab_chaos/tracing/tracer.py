@@ -108,7 +108,7 @@ class Tracer:
         try:
             if "map" in request:
                 # A thread that waits in the kernel is not inside a restartable sequence (rseq).
-                chosen = next(filter(Tracee.in_system_call, usable), chosen)
+                chosen = next(filter(Tracee.is_in_system_call, usable), chosen)
                 if chosen.status >> 8 == SYSCALL_STOP and read_stop(chosen.thread)[0]:
                     self._entering.pop(chosen.thread, None)
                     chosen.postpone_call()

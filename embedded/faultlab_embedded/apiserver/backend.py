@@ -25,7 +25,7 @@ class Container(Protocol):
 class NodeBackend(Protocol):
     """The node's interface for pod subresources and proxies."""
 
-    def logs(
+    def stream_logs(
         self,
         namespace: str,
         name: str,
@@ -45,18 +45,18 @@ class NodeBackend(Protocol):
         """
         ...
 
-    def container(self, namespace: str, pod: str, container: str) -> Container:
+    def get_container(self, namespace: str, pod: str, container: str) -> Container:
         """Returns a running container of the pod.
 
         Raises an `ApiError` with the reason if it is not running.
         """
         ...
 
-    def pod(self, namespace: str, pod: str) -> ForwardablePod:
+    def get_pod(self, namespace: str, pod: str) -> ForwardablePod:
         """Returns access to the pod's ports. Raises ServiceUnavailable if the pod is not running."""
         ...
 
-    def address(self, namespace: str, pod: str) -> str:
+    def get_pod_address(self, namespace: str, pod: str) -> str:
         """Returns the IP address at which this process reaches the pod.
 
         Raises ServiceUnavailable if it has none.

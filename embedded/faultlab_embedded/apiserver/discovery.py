@@ -61,15 +61,15 @@ class Discovery:
 
     def routes(self) -> list[web.AbstractRouteDef]:
         return [
-            web.get("/api", self.api_versions),
-            web.get("/apis", self.api_groups),
-            web.get("/api/{version}", self.core_resources),
-            web.get("/apis/{group}", self.api_group),
-            web.get("/apis/{group}/{version}", self.group_resources),
-            web.get("/version", self.version),
+            web.get("/api", self.serve_api_versions),
+            web.get("/apis", self.serve_api_groups),
+            web.get("/api/{version}", self.serve_core_resources),
+            web.get("/apis/{group}", self.serve_api_group),
+            web.get("/apis/{group}/{version}", self.serve_group_resources),
+            web.get("/version", self.serve_version),
         ]
 
-    async def version(self, _: web.Request) -> web.Response:
+    async def serve_version(self, _: web.Request) -> web.Response:
         major, minor = self._git_version.lstrip("v").split(".")[:2]
         return reply_object(
             {
@@ -89,7 +89,7 @@ class Discovery:
             }
         )
 
-    async def api_versions(self, request: web.Request) -> web.Response:
+    async def serve_api_versions(self, request: web.Request) -> web.Response:
         if (content_type := negotiate_aggregated_discovery(request)) is not None:
             return reply_object(self._build_aggregated({"": ["v1"]}), content_type=content_type)
         server_addresses = [{"clientCIDR": "0.0.0.0/0", "serverAddress": request.host}]
@@ -98,27 +98,27 @@ class Discovery:
             {"kind": "APIVersions", "versions": ["v1"], "serverAddressByClientCIDRs": server_addresses},
         )
 
-    async def api_groups(self, request: web.Request) -> web.Response:
-        groups = self.groups()
+    async def serve_api_groups(self, request: web.Request) -> web.Response:
+        groups = self.list_groups()
         if (content_type := negotiate_aggregated_discovery(request)) is not None:
             return reply_object(self._build_aggregated(groups), content_type=content_type)
         group_entries = [_build_api_group(name, versions) for name, versions in groups.items()]
         return _reply(request, {"kind": "APIGroupList", "apiVersion": "v1", "groups": group_entries})
 
-    async def api_group(self, request: web.Request) -> web.Response:
+    async def serve_api_group(self, request: web.Request) -> web.Response:
         name = request.match_info["group"]
-        versions = self.groups().get(name)
+        versions = self.list_groups().get(name)
         if versions is None:
             raise NotServed
         return _reply(request, {"kind": "APIGroup", "apiVersion": "v1", **_build_api_group(name, versions)})
 
-    async def core_resources(self, request: web.Request) -> web.Response:
+    async def serve_core_resources(self, request: web.Request) -> web.Response:
         return self._reply_with_resources(request, "", request.match_info["version"])
 
-    async def group_resources(self, request: web.Request) -> web.Response:
+    async def serve_group_resources(self, request: web.Request) -> web.Response:
         return self._reply_with_resources(request, request.match_info["group"], request.match_info["version"])
 
-    def groups(self) -> dict[str, list[str]]:
+    def list_groups(self) -> dict[str, list[str]]:
         """Returns the versions of each named group, preferred first.
 
         Built-in groups come before those of CRDs.
@@ -217,7 +217,7 @@ def _build_entries(resource: Resource) -> list[Object]:
         main["shortNames"] = list(resource.short_names)
     if resource.categories:
         main["categories"] = list(resource.categories)
-    main["storageVersionHash"] = _storage_hash(resource)
+    main["storageVersionHash"] = _compute_storage_hash(resource)
     entries = [main]
 
     def add(name: str, kind: str, verbs: tuple[str, ...], group: str = "", version: str = "") -> None:
@@ -237,7 +237,7 @@ def _build_entries(resource: Resource) -> list[Object]:
     return entries
 
 
-def _storage_hash(resource: Resource) -> str:
+def _compute_storage_hash(resource: Resource) -> str:
     """Hashes the storage group, version and kind as kube-apiserver does."""
     group = "" if resource.stored_as is not None else resource.group
     text = f"{group}/{resource.storage_version}/{resource.kind}"
@@ -257,7 +257,7 @@ def _nest_subresources(entries: list[Object], group_version_fields: Object) -> I
         subresources = [
             {
                 "subresource": other["name"].partition("/")[2],
-                "responseKind": _response_kind(other, group_version_fields),
+                "responseKind": _build_response_kind(other, group_version_fields),
                 "verbs": other["verbs"],
             }
             for other in entries
@@ -265,7 +265,7 @@ def _nest_subresources(entries: list[Object], group_version_fields: Object) -> I
         ]
         yield {
             "resource": plural,
-            "responseKind": _response_kind(entry, group_version_fields),
+            "responseKind": _build_response_kind(entry, group_version_fields),
             "scope": "Namespaced" if entry["namespaced"] else "Cluster",
             "singularResource": entry["singularName"],
             "verbs": entry["verbs"],
@@ -274,7 +274,7 @@ def _nest_subresources(entries: list[Object], group_version_fields: Object) -> I
         }
 
 
-def _response_kind(entry: Object, group_version_fields: Object) -> Object:
+def _build_response_kind(entry: Object, group_version_fields: Object) -> Object:
     return {**group_version_fields, "kind": entry["kind"]} | {
         key: entry[key] for key in ("group", "version") if key in entry
     }

@@ -136,12 +136,12 @@ def choose_encoder(
         what, name = ("a list", "List") if is_list else ("not a list", "")
         raise NotAcceptable(
             f"you requested {response_format.shape}, but the requested object is {what} "
-            f"({_go_type(target)}{name})"
+            f"({_get_go_type_name(target)}{name})"
         )
     return MetadataEncoder(target)
 
 
-def _go_type(target: Target) -> str:
+def _get_go_type_name(target: Target) -> str:
     """Returns the Go type name that kube-apiserver uses in error messages."""
     if target.resource.custom:
         return "*unstructured.Unstructured"

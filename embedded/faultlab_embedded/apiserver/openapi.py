@@ -37,12 +37,12 @@ class OpenApi:
 
     def routes(self) -> list[web.AbstractRouteDef]:
         return [
-            web.get("/openapi/v3", self.index),
-            web.get("/openapi/v3/{path:.+}", self.document),
-            web.get("/openapi/v2", self.v2),
+            web.get("/openapi/v3", self.serve_v3_index),
+            web.get("/openapi/v3/{path:.+}", self.serve_v3_document),
+            web.get("/openapi/v2", self.serve_v2),
         ]
 
-    async def index(self, _: web.Request) -> web.Response:
+    async def serve_v3_index(self, _: web.Request) -> web.Response:
         self._refresh()
         tag = hashlib.sha256(str(self._revision).encode()).hexdigest()[:16].upper()
         paths = {
@@ -51,7 +51,7 @@ class OpenApi:
         }
         return reply_object({"paths": paths})
 
-    async def document(self, request: web.Request) -> web.Response:
+    async def serve_v3_document(self, request: web.Request) -> web.Response:
         self._refresh()
         path = request.match_info["path"]
         if path not in self._documents:
@@ -61,7 +61,7 @@ class OpenApi:
             self._documents[path] = msgspec.json.encode(_build_document(path, resources, self._git_version))
         return reply(self._documents[path])
 
-    async def v2(self, request: web.Request) -> web.Response:
+    async def serve_v2(self, request: web.Request) -> web.Response:
         """Serves an empty OpenAPI v2 document.
 
         kubectl looks in version 2 for the schema of a `kind: List`. Finding none, it leaves validation of the
@@ -100,14 +100,16 @@ def _build_document(path: str, resources: list[tuple[Resource, str]], git_versio
     schemas: dict[str, Any] = {}
     paths: dict[str, Any] = {}
     for resource, version in resources:
-        name = _schema_name(resource, version)
+        name = _get_schema_name(resource, version)
         if resource.custom:
             _include(f"{META}.ObjectMeta", all_definitions, schemas)
             schemas[name] = _build_custom_schema(resource, version)
         else:
             _include(name, all_definitions, schemas)
             if name in schemas:
-                schemas[name]["x-kubernetes-group-version-kind"] = [_gvk(resource, version)]
+                schemas[name]["x-kubernetes-group-version-kind"] = [
+                    _build_group_version_kind(resource, version)
+                ]
         paths |= _build_paths(f"/{path}", resource, version, name)
     _include(f"{META}.Status", all_definitions, schemas)
     _include(f"{META}.DeleteOptions", all_definitions, schemas)
@@ -119,13 +121,13 @@ def _build_document(path: str, resources: list[tuple[Resource, str]], git_versio
     }
 
 
-def _schema_name(resource: Resource, version: str) -> str:
+def _get_schema_name(resource: Resource, version: str) -> str:
     if resource.custom:
         return f"{'.'.join(reversed(resource.group.split('.')))}.{version}.{resource.kind}"
     return get_definition_name(resource.group, version, resource.kind)
 
 
-def _gvk(resource: Resource, version: str) -> dict[str, str]:
+def _build_group_version_kind(resource: Resource, version: str) -> dict[str, str]:
     return {"group": resource.group, "kind": resource.kind, "version": version}
 
 
@@ -189,14 +191,14 @@ def _build_custom_schema(resource: Resource, version: str) -> Object:
     return {
         **published,
         "properties": properties,
-        "x-kubernetes-group-version-kind": [_gvk(resource, version)],
+        "x-kubernetes-group-version-kind": [_build_group_version_kind(resource, version)],
     }
 
 
 def _build_paths(prefix: str, resource: Resource, version: str, schema: str) -> Object:
     """Builds a resource's OpenAPI paths. kubectl looks for the patch operation's kind and fieldValidation."""
     base = f"{prefix}/namespaces/{{namespace}}" if resource.namespaced else prefix
-    gvk = _gvk(resource, version)
+    gvk = _build_group_version_kind(resource, version)
     path_parameters = ["namespace"] if resource.namespaced else []
     body = {"$ref": f"{REFERENCE}{schema}"}
     collection: Object = {

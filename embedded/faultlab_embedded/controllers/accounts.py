@@ -18,7 +18,7 @@ _ROOT_CA_ANNOTATIONS = {
 }
 
 
-class AccountsReconciler:
+class NamespaceDefaultsReconciler:
     """Maintains the default ServiceAccount and root CA ConfigMap of each namespace.
 
     Keys are ("", namespace).

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Coroutine
 from typing import Any
 
-from faultlab_embedded.controllers.accounts import AccountsReconciler
+from faultlab_embedded.controllers.accounts import NamespaceDefaultsReconciler
 from faultlab_embedded.controllers.daemonset import DaemonSetReconciler
 from faultlab_embedded.controllers.deployment import DeploymentReconciler
 from faultlab_embedded.controllers.disruption import DisruptionReconciler
@@ -40,7 +40,7 @@ class ControllerManager:
             "endpoints": EndpointsReconciler(registry),
             "slices": SliceReconciler(registry),
             "garbage": GarbageCollector(registry),
-            "accounts": AccountsReconciler(registry, self._ca_pem),
+            "accounts": NamespaceDefaultsReconciler(registry, self._ca_pem),
             "statefulset": StatefulSetReconciler(registry, EventRecorder(registry, "statefulset-controller")),
             "replicaset": ReplicaSetReconciler(registry, EventRecorder(registry, "replicaset-controller")),
             "deployment": DeploymentReconciler(registry, EventRecorder(registry, "deployment-controller")),

@@ -112,19 +112,19 @@ class Cache:
     def load_tag(self, program: str, requested: Version) -> Version | None:
         """Returns the version that `store_tag` recorded for a requested version, or None."""
         try:
-            return parse(self._tag_file(program, requested).read_text(errors="replace"))
+            return parse(self._get_tag_path(program, requested).read_text(errors="replace"))
         except OSError:
             return None
 
     def store_tag(self, program: str, requested: Version, offered: Version) -> None:
         """Records which version the channel offers for a requested version, for use without a network."""
-        file = self._tag_file(program, requested)
+        file = self._get_tag_path(program, requested)
         file.parent.mkdir(parents=True, exist_ok=True)
         with tempfile.NamedTemporaryFile("w", dir=file.parent, delete=False) as temporary:
             temporary.write(format_version(offered))
         os.replace(temporary.name, file)
 
-    def _tag_file(self, program: str, requested: Version) -> Path:
+    def _get_tag_path(self, program: str, requested: Version) -> Path:
         return self.root / program / "tags" / (format_version(requested) or "latest")
 
     @contextmanager

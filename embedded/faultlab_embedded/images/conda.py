@@ -51,7 +51,7 @@ class Channel:
         self._client = rattler.Client([RetryMiddleware(1)])
         self._gateway = rattler.Gateway(cache_dir=index_cache, client=self._client)
 
-    def versions(self, package: str) -> set[Version]:
+    def list_versions(self, package: str) -> set[Version]:
         """Returns the package's releases for this platform, without pre-releases."""
         platforms = [rattler.Subdir.current(), rattler.Subdir("noarch")]
         query = self._gateway.query([self._url], platforms, [package], recursive=False)

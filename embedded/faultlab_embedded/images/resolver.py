@@ -196,7 +196,7 @@ class Resolver:
 
             with self.cache.lock_index():
                 channel = Channel(self.settings.channel, self.cache.index)
-                offered = find_nearest(channel.versions(package), search.requested) or ()
+                offered = find_nearest(channel.list_versions(package), search.requested) or ()
                 self.cache.store_tag(name, search.requested, offered)
                 if search.is_improved_by(offered) and (
                     matches_prefix(offered, search.requested) or not only_fitting

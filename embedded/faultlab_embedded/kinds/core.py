@@ -33,7 +33,7 @@ _ACCESS_MODES = ("ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOnc
 class NamespaceStrategy(BuiltinStrategy):
     """A Namespace is Active until it is deleted, then Terminating while it contains anything."""
 
-    def default(self, obj: Object) -> None:
+    def set_defaults(self, obj: Object) -> None:
         meta = obj["metadata"]
         if meta.get("name"):
             meta["labels"] = {**(meta.get("labels") or {}), "kubernetes.io/metadata.name": meta["name"]}
@@ -55,7 +55,7 @@ class ServiceStrategy(BuiltinStrategy):
     allocate: Callable[[Object], str | None] | None = None
     """Returns a free address for the Service, or None. Set by the code that creates the registry."""
 
-    def default(self, obj: Object) -> None:
+    def set_defaults(self, obj: Object) -> None:
         spec = obj.setdefault("spec", {})
         kind = spec.setdefault("type", "ClusterIP")
         spec.setdefault("sessionAffinity", "None")
@@ -142,7 +142,7 @@ class ConfigMapStrategy(BuiltinStrategy):
 
 
 class SecretStrategy(BuiltinStrategy):
-    def default(self, obj: Object) -> None:
+    def set_defaults(self, obj: Object) -> None:
         obj.setdefault("type", "Opaque")
         for key, value in (obj.pop("stringData", None) or {}).items():
             obj.setdefault("data", {})[key] = base64.b64encode(value.encode()).decode()
@@ -192,7 +192,7 @@ def check_claim(spec: Object, path: str) -> list[FieldError]:
 
 
 class PersistentVolumeClaimStrategy(BuiltinStrategy):
-    def default(self, obj: Object) -> None:
+    def set_defaults(self, obj: Object) -> None:
         obj.setdefault("spec", {}).setdefault("volumeMode", "Filesystem")
 
     def prepare_create(self, obj: Object) -> None:
@@ -223,7 +223,7 @@ def _get_immutable_claim_fields(spec: Object, old: Object) -> dict[str, Any]:
 
 
 class EventStrategy(BuiltinStrategy):
-    def default(self, obj: Object) -> None:
+    def set_defaults(self, obj: Object) -> None:
         """Adds the fields that Kubernetes writes even for an empty event."""
         for time in ("firstTimestamp", "lastTimestamp", "eventTime"):
             obj.setdefault(time, None)

@@ -20,7 +20,7 @@ _COLUMN_TYPES = ("boolean", "date", "integer", "number", "string")
 class CrdStrategy(BuiltinStrategy):
     """The strategy of CRDs, which get their accepted names and the Established condition on creation."""
 
-    def default(self, obj: Object) -> None:
+    def set_defaults(self, obj: Object) -> None:
         spec = obj.get("spec") or {}
         kind_names = spec.setdefault("names", {})
         kind = kind_names.get("kind", "")

@@ -32,7 +32,7 @@ class PodStrategy(BuiltinStrategy):
     Afterwards only its images and a few fields may change.
     """
 
-    def default(self, obj: Object) -> None:
+    def set_defaults(self, obj: Object) -> None:
         spec = obj.setdefault("spec", {})
         podspec.set_defaults(spec)
         podspec.default_requests_to_limits(spec)

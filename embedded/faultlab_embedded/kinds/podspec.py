@@ -37,9 +37,9 @@ def set_defaults(spec: Object) -> None:
         spec["serviceAccountName"] = spec["serviceAccount"] = account
     for list_name in CONTAINER_LISTS:
         for container in spec.get(list_name) or ():
-            _default_container(container, host_network=bool(spec.get("hostNetwork")))
+            _set_container_defaults(container, host_network=bool(spec.get("hostNetwork")))
     for volume in spec.get("volumes") or ():
-        _default_volume(volume)
+        _set_volume_defaults(volume)
 
 
 def default_requests_to_limits(spec: Object) -> None:
@@ -51,7 +51,7 @@ def default_requests_to_limits(spec: Object) -> None:
                 resources.setdefault("requests", {}).setdefault(name, limit)
 
 
-def _default_container(container: Object, *, host_network: bool) -> None:
+def _set_container_defaults(container: Object, *, host_network: bool) -> None:
     image = str(container.get("image", ""))
     tag = image.rpartition("/")[2].partition("@")[0].partition(":")[2]
     is_latest = tag in ("", "latest") and "@" not in image
@@ -64,32 +64,32 @@ def _default_container(container: Object, *, host_network: bool) -> None:
         if host_network:
             port.setdefault("hostPort", port.get("containerPort"))
     for variable in container.get("env") or ():
-        _default_value_source(variable.get("valueFrom") or {})
+        _set_value_source_defaults(variable.get("valueFrom") or {})
     for name in PROBES:
         if name in container:
-            _default_probe(container[name])
+            _set_probe_defaults(container[name])
     for hook in (container.get("lifecycle") or {}).values():
         if isinstance(hook, dict):
-            _default_http_get(hook)
+            _set_http_get_defaults(hook)
 
 
-def _default_probe(probe: Object) -> None:
+def _set_probe_defaults(probe: Object) -> None:
     probe.setdefault("timeoutSeconds", 1)
     probe.setdefault("periodSeconds", 10)
     probe.setdefault("successThreshold", 1)
     probe.setdefault("failureThreshold", 3)
-    _default_http_get(probe)
+    _set_http_get_defaults(probe)
     if "grpc" in probe:
         probe["grpc"].setdefault("service", "")
 
 
-def _default_http_get(handler: Object) -> None:
+def _set_http_get_defaults(handler: Object) -> None:
     if "httpGet" in handler:
         handler["httpGet"].setdefault("scheme", "HTTP")
         handler["httpGet"].setdefault("path", "/")
 
 
-def _default_volume(volume: Object) -> None:
+def _set_volume_defaults(volume: Object) -> None:
     if set(volume) <= {"name"}:
         volume["emptyDir"] = {}
     for name in _VOLUME_TYPES_WITH_MODE:
@@ -98,15 +98,15 @@ def _default_volume(volume: Object) -> None:
     if "hostPath" in volume:
         volume["hostPath"].setdefault("type", "")
     for file in (volume.get("downwardAPI") or {}).get("items") or ():
-        _default_value_source(file)
+        _set_value_source_defaults(file)
     for source in (volume.get("projected") or {}).get("sources") or ():
         if "serviceAccountToken" in source:
             source["serviceAccountToken"].setdefault("expirationSeconds", 3600)
         for file in (source.get("downwardAPI") or {}).get("items") or ():
-            _default_value_source(file)
+            _set_value_source_defaults(file)
 
 
-def _default_value_source(source: dict[str, Any]) -> None:
+def _set_value_source_defaults(source: dict[str, Any]) -> None:
     if "fieldRef" in source:
         source["fieldRef"].setdefault("apiVersion", "v1")
     if "resourceFieldRef" in source:

@@ -20,7 +20,7 @@ _ROLE_REF_GO_FIELDS = {"APIGroup": "apiGroup", "Kind": "kind", "Name": "name"}
 
 
 class DisruptionBudgetStrategy(BuiltinStrategy):
-    def default(self, obj: Object) -> None:
+    def set_defaults(self, obj: Object) -> None:
         obj.setdefault("spec", {})
 
     def prepare_create(self, obj: Object) -> None:
@@ -48,7 +48,7 @@ class DisruptionBudgetStrategy(BuiltinStrategy):
 
 
 class LeaseStrategy(BuiltinStrategy):
-    def default(self, obj: Object) -> None:
+    def set_defaults(self, obj: Object) -> None:
         obj.setdefault("spec", {})
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
@@ -64,7 +64,7 @@ class LeaseStrategy(BuiltinStrategy):
 class RoleStrategy(BuiltinStrategy):
     """Roles and ClusterRoles: stored, not enforced."""
 
-    def default(self, obj: Object) -> None:
+    def set_defaults(self, obj: Object) -> None:
         obj.setdefault("rules", None)  # written even where there are none
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
@@ -88,7 +88,7 @@ class RoleStrategy(BuiltinStrategy):
 class RoleBindingStrategy(BuiltinStrategy):
     """RoleBindings and ClusterRoleBindings: stored, not enforced."""
 
-    def default(self, obj: Object) -> None:
+    def set_defaults(self, obj: Object) -> None:
         (obj.get("roleRef") or {}).setdefault("apiGroup", RBAC_GROUP)
         for subject in obj.get("subjects") or ():
             if subject.get("kind") in ("User", "Group"):
@@ -112,7 +112,7 @@ class RoleBindingStrategy(BuiltinStrategy):
 
 
 class StorageClassStrategy(BuiltinStrategy):
-    def default(self, obj: Object) -> None:
+    def set_defaults(self, obj: Object) -> None:
         obj.setdefault("reclaimPolicy", "Delete")
         obj.setdefault("volumeBindingMode", "Immediate")
 
@@ -127,7 +127,7 @@ class StorageClassStrategy(BuiltinStrategy):
 class NetworkPolicyStrategy(BuiltinStrategy):
     """Stored, not enforced: the world's pods all reach each other unless a fault says otherwise."""
 
-    def default(self, obj: Object) -> None:
+    def set_defaults(self, obj: Object) -> None:
         spec = obj.setdefault("spec", {})
         spec.setdefault("policyTypes", ["Ingress", "Egress"] if spec.get("egress") else ["Ingress"])
         spec.setdefault("podSelector", {})
@@ -137,14 +137,14 @@ class NetworkPolicyStrategy(BuiltinStrategy):
 
 
 class EndpointsStrategy(BuiltinStrategy):
-    def default(self, obj: Object) -> None:
+    def set_defaults(self, obj: Object) -> None:
         for subset in obj.get("subsets") or ():
             for port in subset.get("ports") or ():
                 port.setdefault("protocol", "TCP")
 
 
 class EndpointSliceStrategy(BuiltinStrategy):
-    def default(self, obj: Object) -> None:
+    def set_defaults(self, obj: Object) -> None:
         obj.setdefault("endpoints", None)
         for endpoint in obj["endpoints"] or ():
             endpoint.setdefault("conditions", {})

@@ -32,7 +32,7 @@ _STATEFUL_SET_MUTABLE_FIELDS = (
 _TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
 
 
-def _default_template(spec: Object) -> None:
+def _set_template_defaults(spec: Object) -> None:
     template = spec.setdefault("template", {})
     template.setdefault("metadata", {})
     podspec.set_defaults(template.setdefault("spec", {}))
@@ -52,9 +52,9 @@ class _WorkloadStrategy(BuiltinStrategy):
     def prepare_create(self, obj: Object) -> None:
         obj["status"] = dict(self.initial_status)
 
-    def default(self, obj: Object) -> None:
+    def set_defaults(self, obj: Object) -> None:
         spec = obj.setdefault("spec", {})
-        _default_template(spec)
+        _set_template_defaults(spec)
         self.default_spec(spec)
 
     def default_spec(self, spec: Object) -> None:
@@ -279,9 +279,9 @@ class DaemonSetStrategy(_WorkloadStrategy):
 class JobStrategy(BuiltinStrategy):
     """A Job selects its pods by its own uid, which the server writes into selector and template."""
 
-    def default(self, obj: Object) -> None:
+    def set_defaults(self, obj: Object) -> None:
         spec = obj.setdefault("spec", {})
-        _default_template(spec)
+        _set_template_defaults(spec)
         if "completions" not in spec and "parallelism" not in spec:
             spec["completions"] = 1
         spec.setdefault("parallelism", 1)

@@ -204,7 +204,7 @@ class ContainerRunner:
         env = build_container_environment(pod_context.pod, self._container, {}, pod_context.lookup)
         volumes = [
             bind.source
-            for bind in pod_context.binds(self._container, env)
+            for bind in pod_context.build_binds(self._container, env)
             if bind.directory and not bind.read_only
         ]
         name = self._container.get("image", "")

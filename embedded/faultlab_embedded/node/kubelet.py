@@ -176,7 +176,7 @@ class Kubelet:
 
     # NodeBackend
 
-    async def logs(
+    async def stream_logs(
         self,
         namespace: str,
         name: str,
@@ -212,7 +212,7 @@ class Kubelet:
         async for chunk in lines:
             yield chunk
 
-    def container(self, namespace: str, pod: str, container: str) -> ContainerAccess:
+    def get_container(self, namespace: str, pod: str, container: str) -> ContainerAccess:
         """Returns access to a running container. Raises BadRequest with the reason if it is not running."""
         record = self._registry.get_record("pods", namespace, pod)
         worker = self._workers.get(record.uid)
@@ -224,7 +224,7 @@ class Kubelet:
             )
         return ContainerAccess(runner)
 
-    def pod(self, namespace: str, pod: str) -> PodWorker:
+    def get_pod(self, namespace: str, pod: str) -> PodWorker:
         """Returns a running pod's worker, to reach its ports. Raises NotFound or ServiceUnavailable."""
         found = self._registry.get("pods", namespace, pod)
         worker = self._workers.get(found["metadata"]["uid"])
@@ -234,9 +234,9 @@ class Kubelet:
             )
         return worker
 
-    def address(self, namespace: str, pod: str) -> str:
+    def get_pod_address(self, namespace: str, pod: str) -> str:
         """Returns the pod's address. Raises NotFound, or ServiceUnavailable if it currently has none."""
-        return self.pod(namespace, pod).address
+        return self.get_pod(namespace, pod).address
 
 
 def _get_waiting_reason(record: Record, container: str) -> str:

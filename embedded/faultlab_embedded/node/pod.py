@@ -116,7 +116,7 @@ class PodWorker:
         found = self._context.registry.find(resource, self.namespace, name)
         return found.decode() if found else None
 
-    def binds(self, container: Object, env: Mapping[str, str]) -> list[Bind]:
+    def build_binds(self, container: Object, env: Mapping[str, str]) -> list[Bind]:
         """Returns the bind mounts for a container's volumes and for the pod's files in /etc."""
         volumes = self._volumes.build_binds(self._pod, container, env)
         mounted_paths = {bind.target.rstrip("/") for bind in volumes}

@@ -34,7 +34,7 @@ class PodContext(Protocol):
         """The pod's address, for probes."""
         ...
 
-    def binds(self, container: Object, env: Mapping[str, str]) -> list[Bind]:
+    def build_binds(self, container: Object, env: Mapping[str, str]) -> list[Bind]:
         """Returns the bind mounts for a container's volumes and for the pod's files in /etc."""
         ...
 
@@ -71,7 +71,7 @@ def prepare_launch(
         [expand(word, env) for word in container.get("args") or ()],
     )
     security = container.get("securityContext") or {}
-    user, mounts = resolve_user(pod, container, image), pod_context.binds(container, env)
+    user, mounts = resolve_user(pod, container, image), pod_context.build_binds(container, env)
     read_only = bool(security.get("readOnlyRootFilesystem"))
     if target := container.get("terminationMessagePath"):
         message = pod_context.termination_log(name)

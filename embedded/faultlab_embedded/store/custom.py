@@ -68,7 +68,7 @@ class CustomStrategy(Strategy):
         unknown += sorted(prune(obj, self._schema, root=True))
         return unknown + prune_embedded(obj, self._schema, get_object_meta_schema())
 
-    def default(self, obj: Object) -> None:
+    def set_defaults(self, obj: Object) -> None:
         set_defaults(obj, self._defaults)
 
     def validate(self, obj: Object, old: Object | None, subresource: str | None) -> Sequence[FieldError]:

@@ -66,10 +66,10 @@ def check_preconditions(kind: Resource, record: Record, options: DeleteOptions) 
         raise Conflict.of(qualified_kind, record.name, reason)
 
 
-def mark_for_deletion(resource: str, obj: Object, options: DeleteOptions, *, holds_content: bool) -> bool:
+def mark_for_deletion(resource: str, obj: Object, options: DeleteOptions, *, has_content: bool) -> bool:
     """Marks an object as being deleted, in place. Returns True if it can be removed at once.
 
-    `holds_content` is for a namespace or CRD that still has objects. A second delete may shorten the grace
+    `has_content` is for a namespace or CRD that still has objects. A second delete may shorten the grace
     period, but never lengthen it.
     """
     meta = obj["metadata"]
@@ -77,7 +77,7 @@ def mark_for_deletion(resource: str, obj: Object, options: DeleteOptions, *, hol
     grace = get_grace_seconds(resource, obj, options.grace_seconds)
     if "deletionTimestamp" in meta:
         grace = min(grace, int(meta.get("deletionGracePeriodSeconds") or 0))
-    if grace == 0 and not meta.get("finalizers") and not holds_content:
+    if grace == 0 and not meta.get("finalizers") and not has_content:
         if resource == "pods":
             if "deletionTimestamp" not in meta:
                 meta["generation"] = meta.get("generation", 0) + 1

@@ -290,7 +290,7 @@ class Registry:
         before, obj = old.decode(), old.decode()
         kind.strategy().check_delete(obj)
         content = self._list_contents(kind, obj)
-        gone = deletion.mark_for_deletion(resource, obj, options, holds_content=bool(content))
+        gone = deletion.mark_for_deletion(resource, obj, options, has_content=bool(content))
         if write.dry_run or options.dry_run:
             return Removal(obj, gone)
         if gone:
@@ -399,7 +399,7 @@ class Registry:
             kind, obj, strict=write.strict, warnings=write.warnings, duplicate_fields=write.duplicate_fields
         )
         drop_empty_metadata(meta)
-        strategy.default(obj)
+        strategy.set_defaults(obj)
         strategy.prepare_create(obj)
         validate_object(kind, obj, None, None)
         obj["apiVersion"] = kind.api_version()
@@ -431,7 +431,7 @@ class Registry:
         drop_empty_metadata(meta)
         obj = restrict_to_subresource(obj, before, subresource, has_status=kind.has_status)
         restore_server_metadata(obj["metadata"], old_meta)
-        strategy.default(obj)
+        strategy.set_defaults(obj)
         strategy.prepare_update(obj, before, subresource)
         if not has_managed_fields:
             apply.track_update(kind, before, obj, write.manager, subresource)

@@ -34,7 +34,7 @@ class Strategy:
         del obj
         return []
 
-    def default(self, obj: Object) -> None:
+    def set_defaults(self, obj: Object) -> None:
         """Fills in the defaults of missing fields, in place."""
 
     def prepare_create(self, obj: Object) -> None:

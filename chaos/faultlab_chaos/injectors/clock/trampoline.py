@@ -107,7 +107,7 @@ class Trampoline:
         """
         patch = _SETTINGS.pack(*settings.shown, *settings[1:]) + self.build_code(offset) + note.encode()
         return {offset: patch} | {
-            site: NATIVE.jump(site, offset + target) for site, target in self._targets.items()
+            site: NATIVE.encode_jump(site, offset + target) for site, target in self._targets.items()
         }
 
     def find_patch_offset(self, image: bytes) -> int | None:
@@ -120,7 +120,7 @@ class Trampoline:
         site = self._hook.site
         if image.startswith(self.originals[site], site):
             return None
-        target = NATIVE.jump_target(image, site)
+        target = NATIVE.decode_jump_target(image, site)
         if target is None:
             raise KernelRefused("another program has changed its vDSO: restart the container")
         return target - self._targets[site]

@@ -159,7 +159,7 @@ class HttpInjector:
             interceptor.wait(deadline_s)
         states: list[InjectionState] = []
         for interceptor in self._interceptors:
-            states += interceptor.states()
+            states += interceptor.list_states()
         return states
 
     def _assign_leases(

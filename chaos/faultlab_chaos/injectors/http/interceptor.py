@@ -140,7 +140,7 @@ class Interceptor:
                 deadline_s - time.monotonic(),
             )
 
-    def states(self) -> list[InjectionState]:
+    def list_states(self) -> list[InjectionState]:
         """Returns a state for each lease, and for each rule that the relay has not yet dropped."""
         with self._changed:
             return [self._make_state(key) for key in self._leases.keys() | self._stats.keys()]

@@ -120,7 +120,7 @@ class LieInjector:
         if order is None or (order.owner, order.id, order.ended_ms) != (owner, injection.id, None):
             if order is not None and order.is_in_force:
                 raise KernelRefused(f"it already lies for {order.id}")
-            page = Page.of(container.pid)
+            page = Page.open_for_process(container.pid)
             if page is None:
                 raise KernelRefused("its program cannot lie, or is still starting")
             if injection.lie not in page.offered:
@@ -160,7 +160,7 @@ class LieInjector:
         for order in self._orders.values():
             order.end()
         for container in self._finder.iter_running():  # An earlier agent may have given orders.
-            if (page := Page.of(container.pid)) is not None:
+            if (page := Page.open_for_process(container.pid)) is not None:
                 with closing(page):
                     page.revoke()
 

@@ -9,7 +9,7 @@ from faultlab_chaos.tracing.processes import read_process_tree
 
 NAME: Final = "faultlab-lies"
 PAGE_BYTES: Final = 4096
-UNTIL_MS, TOLD, LYING, OFFERED, ORDER = 0, 8, 16, 64, 256
+UNTIL_MS, LIE_COUNT, LYING, OFFERED, ORDER = 0, 8, 16, 64, 256
 """The offsets of the page's fields. The agent writes UNTIL_MS and ORDER, and the member writes the others."""
 _LINK: Final = f"/memfd:{NAME} (deleted)"
 _NUMBER: Final = struct.Struct("=Q")
@@ -27,7 +27,7 @@ class Page:
         self._descriptor = descriptor
 
     @classmethod
-    def of(cls, pid: int) -> "Page | None":
+    def open_for_process(cls, pid: int) -> "Page | None":
         """Opens the page of a process or of one of its descendants, if there is one."""
         for descendant in read_process_tree(pid):
             with suppress(OSError), os.scandir(f"/proc/{descendant}/fd") as links:
@@ -52,7 +52,7 @@ class Page:
     @property
     def lie_count(self) -> int:
         """The number of messages that the member has forged or withheld since it started."""
-        return self._read_number(TOLD)
+        return self._read_number(LIE_COUNT)
 
     @property
     def is_lying(self) -> bool:

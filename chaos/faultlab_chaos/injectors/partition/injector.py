@@ -34,8 +34,8 @@ from faultlab_chaos.injectors.nftables import Family
 from faultlab_chaos.injectors.partition.capability_checks import make_checks
 from faultlab_chaos.injectors.partition.limits import (
     MAX_TABLES_PER_POD,
-    all_sources,
     check_partition,
+    list_sources,
 )
 from faultlab_chaos.injectors.partition.tables import (
     InstalledPartition,
@@ -320,7 +320,7 @@ class _ApplyOperation:
         for rule in injection.deaf:
             if rule.pod in self._open_errors:
                 self._states.append(self._make_failed_state(injection, rule.pod, self._open_errors[rule.pod]))
-            elif not all_sources(rule):
+            elif not list_sources(rule):
                 self._states.append(
                     InjectionState(
                         injection.id, self._owner, rule.pod, applied=True, message="nothing to cut"
@@ -334,7 +334,7 @@ class _ApplyOperation:
         planned_tables = self._plan.setdefault(self._inode_by_pod[rule.pod], {})
         name = make_table_name(self._owner, injection.id)
         planned = planned_tables.setdefault(name, _PlannedTable(injection, rule.pod))
-        planned.sources.update(all_sources(rule))
+        planned.sources.update(list_sources(rule))
 
     def _open_stale_namespaces(self) -> None:
         """Opens the namespaces that contain tables of the owner, although no drop rule names their pod."""
@@ -434,7 +434,7 @@ def _check_sources(injection: PartitionInjection) -> None:
     sources: set[str] = set()
     service_addresses: set[str] = set()
     for rule in injection.deaf:
-        sources.update(all_sources(rule))
+        sources.update(list_sources(rule))
         service_addresses.update(rule.services)
     for source in sorted(sources):
         if reason := explain_protection(source, is_service=source in service_addresses):

@@ -15,9 +15,9 @@ def check_partition(injection: PartitionInjection) -> None:
     check_count(f"drop rules of {injection.id}", len(injection.deaf), MAX_DROP_RULES)
     for rule in injection.deaf:
         check_pod(rule.pod)
-        check_count(f"sources of {injection.id}", len(all_sources(rule)), MAX_SOURCES)
+        check_count(f"sources of {injection.id}", len(list_sources(rule)), MAX_SOURCES)
 
 
-def all_sources(rule: DropRule) -> tuple[str, ...]:
+def list_sources(rule: DropRule) -> tuple[str, ...]:
     """Returns the rule's IPv4 and IPv6 sources, of pods and Services."""
     return (*rule.sources, *rule.ipv6_sources, *rule.services)

@@ -60,12 +60,12 @@ class InstalledPartition(NamedTuple):
 
 
 def make_table_name(owner: str, injection: str) -> str:
-    return f"{_owner_prefix(owner)}{_digest(injection, 16)}"
+    return f"{_make_owner_prefix(owner)}{_digest(injection, 16)}"
 
 
 def filter_by_owner(owner: str, tables: Iterable[str]) -> set[str]:
     """Returns the names in `tables` that belong to this owner."""
-    prefix = _owner_prefix(owner)
+    prefix = _make_owner_prefix(owner)
     return {table for table in tables if table.startswith(prefix)}
 
 
@@ -174,7 +174,7 @@ def _parse_label(comment: bytes) -> Label | None:
         return None
 
 
-def _owner_prefix(owner: str) -> str:
+def _make_owner_prefix(owner: str) -> str:
     return f"{TABLE_PREFIX}{_digest(owner, 8)}-"
 
 

@@ -259,7 +259,7 @@ class Http1(Session):
                     exchange, plan, ending, reusable=is_synchronized and request.keeps_alive
                 )
                 return
-            new_body = yield from self._new_response_body(head, body, plan, has_body)
+            new_body = yield from self._make_replacement_body(head, body, plan, has_body)
             headers = plan.make_new_headers(headers, new_body)
         abandoned = new_body is not None and (body.until_close or not body.done)
         closes = abandoned or (link.draining and not switches and self._is_last(exchange))
@@ -273,7 +273,7 @@ class Http1(Session):
         if switches:
             yield from self._switch_protocol(head)
 
-    def _new_response_body(
+    def _make_replacement_body(
         self, head: Head, body: Body, plan: Plan, has_body: bool
     ) -> Generator[None, None, bytes | None]:
         """Returns the body that the plan substitutes for the response's, or None if the body stays."""

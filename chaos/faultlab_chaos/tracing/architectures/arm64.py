@@ -55,7 +55,7 @@ class Arm64(Architecture):
     address_bits = 48
     far_jump = struct.pack("<2I", 0x58000050, 0xD61F0200)  # ldr x16, .+8; br x16
 
-    def in_system_call(self, thread: Thread) -> bool:
+    def is_in_system_call(self, thread: Thread) -> bool:
         """Checks the instructions around the program counter for `svc`.
 
         The kernel has forgotten an interrupted call, and may have stepped back to its instruction.
@@ -92,9 +92,19 @@ class Arm64(Architecture):
         code = _pack_instructions(
             _SVC,
             # A handler could not run on this frame, which is read-only.
-            *(_mov(0, signal.SIG_SETMASK), _adr(1, -start - 8), _mov(2, 0), _mov(3, 8)),
-            *(_mov(_X8, _CALLS["rt_sigprocmask"]), _SVC),
-            *(_adr(0, -start - 28 - before_stack), _MOV_SP_X0, _mov(_X8, _CALLS["rt_sigreturn"]), _SVC),
+            *(
+                _encode_mov(0, signal.SIG_SETMASK),
+                _encode_adr(1, -start - 8),
+                _encode_mov(2, 0),
+                _encode_mov(3, 8),
+            ),
+            *(_encode_mov(_X8, _CALLS["rt_sigprocmask"]), _SVC),
+            *(
+                _encode_adr(0, -start - 28 - before_stack),
+                _MOV_SP_X0,
+                _encode_mov(_X8, _CALLS["rt_sigreturn"]),
+                _SVC,
+            ),
         )
         frame = struct.pack("<24sq128s8x34q8x", stack, mask, code, *registers)
         frame += struct.pack("<II8s512s8x", _FLOATS_MAGIC, _FLOATS_BYTES, floats[512:520], floats[:512])
@@ -112,11 +122,11 @@ class Arm64(Architecture):
                 return {_SVE: vectors[:size]}
         return {}
 
-    def jump(self, source: int, target: int) -> bytes:
+    def encode_jump(self, source: int, target: int) -> bytes:
         assert -self.reach <= target - source < self.reach
         return _pack_instructions(0x14000000 | (target - source) >> 2 & 0x3FFFFFF)
 
-    def jump_target(self, image: bytes, site: int) -> int | None:
+    def decode_jump_target(self, image: bytes, site: int) -> int | None:
         word = _read_word(image, site)
         return site + 4 * ((word & 0x1FFFFFF) - (word & 0x2000000)) if word >> 26 == 0b101 else None
 
@@ -132,13 +142,13 @@ class Arm64(Architecture):
     def relocate_original(self, image: bytes, function: int, at: int) -> bytes:
         site = self.find_hook(image, function).site
         kept, at = image[function:site], at + site - function
-        if (target := self.jump_target(image, site)) is not None:
-            return kept + self.jump(at, target)
+        if (target := self.decode_jump_target(image, site)) is not None:
+            return kept + self.encode_jump(at, target)
         if any(_read_word(image, site) & mask == value for mask, value in _PC_RELATIVE):
             return _pack_instructions(
-                _mov(_X8, _CALLS["clock_gettime"]), _SVC, _RET
+                _encode_mov(_X8, _CALLS["clock_gettime"]), _SVC, _RET
             )  # Slower, but the same answer.
-        return kept + image[site : site + 4] + self.jump(at + 4, site + 4)
+        return kept + image[site : site + 4] + self.encode_jump(at + 4, site + 4)
 
 
 def _skip_call(thread: Thread, registers: list[int]) -> None:
@@ -160,10 +170,10 @@ def _read_word(image: bytes, at: int) -> int:
     return int.from_bytes(image[at : at + 4], "little")
 
 
-def _mov(register: int, value: int) -> int:
+def _encode_mov(register: int, value: int) -> int:
     return 0xD2800000 | value << 5 | register
 
 
-def _adr(register: int, distance: int) -> int:
+def _encode_adr(register: int, distance: int) -> int:
     """Encodes an `adr` that loads the address `distance` bytes (a multiple of four) from the instruction."""
     return 0x10000000 | (distance >> 2 & 0x7FFFF) << 5 | register

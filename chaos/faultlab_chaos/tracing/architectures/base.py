@@ -54,7 +54,7 @@ class Architecture(ABC):
     """Code for the start of a function that jumps to the address in the eight bytes after it."""
 
     @abstractmethod
-    def in_system_call(self, thread: Thread) -> bool: ...
+    def is_in_system_call(self, thread: Thread) -> bool: ...
 
     @abstractmethod
     def fail_call(self, thread: Thread, error: int) -> None:
@@ -82,11 +82,11 @@ class Architecture(ABC):
         return {}
 
     @abstractmethod
-    def jump(self, source: int, target: int) -> bytes:
+    def encode_jump(self, source: int, target: int) -> bytes:
         """Encodes a relative jump from the offset `source` to the offset `target`."""
 
     @abstractmethod
-    def jump_target(self, image: bytes, site: int) -> int | None:
+    def decode_jump_target(self, image: bytes, site: int) -> int | None:
         """Returns the target of the jump at offset `site`, or None if another instruction is there."""
 
     def find_hook(self, _image: bytes, function: int) -> Hook:

@@ -59,7 +59,7 @@ class X86_64(Architecture):
     address_bits = 47
     far_jump = b"\xff\x25\0\0\0\0"  # jmp *0(%rip), which changes no register
 
-    def in_system_call(self, thread: Thread) -> bool:
+    def is_in_system_call(self, thread: Thread) -> bool:
         return thread.registers()[_ORIG_RAX] >= 0
 
     def fail_call(self, thread: Thread, error: int) -> None:
@@ -95,10 +95,10 @@ class X86_64(Architecture):
         unmask = _encode_loads({_RAX: _CALLS["rt_sigprocmask"]} | set_mask) + _SYSCALL
         return unmask + _encode_loads(restored) + self.far_jump + struct.pack("<q", resumed[_RIP])
 
-    def jump(self, source: int, target: int) -> bytes:
+    def encode_jump(self, source: int, target: int) -> bytes:
         return b"\xe9" + struct.pack("<i", target - source - self.jump_bytes)
 
-    def jump_target(self, image: bytes, site: int) -> int | None:
+    def decode_jump_target(self, image: bytes, site: int) -> int | None:
         opcode, distance = struct.unpack_from("<ci", image, site)
         return site + self.jump_bytes + int(distance) if opcode == b"\xe9" else None
 
@@ -111,7 +111,7 @@ class X86_64(Architecture):
                     f"the vDSO's clock_gettime begins with unknown instructions: {prologue.hex()}"
                 )
             moved += len(instruction)
-        return prologue[:moved] + self.jump(at + moved, function + moved)
+        return prologue[:moved] + self.encode_jump(at + moved, function + moved)
 
 
 def _encode_loads(values: dict[int, int]) -> bytes:

@@ -58,9 +58,11 @@ class ConnectHandlers:
         self._open_count += 1
         try:
             if target.subresource == "portforward":
-                return await _forward(request, self._backend.pod(namespace, name))
+                return await _forward(request, self._backend.get_pod(namespace, name))
             container = choose_container(pod, request.query.get("container") or None)
-            return await _exec_or_attach(request, target, self._backend.container(namespace, name, container))
+            return await _exec_or_attach(
+                request, target, self._backend.get_container(namespace, name, container)
+            )
         finally:
             self._open_count -= 1
 

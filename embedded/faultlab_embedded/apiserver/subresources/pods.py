@@ -42,7 +42,7 @@ class PodHandlers:
         pod = self._registry.get("pods", target.namespace, target.name or "")
         container = choose_container(pod, query.get("container") or None)
         limit_bytes = parse_integer(query, "limitBytes", minimum=1)
-        chunks = self._backend.logs(
+        chunks = self._backend.stream_logs(
             pod["metadata"]["namespace"],
             pod["metadata"]["name"],
             container,

@@ -150,7 +150,7 @@ class Proxy:
 
     def _build_base_url(self, namespace: str, pod: str, port: str | int) -> str:
         """Returns the URL of a pod's port. Raises the node's error if the pod is not running."""
-        host = self._backend.address(namespace, pod)
+        host = self._backend.get_pod_address(namespace, pod)
         return f"http://{f'[{host}]' if ':' in host else host}:{port}"
 
     async def _forward(self, request: web.Request, address: str) -> web.StreamResponse:

@@ -81,7 +81,7 @@ class BuiltImage:
 
     def to_image(self) -> Image:
         stage, environment = self.stage, str(self.packages)
-        user, uid = stage.account
+        user, uid = stage.user_name_and_uid
         env = {
             "LANG": "C.UTF-8",
             "PYTHON_VERSION": format_version(self.python.build.version),
@@ -160,7 +160,7 @@ def find_built(settings: ImageSettings, name: str, folder: Folder) -> BuiltImage
 
 def _read_stage(name: str, folder: Folder) -> Stage:
     stage = recipe.read(name, folder)
-    if stage.account[1]:
+    if stage.user_name_and_uid[1]:
         files.put(stage.files, stage.home, None)
     return stage
 

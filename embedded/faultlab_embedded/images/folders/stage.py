@@ -80,7 +80,7 @@ class Stage:
         return self.args | self.env
 
     @property
-    def account(self) -> tuple[str, int]:
+    def user_name_and_uid(self) -> tuple[str, int]:
         """The user's (name, uid). The name is empty for root, and if the Dockerfile gives a number."""
         if self.user.isdecimal() and len(self.user) < 10:
             return "", int(self.user)
@@ -89,7 +89,7 @@ class Stage:
 
     @property
     def home(self) -> str:
-        name, uid = self.account
+        name, uid = self.user_name_and_uid
         if name:
             return to_absolute("/home", posixpath.basename(name))
         return "/" if uid else "/root"

@@ -42,7 +42,7 @@ class Selection:
 
     @property
     def edges(self) -> tuple[Edge, ...]:
-        return grudges.edges(self.grudge)
+        return grudges.list_cut_edges(self.grudge)
 
 
 def choose(partition: NetworkPartition, scope: Scope, others: tuple[NetworkPartition, ...]) -> None:

@@ -32,7 +32,7 @@ async def test_requests_that_arrive_during_a_read_share_the_next_read(monkeypatc
         response = await client.get("/v1/injections")
         return (await response.json())["clockMs"]
 
-    app = server.Agent(Mock(), lambda: b"key", "", AsyncMock()).app()
+    app = server.Agent(Mock(), lambda: b"key", "", AsyncMock()).build_app()
     app.middlewares.append(record_arrival)
     async with TestClient(TestServer(app), headers={"Authorization": "Bearer key"}) as client:
         manager.read = Mock(side_effect=read_slowly)

@@ -85,7 +85,7 @@ async def test_checks_wait_until_adopted_leases_are_renewed(monkeypatch: pytest.
     node.detect.return_value = Capabilities("", "", ())
     monkeypatch.setattr(server, "InjectionManager", lambda _: node)
     monkeypatch.setattr(server, "capabilities", node)
-    app = server.Agent(Mock(), lambda: b"key", "", AsyncMock()).app()
+    app = server.Agent(Mock(), lambda: b"key", "", AsyncMock()).build_app()
     async with TestClient(TestServer(app), headers={"Authorization": "Bearer key"}) as client:
         assert (await client.put("/v1/injections", json={"owner": "lab", "injections": []})).ok
         assert (await client.get("/v1/capabilities")).ok

@@ -24,7 +24,7 @@ def hears(grudge: Grudge, nodes: list[str], node: str) -> frozenset[str]:
 @given(node_lists(2), st.data())
 def test_isolate_cuts_every_edge_of_the_target_and_no_other(nodes: list[str], data: st.DataObject) -> None:
     target = data.draw(st.sampled_from(nodes))
-    cut = grudges.edges(grudges.isolate(nodes, target))
+    cut = grudges.list_cut_edges(grudges.isolate(nodes, target))
     assert all(target in edge for edge in cut)
     assert len(cut) == 2 * (len(nodes) - 1)
 
@@ -39,7 +39,7 @@ def test_the_two_directions_are_disjoint_and_make_the_whole_cut(
     assert hears(into, nodes, target) == {target}
     assert all(target not in hears(out, nodes, other) for other in nodes if other != target)
     assert hears(out, nodes, target) == set(nodes)
-    assert not set(grudges.edges(into)) & set(grudges.edges(out))
+    assert not set(grudges.list_cut_edges(into)) & set(grudges.list_cut_edges(out))
     assert grudges.merge(into, out) == grudges.isolate(nodes, target, "both")
 
 
@@ -74,7 +74,7 @@ def test_the_bridge_hears_and_is_heard_by_all_and_the_halves_do_not_hear_each_ot
     middle = data.draw(st.none() | st.sampled_from(nodes))
     grudge = grudges.bridge(nodes, middle)
     between = middle if middle is not None else nodes[len(nodes) // 2]
-    assert between not in grudges.affected(grudge)
+    assert between not in grudges.find_affected_nodes(grudge)
     halves = {hears(grudge, nodes, node) - {between} for node in nodes if node != between}
     assert len(halves) == 2
     first, second = halves
@@ -91,7 +91,7 @@ def test_in_the_majorities_ring_each_node_hears_a_majority_of_its_own_over_two_w
     assert all(len(view) >= grudges.majority(len(nodes)) for view in views)
     assert all(node in view for node, view in zip(nodes, views, strict=True))
     assert len(set(views)) == len(nodes)
-    cut = set(grudges.edges(grudge))
+    cut = set(grudges.list_cut_edges(grudge))
     assert all(Edge(edge.target, edge.source) in cut for edge in cut)
 
 
@@ -101,7 +101,7 @@ def test_the_ring_of_three_is_one_way_and_each_still_hears_a_majority_of_its_own
     views = [hears(grudge, nodes, node) for node in nodes]
     assert all(len(view) == 2 for view in views)
     assert len(set(views)) == 3
-    cut = set(grudges.edges(grudge))
+    cut = set(grudges.list_cut_edges(grudge))
     assert not any(Edge(edge.target, edge.source) in cut for edge in cut)
 
 
@@ -109,7 +109,7 @@ def test_the_ring_of_three_is_one_way_and_each_still_hears_a_majority_of_its_own
 def test_one_way_cuts_only_from_sources_to_targets(nodes: list[str], data: st.DataObject) -> None:
     sources = data.draw(st.lists(st.sampled_from(nodes), unique=True, min_size=1))
     targets = data.draw(st.lists(st.sampled_from(nodes), unique=True, min_size=1))
-    assert set(grudges.edges(grudges.one_way(sources, targets))) == {
+    assert set(grudges.list_cut_edges(grudges.one_way(sources, targets))) == {
         Edge(source, target) for source in sources for target in targets if source != target
     }
 
@@ -131,7 +131,7 @@ def test_the_cut_edges_are_those_over_which_nothing_is_heard(
     nodes: list[str], direction: grudges.Direction
 ) -> None:
     grudge = grudges.halves(nodes, direction=direction)
-    cut = set(grudges.edges(grudge))
+    cut = set(grudges.list_cut_edges(grudge))
     for source, target in permutations(nodes, 2):
         assert ((source, target) in cut) == (source not in hears(grudge, nodes, target))
     assert cut <= set(permutations(nodes, 2))

@@ -79,8 +79,8 @@ def dying_tracer(program: Program, steps: int, task: str) -> "subprocess.Popen[b
 def test_a_jump_is_read_back_over_its_whole_reach(machine: str) -> None:
     architecture = ARCHITECTURES[machine]
     for target in (0, 8, 4096, architecture.reach - 4, 16 - architecture.reach):
-        assert architecture.jump_target(bytes(8) + architecture.jump(8, target), 8) == target
-    assert architecture.jump_target(bytes(16), 8) is None
+        assert architecture.decode_jump_target(bytes(8) + architecture.encode_jump(8, target), 8) == target
+    assert architecture.decode_jump_target(bytes(16), 8) is None
 
 
 def test_arm64_knows_every_call_of_x86_64_that_has_no_newer_form() -> None:
@@ -155,7 +155,7 @@ def checking_registers(*, calls: bool, scalable: bool) -> bytes:
         ]  # umov w0, vN.b[15]; cmp x0, #N
     loop += [0x2550C000, 0x54000041, 0xD4200000] * scalable  # ptest p0, p0.b; b.ne .+8; brk
     loop += [0xF9400360, 0x91000400, 0xF9000360]  # [x27] += 1
-    return code(*fill, *loop) + NATIVE.jump(4 * len(loop), 0)
+    return code(*fill, *loop) + NATIVE.encode_jump(4 * len(loop), 0)
 
 
 def goes_on(node: Node, program: Program) -> None:

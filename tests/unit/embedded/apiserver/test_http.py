@@ -348,7 +348,7 @@ async def test_a_reader_of_a_silent_log_who_leaves_is_noticed(
         finally:
             closed.set()
 
-    api.node.logs = silent
+    api.node.stream_logs = silent
     answer = await api.http.get(f"{api.url}/api/v1/namespaces/default/pods/p/log?follow=true")
     assert await answer.content.readline() == b"first\n"
     answer.close()
