@@ -1,4 +1,4 @@
-"""`faultlab get`, `apply`, `describe`, `logs`, `delete`: enough of kubectl for those who have none."""
+"""`faultlab get`, `apply`, `describe`, `print_logs`, `delete`: enough of kubectl for those who have none."""
 
 import re
 import sys

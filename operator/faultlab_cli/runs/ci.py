@@ -136,7 +136,7 @@ class SeriesCiReports(CiReports):
                 print_document({"scenarios": entries}, self.output)
 
     def _replace_stale_reports(self, scenario: str) -> None:
-        """Does nothing, because `reporting_series` has already replaced the JUnit file."""
+        """Does nothing, because `report_series` has already replaced the JUnit file."""
 
     def _collect_results(self) -> dict[str, _ScenarioResult]:
         return {

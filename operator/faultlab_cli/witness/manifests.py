@@ -214,7 +214,7 @@ class Spec(Selection, frozen=True):
 
     def link_claim(self) -> LinkClaim:
         """Returns what a NetworkChaos claims to do to a link, with the shares as written; see
-        `adjusted_shares`.
+        `compute_adjusted_shares`.
         """
         if self.action == "partition":
             return LinkClaim(loss=1)

@@ -51,7 +51,7 @@ _NO_FRAMING_POLICY: Final = "frame-ancestors 'none'"
 
 
 class LocustProxy:
-    """Proxies Locust's pages; `session` is the client's lifetime, for `cleanup_ctx`."""
+    """Proxies Locust's pages; `open_session` is the client's lifetime, for `cleanup_ctx`."""
 
     def __init__(self, services: Services) -> None:
         self._services = services

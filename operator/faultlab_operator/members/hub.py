@@ -65,7 +65,7 @@ class MembersHub:
     """Follows the members of all systems. Use and close it on the operator's event loop.
 
     A system's reconciler registers its members (`follow`, `forget`). Any caller can read their views
-    (`get_views`), `subscribe` to events, or request faster polling (`fast_polling`).
+    (`get_views`), `subscribe` to events, or request faster polling (`poll_fast`).
     """
 
     def __init__(self, http: aiohttp.ClientSession, *, admin_port: int = ADMIN_PORT) -> None:
@@ -94,7 +94,7 @@ class MembersHub:
         view is dropped.
 
         By default a member is polled at the lab's admin port, and `status_type` is the type of its `/status`.
-        Other members are polled with the latest `fetch_status`, and quickly only inside `fast_polling`.
+        Other members are polled with the latest `fetch_status`, and quickly only inside `poll_fast`.
         """
         uids = uids or {}
         cluster = self._get_or_add_cluster(system)

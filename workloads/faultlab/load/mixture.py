@@ -82,7 +82,7 @@ class WorkloadMix:
         self._on_lists = ListTransactions(keyspace, transactions, self._random) if transactions else None
         self._sole: SoleWorkload | None = sole(keyspace, self._random) if sole else self._on_lists
         self.has_unbounded_keys = keys.distribution == "sequential" or transactions is not None
-        """Whether most keys may never be created. `final_reads` would then read them in vain."""
+        """Whether most keys may never be created. `list_final_reads` would then read them in vain."""
 
     @property
     def saw_long_fork(self) -> bool:

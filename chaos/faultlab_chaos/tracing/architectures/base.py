@@ -48,7 +48,7 @@ class Architecture(ABC):
     """The vDSO's functions that tell the time, without their prefix."""
     jump_bytes: int
     reach: int
-    """The maximum distance of `jump`, in bytes."""
+    """The maximum distance of `encode_jump`, in bytes."""
     address_bits: int
     far_jump: bytes
     """Code for the start of a function that jumps to the address in the eight bytes after it."""

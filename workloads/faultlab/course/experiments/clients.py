@@ -87,14 +87,14 @@ class Clients:
     def start(self) -> None:
         """Schedules each client's first request."""
         for client in self._clients:
-            client.plan_next()
+            client.schedule_next_request()
 
 
 class _Client:
     """One client. It schedules its next request when the previous request has ended."""
 
     def __init__(self, clients: Clients, name: str, plan: Client) -> None:
-        self._all, self._name, self._plan = clients, name, plan
+        self._clients, self._name, self._plan = clients, name, plan
         self._service, self._simulation = clients.service, clients.service.simulation
         self._rng = self._simulation.streams.stream(f"client/{name}")
         self._script = deque(sorted(plan.script, key=lambda request: request.at_ms))
@@ -102,7 +102,7 @@ class _Client:
         self._process = next(clients.processes)
         self._failures = 0
 
-    def plan_next(self) -> None:
+    def schedule_next_request(self) -> None:
         """Schedules the next request: the script's next line, or a repeated command if that comes first."""
         plan, loop = self._plan, self._simulation.loop
         pause_ns = ms_to_ns(plan.every_ms * self._rng.uniform(0.8, 1.2))
@@ -119,9 +119,9 @@ class _Client:
     def _send(self, command: str, member: str, scripted: bool) -> None:
         words = command.split()
         if "{n}" in command:
-            number = str(next(self._all.numbers))
+            number = str(next(self._clients.numbers))
             if len(words) > 1 and words[0].upper() == "SET" and "{n}" in words[1]:
-                self._all.labels[words[1].replace("{n}", number)] = f"{self._name} #{number}"
+                self._clients.labels[words[1].replace("{n}", number)] = f"{self._name} #{number}"
             words = [word.replace("{n}", number) for word in words]
         call = Call(
             self._name, words, self._choose_targets(words, member), scripted, self._simulation.loop.now
@@ -134,10 +134,10 @@ class _Client:
         call.attempts += 1
         self._service.on_request(call)
         for target in call.targets:
-            self._transmit(self._name, target, self._arrive, call, target)
-        self._simulation.loop.after(ms_to_ns(self._plan.timeout_ms), self._time_out, call)
+            self._transmit(self._name, target, self._deliver_request, call, target)
+        self._simulation.loop.after(ms_to_ns(self._plan.timeout_ms), self._on_timeout, call)
 
-    def _time_out(self, call: Call) -> None:
+    def _on_timeout(self, call: Call) -> None:
         """Retries an unanswered request, or ends it with an unknown outcome if no retry is left."""
         if call.outcome == "invoke" and call.attempts <= self._plan.retries:
             self._attempt(call)
@@ -164,7 +164,7 @@ class _Client:
         for at_ns in network.draw_arrivals(network.get_channel(source, target), repeatable=False):
             self._simulation.loop.at(at_ns, arrive)
 
-    def _arrive(self, call: Call, member: str) -> None:
+    def _deliver_request(self, call: Call, member: str) -> None:
         """Submits a request that has reached a member, and sends the answer back over the network."""
 
         def answer(result: Result) -> None:
@@ -202,18 +202,18 @@ class _Client:
         self._record(call, call.result if answers_with_value else operation.value)
         if outcome == "info":
             # The request may still take effect, so the history continues with a new process.
-            self._process = next(self._all.processes)
+            self._process = next(self._clients.processes)
         if outcome != "ok":
             self._failures += 1
-        self._all.latest[self._name] = call
+        self._clients.latest[self._name] = call
         self._service.on_answer(call)
-        self.plan_next()
+        self.schedule_next_request()
 
     def _record(self, call: Call, value: Any) -> None:
         """Records a request's invocation or completion, in the history and in the simulator's trace."""
         f, key, _ = self._service.to_history_operation(call.words)
         now, member = self._simulation.loop.now, call.member or call.targets[0]
-        self._all.history.append(
+        self._clients.history.append(
             Event(self._process, call.outcome, f, key, value, now, member=member, session=self._name)
         )
         kind: EventKind = "invoke" if call.outcome == "invoke" else "complete"

@@ -116,7 +116,7 @@ def _limit_bandwidth(target: FaultTarget) -> ActiveFault:
     return ActiveFault(text, undo, "The links have their full bandwidth again.")
 
 
-def _stop(target: FaultTarget) -> ActiveFault:
+def _crash_members(target: FaultTarget) -> ActiveFault:
     """Ends the members' processes, by a crash or a power loss. Undoing the fault starts them again."""
     power = target.fault.kind == "power"
     for member in target.members:
@@ -134,7 +134,7 @@ def _stop(target: FaultTarget) -> ActiveFault:
     return ActiveFault(f"{clause}.", restart, f"{target.format_clause('starts', 'start')} again.")
 
 
-def _pause(target: FaultTarget) -> ActiveFault:
+def _pause_members(target: FaultTarget) -> ActiveFault:
     machines = [target.simulation.machines[member] for member in target.members]
     for machine in machines:
         machine.pause()
@@ -150,7 +150,7 @@ def _pause(target: FaultTarget) -> ActiveFault:
     )
 
 
-def _drift(target: FaultTarget) -> ActiveFault:
+def _drift_clocks(target: FaultTarget) -> ActiveFault:
     def set_rate(rate: float) -> None:
         for member in target.members:
             target.simulation.machines[member].clock.drift(rate)
@@ -161,7 +161,7 @@ def _drift(target: FaultTarget) -> ActiveFault:
     return ActiveFault(text, lambda: set_rate(1.0), f"{clock} runs at the right speed again.")
 
 
-def _jump(target: FaultTarget) -> ActiveFault:
+def _shift_clocks(target: FaultTarget) -> ActiveFault:
     def shift(by_ms: float) -> None:
         for member in target.members:
             target.simulation.machines[member].clock.jump(ms_to_ns(by_ms))
@@ -180,11 +180,11 @@ LINK_FAULTS: dict[str, Callable[[FaultTarget], ActiveFault]] = {
     "bandwidth": _limit_bandwidth,
 }
 MACHINE_FAULTS: dict[str, Callable[[FaultTarget], ActiveFault]] = {
-    "crash": _stop,
-    "power": _stop,
-    "pause": _pause,
-    "drift": _drift,
-    "jump": _jump,
+    "crash": _crash_members,
+    "power": _crash_members,
+    "pause": _pause_members,
+    "drift": _drift_clocks,
+    "jump": _shift_clocks,
 }
 _AMOUNT_RANGES = {"loss": (0, 1), "delay": (0, 60_000), "bandwidth": (1, 1e9), "drift": (0.01, 100)}
 

@@ -54,7 +54,7 @@ class HostedStage(Stage):
         else:
             slot.resolve(f"-ERR {member} does not accept {words[0]}", None, None)
 
-    def arm_failpoint(self, member: str, failpoint: str, strike: Callable[[], None]) -> None:
+    def arm_failpoint(self, member: str, failpoint: str, begin_fault: Callable[[], None]) -> None:
         if failpoint not in self.simulation.system.moments:
-            super().arm_failpoint(member, failpoint, strike)
-        self.simulation.traps[member, failpoint] = strike
+            super().arm_failpoint(member, failpoint, begin_fault)
+        self.simulation.traps[member, failpoint] = begin_fault

@@ -138,12 +138,12 @@ class Stage(Engine):
         """Begins a fault."""
         return (LINK_FAULTS | MACHINE_FAULTS)[target.fault.kind](target)
 
-    def arm_failpoint(self, member: str, failpoint: str, strike: Callable[[], None]) -> None:
+    def arm_failpoint(self, member: str, failpoint: str, begin_fault: Callable[[], None]) -> None:
         """Calls `begin_fault` when a member next reaches a failpoint.
 
         Raises ExperimentError for an unknown one.
         """
-        del member, strike
+        del member, begin_fault
         raise ExperimentError(f"{self.experiment.system} has no moment {failpoint!r}")
 
     def compute_facts(self, operations: Sequence[Operation]) -> dict[str, Value]:
@@ -183,7 +183,7 @@ class Stage(Engine):
         simulation.loop.at(ms_to_ns(experiment.show_from_ms), lambda: self.story.add(self.describe_opening()))
         for fault in experiment.faults.values():
             if fault.kind != "none":
-                simulation.loop.at(ms_to_ns(fault.at_ms), self._arm, fault)
+                simulation.loop.at(ms_to_ns(fault.at_ms), self._trigger_fault, fault)
         self.clients.start()
         self.adapter.run_until(ms_to_ns(experiment.lasts_ms))
         self.story.add(self.describe_closing())
@@ -222,15 +222,15 @@ class Stage(Engine):
         others = [self.resolve(name) for name in fault.others] or self.names
         return FaultTarget(self.simulation, fault, members, [name for name in others if name not in members])
 
-    def _arm(self, fault: Fault) -> None:
+    def _trigger_fault(self, fault: Fault) -> None:
         """Begins a fault now, or when its first member reaches the fault's failpoint."""
         target = self._resolve_target(fault)
         if fault.moment:
-            self.arm_failpoint(target.members[0], fault.moment, lambda: self._begin(target))
+            self.arm_failpoint(target.members[0], fault.moment, lambda: self._begin_fault(target))
         else:
-            self._begin(target)
+            self._begin_fault(target)
 
-    def _begin(self, target: FaultTarget) -> None:
+    def _begin_fault(self, target: FaultTarget) -> None:
         """Injects a fault, adds its step, and schedules its end."""
         loop, for_ms = self.simulation.loop, target.fault.for_ms
         self.changes_ns.append(loop.now)

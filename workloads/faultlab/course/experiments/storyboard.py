@@ -50,9 +50,9 @@ class Storyboard:
         """Adds a step at the current time. An inessential step is left out if the run has too many."""
         if self._loop.now >= self._from_ns:
             self._drafts.append(_Draft(self._loop.now, text, essential, arrows=list(arrows)))
-            self._snapshot_soon(self._drafts[-1])
+            self._schedule_snapshot(self._drafts[-1])
 
-    def add_at_once(self, text: str, arrows: Iterable[Message]) -> None:
+    def add_before_delivery(self, text: str, arrows: Iterable[Message]) -> None:
         """Adds an inessential step and takes its snapshot now, before the receivers handle the messages."""
         if self._loop.now >= self._from_ns:
             self._drafts.append(
@@ -91,7 +91,7 @@ class Storyboard:
             draft.text = describe(draft.arrows)
             if draft is self._drafts[-1]:
                 draft.at_ns = self._loop.now
-                self._snapshot_soon(draft)
+                self._schedule_snapshot(draft)
 
     def list_steps(self) -> tuple[Step, ...]:
         """Returns at most `MAX_STEPS` steps.
@@ -115,7 +115,7 @@ class Storyboard:
             for draft in kept
         )
 
-    def _snapshot_soon(self, draft: _Draft) -> None:
+    def _schedule_snapshot(self, draft: _Draft) -> None:
         # The simulator reports a message before its receiver has handled it, and a step shows the result.
         def take() -> None:
             draft.snapshot = self._take_snapshot()

@@ -12,7 +12,7 @@ from faultlab.contract.member import PeerAddress
 from faultlab.load.drivers.contract import Connect, Gone, MemberConnection, NotSent, Reply
 
 Addresses = Mapping[str, str | None]
-"""Maps pod names to addresses, one for each member of `first_addresses` and in that order.
+"""Maps pod names to addresses, one for each member of `get_first_addresses` and in that order.
 
 None means no pod.
 """

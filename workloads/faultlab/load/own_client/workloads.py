@@ -151,7 +151,7 @@ def _as_text(value: Any) -> Any:
 
 
 def get_workload_factory(name: str, first: int) -> Callable[[Keyspace, random.Random], SoleWorkload]:
-    """Returns the constructor of the workload with this name. `first` is the run's `first_value`."""
+    """Returns the constructor of the workload with this name. `first` is the run's `derive_first_value`."""
     makers: Mapping[str, Callable[[Keyspace, random.Random], SoleWorkload]] = {
         "set": lambda keyspace, _: Sets(keyspace, first),
         "queue": lambda keyspace, _: Queues(keyspace, first),

@@ -76,7 +76,7 @@ class Keyspace:
         hot_items: int | None = None,
         numbers_from: int | None = None,
     ) -> None:
-        """`numbered` explains `in_order` and `number_last`.
+        """`format_numbered_key` explains `in_order` and `number_last`.
 
         With `numbers_from`, values are numbers above it.
         """
@@ -116,7 +116,7 @@ class Keyspace:
         return value.ljust(self._value_bytes, ".")
 
     def unpad(self, stored: str | None) -> str | None:
-        """Reverses `padded`. A value with damaged padding is marked, so that it matches no write."""
+        """Reverses `pad`. A value with damaged padding is marked, so that it matches no write."""
         if stored is None or not self._value_bytes:
             return stored
         value = stored.rstrip(".")

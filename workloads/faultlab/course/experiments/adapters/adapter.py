@@ -86,10 +86,10 @@ class Adapter:
         """
         return ""
 
-    def before_traffic(self) -> None:
+    def on_traffic_start(self) -> None:
         """Called before the first request of a script's `Traffic` action."""
 
-    def after_traffic(self) -> None:
+    def on_traffic_end(self) -> None:
         """Called after the last request of a `Traffic` action is sent, while its load is still measurable."""
 
     def resize(self, by: int) -> str:

@@ -172,10 +172,10 @@ class ShardsAdapter(Adapter):
             self.simulation, self._initial_map, self._map, requests=self._requests, load=load
         )
 
-    def before_traffic(self) -> None:
+    def on_traffic_start(self) -> None:
         self._requests.clear()
 
-    def after_traffic(self) -> None:
+    def on_traffic_end(self) -> None:
         if director := self.simulation.find_leader():
             self._load = director.node.loads.to_heat_map_column(director.node.now_s())
 

@@ -30,7 +30,7 @@ from ..mechanisms.clocks import StampedWrite, build_clock_panels, format_vector
 from . import script as s
 from .clients import TIMEOUT_NS, Call, ScriptClients
 from .stores import build_store
-from .storyboard import CROWD, ScriptStoryboard
+from .storyboard import TRAFFIC_CLIENTS, ScriptStoryboard
 
 _HOUR_NS = 3_600_000 * MS
 
@@ -140,7 +140,7 @@ class ScriptStage(Engine):
                 self._story.add_step("The network is repaired.")
             case s.Start(at=at):
                 self._fault_ended_ns = self._loop.now
-                self._story.add_step(self._start(self._get_member_name(at)))
+                self._story.add_step(self._start_member(self._get_member_name(at)))
             case _:
                 if self._fault_began_ns is None:
                     self._fault_began_ns = self._loop.now
@@ -186,7 +186,7 @@ class ScriptStage(Engine):
                 return f"{self._get_member_name(at)} is killed."
         return self.adapter.resize(action.by)
 
-    def _start(self, name: str) -> str:
+    def _start_member(self, name: str) -> str:
         """Resumes or restarts a member, and returns a sentence about it."""
         machine = self.simulation.machines[name]
         if machine.process is not None:
@@ -207,7 +207,7 @@ class ScriptStage(Engine):
             case s.Read():
                 call, label, verb, rest = self._clients.read(client, member, key), f"{key}?", "read", key
             case s.Write(value=value):
-                note = self._stamp(member, f"{key} = {value}")
+                note = self._stamp_write(member, f"{key} = {value}")
                 call = self._clients.write(client, member, key, value)
                 label, verb, rest = f"{key} = {value}", "write", f"{key} = {value}"
             case s.Increment():
@@ -227,11 +227,11 @@ class ScriptStage(Engine):
         if call.took_ns < TIMEOUT_NS:
             arrows.append(Message(source=member, target=client, label=reply))
         if isinstance(action, s.Query):
-            note = self._note_query(call)
+            note = self._record_query(call)
         opening = client if action.show == "messages" else f"{client} {verb}s {rest} at {member}, and"
         self._story.add_step(f"{opening} gets {reply} after {_format_ns(call.took_ns)}.{note}", arrows)
 
-    def _stamp(self, member: str, write: str) -> str:
+    def _stamp_write(self, member: str, write: str) -> str:
         """Counts a write as an event of the member, and returns a sentence with its clocks."""
         if self._experiment.clocks == "none":
             return ""
@@ -247,7 +247,7 @@ class ScriptStage(Engine):
                 return f" The write has Lamport time {stamp.lamport} and the vector {vector}."
         return f" The write's vector has {format_count(len(stamp.vector), 'entry', 'entries')}."
 
-    def _note_query(self, call: Call) -> str:
+    def _record_query(self, call: Call) -> str:
         """Keeps the facts of the latest query, and returns a sentence about it."""
         invocation = call.invocation
         written = {event.key for event in self._clients.history if event.f == "write" and event.type == "ok"}
@@ -264,7 +264,7 @@ class ScriptStage(Engine):
         running = [name for name in targets if self.simulation.machines[name].process is not None]
         if not running:
             raise ExperimentError("traffic needs a running member to go to")
-        self.adapter.before_traffic()
+        self.adapter.on_traffic_start()
         calls, began_ns = [], self._loop.now
         for number in range(traffic.requests):
             key = f"{traffic.prefix}{number % traffic.keys if traffic.keys else self._requests:03}"
@@ -273,13 +273,15 @@ class ScriptStage(Engine):
             # The member changes every fourth request, so that each gets its share of the hot key.
             member, self._requests = running[number // 4 % len(running)], self._requests + 1
             if traffic.reads:
-                calls.append(self._clients.read(f"{CROWD} {self._requests}", member, key))
+                calls.append(self._clients.read(f"{TRAFFIC_CLIENTS} {self._requests}", member, key))
             else:
                 calls.append(
-                    self._clients.write(f"{CROWD} {self._requests}", member, key, str(self._requests))
+                    self._clients.write(
+                        f"{TRAFFIC_CLIENTS} {self._requests}", member, key, str(self._requests)
+                    )
                 )
             self._story.run(began_ns + (number + 1) * traffic.ms * MS // traffic.requests)
-        self.adapter.after_traffic()
+        self.adapter.on_traffic_end()
         self._story.run(
             self._loop.now + TIMEOUT_NS + MS, lambda: all(call.outcome != "invoke" for call in calls)
         )
@@ -289,7 +291,9 @@ class ScriptStage(Engine):
         key_phrase = f"mostly of {traffic.hot_key}" if traffic.hot_key else f"of {keys[0]} to {keys[-1]}"
         slowest = _format_ns(max(call.took_ns for call in calls))
         result = f"{failed} of them fail" if failed else f"all succeed, the slowest after {slowest}"
-        self._story.show_client(CROWD, f"{len(calls) - failed} of {len(calls)} OK", failed=failed > 0)
+        self._story.show_client(
+            TRAFFIC_CLIENTS, f"{len(calls) - failed} of {len(calls)} OK", failed=failed > 0
+        )
         self._story.add_step(
             f"Clients send {requests} {key_phrase}: {result}. {self.adapter.describe_changes()}".strip()
         )

@@ -13,7 +13,7 @@ from ..adapters.adapter import Adapter, MessageContent
 from ..storyboard import Snapshot
 from .script import Action, Experiment, Request, Traffic
 
-CROWD = "clients"
+TRAFFIC_CLIENTS = "clients"
 """The name under which all clients of a `Traffic` action are drawn."""
 _SLICE_NS = MS // 4
 """How far the simulation advances at a time while a request is under way."""
@@ -38,7 +38,7 @@ class ScriptStoryboard:
         for action in experiment.script:
             is_shown = action.show != "nothing" and action.only in ("", experiment.variant)
             if is_shown and isinstance(action, Request | Traffic):
-                name = action.client if isinstance(action, Request) else CROWD
+                name = action.client if isinstance(action, Request) else TRAFFIC_CLIENTS
                 self._clients[name] = Member(name=name, role="client")
         self._action = Action(show="nothing")
         self._began_ns: int | None = None

@@ -117,7 +117,7 @@ class RaftStage(Stage):
         self.simulation.new_cluster = False
         # With leases nobody votes for one election timeout after a start.
         wait_ns = self.simulation.options.election_ns if self._settings.reads == "lease" else 0
-        self.simulation.loop.after(wait_ns + MS, self._time_out, self.names[0])
+        self.simulation.loop.after(wait_ns + MS, self._expire_election_timer, self.names[0])
 
     # Clients.
 
@@ -151,7 +151,7 @@ class RaftStage(Stage):
         for process in self.simulation.list_processes():
             self._lag = max(self._lag, commit - process.node.core.last_index)
         has_begun = self.simulation.loop.now >= ms_to_ns(self.experiment.show_from_ms)
-        if has_begun and not call.scripted and self._shows("outcomes"):
+        if has_begun and not call.scripted and self._is_topic_shown("outcomes"):
             self._show_outcome(call)
 
     def _show_outcome(self, call: Call) -> None:
@@ -181,13 +181,13 @@ class RaftStage(Stage):
 
     def _format_caption(self, node: RaftNode) -> str:
         core = node.core
-        if self._shows("logs"):
+        if self._is_topic_shown("logs"):
             return (
                 f"log {core.last_index}, commit {core.commit}"
                 if core.last_index < 10
                 else f"log {core.last_index}"
             )
-        if self._shows("values"):
+        if self._is_topic_shown("values"):
             value = decode_reply(node.store.value(b"x"))
             return "no x" if value is None else f"x = {value}"
         return f"term {core.term}"
@@ -215,10 +215,10 @@ class RaftStage(Stage):
         if target.fault.kind != "timeout":
             return super().inject(target)
         for member in target.members:
-            self.simulation.loop.after(1, self._time_out, member)
+            self.simulation.loop.after(1, self._expire_election_timer, member)
         return ActiveFault(f"The election timer of {target.format_members()} runs out.")
 
-    def _time_out(self, name: str) -> None:
+    def _expire_election_timer(self, name: str) -> None:
         process = self.simulation.machines[name].process
         for _ in range(2 * _ELECTION_TICKS):
             if process is not None and process.node.core.role == "follower":
@@ -250,7 +250,7 @@ class RaftStage(Stage):
             del self._leading[member]
         elif event.type == "Started":
             self._leading.pop(member, None)
-        if text and self._shows("elections"):
+        if text and self._is_topic_shown("elections"):
             self.story.add(text)
 
     def _explain_step_down(self, member: str, term: int) -> str:
@@ -270,7 +270,9 @@ class RaftStage(Stage):
             case VoteRequest(pre_vote=False) if self._is_early(message.term):
                 phrase = "a vote request (RequestVote)"
                 self._show_round("votes", arrow, (message.sender, message.term), "RequestVote", phrase)
-            case VoteResponse(pre_vote=False) if self._is_early(message.term) and self._shows("votes"):
+            case VoteResponse(pre_vote=False) if self._is_early(message.term) and self._is_topic_shown(
+                "votes"
+            ):
                 self._show_vote(message, arrow)
             case Heartbeat() if self._is_first_of_its_kind(message, arrow):
                 phrase = "a heartbeat (an empty AppendEntries)"
@@ -289,7 +291,7 @@ class RaftStage(Stage):
 
         `label` is for the arrow, `phrase` for the sentence.
         """
-        if self._shows(topic):
+        if self._is_topic_shown(topic):
             labelled = msgspec.structs.replace(arrow, label=label)
             describe = partial(describe_exchange, phrase=phrase)
             self.story.add_to_round((label, round_), labelled, describe, routine=topic == "heartbeats")
@@ -305,7 +307,7 @@ class RaftStage(Stage):
             text += " The answer does not arrive."
         if vote.granted:
             # The snapshot is taken before the vote is counted, because winning has a step of its own.
-            self.story.add_at_once(text, [arrow])
+            self.story.add_before_delivery(text, [arrow])
         else:
             self.story.add(text, [arrow], essential=False)
 
@@ -336,7 +338,7 @@ class RaftStage(Stage):
 
     def compute_series(self, operations: Sequence[Operation]) -> tuple[Series, ...]:
         repeats = any(client.repeat for client in self.experiment.clients.values())
-        return (compute_write_rate(operations),) if repeats and self._shows("outcomes") else ()
+        return (compute_write_rate(operations),) if repeats and self._is_topic_shown("outcomes") else ()
 
     def _make_final_reads(self, operations: Sequence[Operation]) -> list[Operation]:
         """Reads every written key from the most advanced member, so that a lost write would show."""
@@ -351,7 +353,7 @@ class RaftStage(Stage):
             events.append(Event("audit", "ok", "read", key, value and value.rstrip(), now))
         return pair_events(events)
 
-    def _shows(self, topic: str) -> bool:
+    def _is_topic_shown(self, topic: str) -> bool:
         return topic in self.experiment.show
 
     def _has_numbered_requests(self) -> bool:

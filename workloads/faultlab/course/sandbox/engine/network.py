@@ -19,7 +19,7 @@ DELAY_MS: Final = 200
 MAX_FLIGHTS: Final = 80
 """The limit on the messages in flight that a view shows."""
 NO_LATENCY: Final = NetworkOptions(delay_ns=0)
-"""The options for a simulation whose transport is `HeldTransport`, which adds the latency itself."""
+"""The options for a simulation whose transport is `DelayingTransport`, which adds the latency itself."""
 
 Fate = Literal["received", "queued", "ignored", "lost"]
 
@@ -38,7 +38,7 @@ class Frame:
     due_ns: int
 
 
-class HeldTransport(Transport):
+class DelayingTransport(Transport):
     """A transport that delays each frame by HOP_MS.
 
     As in the simulator, a cut drops the frames that arrive while it lasts.

@@ -20,14 +20,14 @@ from faultlab.sim.loop import MS
 from faultlab.sim.trace import Trace, TraceEvent
 
 from .history import KEY, Call, History
-from .network import DELAY_MS, Fate, Frame, HeldTransport, Links
+from .network import DELAY_MS, DelayingTransport, Fate, Frame, Links
 from .note_collector import NoteCollector
 
 MAX_STEP_MS: Final = 500
 _SEED: Final = 1
 _SETTLE_NS: Final = 10_000
 """How long time advances after an action, so that disk writes finish and the resulting messages are sent."""
-_WAVE_NS: Final = MS // 2
+_STEP_TAIL_NS: Final = MS // 2
 """How long a step continues after its event, so that it includes the rest of a broadcast."""
 _ANSWERED_WITH_OK: Final = ("write", "update")
 _DEFINITE_ERRORS: Final = ("-NOTLEADER", "-BUSY", "-ERR", "-UNAVAILABLE")
@@ -54,7 +54,7 @@ class Playground:
         self.adapter = self.build_adapter(_SEED, self._on_trace_event)
         self.simulation = self.adapter.simulation
         self._commands = KeyValueCommands(has_siblings=self.adapter.has_siblings)
-        self.simulation.transport = self.transport = HeldTransport(
+        self.simulation.transport = self.transport = DelayingTransport(
             self.simulation, self.adapter.describe_frame, self._on_arrival
         )
         self.links = Links(self.simulation)
@@ -285,7 +285,7 @@ class Playground:
         while not self.note_collector and loop.now < deadline_ns and not self.is_over:
             self._advance(loop.next_ns(deadline_ns) - loop.now)
         if self.note_collector:
-            self._advance(_WAVE_NS)
+            self._advance(_STEP_TAIL_NS)
         elif not self.is_over:
             self.add_note(f"{MAX_STEP_MS} ms pass with only routine messages.")
 

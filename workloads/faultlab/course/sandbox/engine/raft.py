@@ -84,7 +84,7 @@ class RaftPlayground(Playground):
         """Maps each leader to the members whose link to it has worked ever since its election."""
         self._supervisor = Supervisor(self.simulation, period_ns=_HEARTBEAT_TICKS * _TICK_MS * MS)
         self._supervisor.start()
-        self._time_out(self.simulation.options.names[0])
+        self._expire_election_timer(self.simulation.options.names[0])
         self.adapter.run_until(_FIRST_ELECTION_MS * MS)
         # A leader that commits alone has done so with its no-op. By now every member has that entry.
         self.broken.clear()
@@ -111,7 +111,7 @@ class RaftPlayground(Playground):
         desired_members = self._supervisor.desired_voters
         match action:
             case Action("timeout", (name,)):
-                self._time_out(name)
+                self._expire_election_timer(name)
                 return f"You let the election timer of {name} run out."
             case Action("add", (name,)):
                 self.simulation.machines[name].down_reasons.clear()
@@ -122,7 +122,7 @@ class RaftPlayground(Playground):
                 return f"You ask the leader to remove {name}."
         return super().perform(action)
 
-    def _time_out(self, name: str) -> None:
+    def _expire_election_timer(self, name: str) -> None:
         process = self.simulation.machines[name].process
         assert process is not None
         elapsed, timeout = process.node.core.election_timer
@@ -235,7 +235,7 @@ class RaftPlayground(Playground):
             connected -= {other for other in connected if self.links.is_cut(name, other)}
         latest = map(self.simulation.find_latest_process, self.simulation.machines)
         logs = [process.node.core.entries for process in latest if process is not None]
-        if any(_logs_differ(*pair) for pair in combinations(logs, 2)):
+        if any(_have_conflict(*pair) for pair in combinations(logs, 2)):
             self.outcomes.add("rival entries")
         stored = {entry.data for entry in chain.from_iterable(logs)}
         if any(command not in stored for command, _ in self._acknowledged):
@@ -283,7 +283,7 @@ def _fold_earlier_columns(panel: Logs) -> Logs:
     return replace(panel, logs=tuple(logs))
 
 
-def _logs_differ(log: Sequence[messages.Entry], other: Sequence[messages.Entry]) -> bool:
+def _have_conflict(log: Sequence[messages.Entry], other: Sequence[messages.Entry]) -> bool:
     """Returns whether two logs conflict. By log matching, comparing at the shorter one's end is enough."""
     length = min(len(log), len(other))
     return length > 0 and log[length - 1].term != other[length - 1].term
