@@ -52,7 +52,7 @@ def load_scenario(subject: str) -> Any:
 
 def read_machine_cpu_s() -> float:
     times = psutil.cpu_times()
-    return float(times.user + times.nice + times.get_system + times.irq + times.softirq)
+    return float(times.user + times.nice + times.system + times.irq + times.softirq)
 
 
 def measure_run(subject: str, *, enabled: bool) -> Measurement:

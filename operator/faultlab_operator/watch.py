@@ -5,8 +5,8 @@ The path of an event, which the functions below follow in this order:
 1. kopf watch. kopf watches every kind in `WATCHED`, and calls our handler with each event (`register`).
 2. Cache. The handler stores the object in the `Cache`, or drops it if it was deleted (`_create_handler`).
    Reconcilers read from this cache.
-3. Keys. The cache reports the change to its listeners. `find_keys_to_wake` names the resources that the change
-   concerns: a member's pod, for example, concerns its system.
+3. Keys. The cache reports the change to its listeners. `find_keys_to_wake` names the resources that the
+   change concerns: a member's pod, for example, concerns its system.
 4. Queue. Each of those keys goes into the `WorkQueue`, which merges duplicates (`wake_on_changes`).
 5. Reconcile. The queue calls `Reconciler.reconcile(key)` on the reconciler of the key's kind. That step and
    its retries are in `faultlab_operator.core.queue`.

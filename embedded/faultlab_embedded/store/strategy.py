@@ -14,8 +14,8 @@ Schema = dict[str, Any]
 class Strategy:
     """The storage behaviour of one kind. The base class treats an object as data with `spec` and `status`.
 
-    `decode`, `set_defaults` and the `prepare_` methods may change the object in place, while `validate` only reads
-    it. No method does I/O.
+    `decode`, `set_defaults` and the `prepare_` methods may change the object in place, while `validate` only
+    reads it. No method does I/O.
     """
 
     schema: Schema | None = None

@@ -206,10 +206,11 @@ class Bundle:
 
     def _describe_too_large(self, paths: list[Path]) -> str:
         largest = sorted(paths, key=_get_file_size, reverse=True)[:MAX_NAMED_FILES]
+        sizes = [f"{self.format_path(path)} ({format_bytes(_get_file_size(path))})" for path in largest]
         return (
             f"{self.format_path(self._file)} needs {format_count(len(paths), 'file')} of "
             f"{format_bytes(sum(map(_get_file_size, paths)))}, and a load may have {LIMITS}. The largest: "
-            f"{', '.join(f'{self.format_path(path)} ({format_bytes(_get_file_size(path))})' for path in largest)}. "
+            f"{', '.join(sizes)}. "
             f"Leave files "
             "out with --exclude PATTERN, shorten them, or build them into locustfile.image"
         )

@@ -103,7 +103,8 @@ async def _send_to_etcd(http: aiohttp.ClientSession, member: MemberAddress, requ
     body = {"key": _encode_base64(request.key)}
     if request.value is not None:
         body["value"] = _encode_base64(request.value)
-    url = f"http://{format_url_host(member.host)}:{member.port}/v3/kv/{'range' if request.value is None else 'put'}"
+    method = "range" if request.value is None else "put"
+    url = f"http://{format_url_host(member.host)}:{member.port}/v3/kv/{method}"
     async with http.post(url, json=body, allow_redirects=False) as response:
         raw = b""
         while len(raw) <= MAX_REPLY_BYTES and (more := await response.content.read(MAX_REPLY_BYTES)):

@@ -188,7 +188,7 @@ class BackendStatus(Model):
     type: str = Field(max_length=16, description="The backend's client if it names one, else its type.")
     holds: int | None = Field(default=None, ge=0, description="How often the lock was acquired.")
     overlaps: int | None = Field(
-        default=None, ge=0, description="Holds that began while another could still rely on its lease."
+        default=None, ge=0, description="Tenures that began while another could still rely on its lease."
     )
     stale_writes: int | None = Field(
         default=None, ge=0, description="Writes that arrived after a later holder had entered."

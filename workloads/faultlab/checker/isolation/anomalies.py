@@ -34,7 +34,8 @@ _CYCLES: Final = {
     "G2-item": "cycle with anti-dependencies",
     "G-SI": _EVERY_ORDER,
 }
-"""A description that fits every cycle of each class. `_find_common_name` has the names of particular cycles."""
+"""A description that fits every cycle of each class. `_find_common_name` has the names of particular cycles.
+"""
 
 
 def find_weakest_forbidding_level(finding: Finding) -> Level:

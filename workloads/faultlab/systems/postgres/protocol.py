@@ -1,4 +1,5 @@
-"""Decides which server leads. No I/O: `receive_report` takes reports, and `step` returns what the server is to do next.
+"""Decides which server leads. No I/O: `receive_report` takes reports, and `step` returns what the server is
+to do next.
 
 PostgreSQL replicates, but leaves failover to others. These are the usual ways to do it:
 
