@@ -112,6 +112,7 @@ class AdminCommands:
         return core.role != "leader" or core.configuration_index <= core.commit
 
     def _make_leader_reply(self) -> TransferReply:
+        """Returns a reply that names the current leader, or no member if the leader is unknown."""
         leader = self._core.leader
         return TransferReply(None if leader is None else name_of(leader))
 

@@ -30,6 +30,7 @@ class Equivocator:
         self._node.ticks(count)
 
     def _encode(self, messages: list[Message]) -> bytes:
+        """Encodes outgoing messages; while the lie is active, forges the appends to deceived followers."""
         return encode(messages if self._switch.current() is None else list(map(self._forge_append, messages)))
 
     def _forge_append(self, message: Message) -> Message:
@@ -45,6 +46,7 @@ class Equivocator:
         return replace(message, entries=entries)
 
     def _is_deceived(self, follower: NodeId) -> bool:
+        """Returns whether a follower gets forged values: every second id does, counting from the last."""
         followers = sorted(set(self._node.core.configuration.addresses) - {self._node.member_id})
         return follower in followers[::-2]
 

@@ -156,9 +156,11 @@ class RaftMember(MemberShell):
         await self._admin_commands.hand_over()
 
     def stop_node(self) -> None:
+        """Stops the Raft node, which answers all pending requests."""
         self._node.stop()
 
     def close_storage(self, idle: bool) -> None:
+        """Closes the storage if the disk thread is `idle`; otherwise only unlocks the data directory."""
         if idle:
             self._storage.close()
         else:
@@ -185,6 +187,7 @@ class RaftMember(MemberShell):
         return explain_not_ready(self._node, self._replay_until)
 
     def collect_own_metrics(self) -> "tuple[Numbers, Numbers, LabelledNumbers]":
+        """Returns the node's gauges, its counters with those of access control, and no labelled counters."""
         access = self._resp.access
         counters = {
             **collect_counters(self._node),

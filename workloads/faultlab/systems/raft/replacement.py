@@ -97,6 +97,7 @@ class _AdminClient:
         raise AssertionError
 
     def _fetch_status(self, peer: PeerAddress) -> RaftStatus | None:
+        """Returns a peer's `/status`, or None. A peer with an unreadable reply is noted as a non-member."""
         response = self._call(peer, "/status", None)
         if response is None:
             return None

@@ -57,6 +57,7 @@ def check_config(config: RaftConfig, member: str) -> PeerAddress:
 
 
 def _check_numbers(config: RaftConfig) -> None:
+    """Raises ConfigError for an invalid interval, drift or size, or lease reads without checkQuorum."""
     if config.heartbeat_interval_ms < 1:
         raise ConfigError(f"heartbeatIntervalMs is {config.heartbeat_interval_ms}; it must be at least 1")
     if config.election_timeout_ms < 2 * config.heartbeat_interval_ms:
@@ -84,6 +85,7 @@ def tick_s(config: RaftConfig) -> float:
 
 
 def make_core_config(config: RaftConfig, member_id: NodeId) -> CoreConfig:
+    """Returns the Raft core's settings for one member, with durations converted to ticks."""
     tick = tick_s(config)
     return CoreConfig(
         id=member_id,
@@ -103,5 +105,6 @@ def make_core_config(config: RaftConfig, member_id: NodeId) -> CoreConfig:
 
 
 def make_storage_settings(config: RaftConfig) -> StorageSettings:
+    """Returns settings whose segment size is a bounded fraction of `snapshot_log_bytes`."""
     segment = config.snapshot_log_bytes // _SEGMENTS_PER_SNAPSHOT
     return StorageSettings(segment_bytes=min(max(segment, _MIN_SEGMENT_BYTES), _MAX_SEGMENT_BYTES))

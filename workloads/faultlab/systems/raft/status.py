@@ -24,6 +24,7 @@ def build_configuration_status(core: Raft) -> ConfigurationStatus:
 
 
 def _to_identities(ids: Iterable[NodeId]) -> tuple[MemberIdentity, ...]:
+    """Pairs each member id with the member's name, for the status."""
     return tuple(MemberIdentity(name_of(member_id), member_id) for member_id in ids)
 
 

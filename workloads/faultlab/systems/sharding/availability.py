@@ -32,6 +32,7 @@ def _explain_no_quorum(maps: MapCache, group: GroupId) -> str | None:
 
 
 def _describe_group(maps: MapCache, group: GroupId) -> str:
+    """Returns "the directory", "shard N", or "group N" for a group that the map assigns no shard."""
     if group == DIRECTORY:
         return "the directory"
     shard = maps.shard_of_group(group)

@@ -62,6 +62,7 @@ def _mark_cross_shard(prepare_command: _Prepare, single_key_length: int = 0) -> 
 
 
 def _prepare_range(args: list[bytes]) -> Prepared:
+    """Encodes RANGE with its VALUES, STATS, LIMIT and CURSOR options, or returns an error line."""
     _, start, end, *options = args
     limit, values, stats = DEFAULT_LIMIT, False, False
     options.reverse()
@@ -101,6 +102,7 @@ def _prepare_aggregate(args: list[bytes]) -> Prepared:
 
 
 def _prepare_cluster(args: list[bytes]) -> Prepared:
+    """Encodes a CLUSTER subcommand as a cross-shard command, or returns an error line."""
     _, subcommand, *rest = args
     subcommand = subcommand.upper()
     if subcommand == COUNT_IN_SLOT and len(rest) == 1:
@@ -115,12 +117,17 @@ def _prepare_cluster(args: list[bytes]) -> Prepared:
 
 
 def _prepare_connection_mode(args: list[bytes]) -> Prepared:
+    """Encodes only the name of a Redis Cluster connection-mode command, which has no effect here."""
     return CrossShardCommand(encode((args[0].upper(),)))
 
 
 def _encode_range_command(
     name: bytes, start: bytes, end: bytes, limit: int, values: bool, stats: bool
 ) -> Prepared:
+    """Encodes a cross-shard read of a key range, or returns the error for a bound that is too long.
+
+    An empty `end` means no upper bound.
+    """
     if max(len(start) - 1, len(end)) > MAX_KEY_BYTES:
         return KEY_TOO_LONG
     return CrossShardCommand(encode((name, start, end or None, limit, values, stats, None)))
@@ -129,6 +136,7 @@ def _encode_range_command(
 def _define_read(
     name: str, arity: int, summary: str, prepare_command: _Prepare, *, names_keys: bool = True
 ) -> tuple[CommandSpec, _Prepare]:
+    """Returns a read command's spec together with the function that prepares the command."""
     return CommandSpec(name, arity, Kind.READ, summary, READ_FLAGS, names_keys=names_keys), prepare_command
 
 

@@ -61,6 +61,7 @@ class CutoverPause:
             self._resolve_waiting(CLOSED)
 
     def _resolve_waiting(self, reply: str) -> None:
+        """Answers all held requests with the same reply, and empties the waiting list."""
         waiting, self._waiting = self._waiting, []
         for slot in waiting:
             slot.resolve(reply, None, None)

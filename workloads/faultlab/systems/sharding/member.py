@@ -155,9 +155,11 @@ class ShardMember(MemberShell):
             await asyncio.sleep(_POLL_S)
 
     def stop_node(self) -> None:
+        """Stops the `ShardNode`, which answers all pending requests."""
         self._node.stop()
 
     def close_storage(self, idle: bool) -> None:
+        """Closes the shared log if the disk thread is `idle`; otherwise only unlocks the data directory."""
         if idle:
             self._log.close()
         else:
@@ -180,6 +182,7 @@ class ShardMember(MemberShell):
         exit_refused(log, f"{reason}. Start it again: it will rejoin under a new id and copy its shards")
 
     def _build_info(self) -> InfoSections:
+        """Returns the INFO reply's `Shards` section: the map version and this node's number of groups."""
         return {"Shards": {"map_version": self._node.maps.version, "groups": len(self._node.groups)}}
 
     # The admin port (runtime/admin.py).
@@ -193,6 +196,7 @@ class ShardMember(MemberShell):
         return explain_not_ready(self._node)
 
     def collect_own_metrics(self) -> "tuple[Numbers, Numbers, LabelledNumbers]":
+        """Returns gauges for groups, keys, map and log, the counter of syncs, and no labelled counters."""
         groups = self._node.groups.values()
         gauges = {
             "groups": ("Raft groups that this node is a member of.", len(groups)),

@@ -353,6 +353,7 @@ class ShardNode:
                 link.send_bulk(LOAD_CHANNEL, encode_sample(sample))
 
     def _receive_load(self, peer: str, payload: bytes) -> None:
+        """Stores a peer's load sample; raises ProtocolError if it is malformed or about another node."""
         try:
             sample = decode_sample(payload)
         except msgspec.MsgspecError as error:

@@ -119,6 +119,7 @@ class AdmissionControl:
         member.node.submit(kind, command, slot)
 
     def _refresh_from_map(self) -> None:
+        """Reloads this node's capacity and the hot-key rules from the current shard map."""
         self._cached_map = current = self._maps.current
         node = None if current is None else current.nodes.get(self._node)
         self._capacity = None if node is None else node.capacity
@@ -126,6 +127,7 @@ class AdmissionControl:
         self._update_fast_path()
 
     def _update_fast_path(self) -> None:
+        """Enables the fast path only while there is no capacity limit, waiting request or hot-key rule."""
         self._use_fast_path = self._capacity is None and not self._waiting and not self._rule_book
 
     def _admit(self, start: Callable[[], None], slot: Slot) -> None:

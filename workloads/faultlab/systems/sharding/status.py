@@ -63,6 +63,7 @@ def build_status(node: ShardNode, cluster: str, name: str, started_at: str) -> S
 
 
 def _build_shard_statuses(current: ShardMap, loads: LoadSamples, now_s: float) -> tuple[ShardStatus, ...]:
+    """Returns each shard's nodes, leader, ranges, load, key count and costs, in order of shard id."""
     rates, keys, leaders = loads.get_shard_rates(now_s), loads.get_key_counts(now_s), loads.get_leaders(now_s)
     costs = loads.get_shard_costs(now_s)
     statuses: list[ShardStatus] = []
@@ -84,6 +85,7 @@ def _build_shard_statuses(current: ShardMap, loads: LoadSamples, now_s: float) -
 
 
 def _build_node_statuses(current: ShardMap, loads: LoadSamples, now_s: float) -> tuple[NodeStatus, ...]:
+    """Returns each node's shard counts, served and refused rates, capacity, and whether it is leaving."""
     samples = {sample.node: sample for sample in loads.get_recent(now_s)}
     leaders = loads.get_leaders(now_s)
     statuses: list[NodeStatus] = []

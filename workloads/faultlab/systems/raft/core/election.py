@@ -223,6 +223,7 @@ class Election:
         return min(sum([priority > own_priority for priority in voter_priorities]), _MAX_RANKS_WAITED)
 
     def _handle_vote(self, request: VoteRequest) -> None:
+        """Grants or refuses a real vote. A grant resets the timer, and is sent once the vote is durable."""
         state = self._state
         if not self._may_grant(request):
             self.refuse(request)
@@ -253,6 +254,7 @@ class Election:
         return may_vote(request, voted_for, log.last_term, log.last_index)
 
     def _handle_pre_vote(self, request: VoteRequest) -> None:
+        """Grants a pre-vote for a later term to an up-to-date candidate, or refuses. Records no vote."""
         state = self._state
         if request.term > state.term and self._may_vote(request, voted_for=None):
             state.messages.append(VoteResponse(state.id, request.sender, request.term, True, True))

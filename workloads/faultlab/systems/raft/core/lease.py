@@ -96,4 +96,5 @@ class Lease:
         return self._promise_ends_ns.get(voter, 0)
 
     def _subtract_drift(self, promise_ns: int) -> int:
+        """Returns the duration of a voter's promise, shortened by the maximum clock drift."""
         return promise_ns * (100 - self._state.config.max_clock_drift_percent) // 100

@@ -106,6 +106,7 @@ class RaftLog:
 
     @property
     def last_term(self) -> int:
+        """The term of the last entry, or the term at `offset` if no entries are in memory."""
         return self._entries[-1].term if self._entries else self._offset_term
 
     def term(self, index: int) -> int:
@@ -225,6 +226,7 @@ class RaftLog:
         self._drop_until(self.offset + too_old)
 
     def _drop_until(self, keep_after: int) -> None:
+        """Removes the entries up to and including index `keep_after`, and advances `offset` to match."""
         count = keep_after - self.offset
         if count > 0:
             self._offset_term = self.term(keep_after)

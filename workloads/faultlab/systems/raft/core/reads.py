@@ -118,6 +118,7 @@ class FollowerReads:
         self._state.lost_reads += self._rounds.abandon()
 
     def _send_request(self) -> None:
+        """Asks the leader, if known, for the current round's read index, and resets the tick count."""
         state = self._state
         self._ticks = 0
         if state.leader is not None:

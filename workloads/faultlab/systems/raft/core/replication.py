@@ -370,6 +370,7 @@ class Leadership:
             self._append_configuration(state.configuration.leave_joint())
 
     def _append_configuration(self, configuration: Configuration) -> int:
+        """Appends a configuration entry, puts the configuration into effect, and returns its index."""
         log, state = self._log, self._state
         index = log.last_index + 1
         data = encode_configuration(configuration)
@@ -388,6 +389,7 @@ class Leadership:
         return log.term(log.commit) == state.term or state.config.break_rule == "readBeforeOwnTerm"
 
     def _can_start_round(self) -> bool:
+        """Returns whether a read round is ready to start and this term has a committed entry."""
         return self._reads.can_start and self._has_committed_in_term()
 
     def _check_read_quorum(self) -> None:
@@ -447,6 +449,7 @@ class Leadership:
             self._send_append(peer, peer.next - 1, [])
 
     def _send_append(self, peer: Progress, prev: int, entries: list[Entry]) -> None:
+        """Queues an Append for the peer with the entries that follow index `prev`."""
         state, log = self._state, self._log
         state.messages.append(
             Append(
@@ -480,13 +483,16 @@ class Leadership:
             snapshots.request_chunk(state, peer.node, sender.meta, offset, length)
 
     def _get_match_index(self, node: NodeId) -> int:
+        """Returns the last index that a peer has replicated, or that the leader itself has synced."""
         peer = self.peers.get(node)
         return self._log.synced if peer is None else peer.match
 
     def _get_confirmed_round(self, node: NodeId) -> int:
+        """Returns the last heartbeat round that a peer confirmed; for the leader, the current round."""
         peer = self.peers.get(node)
         return self._heartbeat_round if peer is None else peer.round
 
     def _get_last_contact(self, node: NodeId) -> int:
+        """Returns the tick at which a peer was last heard from; for the leader, the current tick."""
         peer = self.peers.get(node)
         return self._now if peer is None else peer.last_contact

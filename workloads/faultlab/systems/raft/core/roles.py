@@ -113,12 +113,14 @@ class Roles:
             self._become_follower(self._state.term, None)
 
     def _on_election_won(self) -> None:
+        """Starts the real election after a won pre-vote, or becomes leader after a won election."""
         if self._state.role == "preCandidate":
             self._campaign("vote")
         else:
             self._become_leader()
 
     def _campaign(self, kind: CampaignKind) -> None:
+        """Abandons pending follower reads and starts a campaign, which a sole voter may win at once."""
         self.follower_reads.abandon()
         if self.election.campaign(kind):
             self._on_election_won()
@@ -139,6 +141,7 @@ class Roles:
             self._campaign("transfer")
 
     def _step_down(self, detail: str, ticks: int | None = None) -> None:
+        """Emits LeaderLost with `detail` as the reason, and becomes a follower in the same term."""
         self._forget_leader(detail, ticks)
         self._become_follower(self._state.term, None)
 
@@ -158,6 +161,7 @@ class Roles:
         self.follower_reads.abandon()
 
     def _become_leader(self) -> None:
+        """Takes the leader's role, emits LeaderElected, and creates this term's `Leadership`."""
         state = self._state
         state.leader = state.id
         state.set_role("leader")

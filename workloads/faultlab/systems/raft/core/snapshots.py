@@ -88,6 +88,7 @@ class SnapshotSender:
         return chunks
 
     def _take_chunk(self) -> tuple[int, int]:
+        """Returns the offset and length of the next chunk, and counts the chunk as sent."""
         offset, length = self.sent, min(self._chunk_bytes, self.meta.size - self.sent)
         self.sent += length
         return offset, length
@@ -227,6 +228,7 @@ class SnapshotReceiver:
         )
 
     def _install(self, meta: SnapshotMeta) -> None:
+        """Ends the transfer, makes the snapshot the base of the log, and emits SnapshotInstalled."""
         state = self._state
         self._meta = None
         state.log.install(meta, keep_rest=state.config.break_rule == "installKeepsLog")
@@ -234,12 +236,14 @@ class SnapshotReceiver:
         state.events.append(CoreEvent(type="SnapshotInstalled", term=state.term, index=meta.index))
 
     def _acknowledge_snapshot(self, leader: NodeId, index: int) -> None:
+        """Tells the leader, after the next persist, that this member's log matches up to `index`."""
         state = self._state
         state.after_persist.append(
             AppendResponse(state.id, leader, state.term, index, False, 0, 0, state.config.log_version)
         )
 
     def _send_offset(self, leader: NodeId, meta: SnapshotMeta, *, rejected: bool) -> None:
+        """Tells the leader, after the next persist, which byte of the snapshot is expected next."""
         state = self._state
         state.after_persist.append(
             SnapshotResponse(state.id, leader, state.term, meta.index, self._next_offset, rejected)

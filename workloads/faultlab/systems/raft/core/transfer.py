@@ -103,6 +103,7 @@ class Transfer:
         return target
 
     def _emit(self, detail: str) -> None:
+        """Emits a LeadershipTransfer event that names the transfer's target as the leader."""
         state = self._state
         state.events.append(
             CoreEvent(type="LeadershipTransfer", term=state.term, leader=self.to, detail=detail)

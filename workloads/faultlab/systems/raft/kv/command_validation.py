@@ -76,14 +76,20 @@ def _validate(command: bytes, ops: frozenset[int]) -> int:
 
 
 def _is_valid_session_open(args: list[Any]) -> bool:
+    """Returns whether the arguments are a TTL in range, an optional user and an unset timestamp."""
     return are_integers(args[:1], 1, MAX_TTL_MS) and _is_valid_session_tail(args[1:])
 
 
 def _is_valid_session_close(args: list[Any]) -> bool:
+    """Returns whether the arguments are a session id, an optional user and an unset timestamp."""
     return are_integers(args[:1], 1, INT64_MAX) and _is_valid_session_tail(args[1:])
 
 
 def _is_valid_req(args: list[Any]) -> bool:
+    """Returns whether a REQ has a session id, a request number, a command and a valid tail.
+
+    Raises ValueError if the wrapped command is invalid or not allowed in a REQ.
+    """
     if (
         not are_integers(args[:2], 1, INT64_MAX)
         or not _is_valid_session_tail(args[3:])

@@ -111,6 +111,7 @@ def unwrap(spec: CommandSpec, args: list[bytes]) -> tuple[CommandSpec, list[byte
 
 
 def _prepare_session(args: list[bytes]) -> Prepared:
+    """Encodes `SESSION OPEN [TTL MS]` or `SESSION CLOSE ID` for the log, or returns an error line."""
     subcommand = args[1].upper()
     if subcommand == b"OPEN" and (len(args) == 2 or (len(args) == 4 and args[2].upper() == b"TTL")):
         ttl_ms = DEFAULT_TTL_MS if len(args) == 2 else parse_integer(args[3])
@@ -124,6 +125,10 @@ def _prepare_session(args: list[bytes]) -> Prepared:
 
 
 def _prepare_req(args: list[bytes], transaction: bytes | None = None) -> Prepared:
+    """Encodes a REQ, which wraps a command with a session and a number, or returns an error line.
+
+    A given `transaction` is already encoded, and is used as the wrapped command.
+    """
     session, number = _parse_positive(args[1]), _parse_positive(args[2])
     if session is None:
         return _NO_SESSION_ID
@@ -164,6 +169,7 @@ def confine(command: bytes, prefixes: tuple[bytes, ...]) -> bytes:
 
 
 def _parse_positive(text: bytes) -> int | None:
+    """Returns the positive 64-bit integer in `text`, or None for any other text."""
     if text.isdigit() and text[0] != _ZERO and len(text) < _INT64_DIGITS - 1:
         return int(text)
     number = parse_integer(text)

@@ -86,4 +86,5 @@ class LogDigest:
 
 
 def _pack_lengths(texts: Sequence[bytes]) -> bytes:
+    """Returns the lengths of the texts as consecutive little-endian 32-bit integers."""
     return struct.pack(f"<{len(texts)}I", *map(len, texts))

@@ -210,6 +210,7 @@ class Sessions:
             self._add(session)
 
     def _add(self, session: Session) -> None:
+        """Registers a session, counts its cached bytes, and puts its deadline on the expiry heap."""
         self._by_id[session.id] = session
         self._kept_bytes += session.kept_bytes
         heapq.heappush(self._deadlines, (session.used_ms + session.ttl_ms, session.id))
@@ -218,10 +219,12 @@ class Sessions:
             heapq.heapify(self._deadlines)
 
     def _remove(self, session: Session) -> None:
+        """Forgets a session and subtracts its cached bytes. Its deadline stays on the expiry heap."""
         del self._by_id[session.id]
         self._kept_bytes -= session.kept_bytes
 
     def _now_ms(self) -> int:
+        """Returns log time, or the time of the member's own clock if such a clock was given."""
         return self.log_time_ms if self._own_clock_ms is None else self._own_clock_ms()
 
 
@@ -236,6 +239,7 @@ def count_cached_bytes(replies: Iterable[Result]) -> int:
 
 
 def _make_reuse_error(session_id: int, number: int) -> str:
+    """Returns the error line for a request number that the session used for a different command."""
     return error_line(
         f"ERR request number {number} of session {session_id} was used for another command; this one was not"
         " applied; give each request a number of its own"
@@ -243,6 +247,7 @@ def _make_reuse_error(session_id: int, number: int) -> str:
 
 
 def _count_reply_bytes(reply: Result) -> int:
+    """Returns the size with which a cached reply is counted: its content plus a fixed overhead."""
     kind = type(reply)
     if kind is str or kind is bytes:
         return _REPLY_OVERHEAD_BYTES + len(reply)  # type: ignore[arg-type]

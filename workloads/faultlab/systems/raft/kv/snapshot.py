@@ -137,6 +137,7 @@ def read_chunks(chunks: Iterable[bytes]) -> FrozenStore:
 
 
 def _encode_frame(content: list[Any]) -> bytes:
+    """Returns the encoded content, preceded by its length."""
     body = _encode(content)
     return _LENGTH.pack(len(body)) + body
 
@@ -304,6 +305,7 @@ def _load_values(data: Data, frame: list[Any]) -> bytes | None:
 
 
 def _load_collection(data: Data, frame: list[Any]) -> None:
+    """Adds a frame's members to their key's collection; raises BadState if malformed or repeated."""
     _, kind, key, *flat_pairs = frame if len(frame) > 3 else (None, None, None)
     items = dict(zip(flat_pairs[::2], flat_pairs[1::2], strict=False))
     if type(key) is not bytes or len(flat_pairs) != 2 * len(items) or not is_valid_collection(kind, items):
@@ -316,6 +318,7 @@ def _load_collection(data: Data, frame: list[Any]) -> None:
 
 
 def _load_deadlines(data: Data, expires: dict[bytes, int], frame: list[Any]) -> None:
+    """Adds a frame's deadlines to `expires`; raises BadState if malformed or if a key is missing."""
     keys, deadlines = frame[1::2], frame[2::2]
     well_formed = len(keys) == len(deadlines) and all(type(deadline) is int for deadline in deadlines)
     if not well_formed or not all(type(key) is bytes and key in data for key in keys):
@@ -324,6 +327,7 @@ def _load_deadlines(data: Data, expires: dict[bytes, int], frame: list[Any]) -> 
 
 
 def _extend_list(data: Data, key: bytes | None, frame: list[Any]) -> None:
+    """Appends a continuation frame's items to the list at `key`; raises BadState if there is no list."""
     value = None if key is None else data[key]
     if not isinstance(value, ListValue):
         raise BadState("the snapshot continues a list that it did not begin; it is damaged")
@@ -333,12 +337,14 @@ def _extend_list(data: Data, key: bytes | None, frame: list[Any]) -> None:
 
 
 def _check_all_bytes(items: list[Any]) -> list[bytes]:
+    """Returns `items` unchanged, or raises BadState if any item is not a byte string."""
     if not all(type(value) is bytes for value in items):
         raise BadState("the snapshot has a list of other things than bytes; it is damaged")
     return items
 
 
 def _parse_session(fields: Any) -> Session:
+    """Builds a session, with its cached replies, from snapshot fields; raises BadState if malformed."""
     try:
         session_id, user, ttl_ms, used_ms, floor, numbers, fingerprints, results = fields
         replies: dict[int, Result] = dict(zip(numbers, results, strict=True))

@@ -172,6 +172,7 @@ class KeyValueStore:
         return hasher.hexdigest()
 
     def _copy_state(self, *, with_sessions: bool) -> FrozenStore:
+        """Returns a frozen, shallow copy of the state, with no sessions unless `with_sessions`."""
         sessions = self._sessions.freeze()
         return FrozenStore(
             self.applied_index,
@@ -186,6 +187,7 @@ class KeyValueStore:
         )
 
     def _execute(self, args: list[Any]) -> Result:
+        """Runs a decoded command, on the fast path if its op has one, and returns the reply."""
         function = self._fast_path.get(args[0])
         return function(self._data, args) if function is not None else self._execute_slow_path(args)
 
@@ -267,6 +269,7 @@ class KeyValueStore:
         return self.applied_index
 
     def _close_session(self, args: list[Any]) -> Result:
+        """Advances log time and closes a session; returns 1, or 0 if the user has no such session."""
         _, session, *user, stamp_ms = args
         self._advance_time(stamp_ms)
         return int(self._sessions.close(session, user[0] if user else ""))

@@ -65,6 +65,7 @@ class WatchedKeys:
         return self._keys.copy()
 
     def _forget(self, key: bytes) -> tuple[int, int] | None:
+        """Stops tracking a key for all its watchers; returns its record, or None if it was not watched."""
         found = self._keys.pop(key, None)
         if found is not None:
             self._bytes -= len(key)

@@ -63,9 +63,11 @@ class EventReporter:
         """Whether this member was elected and has not reported stepping down since."""
 
     def report_start(self, term: int, detail: str) -> None:
+        """Records the Started event, with the term in which the member starts."""
         self._add("Started", term, detail=detail)
 
     def report_core_event(self, event: CoreEvent) -> None:
+        """Records a core event, with ids as names and ticks as ms. A leader's stepping down is notable."""
         detail = event.detail
         if event.ticks is not None:
             detail = f"{detail} for {event.ticks * self._tick_s * 1000:.0f} ms"

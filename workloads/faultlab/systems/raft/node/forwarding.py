@@ -126,6 +126,7 @@ class Forwarder:
         self._fail(list(self._outstanding))
 
     def _fail(self, request_ids: list[int]) -> None:
+        """Ends forwarded requests whose leader was lost: reads get NOTLEADER, and writes get UNKNOWN."""
         for request_id in request_ids:
             waiting = self._outstanding.pop(request_id)
             waiting.slot.resolve(_LOST_READ if waiting.kind is Kind.READ else _LOST_WRITE, None, None)
@@ -142,10 +143,12 @@ class _RemoteSlot:
         self._request_id = request_id
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
+        """Sends the result back to the peer that forwarded the request."""
         self._receiver.reply(self._peer, self._request_id, result, member, term)
 
 
 def _classify_command(command: bytes) -> Kind:
+    """Returns whether an encoded command is a read or a write, as a `Kind`."""
     return Kind.READ if is_read(command) else Kind.WRITE
 
 
@@ -238,5 +241,6 @@ def _explain_not_sent(leader: str, link: Link | None) -> str:
 
 
 def _resolve_all(requests: list[Request], reply: str) -> None:
+    """Answers every request with the same reply."""
     for _, _, slot in requests:
         slot.resolve(reply, None, None)

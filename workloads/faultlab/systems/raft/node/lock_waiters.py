@@ -104,6 +104,7 @@ class LockWaiters:
             self._reply(name, next(iter(waiters)), [self._store.applied_index, *expired])
 
     def _reply(self, name: bytes, entry: bytes, result: Result) -> None:
+        """Removes a waiter from the lock's blocked clients, and schedules `result` as its reply."""
         waiters = self._queues[name]
         # Deferred: a reply lets the connection start its next request, which may be another LOCKWAIT.
         self._scheduler.call_soon(waiters.pop(entry).slot.resolve, result, None, None)

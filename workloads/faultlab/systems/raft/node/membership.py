@@ -178,6 +178,7 @@ def _has_majority(voters: Collection[NodeId], available: Set[NodeId]) -> bool:
 
 
 def _format_names(ids: Iterable[NodeId]) -> str:
+    """Returns the names of the members with these ids, sorted and separated by commas."""
     return ", ".join(sorted(map(name_of, ids)))
 
 

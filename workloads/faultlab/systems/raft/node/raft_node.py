@@ -256,6 +256,7 @@ class RaftNode:
         self.forwarder.abandon()
 
     def _submit_forwarded(self, kind: Kind, command: bytes, slot: Slot) -> None:
+        """Queues a request that another member forwarded, and schedules processing if necessary."""
         if self.requests.enqueue_forwarded(kind, command, slot) and not self._scheduled:
             self._wake()
 
@@ -289,6 +290,7 @@ class RaftNode:
         return not self._syncing
 
     def _wake(self) -> None:
+        """Schedules `_process` on the event loop, and notes that a call is pending."""
         self._scheduled = True
         self._scheduler.call_soon(self._process)
 
@@ -337,6 +339,7 @@ class RaftNode:
         self._fail(error)
 
     def _fail(self, error: Exception) -> None:
+        """Marks the node as stopped, and passes the fatal error to the `on_broken` callback."""
         self._stopped = True
         self._on_broken(error)
 
@@ -385,6 +388,7 @@ class RaftNode:
             self.reads.fail(context)
 
     def _handle_event(self, event: CoreEvent) -> None:
+        """Logs a core event. A new configuration updates the peers; a won election reaches a failpoint."""
         if log.isEnabledFor(logging.INFO):
             log.info("%s", format_event(event))
         if event.type == "ConfigurationChanged":
@@ -405,6 +409,7 @@ class RaftNode:
             )
 
     def _is_reachable(self, peer: NodeId) -> bool:
+        """Returns whether the link to the peer exists and is currently connected."""
         link = self._links.get(peer)
         return link is not None and link.connected
 
@@ -479,6 +484,7 @@ class RaftNode:
         self.wake()
 
     def _on_snapshot_taken(self, meta: SnapshotMeta, took_s: float) -> None:
+        """Logs and reports a finished snapshot, and then reaches the failpoint `snapshotTaken`."""
         detail = f"{meta.size} bytes in {took_s * 1000:.0f} ms"
         log.info("SnapshotTaken index=%d %s", meta.index, detail)
         self._reporter.report_snapshot(meta, detail)
@@ -502,6 +508,7 @@ class RaftNode:
                 link.send_urgent(RAFT_CHANNEL, encode(batch))
 
     def _send_snapshot_chunk(self, message: InstallSnapshot) -> None:
+        """Sends a chunk as bulk traffic; drops the chunk if there is no link or the node has stopped."""
         link = self._links.get(message.to)
         if link is not None and not self._stopped:
             link.send_bulk(RAFT_CHANNEL, encode([message]))

@@ -141,6 +141,7 @@ class RequestRouter:
         self._own, self._forwarded = [], []
 
     def _enqueue(self, queue: list[Request], kind: Kind, command: bytes, slot: Slot) -> bool:
+        """Queues a request and returns True, or refuses it and returns False above `MAX_QUEUED_BYTES`."""
         size = self._bytes + len(command)
         if size > MAX_QUEUED_BYTES:
             slot.resolve(_QUEUE_FULL, None, None)
@@ -278,6 +279,7 @@ class RequestRouter:
 
 
 def _refuse(requests: list[Request], reply: str) -> None:
+    """Answers every request with the given error line."""
     for _, _, slot in requests:
         slot.resolve(reply, None, None)
 

@@ -228,6 +228,10 @@ class SnapshotManager:
         self._disk.run(read, on_read)
 
     def _finish_verification(self, meta: SnapshotMeta, errors: list[DamagedLog | FileNotFoundError]) -> None:
+        """Sends the chunks that waited for a snapshot file's check, unless the file is gone or damaged.
+
+        Damage is reported as fatal.
+        """
         waiting = self._verifying.pop(meta.index)
         for error in errors:
             if isinstance(error, DamagedLog):
@@ -261,6 +265,7 @@ class SnapshotManager:
             self._receive(chunk)
 
     def _receive(self, chunk: ReceivedChunk) -> None:
+        """Writes a received chunk to the incoming snapshot's file in a disk job."""
         self._disk.run(
             lambda: self._storage.incoming.write(chunk.meta, chunk.offset, chunk.data), _do_nothing
         )

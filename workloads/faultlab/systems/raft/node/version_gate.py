@@ -109,4 +109,5 @@ class VersionGate:
 
 
 def _format_names(members: Iterable[NodeId]) -> str:
+    """Returns the names of the members with these ids, sorted and separated by commas."""
     return ", ".join(sorted(map(name_of, members)))

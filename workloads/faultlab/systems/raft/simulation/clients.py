@@ -104,6 +104,7 @@ class Client:
         self._start(request)
 
     def _start(self, request: ClientRequest) -> None:
+        """Makes the request the current operation, resets the retry state, and sends the first attempt."""
         self._request = request
         self._attempts_made = 0
         self._uncertain = False
@@ -146,6 +147,7 @@ class Client:
             self._pool.loop.after(self._pool.delay_ns(), self._handle_result, number, result)
 
     def _on_timeout(self, number: int) -> None:
+        """Gives attempt `number` a TIMEOUT error as its result, unless the attempt has already ended."""
         self._handle_result(number, "-TIMEOUT no answer")
 
     def _handle_result(self, number: int, result: Result) -> None:
@@ -192,6 +194,7 @@ class Client:
             self._complete(request, "info" if self._uncertain else "fail", None, error)
 
     def _retry(self, number: int) -> None:
+        """Sends the current request again, unless the client has moved past attempt `number`."""
         if number == self._attempt and self._request is not None:
             self._send()
 
@@ -207,6 +210,7 @@ class Client:
         self._finish()
 
     def _finish(self) -> None:
+        """Clears the current request, and schedules the next operation after a random think time."""
         pool = self._pool
         self._request = None
         pool.loop.after(pool.draw_think_ns(), self.begin)
@@ -406,6 +410,7 @@ def _make_transaction(reads: bool, value: str, ttl_ms: int) -> ClientRequest:
 
 
 def _encode_command(words: tuple[bytes, ...]) -> bytes:
+    """Returns the log encoding of a client command's words, which must be valid."""
     command = prepare(COMMANDS[words[0].decode()], list(words))
     assert isinstance(command, bytes), command
     return command

@@ -269,6 +269,7 @@ class RaftSimulation(Simulation[RaftNode]):
         self.observer.error = self.observer.error or error
 
     def _on_data_lost(self, name: str, member_id: str) -> None:
+        """Tells the observer, the trace and `on_lost_data` that a member lost its acknowledged state."""
         self.observer.lost[name] = None
         self.recorder.record("stopped", name, member_id, text="its acknowledged state is lost")
         self.on_lost_data(name, member_id)

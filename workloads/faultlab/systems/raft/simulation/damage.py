@@ -47,6 +47,7 @@ def _list_provably_synced_writes(name: str, inode: Inode) -> list[tuple[int, int
 
 
 def _overwrite(inode: Inode, offset: int, data: bytes) -> None:
+    """Replaces a file's durable and cached bytes at `offset`, unless they end past the durable part."""
     end = offset + len(data)
     if end <= len(inode.durable):
         inode.durable[offset:end] = data

@@ -129,6 +129,7 @@ class LastingFaults:
         self._sim.loop.at(until_ns + self._draw_duration_ns(), self.clog_repeatedly, name)
 
     def _schedule(self, action: Callable[[str], None], name: str) -> None:
+        """Calls `action` for the machine after a random delay that is long enough for an election."""
         self._sim.loop.after(self._draw_duration_ns(), action, name)
 
     def _draw_duration_ns(self) -> int:
@@ -136,9 +137,11 @@ class LastingFaults:
         return int(self._sim.options.election_ns * self._rng.uniform(2, 8))
 
     def _list_others(self, name: str) -> list[str]:
+        """Returns the names of all machines except `name`."""
         return [other for other in self._sim.machines if other != name]
 
     def _list_channels(self, name: str) -> list[Channel]:
+        """Returns the channels between a machine and every other machine, in both directions."""
         network = self._sim.network
         channels: list[Channel] = []
         for other in self._list_others(name):

@@ -211,6 +211,7 @@ def draw_options(rng: Random, transactions: Random) -> Options:
 
 
 def _draw_network(rng: Random, election_ns: int) -> NetworkOptions:
+    """Draws the network's asymmetry, its fault rates, and a delay relative to the election timeout."""
     return NetworkOptions(
         delay_ns=int(election_ns * rng.choice((0.002, 0.01, 0.04))),
         asymmetry=rng.choice((1.0, 1.5, 3.0)),
@@ -221,6 +222,7 @@ def _draw_network(rng: Random, election_ns: int) -> NetworkOptions:
 
 
 def _draw_clients(rng: Random, election_ns: int, slowest_ns: int) -> ClientOptions:
+    """Draws the clients' number, workload and retries. Clients wait at least `slowest_ns` for a reply."""
     return ClientOptions(
         count=rng.randint(2, 7),
         keys=rng.randint(1, 3),

@@ -87,6 +87,7 @@ def _draw_poisson(rng: Random, mean: float) -> int:
 
 
 def _draw_action(rng: Random, kind: FaultKind, options: Options) -> Action:
+    """Draws one fault of the given kind: its target, start and duration, and the kind's own fields."""
     election_ns = options.election_ns
     target, pick = _draw_target(rng, options)
     common = Action(
@@ -114,6 +115,7 @@ def _draw_target(rng: Random, options: Options) -> tuple[str, int]:
 
 
 def _draw_cut_fields(rng: Random, options: Options) -> dict[str, object]:
+    """Draws a partition around a pivot, its target and its duration; empty for a single machine."""
     names = list(options.machines)
     if len(names) < 2:
         return {"target": "", "cut": {}}
@@ -136,26 +138,32 @@ def _draw_pause_fields(rng: Random, options: Options) -> dict[str, object]:
 
 
 def _draw_power_fields(rng: Random, _options: Options) -> dict[str, object]:
+    """Draws whether the power fails at once or, twice as often, during a disk write."""
     return {"detail": rng.choice(("", "writing", "writing"))}
 
 
 def _draw_loss_fields(rng: Random, _options: Options) -> dict[str, object]:
+    """Draws the share of messages that the whole network loses."""
     return {"target": "", "amount": rng.choice((0.1, 0.3, 0.6))}
 
 
 def _draw_slow_fields(rng: Random, _options: Options) -> dict[str, object]:
+    """Draws the factor by which a machine's links or disk are slowed."""
     return {"amount": rng.choice((3.0, 10.0, 30.0))}
 
 
 def _draw_drift_fields(rng: Random, options: Options) -> dict[str, object]:
+    """Draws a clock rate that differs from 1 by at most `options.drift`."""
     return {"amount": 1 + rng.uniform(-options.drift, options.drift), "lasts_ns": 0}
 
 
 def _draw_jump_fields(rng: Random, _options: Options) -> dict[str, object]:
+    """Draws how far a wall clock jumps, in ms: from a minute back to an hour ahead."""
     return {"amount": rng.choice((-60_000.0, -1000.0, 500.0, 5000.0, 3_600_000.0)), "lasts_ns": 0}
 
 
 def _draw_damage_fields(rng: Random, options: Options) -> dict[str, object]:
+    """Draws the kind of disk damage, its random `amount`, and the member whose data is damaged."""
     return {
         "detail": rng.choice(("flip", "lost", "misdirected")),
         "amount": rng.random(),
@@ -164,6 +172,7 @@ def _draw_damage_fields(rng: Random, options: Options) -> dict[str, object]:
 
 
 def _draw_transfer_fields(rng: Random, options: Options) -> dict[str, object]:
+    """Draws the member to which the leader transfers its leadership, or leaves the member unnamed."""
     to = rng.choice((*options.names, ""))
     return {"target": "leader", "voters": (to,) if to else (), "lasts_ns": 0}
 
@@ -182,10 +191,12 @@ def _draw_members_fields(rng: Random, options: Options) -> dict[str, object]:
 
 
 def _draw_load_fields(rng: Random, _options: Options) -> dict[str, object]:
+    """Draws the size of a burst of client requests."""
     return {"target": "", "amount": float(rng.choice((20, 60))), "lasts_ns": 0}
 
 
 def _draw_power_all_fields(_rng: Random, _options: Options) -> dict[str, object]:
+    """Returns an empty target, because the power fails on all machines. Draws nothing."""
     return {"target": ""}
 
 

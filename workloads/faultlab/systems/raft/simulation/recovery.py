@@ -102,6 +102,7 @@ class Recovery:
         return network.can_hear(leader_name, member_name) and network.can_hear(member_name, leader_name)
 
     def _describe_liveness_failure(self) -> str:
+        """Returns the violation's message: how many operations succeeded, and each running member's state."""
         sim = self._sim
         done = self._pool.completions - self._goal + PROGRESS_OPERATIONS
         states = "; ".join(

@@ -113,6 +113,7 @@ class RaftRun:
         )
 
     def _start(self) -> None:
+        """Starts the supervisor now, and the clients one election timeout later."""
         self._supervisor.start()
         self.sim.loop.after(self._options.election_ns, self._pool.start)
 

@@ -47,6 +47,7 @@ class Supervisor:
                 self._restart(name)
 
     def set_desired_voters(self, names: Iterable[str]) -> None:
+        """Sets the voters that the cluster should change to, and marks that goal as not yet reached."""
         self.desired_voters = tuple(names)
         self.reached = False
 
@@ -151,6 +152,7 @@ class Supervisor:
         self._sim.loop.after(self._period_ns, self._restart, name)
 
     def _restart(self, name: str) -> None:
+        """Starts a member unless it runs or a fault keeps it down. Retries later unless its data is lost."""
         machine = self._sim.machines[name]
         if machine.down_reasons or machine.process is not None:
             return

@@ -74,6 +74,7 @@ def describe_message(message: Message) -> str:
 
 
 def _format_range(first: int, last: int) -> str:
+    """Returns `first..last`, or a single number if the two are equal."""
     return str(first) if first == last else f"{first}..{last}"
 
 

@@ -189,4 +189,5 @@ def count_zero_sectors(data: bytes, start: int, end: int) -> int:
 
 
 def _count_zero_sectors_after_header(content: bytes) -> int:
+    """Counts the all-zero sectors of a group's content, skipping the sector shared with the header."""
     return count_zero_sectors(content, SECTOR_BYTES - HEADER_BYTES, len(content))

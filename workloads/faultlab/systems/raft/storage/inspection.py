@@ -164,6 +164,7 @@ def inspect_directory(files: FileSystem, member_dir: Path, last_groups: int = 0)
 
 
 def _inspect_once(files: FileSystem, member_dir: Path, last_groups: int) -> WalReport:
+    """Reads the snapshots and the log once, and returns a report. Damage is reported, not raised."""
     report = WalReport(str(member_dir), "ok", "", None, None, "take all of it")
     try:
         snapshot = _inspect_snapshots(files, member_dir, report)
@@ -237,6 +238,10 @@ def _inspect_log(
 def _add_recovered_state(
     report: WalReport, replay: Replay, snapshot: SnapshotMeta, entries: list[Entry]
 ) -> None:
+    """Adds the hard state, known peers, entry range and the log's latest configuration to the report.
+
+    Raises ForeignLog if that configuration cannot be decoded.
+    """
     report.hard_state = replay.derive_hard_state(snapshot)
     report.known_peers = replay.peers
     if entries:
@@ -253,6 +258,7 @@ def _add_recovered_state(
 
 
 def _describe_group(group: Group) -> GroupReport:
+    """Returns the report of a group's position, size, index and term ranges, hard state and reset."""
     header, body = group.header, group.body
     entries = body.entries
     return GroupReport(
@@ -285,6 +291,7 @@ def _add_to_segment(report: WalReport, segment: Segment, group: GroupReport) -> 
 
 
 def _record_problem(report: WalReport, state: State, problem: str, path: Path, offset: int) -> None:
+    """Sets the report's state, problem and location; for damage, predicts that a start is refused."""
     report.state, report.what, report.file, report.offset = state, problem, str(path), offset
     if state == "damaged":
         report.a_start_would = (
@@ -293,6 +300,7 @@ def _record_problem(report: WalReport, state: State, problem: str, path: Path, o
 
 
 def _contains_log(files: FileSystem, directory: Path) -> bool:
+    """Returns whether the path is a directory with any log segment or snapshot."""
     try:
         return bool(list_segments(files, directory) or list_snapshots(files, directory))
     except NotADirectoryError:

@@ -164,6 +164,7 @@ class LogWriter(BatchingLog):
             self._file.write_synced(offset, data)
 
     def _remove(self, paths: list[Path]) -> None:
+        """Deletes the files, if any, and then syncs the log's directory."""
         for path in paths:
             self._files.remove(path)
         if paths:

@@ -103,6 +103,7 @@ def open_log(
 
 
 def _create_log(files: FileSystem, member_dir: Path, owner: Owner, settings: StorageSettings) -> None:
+    """Writes the first segment of a new, empty log in the member's directory, and closes the file."""
     position = WritePosition(1, 0, 1, 0, 0)
     segment, first_group, _ = plan_segment(member_dir / WAL, position, owner, settings)
     create_segment(files, segment, first_group).close()
@@ -191,6 +192,7 @@ def _repair_tail(files: FileSystem, reader: LogReader) -> int:
 
 
 def _make_unusable_error(path: Path, error: OSError) -> DirectoryUnusable:
+    """Turns an OSError into a DirectoryUnusable that says what the data directory must allow."""
     return DirectoryUnusable(
         f"cannot use {error.filename or path} in the data directory {path}: {error.strerror or error}; it"
         " must exist or be creatable, be writable by this process, and have room"

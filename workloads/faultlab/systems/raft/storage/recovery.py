@@ -134,6 +134,7 @@ class LogReader:
                 return
 
     def _read_segment(self, segment: Segment, data: bytes) -> Iterator[Group]:
+        """Yields a segment's groups and advances `position`; raises DamagedLog for an undecodable body."""
         while (header := find_group_at(data, self.position)) is not None:
             try:
                 group = Group(segment, header, decode_body(data, header))
@@ -166,6 +167,7 @@ class LogReader:
         )
 
     def _classify_tail(self, data: bytes) -> Tail:
+        """Classifies the bytes after the last group. If damage is ignored, a damaged tail counts as torn."""
         tail = classify_tail(data, self.position)
         if tail.verdict == "damaged" and self._ignore_damage:
             return msgspec.structs.replace(tail, verdict="torn")
@@ -226,6 +228,7 @@ class Replay:
         return HardState(term, vote, max(state.commit, snapshot.index), state.promise_ns)
 
     def _add_entries(self, entries: list[Entry]) -> None:
+        """Adds a group's entries, replacing any that they overlap; raises ValueError for a gap."""
         first, next_index = entries[0].index, self.base + len(self.entries)
         if not self._begun:
             # Earlier entries were in removed segments, and are in a snapshot. `get_entries_after` checks
@@ -238,6 +241,7 @@ class Replay:
             self._add_entry(entry)
 
     def _add_entry(self, entry: Entry) -> None:
+        """Adds an entry and drops the old entries from its index on; raises ValueError for a gap."""
         next_index = self.base + len(self.entries)
         if not 1 <= entry.index <= next_index:
             raise ValueError(f"entry {entry.index} where {next_index} or an earlier one may come")

@@ -101,6 +101,7 @@ class SnapshotWriter:
             self._files.remove(self._path)
 
     def _ensure_open(self) -> File:
+        """Returns the open file, which the first call creates or truncates."""
         if self._file is None:
             self._file = self._files.open(self._path, create=True)
             self._exists = True

@@ -237,6 +237,10 @@ def _add_move_to_new_group(
     ranges: Intervals,
     reason: str,
 ) -> ShardMap:
+    """Returns the next map, with a split or move of `ranges` to a new group on `nodes`.
+
+    Raises ChangeRefused if there are `MAX_GROUPS` groups already.
+    """
     if len(old.shards) + sum(move.kind != "merge" for move in old.moves) >= MAX_GROUPS:
         raise ChangeRefused(f"there are {MAX_GROUPS} groups already: merge shards, or wait for moves to end")
     group = old.last_group + 1
@@ -276,6 +280,7 @@ def _check_nodes(old: ShardMap, nodes: tuple[str, ...]) -> None:
 
 
 def _remove_move(old: ShardMap, move: Move) -> tuple[Move, ...]:
+    """Returns the map's moves without `move`."""
     return tuple(other for other in old.moves if other.id != move.id)
 
 

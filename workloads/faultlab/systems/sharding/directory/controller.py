@@ -177,6 +177,8 @@ class Controller:
                 )
 
     def _make_founded_callback(self, group: GroupId) -> Callable[[Result], None]:
+        """Returns a reply callback that, on OK, records that the group has received its initial ranges."""
+
         def on_reply(result: Result) -> None:
             if result == "+OK":
                 self._founded.add(group)
@@ -196,6 +198,8 @@ class Controller:
                 )
 
     def _make_version_callback(self, group: GroupId, since: int) -> Callable[[Result], None]:
+        """Returns a reply callback that, on OK, records that the group requires map version `since`."""
+
         def on_reply(result: Result) -> None:
             if result == "+OK":
                 self._required_map_versions[group] = since

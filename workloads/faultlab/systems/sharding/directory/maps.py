@@ -129,6 +129,7 @@ class MapCache:
             self._send([peer], (self.version, self._encoded))
 
     def _send(self, peers: Iterable[str], frame: tuple[int, bytes]) -> None:
+        """Sends a gossip frame on the map channel to each of the peers that has a link."""
         payload = _encoder.encode(frame)
         for peer in peers:
             link = self._links.get(peer)

@@ -88,6 +88,7 @@ class Rebalancer:
             self._evaluate(now_s, current)
 
     def _emit_loads(self, now_s: float) -> None:
+        """Emits LoadSeen with a column of the heat map and the busiest node, unless no load is known."""
         loads = self._loads.to_heat_map_column(now_s)
         busiest = max(loads.nodes, key=loads.nodes.__getitem__, default=None)
         if busiest is not None:
@@ -132,6 +133,7 @@ class Rebalancer:
     def _emit_hot_spot_changes(
         self, now_s: float, before: Mapping[SpotKey, HotSpot], after: Mapping[SpotKey, HotSpot]
     ) -> None:
+        """Emits HotSpotFound for each new hot spot, and HotSpotGone for each hot spot that has ended."""
         for key in after.keys() - before.keys():
             spot = after[key]
             cause = "" if spot.kind == "node" else f" because of {spot.label}"
@@ -147,9 +149,11 @@ class Rebalancer:
             self._emitter.emit("HotSpotGone", f"says that {description}", detail=spot.label, facts=facts)
 
     def _on_scatter_done(self, decision: Decision, failure: str) -> None:
+        """Records a decision to scatter keys as applied, or as not applied if `failure` is not empty."""
         self._record_decision(decision, acted=not failure, failure=failure)
 
     def _on_change_done(self, decisions: Sequence[Decision], changed: bool) -> None:
+        """Records the decisions as applied if the map was changed, or else as lost to another change."""
         for decision in decisions:
             self._record_decision(decision, acted=changed, failure="" if changed else OTHER_CHANGE)
 

@@ -169,6 +169,7 @@ class SharedLog:
         self._storage.abandon()
 
     def _add(self, write_record: GroupWrite) -> None:
+        """Applies a group's write to the in-memory ledger, and buffers the write for the next batch."""
         self._ledger.apply_batch([write_record])
         self._writes.append(write_record)
 
@@ -190,6 +191,7 @@ class SharedLog:
         self._storage.start_sync(self._disk, partial(self._on_synced, waiting))
 
     def _on_synced(self, waiting: list[Callable[[], None]]) -> None:
+        """Calls the callbacks that waited for a sync, then starts the next sync or a snapshot if due."""
         self._syncing = False
         self.syncs += 1
         for done in waiting:
@@ -225,6 +227,7 @@ class SharedLog:
         self._disk.run(write, on_written)
 
     def _remove(self, group: GroupId) -> None:
+        """Deletes a group's snapshots from the node's data directory."""
         remove_group(self._files, self._directory, str(group))
 
 

@@ -40,6 +40,7 @@ class _Candidate(NamedTuple):
 
     @property
     def cost_per_relief(self) -> float:
+        """The proposal's cost divided by the load that the proposal removes; lower is better."""
         return self.proposal.cost / self.relief
 
 

@@ -23,4 +23,5 @@ def format_key(name: bytes) -> str:
 
 
 def format_shard(number: ShardId) -> str:
+    """Returns a shard's name in messages, such as "shard 3"."""
     return f"shard {number}"

@@ -151,9 +151,11 @@ class LoadSnapshot:
         return self._key_writes.get(key, 0.0)
 
     def _compute_heat(self, node: str, load: float) -> float:
+        """Returns `load` as a multiple of the node's fair load, or 0 if the fair load is zero."""
         return load / self.fair_load[node] if self.fair_load[node] else 0.0
 
     def _add_sample(self, sample: NodeSample) -> None:
+        """Adds a node's shard and key rates, scaled up for refused operations, and notes shard leaders."""
         # Refused operations are not counted per shard, so they are assumed to be distributed like served
         # ones.
         factor = (sample.served + sample.refused) / sample.served if sample.served else 1.0
@@ -173,6 +175,7 @@ class LoadSnapshot:
 
 
 def _scale_load(shard: ShardSample, factor: float) -> ShardSample:
+    """Returns the sample with the reads and writes of the shard and its hot keys times `factor`."""
     if factor == 1:
         return shard
     hot = tuple(KeySample(key.key, key.reads * factor, key.writes * factor) for key in shard.hot)

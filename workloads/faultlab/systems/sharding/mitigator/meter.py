@@ -159,6 +159,7 @@ class Meter:
         self._countdown = 1 if self._interval == 1 else 1 + int(self._random() * (2 * self._interval - 1))
 
     def _summarize_window(self, key_counts: Mapping[ShardId, int]) -> NodeSample:
+        """Combines the window's time slices into the node's sample: rates, costs and hot keys by shard."""
         window = self._window
         seconds = window[-1].ended_s - window[0].began_s
         tallies: dict[ShardId, list[_Tally]] = {shard: [] for shard in key_counts}

@@ -148,6 +148,7 @@ def is_carried_out(action: Action, shard_map: ShardMap) -> bool:
 
 
 def _get_affected_shards(action: Action) -> set[ShardId]:
+    """Returns the shards that an action changes: both for a merge, and none for a key rule."""
     match action:
         case SetRule() | DropRule():
             return set()
@@ -158,6 +159,7 @@ def _get_affected_shards(action: Action) -> set[ShardId]:
 
 
 def _find_shard_starting_at(token: bytes, shard_map: ShardMap) -> ShardId | None:
+    """Returns the shard of the region that starts exactly at `token`, or None."""
     return next((region.shard for region in shard_map.regions if region.start == token), None)
 
 

@@ -114,6 +114,7 @@ class RateLimiter:
 
 
 def _counts_as_move(action: Action) -> bool:
+    """Returns whether the action is a leadership transfer, or a shard's move, split or merge."""
     return isinstance(action, TransferLeadership | MoveShard | SplitShard | MergeShard)
 
 
@@ -150,6 +151,7 @@ def _identify_inverse(action: Action, previous: str | int | None) -> Hashable:
 
 
 def _get_rule_key(rule: KeyRule) -> bytes:
+    """Returns the prefix of a `Scattered` rule, or the key of any other rule."""
     return rule.prefix if isinstance(rule, Scattered) else rule.key
 
 

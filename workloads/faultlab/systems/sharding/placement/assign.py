@@ -145,18 +145,21 @@ class _Assignment:
         )
 
     def _add(self, shard: ShardId, name: str) -> None:
+        """Gives node `name` a replica of the shard, and updates the node's load and shared counts."""
         self.shards_of[name].add(shard)
         self._load[name] += self._weights.shard_loads[shard]
         self._update_shared_counts(name, self.nodes_of[shard], 1)
         self.nodes_of[shard].append(name)
 
     def _drop(self, shard: ShardId, name: str) -> None:
+        """Removes the shard's replica from node `name`, and updates the node's load and shared counts."""
         self.shards_of[name].remove(shard)
         self._load[name] -= self._weights.shard_loads[shard]
         self.nodes_of[shard].remove(name)
         self._update_shared_counts(name, self.nodes_of[shard], -1)
 
     def _update_shared_counts(self, name: str, members: Iterable[str], change: int) -> None:
+        """Adds `change` to the number of shards that node `name` shares with each of `members`."""
         for member in members:
             self._shared_counts[name][member] += change
             self._shared_counts[member][name] += change

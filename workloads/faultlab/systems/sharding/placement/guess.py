@@ -65,6 +65,7 @@ def _key_to_number(key: bytes, alphabet: bytes) -> int:
 
 
 def _number_to_key(number: int, alphabet: bytes) -> bytes:
+    """Writes a number as `_DEPTH` digits of the alphabet, and strips the trailing zero digits."""
     digits = bytearray()
     for _ in range(_DEPTH):
         number, digit = divmod(number, len(alphabet))

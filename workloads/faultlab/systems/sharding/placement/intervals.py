@@ -72,6 +72,7 @@ def difference(first: Intervals, second: Intervals) -> Intervals:
 
 
 def _ends_first(first: Interval, second: Interval) -> bool:
+    """Returns whether `first` ends strictly before `second`. An end of None is unbounded."""
     return first.end is not None and (second.end is None or first.end < second.end)
 
 

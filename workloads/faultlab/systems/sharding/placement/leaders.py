@@ -144,4 +144,5 @@ class _LeaderAssignment:
         return chain
 
     def _compute_heat_with(self, name: str, extra_load: float) -> float:
+        """Returns the node's load plus `extra_load`, divided by the node's capacity."""
         return (self._load[name] + extra_load) / self._weights.capacities[name]

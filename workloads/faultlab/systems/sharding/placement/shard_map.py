@@ -208,4 +208,5 @@ class ShardMap(msgspec.Struct, frozen=True):
 
 
 def _find_shard_by_slot(slot_of: Callable[[bytes], int], owners: list[ShardId], key: bytes) -> ShardId:
+    """Returns the shard that owns the key's slot, hashing only the hash tag if the key has a tag."""
     return owners[slot_of(extract_hash_tag(key) if b"{" in key else key)]

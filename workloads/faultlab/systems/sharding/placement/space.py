@@ -23,14 +23,17 @@ _MASK = SLOTS - 1
 
 
 def _crc16(data: bytes) -> int:
+    """Returns the slot of `data` by the CRC-16 that Redis Cluster uses."""
     return crc_hqx(data, 0) & _MASK
 
 
 def _crc32(data: bytes) -> int:
+    """Returns the slot of `data`: the low bits of its CRC-32."""
     return zlib.crc32(data) & _MASK
 
 
 def _blake2b(data: bytes) -> int:
+    """Returns the slot of `data`: the low bits of its two-byte BLAKE2b digest."""
     return int.from_bytes(hashlib.blake2b(data, digest_size=2).digest()) & _MASK
 
 

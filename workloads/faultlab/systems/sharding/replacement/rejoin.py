@@ -174,4 +174,5 @@ class RejoinManager:
         self.controller.change(admit(current, node, request.disk), on_done)
 
     def _send(self, peer: str, message: msgspec.Struct) -> None:
+        """Queues a control message in the urgent part of the peer's outbox."""
         self.shared.links.get_outbox(peer).urgent += (CONTROL, msgspec.msgpack.encode(message))

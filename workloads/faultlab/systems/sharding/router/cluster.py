@@ -23,6 +23,7 @@ def execute(topology: Topology, args: list[Any]) -> Result:
 
 
 def _reply_slots(topology: Topology, _args: list[Any]) -> Result:
+    """Returns the reply to CLUSTER SLOTS: each slot range's first slot, last slot and nodes."""
     rows: list[Result] = []
     for shard in topology.list_shards():
         for first, last in shard.slots:
@@ -32,11 +33,13 @@ def _reply_slots(topology: Topology, _args: list[Any]) -> Result:
 
 
 def _describe_slot_node(topology: Topology, name: str) -> Result:
+    """Returns a node's entry in CLUSTER SLOTS: its host, port, id and empty metadata."""
     host, port = topology.address(name) or ("", 0)
     return [host.encode(), port, make_cluster_node_id(name), []]
 
 
 def _reply_shards(topology: Topology, _args: list[Any]) -> Result:
+    """Returns the reply to CLUSTER SHARDS: each shard's slot ranges and nodes, the leader first."""
     shards: list[Result] = []
     for shard in topology.list_shards():
         borders: list[Result] = list(chain.from_iterable(shard.slots))
@@ -49,6 +52,7 @@ def _reply_shards(topology: Topology, _args: list[Any]) -> Result:
 
 
 def _describe_shard_node(topology: Topology, name: str, *, leads: bool) -> Result:
+    """Returns a node's entry in CLUSTER SHARDS. The health is always `online`, and the offset 0."""
     host, port = topology.address(name) or ("", 0)
     return {
         "id": make_cluster_node_id(name),
@@ -81,6 +85,7 @@ def _reply_nodes(topology: Topology, _args: list[Any]) -> Result:
 
 
 def _reply_info(topology: Topology, _args: list[Any]) -> Result:
+    """Returns the text of CLUSTER INFO, whose state is `ok` only if all slots are assigned."""
     shards = list(topology.list_shards())
     slots = 0
     nodes: set[str] = set()
@@ -101,10 +106,12 @@ def _reply_info(topology: Topology, _args: list[Any]) -> Result:
 
 
 def _reply_my_id(topology: Topology, _args: list[Any]) -> Result:
+    """Returns the reply to CLUSTER MYID: this node's id in the format of Redis Cluster."""
     return make_cluster_node_id(topology.node)
 
 
 def _reply_key_slot(_topology: Topology, args: list[Any]) -> Result:
+    """Returns the reply to CLUSTER KEYSLOT: the key's slot in the default token space."""
     return TokenSpace().slot(args[0])
 
 

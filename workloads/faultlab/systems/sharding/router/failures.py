@@ -45,10 +45,12 @@ def format_write_failure(failures: Sequence[Failure], shard_count: int) -> str:
 
 
 def _list_failures(failures: Sequence[Failure], shard_count: int) -> str:
+    """Returns a text that counts the failed shards and quotes up to `MAX_NAMED_SHARDS` of their errors."""
     named = "; ".join(f"{shard}: {error[1:]}" for shard, error in failures[:MAX_NAMED_SHARDS])
     more = f"; and {len(failures) - MAX_NAMED_SHARDS} more" if len(failures) > MAX_NAMED_SHARDS else ""
     return f"{len(failures)} of {shard_count} shards did not answer ({named}{more})"
 
 
 def _get_error_code(failure: Failure) -> str:
+    """Returns the first word of the failure's error line, without the leading minus sign."""
     return failure.error[1:].split(" ", 1)[0]

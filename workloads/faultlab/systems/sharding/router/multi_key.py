@@ -40,10 +40,12 @@ def _merge_values(key_args: Sequence[KeyArgs], replies: Sequence[tuple[Sequence[
 
 
 def _merge_counts(_key_args: Sequence[KeyArgs], replies: Sequence[tuple[Sequence[int], Result]]) -> Result:
+    """Returns the sum of the shards' integer replies."""
     return sum(reply for _, reply in replies if isinstance(reply, int))
 
 
 def _merge_ok(_key_args: Sequence[KeyArgs], _replies: Sequence[tuple[Sequence[int], Result]]) -> Result:
+    """Returns OK, whatever the shards replied."""
     return "+OK"
 
 
@@ -172,6 +174,7 @@ class MultiKeyRequest:
             )
 
     def _encode_command(self, positions: list[int]) -> bytes:
+        """Encodes the piece of the request that has only the keys at `positions`, with their arguments."""
         args = chain.from_iterable(self._key_args[position] for position in positions)
         return self._prefix + _encode((self._op, *args))
 

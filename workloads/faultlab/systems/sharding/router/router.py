@@ -350,6 +350,10 @@ class Router:
         )
 
     def _try_rule_handler(self, request: RoutedRequest) -> bool:
+        """Offers a request to the hot-key rule handler, and returns whether the handler took the request.
+
+        Requests without a key, or with the `COVERED` prefix byte, are not offered.
+        """
         if self.rule_handler is None or request.key is None or request.command[0] == COVERED:
             return False
         return self.rule_handler(request)

@@ -80,6 +80,7 @@ class ScatterGather:
             )
 
     def _execute_cluster(self, args: list[Any], slot: Slot) -> None:
+        """Answers a CLUSTER subcommand from the topology, or asks the shards to count a slot's keys."""
         if args[0] != COUNT_IN_SLOT or not self.topology.uses_redis_slots:
             slot.resolve(cluster.execute(self.topology, args), None, None)
             return
@@ -111,6 +112,8 @@ class ScatterGather:
     def _query_and_merge(
         self, region: Interval, command: bytes, slot: Slot, merge: Callable[[ShardReplies], Result]
     ) -> None:
+        """Sends a command to the region's shards, and replies with their merged results or the error."""
+
         def on_replies(replies: ShardReplies | str) -> None:
             slot.resolve(replies if isinstance(replies, str) else merge(replies), None, None)
 

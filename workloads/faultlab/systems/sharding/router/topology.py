@@ -134,6 +134,7 @@ class Topology:
         return leader == self.node or (leader is None and self.node in self._maps.members_of(group))
 
     def _is_read_replica(self, group: GroupId) -> bool:
+        """Returns whether the map lists this node among the followers that serve the group's reads."""
         current = self._maps.current
         return current is not None and any(
             placement.group == group and self.node in placement.nodes[1 : placement.readers + 1]

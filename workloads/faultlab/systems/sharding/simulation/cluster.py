@@ -177,13 +177,16 @@ class ShardsSimulation(Simulation[ShardNode]):
         self.observer.on_wiped(name)
 
     def _restart(self, name: str) -> None:
+        """Starts a node unless a fault keeps its machine down; a failed start is retried after a delay."""
         if not self.machines[name].down_reasons and not self.start(name):
             self.on_ended(name)
 
     def _adjust_core_settings(self, config: CoreConfig) -> CoreConfig:
+        """Returns the core's settings with this run's size of snapshot chunks."""
         return msgspec.structs.replace(config, snapshot_chunk_bytes=self.options.chunk_bytes)
 
     def _adjust_group_settings(self, config: RaftConfig) -> RaftConfig:
+        """Returns a group's settings with this run's log size at which a snapshot is taken."""
         return msgspec.structs.replace(config, snapshot_log_bytes=self.options.group_snapshot_bytes)
 
 

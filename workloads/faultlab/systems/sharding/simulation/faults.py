@@ -74,6 +74,10 @@ class ShardsFaults(Faults):
     def _apply_change(
         self, node: ShardNode, change_map: Callable[[ShardMap], ShardMap], retries: int
     ) -> None:
+        """Has the node's controller write the changed map, and retries later if the controller is busy.
+
+        Does nothing if the node has no map or the change is refused.
+        """
         current = node.maps.current
         if current is None:
             return
@@ -141,6 +145,7 @@ class ShardsFaults(Faults):
             leader.enter(leader.node.send_internal, move.target_group, Kind.WRITE, batch, _ignore_reply)
 
     def _cut_off(self, _action: Action, name: str) -> Undo | None:
+        """Partitions a machine from all others in both directions, and returns the function that heals."""
         network, others = (
             self._simulation.network,
             [other for other in self._simulation.machines if other != name],
@@ -156,6 +161,7 @@ class ShardsFaults(Faults):
         return self.slow_links(msgspec.structs.replace(action, amount=slower), name)
 
     def _power_off(self, action: Action, name: str) -> Undo | None:
+        """Stops a machine as by an immediate power failure, and returns the undo function, if any."""
         return self.stop(action, name, power=True)
 
     kinds: ClassVar[Mapping[str, Callable[[Any, Action, str], Undo | None]]] = {

@@ -38,6 +38,7 @@ class SimNode(ShardNode):
         super().__init__(config, name, host, emitter, on_broken)
 
     def _run_group(self, group: GroupId) -> None:
+        """Starts a group, has the observer check its member id, and instruments its store."""
         super()._run_group(group)
         node = self.groups[group].node
         self._observer.check_member_id(self._name, group, node.member_id, self._host.log.uuid)
@@ -95,6 +96,7 @@ class _InstrumentedGroupStorage(InstrumentedStorage):
         self._on_written = partial(observer.on_written, node, group)
 
     def add_entries(self, entries: list[Entry]) -> None:
+        """Buffers entries, and reports them to the observer as written."""
         super().add_entries(entries)
         self._on_written(entries)
 

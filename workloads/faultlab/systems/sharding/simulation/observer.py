@@ -191,6 +191,7 @@ class Observer:
                 self._report(node, f"one owner: groups {other} and {group} both own {overlap}")
 
     def _on_step_applied(self, node: str, group: GroupId, args: list[Any], result: Result) -> None:
+        """Traces an applied step of a move, records its coverage marks, and reports "after STEP"."""
         step, observed = Step(args[0]), self.get_group(group)
         self._recorder.record(
             "told", node, text=f"group {group}: {step.name.lower()} {args[1:3]} -> {result!r}"
@@ -254,14 +255,17 @@ class Observer:
         return [move for move in self.map.moves if move.id not in remaining and _is_done(new, move)]
 
     def _report_command_step(self, when: str, args: list[Any], node: str) -> None:
+        """Reports a step such as "after close" to `on_step`, if the command belongs to a known move."""
         move = None if args[0] == Step.FOUND else self.moves.get(args[1])
         if move is not None:
             self._report_step(f"{when} {Step(args[0]).name.lower()}", move, node)
 
     def _report_step(self, when: str, move: Move, node: str) -> None:
+        """Passes a move's step to the `on_step` callback, with which faults are triggered."""
         self.on_step(when, move, node)
 
     def _make_group_reporter(self, number: GroupId) -> ReportViolation:
+        """Returns a violation reporter that appends the group's number to each message."""
         return lambda member, message: self._report(member, f"{message} (group {number})")
 
 
@@ -279,6 +283,7 @@ def _is_step(data: bytes) -> bool:
 
 
 def _format_intervals(intervals: Intervals) -> str:
+    """Describes the first four intervals as "START to END" and counts the rest, or returns "nothing"."""
     text = ", ".join(
         f"{_format_token(start)} to {'the end' if end is None else _format_token(end)}"
         for start, end in intervals[:4]

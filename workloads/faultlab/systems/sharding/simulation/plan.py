@@ -53,6 +53,7 @@ def _draw_poisson_range(rng: Random, mean: float) -> range:
 
 
 def _draw_fault(rng: Random, kind: str, options: Options) -> Action:
+    """Draws one fault of the given kind: its start, target and duration, and the kind's own fields."""
     names = options.names
     changes: dict[str, Any] = {}
     if kind == "cut":

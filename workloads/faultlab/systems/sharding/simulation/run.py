@@ -70,6 +70,7 @@ def simulate(
 def _run(
     seed: int, options: Options, plan: Sequence[Action], rule: str | None, trace: Trace | None
 ) -> SimulationOutcome:
+    """Builds the store, clients and faults, then runs chaos, recovery and the linearizability check."""
     streams = RandomStreams(seed)
     sim = ShardsSimulation(streams, options, rule, trace)
     key_numbers = range(options.clients.keys)

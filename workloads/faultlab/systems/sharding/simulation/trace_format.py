@@ -65,6 +65,7 @@ def _decode_messages(event: TraceEvent) -> Iterator[tuple[GroupId, Message]]:
 
 
 def _describe_request(data: bytes) -> str:
+    """Returns a forwarded request's group, command name and first 80 characters of arguments."""
     _, _, group, command = unwrap(data)
     op, *args = msgspec.msgpack.decode(command)
     name = Step(op).name if op >= FIRST_STEP else Op(op).name

@@ -43,6 +43,7 @@ def _to_plain(value: Value | None) -> Any:
 
 
 def _from_plain(plain: Any, generation: int) -> Value:
+    """Rebuilds a stored string, collection or list from the plain types that `_to_plain` produces."""
     if isinstance(plain, bytes):
         return plain
     if _is_collection(plain):
@@ -53,4 +54,5 @@ def _from_plain(plain: Any, generation: int) -> Value:
 
 
 def _is_collection(plain: Any) -> bool:
+    """Returns whether a plain value is a collection's `[kind, items]` pair rather than a list."""
     return len(plain) == 2 and isinstance(plain[1], dict)

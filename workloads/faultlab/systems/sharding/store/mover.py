@@ -301,6 +301,7 @@ class Mover:
         return items, self._store.applied_index, True
 
     def _next_number(self) -> int:
+        """Increments the batch number, by which the target detects late batches, and returns the number."""
         self._batch_number += 1
         return self._batch_number
 

@@ -144,6 +144,7 @@ class ShardStore(KeyValueStore):
         self._update_owned_ranges()
 
     def _copy_state(self, *, with_sessions: bool) -> FrozenStore:
+        """Returns the frozen state, extended by the ownership record and any partly received chunks."""
         frozen = super()._copy_state(with_sessions=with_sessions)
         return msgspec.structs.replace(
             frozen, data=self._chunks.add_to_snapshot(frozen.data), record=encode_ownership(self.ownership)
@@ -242,9 +243,11 @@ class ShardStore(KeyValueStore):
             self._on_change(move, ranges, owned)
 
     def _update_owned_ranges(self) -> None:
+        """Rebuilds the filter that tells whether a key is in the ranges that this group owns."""
         self._owns = make_key_filter(self.ownership.space, self.ownership.owned)
 
     def _drop_foreign_keys(self) -> None:
+        """Deletes every key outside the ranges that this group owns."""
         owns, data = self._owns, self._data
         for key in [key for key in data if not owns(key)]:
             data.remove(key)
@@ -252,12 +255,17 @@ class ShardStore(KeyValueStore):
     # The steps of a move; steps.py describes each.
 
     def _apply_found(self, ranges: Any) -> Result:
+        """Gives the group its initial ranges, unless the group was founded before. Always returns OK."""
         if not self.ownership.founded:
             self.ownership.founded = True
             self._set_owned(_to_intervals(ranges), 0, owned=True)
         return "+OK"
 
     def _apply_begin(self, move: int, ranges: Any, to: GroupId) -> Result:
+        """Starts an outgoing move of `ranges` to group `to`, and returns the move's state.
+
+        Returns an error if another move is in progress or the ranges are not all owned.
+        """
         ownership = self.ownership
         if move not in ownership.settled and (ownership.giving is None or ownership.giving.move != move):
             if ownership.giving is not None or ownership.taking is not None:
@@ -269,6 +277,7 @@ class ShardStore(KeyValueStore):
         return self._get_move_state(move)
 
     def _apply_close(self, move: int) -> Result:
+        """Stops serving the ranges of the outgoing move, and returns the move's state."""
         giving = self._get_outgoing(move)
         if giving is not None and not giving.closed:
             giving.closed = True
@@ -276,6 +285,7 @@ class ShardStore(KeyValueStore):
         return self._get_move_state(move)
 
     def _apply_gave(self, move: int) -> Result:
+        """Ends a closed outgoing move, drops its keys and notes their new group; returns the move's state."""
         giving = self._get_outgoing(move)
         if giving is not None and giving.closed:
             ownership = self.ownership
@@ -286,6 +296,7 @@ class ShardStore(KeyValueStore):
         return self._get_move_state(move)
 
     def _apply_keep(self, move: int) -> Result:
+        """Cancels the outgoing move, serves its ranges again, and returns the move's state."""
         giving = self._get_outgoing(move)
         if giving is not None:
             self.ownership.giving = None
@@ -295,6 +306,10 @@ class ShardStore(KeyValueStore):
         return self._get_move_state(move)
 
     def _apply_take(self, move: int, ranges: Any, source: GroupId) -> Result:
+        """Starts an incoming move of `ranges` from group `source`, and returns the move's state.
+
+        Returns an error if another move is in progress or some of the ranges are already owned.
+        """
         ownership = self.ownership
         if move not in ownership.settled and (ownership.taking is None or ownership.taking.move != move):
             if ownership.giving is not None or ownership.taking is not None:
@@ -307,6 +322,7 @@ class ShardStore(KeyValueStore):
         return self._get_move_state(move)
 
     def _apply_copy(self, move: int, number: int, copied: bytes | None, items: list[Item]) -> Result:
+        """Imports a batch of the incoming move unless the batch is late, and returns the move's state."""
         taking = self._get_incoming(move)
         if taking is not None and self._is_new(number, taking):
             taking.last = number
@@ -317,6 +333,7 @@ class ShardStore(KeyValueStore):
         return self._get_move_state(move)
 
     def _apply_chunk(self, move: int, number: int, position: int, count: int, data: bytes) -> Result:
+        """Buffers one chunk of a long step, and applies the step once complete; returns the move's state."""
         taking = self._get_incoming(move)
         if taking is not None and self._is_new(number, taking) and number >= taking.chunked:
             if number > taking.chunked:
@@ -328,6 +345,7 @@ class ShardStore(KeyValueStore):
         return self._get_move_state(move)
 
     def _apply_finish(self, move: int, number: int, items: list[Item], map_version: int) -> Result:
+        """Imports the incoming move's last changes, takes over its ranges, and returns the move's state."""
         taking = self._get_incoming(move)
         if taking is not None and self._is_new(number, taking):
             for changed_item in items:
@@ -346,10 +364,12 @@ class ShardStore(KeyValueStore):
         return number > taking.last or self._rule == "partsWithoutNumbers"
 
     def _apply_know(self, map_version: int) -> Result:
+        """Raises the map version that this group has recorded to at least `map_version`; returns OK."""
         self.ownership.map_version = max(self.ownership.map_version, map_version)
         return "+OK"
 
     def _apply_refuse(self, move: int) -> Result:
+        """Refuses a move that has no outcome yet, drops the keys copied so far, and returns its state."""
         if move not in self.ownership.settled:
             self.ownership.record_outcome(move, "refused")
             if self._get_incoming(move) is not None:
@@ -359,10 +379,12 @@ class ShardStore(KeyValueStore):
         return self._get_move_state(move)
 
     def _get_outgoing(self, move: int) -> OutgoingMove | None:
+        """Returns the outgoing move in progress if its id is `move`, otherwise None."""
         giving = self.ownership.giving
         return giving if giving is not None and giving.move == move else None
 
     def _get_incoming(self, move: int) -> IncomingMove | None:
+        """Returns the incoming move in progress if its id is `move`, otherwise None."""
         taking = self.ownership.taking
         return taking if taking is not None and taking.move == move else None
 
@@ -413,6 +435,7 @@ class ShardStore(KeyValueStore):
 
 
 def _to_intervals(ranges: Any) -> Intervals:
+    """Converts the plain lists of a decoded command into validated `Intervals`."""
     return msgspec.convert(ranges, Intervals)
 
 
@@ -430,6 +453,7 @@ def _get_string(value: Value) -> bytes | None:
 
 
 def _parse_integer(value: Value) -> int | None:
+    """Returns the integer in a string value, or None for other text or another type."""
     if not isinstance(value, bytes):
         return None
     try:

@@ -73,6 +73,7 @@ class Collection(msgspec.Struct):
             del self._ranked[bisect_left(self._ranked, self._rank(member, item))]
 
     def _rank(self, member: bytes, item: Item) -> tuple[float, bytes]:
+        """Returns a member's sort key: its score, or else its CRC-32, followed by the member."""
         return (item if isinstance(item, float) else zlib.crc32(member)), member
 
 

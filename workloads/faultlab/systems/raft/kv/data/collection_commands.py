@@ -64,6 +64,7 @@ _NOT_POSITIVE = error_line("ERR value is out of range, must be positive")
 
 
 def _make_arity_error(name: str) -> str:
+    """Returns the error line for a command with the wrong number of arguments."""
     return error_line(f"ERR wrong number of arguments for '{name}' command")
 
 
@@ -77,6 +78,7 @@ def _prepare(op: Op, kind: int, args: list[bytes]) -> Prepared:
 
 
 def _prepare_sadd(args: list[bytes]) -> Prepared:
+    """Encodes SADD as a PUT_MEMBERS whose members have no values, or returns an error line."""
     _, key, *members = args
     pairs: list[Item] = []
     for member in members:
@@ -85,6 +87,7 @@ def _prepare_sadd(args: list[bytes]) -> Prepared:
 
 
 def _prepare_hset(args: list[bytes]) -> Prepared:
+    """Encodes HSET's field-value pairs as a PUT_MEMBERS, or returns an error line."""
     return _make_arity_error("hset") if len(args) % 2 else _prepare_put(args[1], _HASH, args[2:])
 
 
@@ -97,6 +100,7 @@ def _is_score(text: bytes) -> bool:
 
 
 def _prepare_zadd(args: list[bytes]) -> Prepared:
+    """Encodes ZADD as a PUT_MEMBERS, or returns an error line. Redis' options are refused."""
     if len(args) % 2:
         return SYNTAX_ERROR
     pairs: list[Item] = []
@@ -112,6 +116,7 @@ def _prepare_zadd(args: list[bytes]) -> Prepared:
 
 
 def _prepare_put(key: bytes, kind: int, pairs: list[Any]) -> Prepared:
+    """Encodes a PUT_MEMBERS from alternating members and values, or returns a size limit's error."""
     if len(key) > MAX_KEY_BYTES:
         return KEY_TOO_LONG
     if any(isinstance(element, bytes) and len(element) > MAX_VALUE_BYTES for element in pairs):
@@ -120,6 +125,7 @@ def _prepare_put(key: bytes, kind: int, pairs: list[Any]) -> Prepared:
 
 
 def _prepare_pop(name: str, kind: int, order: int, args: list[bytes]) -> Prepared:
+    """Encodes a pop with an optional count from a set or sorted set, or returns an error line."""
     if len(args) > 3:
         return _make_arity_error(name)
     if len(args[1]) > MAX_KEY_BYTES:
@@ -131,6 +137,7 @@ def _prepare_pop(name: str, kind: int, order: int, args: list[bytes]) -> Prepare
 
 
 def _prepare_zrange(args: list[bytes]) -> Prepared:
+    """Encodes `ZRANGE KEY START STOP [REV] [WITHSCORES]`, or returns an error line."""
     if len(args[1]) > MAX_KEY_BYTES:
         return KEY_TOO_LONG
     start, stop = parse_integer(args[2]), parse_integer(args[3])
@@ -233,6 +240,7 @@ def _store_or_remove(data: Keyspace, key: bytes, value: Collection) -> None:
 
 
 def _count_members(data: Keyspace, args: list[Any]) -> Result:
+    """Returns a collection's number of members: 0 for a missing key, an error for another type."""
     value = _find(data, args[1], args[2])
     return len(value.items) if isinstance(value, Collection) else value or 0
 
@@ -251,11 +259,13 @@ def _get_members(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _get_member(data: Keyspace, args: list[Any]) -> Result:
+    """Returns one member's value, or null if absent. For a set, returns 1 or 0 for its presence."""
     found = _get_members(data, args)
     return found[0] if isinstance(found, list) else found
 
 
 def _get_all_members(data: Keyspace, args: list[Any]) -> Result:
+    """Returns a map of members to values: an empty list for a missing key, or an error line."""
     value = _find(data, args[1], args[2])
     if not isinstance(value, Collection):
         return value or []
@@ -280,6 +290,7 @@ def _zrange(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _count_bytes(values: list[Any]) -> int:
+    """Returns the total length of the byte strings in `values`, ignoring other types."""
     return sum(len(value) for value in values if isinstance(value, bytes))
 
 
@@ -294,6 +305,7 @@ def _is_valid_member_command(args: list[Any], min_members: int = 1) -> bool:
 
 
 def _is_valid_put(args: list[Any]) -> bool:
+    """Returns whether the arguments are a key, a kind, and members with values that suit the kind."""
     if (
         len(args) < 4
         or len(args) % 2
@@ -313,6 +325,7 @@ def _is_valid_put(args: list[Any]) -> bool:
 
 
 def _is_valid_pop(args: list[Any]) -> bool:
+    """Returns whether the arguments are a key, a kind, its pop order, a count and an unset timestamp."""
     return (
         len(args) == 5
         and _is_valid_member_command(args[:2], 0)
@@ -326,6 +339,7 @@ def _is_valid_pop(args: list[Any]) -> bool:
 
 
 def _is_valid_zrange(args: list[Any]) -> bool:
+    """Returns whether the arguments are a key, two integer positions and two boolean options."""
     return (
         len(args) == 5
         and are_keys(args[:1])
@@ -346,6 +360,7 @@ _SHAPES: dict[str, Shape] = {
 def _define_write(
     name: str, arity: int, summary: str, prepare: Callable[[list[bytes]], Prepared], reveals: bool = False
 ) -> Command:
+    """Returns the command table's entry for a collection write whose first argument is its only key."""
     return Command(
         CommandSpec(
             name, arity, Access.WRITE, summary, WRITE_FLAGS, 1, 1, 1, reveals, shape=_SHAPES.get(name)
@@ -355,6 +370,7 @@ def _define_write(
 
 
 def _define_read(name: str, arity: int, summary: str, prepare: Callable[[list[bytes]], Prepared]) -> Command:
+    """Returns the command table's entry for a collection read whose first argument is its only key."""
     return Command(
         CommandSpec(name, arity, Access.READ, summary, READ_FLAGS, 1, 1, 1, shape=_SHAPES.get(name)), prepare
     )

@@ -105,6 +105,7 @@ def _prepare_set(args: list[bytes]) -> Prepared:
 
 
 def _encode_set(key: bytes, value: bytes, flags: int, when: int, amount_ms: int) -> Prepared:
+    """Encodes a SET_UNTIL with an unset timestamp, or returns the error for a long key or value."""
     if len(key) > MAX_KEY_BYTES:
         return KEY_TOO_LONG
     if len(value) > MAX_VALUE_BYTES:
@@ -124,12 +125,14 @@ def _parse_ms(command: str, text: bytes, unit_ms: int, min_ms: int | None = None
 
 
 def _prepare_setex(name: str, unit_ms: int, args: list[bytes]) -> Prepared:
+    """Encodes SETEX or PSETEX as a SET with a relative deadline, or returns an error line."""
     _, key, time, value = args
     amount_ms = _parse_ms(name, time, unit_ms, min_ms=1)
     return amount_ms if isinstance(amount_ms, str) else _encode_set(key, value, 0, _AFTER, amount_ms)
 
 
 def _prepare_expire(name: str, when: int, unit_ms: int, args: list[bytes]) -> Prepared:
+    """Encodes EXPIRE or a variant with its NX, XX, GT and LT conditions, or returns an error line."""
     _, key, time, *options = args
     if len(key) > MAX_KEY_BYTES:
         return KEY_TOO_LONG
@@ -148,6 +151,7 @@ def _prepare_expire(name: str, when: int, unit_ms: int, args: list[bytes]) -> Pr
 
 
 def _prepare_ttl(unit_ms: int, absolute: bool, args: list[bytes]) -> Prepared:
+    """Encodes a read of a key's remaining time, or its deadline if `absolute`; or an error line."""
     if len(args[1]) > MAX_KEY_BYTES:
         return KEY_TOO_LONG
     return encode((int(Op.TTL), args[1], unit_ms, int(absolute), UNSTAMPED))
@@ -192,6 +196,7 @@ def _expire(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _persist(data: Keyspace, args: list[Any]) -> Result:
+    """Removes a key's deadline; returns 1 if the key had a deadline, otherwise 0."""
     return int(data.expires.pop(args[1], None) is not None)
 
 
@@ -212,14 +217,17 @@ def _ttl(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _tick(_data: Keyspace, _args: list[Any]) -> Result:
+    """Returns OK and changes nothing: a TICK entry exists only to advance log time."""
     return "+OK"
 
 
 def _is_unstamped(args: list[Any]) -> bool:
+    """Returns whether the last argument is the placeholder for the leader's timestamp."""
     return bool(args) and type(args[-1]) is int and args[-1] == UNSTAMPED
 
 
 def _is_valid_set_until(args: list[Any]) -> bool:
+    """Returns whether the arguments are a key, a value, SET flags, a deadline and an unset timestamp."""
     if len(args) != 6 or not _is_unstamped(args):
         return False
     _, _, flags, when, amount_ms, _ = args
@@ -233,6 +241,7 @@ def _is_valid_set_until(args: list[Any]) -> bool:
 
 
 def _is_valid_expire(args: list[Any]) -> bool:
+    """Returns whether the arguments are a key, a deadline, conditions and an unset timestamp."""
     return (
         len(args) == 5
         and _is_unstamped(args)
@@ -245,6 +254,7 @@ def _is_valid_expire(args: list[Any]) -> bool:
 
 
 def _is_valid_ttl(args: list[Any]) -> bool:
+    """Returns whether the arguments are a key, a unit, the `absolute` flag and an unset timestamp."""
     return (
         len(args) == 4
         and _is_unstamped(args)
@@ -256,14 +266,17 @@ def _is_valid_ttl(args: list[Any]) -> bool:
 
 
 def _is_valid_tick(args: list[Any]) -> bool:
+    """Returns whether the only argument is an unset timestamp."""
     return len(args) == 1 and _is_unstamped(args)
 
 
 def _define_write(name: str, arity: int, summary: str, prepare: Callable[[list[bytes]], Prepared]) -> Command:
+    """Returns the command table's entry for a write whose first argument is its only key."""
     return Command(CommandSpec(name, arity, Kind.WRITE, summary, WRITE_FLAGS, 1, 1, 1), prepare)
 
 
 def _define_ttl_read(name: str, summary: str, unit_ms: int, absolute: bool) -> Command:
+    """Returns the command table's entry for TTL or a variant that replies in units of `unit_ms`."""
     spec = CommandSpec(name, 2, Kind.READ, summary, READ_FLAGS, 1, 1, 1)
     return Command(spec, partial(_prepare_ttl, unit_ms, absolute))
 

@@ -64,4 +64,5 @@ def _parse_bracket_class(pattern: bytes, position: int) -> tuple[set[int], int]:
 
 
 def _escape_byte(byte: int) -> bytes:
+    """Returns the hexadecimal escape that matches the byte literally in a regular expression."""
     return b"\\x%02x" % byte

@@ -18,14 +18,17 @@ from faultlab.systems.raft.kv.data.keyspace import Keyspace, type_name
 
 
 def _del(data: Keyspace, args: list[Any]) -> Result:
+    """Removes the given keys, and returns how many of them existed."""
     return sum(data.remove(key) is not None for key in args[1:])
 
 
 def _exists(data: Keyspace, args: list[Any]) -> Result:
+    """Returns how many of the given keys exist; a repeated key counts each time."""
     return sum(key in data for key in args[1:])
 
 
 def _type(data: Keyspace, args: list[Any]) -> Result:
+    """Returns the name of the key's type as a status reply."""
     return "+" + type_name(data.get(args[1]))
 
 

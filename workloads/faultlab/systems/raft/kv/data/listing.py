@@ -39,16 +39,19 @@ _INVALID_CURSOR = error_line("ERR invalid cursor")
 
 
 def _prepare_dbsize(_args: list[bytes]) -> Prepared:
+    """Encodes DBSIZE, which takes no arguments."""
     return encode((int(Op.DBSIZE),))
 
 
 def _prepare_keys(args: list[bytes]) -> Prepared:
+    """Encodes KEYS without a restriction to prefixes, or returns the error for a long pattern."""
     if len(args[1]) > MAX_PATTERN_BYTES:
         return _PATTERN_TOO_LONG
     return encode((int(Op.KEYS), args[1], None))
 
 
 def _prepare_scan(args: list[bytes]) -> Prepared:
+    """Encodes SCAN with its MATCH, TYPE and COUNT options, or returns an error line. Caps COUNT."""
     _, cursor, *options = args
     if not cursor.isdigit() or len(cursor) > 20:
         return _INVALID_CURSOR
@@ -76,6 +79,7 @@ def _prepare_scan(args: list[bytes]) -> Prepared:
 
 
 def _dbsize(data: Keyspace, _args: list[Any]) -> Result:
+    """Returns the number of keys in the store."""
     return len(data)
 
 
@@ -128,14 +132,17 @@ def _filter_keys(keys: list[bytes], pattern: bytes, prefixes: list[bytes] | None
 
 
 def _is_valid_dbsize(args: list[Any]) -> bool:
+    """Returns whether there are no arguments."""
     return not args
 
 
 def _is_valid_keys(args: list[Any]) -> bool:
+    """Returns whether the arguments are a pattern and an optional list of prefixes."""
     return len(args) == 2 and _is_pattern(args[0]) and _are_prefixes(args[1])
 
 
 def _is_valid_scan(args: list[Any]) -> bool:
+    """Returns whether the arguments are a cursor, a pattern, a count, a type and optional prefixes."""
     return (
         len(args) == 5
         and are_integers(args[:1], 0, BUCKETS + 1)
@@ -147,10 +154,12 @@ def _is_valid_scan(args: list[Any]) -> bool:
 
 
 def _is_pattern(argument: object) -> bool:
+    """Returns whether the argument is a byte string of at most `MAX_PATTERN_BYTES`."""
     return type(argument) is bytes and len(argument) <= MAX_PATTERN_BYTES
 
 
 def _are_prefixes(argument: object) -> bool:
+    """Returns whether the argument is None or a list of byte strings."""
     if argument is None:
         return True
     return isinstance(argument, list) and all(type(prefix) is bytes for prefix in argument)

@@ -59,6 +59,7 @@ def make_writable(data: Keyspace, value: ListValue) -> ListValue:
 
 
 def _prepare_lrange(args: list[bytes]) -> Prepared:
+    """Encodes `LRANGE KEY START STOP`, or returns an error line."""
     if len(args[1]) > MAX_KEY_BYTES:
         return KEY_TOO_LONG
     start, stop = parse_integer(args[2]), parse_integer(args[3])
@@ -68,6 +69,7 @@ def _prepare_lrange(args: list[bytes]) -> Prepared:
 
 
 def _prepare_pop(name: str, end: int, args: list[bytes]) -> Prepared:
+    """Encodes LPOP or RPOP with an optional count, or returns an error line."""
     if len(args) > 3:
         return error_line(f"ERR wrong number of arguments for '{name}' command")
     if len(args[1]) > MAX_KEY_BYTES:
@@ -161,10 +163,12 @@ def _slice_list(value: Value | None, start: int, stop: int) -> list[bytes] | Non
 
 
 def _is_valid_lrange(args: list[Any]) -> bool:
+    """Returns whether the arguments are a key and two integer positions."""
     return len(args) == 3 and are_keys(args[:1]) and are_integers(args[1:])
 
 
 def _is_valid_pop(args: list[Any]) -> bool:
+    """Returns whether the arguments are a key, an end of the list, and a count or `_NO_COUNT`."""
     return (
         len(args) == 3
         and are_keys(args[:1])
@@ -174,6 +178,7 @@ def _is_valid_pop(args: list[Any]) -> bool:
 
 
 def _define_write(name: str, arity: int, summary: str, prepare: Callable[[list[bytes]], Prepared]) -> Command:
+    """Returns the command table's entry for a list write; a pop is marked as revealing data."""
     reveals = name.endswith("POP")
     shape: Shape | None = "arrayIfCount" if reveals else None
     return Command(

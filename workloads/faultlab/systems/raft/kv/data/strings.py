@@ -82,10 +82,12 @@ def prepare_plain_set(args: list[bytes]) -> Prepared:
 
 
 def _prepare_getset(args: list[bytes]) -> Prepared:
+    """Encodes GETSET as a SET with the GET option, or returns an error line."""
     return prepare_plain_set([*args, b"GET"])
 
 
 def _prepare_cas(args: list[bytes]) -> Prepared:
+    """Encodes `CAS KEY EXPECTED NEW`, or returns the error for a key or value that is too long."""
     _, key, expected, new = args
     if len(key) > MAX_KEY_BYTES:
         return KEY_TOO_LONG
@@ -95,6 +97,7 @@ def _prepare_cas(args: list[bytes]) -> Prepared:
 
 
 def _prepare_mset(args: list[bytes]) -> Prepared:
+    """Encodes MSET's key-value pairs, or returns the error for an unpaired key or a size limit."""
     if len(args) % 2 == 0:
         return error_line("ERR wrong number of arguments for 'mset' command")
     if any(len(key) > MAX_KEY_BYTES for key in args[1::2]):
@@ -105,6 +108,7 @@ def _prepare_mset(args: list[bytes]) -> Prepared:
 
 
 def _prepare_increment(sign: int, args: list[bytes]) -> Prepared:
+    """Encodes an INCR by `sign` times the given step, which defaults to 1, or returns an error line."""
     if len(args[1]) > MAX_KEY_BYTES:
         return KEY_TOO_LONG
     step = 1 if len(args) == 2 else parse_integer(args[2])
@@ -159,6 +163,7 @@ def _cas(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _mset(data: Keyspace, args: list[Any]) -> Result:
+    """Sets each key to its value, removes the keys' deadlines, and returns OK."""
     data.update(zip(args[1::2], args[2::2], strict=True))
     if data.expires:
         for key in args[1::2]:
@@ -179,6 +184,7 @@ def _append(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _setnx(data: Keyspace, args: list[Any]) -> Result:
+    """Sets the key unless it exists; returns 1 if the key was set, otherwise 0."""
     if args[1] in data:
         return 0
     data.put(args[1], args[2])
@@ -186,6 +192,7 @@ def _setnx(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _getdel(data: Keyspace, args: list[Any]) -> Result:
+    """Removes a string and returns its value: null for a missing key, an error for another type."""
     value = data.get(args[1])
     if value is None:
         return None
@@ -196,11 +203,13 @@ def _getdel(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _strlen(data: Keyspace, args: list[Any]) -> Result:
+    """Returns a string's length in bytes: 0 for a missing key, an error for another type."""
     value = data.get(args[1], b"")
     return len(value) if type(value) is bytes else WRONG_TYPE
 
 
 def _get(data: Keyspace, args: list[Any]) -> Result:
+    """Returns a string's value: null for a missing key, an error for another type."""
     value = data.get(args[1])
     return value if value is None or type(value) is bytes else WRONG_TYPE
 
@@ -222,6 +231,7 @@ def _mget(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _is_valid_set(args: list[Any]) -> bool:
+    """Returns whether the arguments are a key, a value and optionally a known combination of flags."""
     return (
         len(args) in (2, 3)
         and are_keys(args[:1])
@@ -231,24 +241,29 @@ def _is_valid_set(args: list[Any]) -> bool:
 
 
 def _is_valid_incr(args: list[Any]) -> bool:
+    """Returns whether the arguments are a key and an integer step."""
     return len(args) == 2 and are_keys(args[:1]) and are_integers(args[1:])
 
 
 def _is_valid_cas(args: list[Any]) -> bool:
+    """Returns whether the arguments are a key, the expected value and the new value."""
     return len(args) == 3 and are_keys(args[:1]) and are_values(args[1:])
 
 
 def _is_valid_mset(args: list[Any]) -> bool:
+    """Returns whether the arguments alternate between valid keys and valid values."""
     return len(args) % 2 == 0 and are_keys(args[::2]) and are_values(args[1::2])
 
 
 def _is_key_with_value(args: list[Any]) -> bool:
+    """Returns whether the arguments are exactly one valid key and one valid value."""
     return len(args) == 2 and is_key_with_values(args)
 
 
 def _define_counter_command(
     name: str, arity: int, summary: str, prepare: Callable[[list[bytes]], Prepared]
 ) -> Command:
+    """Returns the command table's entry for a single-key write whose reply reveals the key's value."""
     return Command(CommandSpec(name, arity, Kind.WRITE, summary, WRITE_FLAGS, 1, 1, 1, True), prepare)
 
 

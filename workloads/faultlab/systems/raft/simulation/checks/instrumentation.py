@@ -34,12 +34,14 @@ class InstrumentedRaft(Raft):
     view: ProcessView
 
     def step(self, message: Message) -> None:
+        """Handles a message, after showing vote requests and snapshot messages to the observer."""
         kind = type(message)
         if kind is VoteRequest or kind is InstallSnapshot or kind is SnapshotResponse:
             self.observer.on_message(self.view, self, message)
         super().step(message)
 
     def ready(self) -> Ready:
+        """Returns the core's next Ready, after showing the Ready to the observer."""
         ready = super().ready()
         self.observer.on_ready(self.view, self, ready)
         return ready
@@ -94,10 +96,12 @@ class InstrumentedStorage:
 
     @property
     def bytes_behind_snapshot(self) -> int:
+        """The wrapped storage's count of log bytes written since the latest snapshot."""
         return self._storage.bytes_behind_snapshot
 
     @property
     def pending_bytes(self) -> int:
+        """The wrapped storage's count of bytes that are batched but not yet submitted to the disk."""
         return self._storage.pending_bytes
 
     def add_entries(self, entries: list[Entry]) -> None:

@@ -223,12 +223,14 @@ class Observer:
         self.applied = entries[-1].index
 
     def _mark_reads(self, core: Raft) -> None:
+        """Records the coverage mark for a read served by a follower or under a leader's lease."""
         if core.role != "leader":
             self._marks.reach("follower read served")
         elif core.has_valid_lease():
             self._marks.reach("lease read served")
 
     def _on_event(self, view: ProcessView, core: Raft, event: CoreEvent) -> None:
+        """Turns a core event into coverage marks, trace records and safety checks, according to its type."""
         match event.type:
             case "RoleChanged":
                 self._on_role_changed(view, core, event)
@@ -254,6 +256,7 @@ class Observer:
                 self.report_violation(view.process.id, event.detail or "an invariant")
 
     def _on_role_changed(self, view: ProcessView, core: Raft, event: CoreEvent) -> None:
+        """Updates the view's role and term, traces the change, and marks how a leadership ended."""
         role = event.role or "follower"
         if view.role == "leader":
             if view.log.last > core.commit:
@@ -269,6 +272,7 @@ class Observer:
         )
 
     def _on_elected(self, view: ProcessView, event: CoreEvent) -> None:
+        """Records the term's winner and the election's coverage marks, and checks the new leader's log."""
         member = view.process.id
         for other in self.views.values():
             if other is not view and other.role == "leader" and other.term < event.term:
@@ -280,12 +284,14 @@ class Observer:
         self._safety.check_elected(member, event.term, view.log)
 
     def _on_campaign(self, view: ProcessView, term: int) -> None:
+        """Records a candidate, and marks a split vote if the previous term had rivals but no winner."""
         previous_candidates = self._campaigns.get(term - 1)
         if previous_candidates is not None and len(previous_candidates) > 1 and term - 1 not in self._winners:
             self._marks.reach("vote split")
         self._campaigns.setdefault(term, {})[view.process.id] = None
 
     def _on_configuration_changed(self, view: ProcessView, event: CoreEvent) -> None:
+        """Updates the view's configuration, traces the change, and records its coverage marks."""
         old, new = view.configuration, event.configuration
         assert new is not None
         view.previous_configuration, view.configuration = old, new
@@ -314,6 +320,7 @@ class Observer:
             self._marks.reach("single member grown")
 
     def _on_transfer(self, event: CoreEvent) -> None:
+        """Marks an abandoned leadership transfer, or remembers the target of a transfer in progress."""
         if event.detail == "given up":
             self._marks.reach("transfer given up")
         elif event.leader is not None:

@@ -183,6 +183,7 @@ class SafetyChecker:
             durable.state = state
 
     def _note_durable(self, member: str, entries: list[Entry]) -> None:
+        """Records that the member has each entry, identified by index and term, on its disk."""
         durable = self._durable
         for entry in entries:
             durable.setdefault((entry.index, entry.term), {})[member] = None
@@ -314,4 +315,5 @@ def _is_quorum(members: dict[str, None], configuration: Configuration) -> bool:
 
 
 def _describe_entry(term: int | None) -> str:
+    """Returns "an entry of term N" for a violation's message, or "nothing" for None."""
     return "nothing" if term is None else f"an entry of term {term}"

@@ -38,12 +38,14 @@ def format_event(event: CoreEvent) -> str | None:
 
 
 def _format_content(entry: Entry) -> str:
+    """Returns an entry's configuration or data as text, or "no-op" for an empty entry."""
     if entry.kind == EntryKind.CONFIGURATION:
         return decode_configuration(entry.data).describe()
     return entry.data.decode() or "no-op"
 
 
 def _format_details(message: Message) -> str:
+    """Returns the fields that a transcript shows for a message, such as `last=3@2` or `granted`."""
     match message:
         case messages.VoteRequest():
             text = f"last={message.last_index}@{message.last_term}"

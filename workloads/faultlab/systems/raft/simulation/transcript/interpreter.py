@@ -92,6 +92,7 @@ class Interpreter:
         return [] if quiet else self._output
 
     def _execute(self, verb: str, *args: str) -> None:
+        """Runs one transcript command; raises TranscriptError for an unknown verb or wrong argument count."""
         if verb not in self.commands:
             raise TranscriptError(f"unknown command {verb!r}; use one of {', '.join(self.commands)}")
         try:
@@ -101,6 +102,7 @@ class Interpreter:
         self.commands[verb](*args)
 
     def _get_member(self, name: str) -> TranscriptMember:
+        """Returns the member with this name; raises TranscriptError if there is none."""
         if name not in self._members:
             raise TranscriptError(f"unknown member {name!r}; create it with `cluster` or `start`")
         return self._members[name]
@@ -123,11 +125,13 @@ class Interpreter:
         return not lost
 
     def _enable(self, *features: str) -> None:
+        """Turns on features such as pre-vote; raises TranscriptError if unknown or if members exist."""
         if self._members or not set(features) <= set(_FEATURES):
             raise TranscriptError(f"`enable` goes before `cluster` and takes {', '.join(_FEATURES)}")
         self._features.update(features)
 
     def _start(self, names: tuple[str, ...], initial: Configuration) -> None:
+        """Creates members with the enabled features; raises TranscriptError for a name already in use."""
         for name in names:
             if name in self._members:
                 raise TranscriptError(f"member {name!r} already exists")
@@ -154,11 +158,13 @@ class Interpreter:
         self._output.append(f"{name} does not campaign")
 
     def _tick(self, name: str, count: str = "1") -> None:
+        """Ticks one member `count` times, and handles all members' output after each tick."""
         for _ in range(_parse_number(count)):
             self._get_member(name).core.tick()
             self._drain()
 
     def _wait(self, duration: str) -> None:
+        """Advances the members' clock by a duration such as `50ms`, without ticking any member."""
         self._now_ns += _parse_number(duration.removesuffix("ms")) * 1_000_000
 
     def _deliver(self, *names: str) -> None:
@@ -186,6 +192,7 @@ class Interpreter:
         self._in_flight = list(filter(self._is_delivered, self._in_flight))
 
     def _configure(self, name: str, *words: str) -> None:
+        """Has member `name` propose the configuration `voters NAME... [learners NAME...]`."""
         match = re.fullmatch(r"voters (.+?)(?: learners (.+))?", " ".join(words))
         if match is None:
             raise TranscriptError("expected `configure LEADER voters NAME... [learners NAME...]`")
@@ -193,10 +200,12 @@ class Interpreter:
         self._get_member(name).core.propose_configuration(Configuration(voters, (), learners))
 
     def _parse_names(self, text: str) -> tuple[str, ...]:
+        """Splits text into member names; raises TranscriptError for an unknown member."""
         return tuple(self._get_member(name).name for name in text.split())
 
 
 def _parse_number(text: str) -> int:
+    """Returns a number of one to four digits; raises TranscriptError for any other text."""
     if not re.fullmatch(r"\d{1,4}", text):
         raise TranscriptError(f"expected a number from 0 to 9999, got {text!r}")
     return int(text)

@@ -64,4 +64,5 @@ def _propose_copy(
 
 
 def _describe_node(snapshot: LoadSnapshot, node: str) -> str:
+    """Returns the node's name and its expected heat, such as "a (at 0.8 times the mean)"."""
     return f"{node} (at {formatting.format_heat(snapshot.expected_heat(node))})"

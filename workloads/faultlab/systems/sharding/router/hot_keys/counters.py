@@ -103,6 +103,7 @@ class SubShardedCounters:
         return now_s - self._confirmed_s.get(rule, -CONFIRMATION_TTL_S) < CONFIRMATION_TTL_S
 
     def _request_confirmation(self, rule: SubSharded, now_s: float) -> None:
+        """Asks each node that serves the key whether it knows the rule; records `now_s` once all confirm."""
         router, question = self._shards.router, IF_RULE_KNOWN + _encode((Op.EXISTS, rule.key))
         servers = router.find_servers(rule.key)
         pending = set(servers)
@@ -117,10 +118,12 @@ class SubShardedCounters:
             router.read_from_node(server, rule.key, question, CallbackSlot(partial(on_reply, server)))
 
     def _choose_sub_shard(self, names: tuple[bytes, ...]) -> bytes:
+        """Returns the next of the sub-shard keys in round-robin order."""
         self._round_robin += 1
         return names[self._round_robin % len(names)]
 
     def _send(self, kind: Kind, command: bytes, name: bytes, slot: Slot) -> None:
+        """Routes a command to the shard of key `name`, marked so that the rule is not applied again."""
         self._shards.router.submit(kind, RULE_APPLIED + command, name, slot)
 
     def _fan_out(

@@ -35,10 +35,12 @@ def encode_for_shard(args: list[Any], shards: int) -> bytes:
 
 
 def _merge_sizes(replies: ShardReplies) -> Result:
+    """Returns the sum of the shards' DBSIZE replies."""
     return sum(reply for reply in replies.values() if isinstance(reply, int))
 
 
 def _merge_keys(replies: ShardReplies) -> Result:
+    """Concatenates the shards' KEYS replies, or returns an error if they exceed `MAX_REPLY_BYTES`."""
     keys: list[Result] = []
     for reply in replies.values():
         if isinstance(reply, list):

@@ -77,6 +77,7 @@ class NodeKeyLister:
         return self._leads_shard_of(key if key in self._router.rule_book.counters else name)
 
     def _leads_shard_of(self, name: bytes) -> bool:
+        """Returns whether this node leads the key's shard, or has a replica while no leader is known."""
         group = self._maps.group_of(name)
         return group is not None and self._topology.is_responsible_for(group)
 

@@ -153,6 +153,7 @@ class RangeCommands:
 
 
 def _restore_client_keys(rows: list[list[Any]]) -> list[list[Any]]:
+    """Returns the rows with each stored key converted back to the key that clients use."""
     return [[to_client_key(row[0]), *row[1:]] for row in rows]
 
 
@@ -190,4 +191,5 @@ def _is_within_one_prefix(start: bytes, end: bytes | None, prefixes: list[bytes]
 
 
 def _ends_at_or_before(end: bytes | None, last: bytes | None) -> bool:
+    """Returns whether the bound `end` is at most `last`. A bound of None is infinite."""
     return last is None or (end is not None and end <= last)

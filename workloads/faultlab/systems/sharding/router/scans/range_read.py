@@ -64,6 +64,10 @@ class RangeRead:
         self._query_shards(region, command, self._on_replies)
 
     def _on_replies(self, replies: ShardReplies | str) -> None:
+        """Adds the shards' rows, then queries the next shard or reports the result.
+
+        An error ends the read.
+        """
         if isinstance(replies, str):
             self._on_result(replies)
             return
