@@ -37,6 +37,7 @@ class Window:
         return self.start_ns <= time_ns < self.end_ns
 
     def overlap_ns(self, other: "Window") -> int:
+        """Returns how long the two windows overlap, or 0 if they do not."""
         return max(min(self.end_ns, other.end_ns) - max(self.start_ns, other.start_ns), 0)
 
     @property
@@ -142,6 +143,7 @@ def measure_failover(operations: Sequence[Operation], injected_ns: int) -> Measu
 
 
 def measure_outage(outage: Window, reason: str) -> MeasuredDuration:
+    """Returns the outage's length in milliseconds as a measurement that also keeps its window."""
     return MeasuredDuration(outage.length_ns / NS_PER_MS, reason, outage=outage)
 
 

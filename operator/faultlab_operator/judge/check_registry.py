@@ -11,6 +11,7 @@ from faultlab_operator.systems.checks import Check, Measure, make_default_phrase
 
 
 def _collect_system_measures() -> dict[str, Check[Measure]]:
+    """Returns the checks of all kinds of system that a `Measure` decides, by name."""
     measures: dict[str, Check[Measure]] = {}
     for system in SYSTEMS.values():
         measures.update(system.checks.decided_by(Measure))

@@ -92,6 +92,10 @@ def _collect_expectations(record: RunRecord) -> list[ExpectEntry]:
 
 
 def _choose_verdict(record: RunRecord, checks: Sequence[CheckRecord], doubts: Sequence[Reason]) -> Verdict:
+    """Returns Pass, Fail or Inconclusive from the checks' results and the doubts.
+
+    A failure that is a proof in any run overrides every doubt; other failures need a valid run.
+    """
     invalidity = [reason.doubt for reason in doubts if reason.doubt.invalidates]
     failed = [check for check in checks if check.result == "fail"]
     if any(_is_proof_in_any_run(record, check) for check in failed):

@@ -9,6 +9,7 @@ from faultlab_operator.runs.doubt import Doubt
 
 
 def _iter_doubts() -> Iterator[Doubt]:
+    """Yields the judge's doubts in order of definition, with those of the kinds of fault among them."""
     for value in vars(doubts).values():
         if isinstance(value, Doubt):
             yield value

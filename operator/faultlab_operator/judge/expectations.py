@@ -67,6 +67,7 @@ def check_expectations(expect: Sequence[ExpectEntry], findings: CheckContext) ->
 
 
 def _get_check_name(entry: ExpectEntry) -> str:
+    """Returns the name of the entry's check, or of the check that finds the entry's anomaly."""
     return find_check_for_anomaly(entry.anomaly) if entry.anomaly else str(entry.check)
 
 

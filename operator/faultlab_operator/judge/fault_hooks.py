@@ -44,6 +44,8 @@ def run_fault_check(
 
 
 def _build_judged_run(run: RecordedRun, timeline: Timeline) -> JudgedRun:
+    """Returns the view of a run that verdict hooks get: its record, operations, time span and periods."""
+
     def get_period(name: str) -> NamedPeriod:
         spans = [(window.start_ns, window.end_ns) for window in timeline.get_period(name).windows]
         return NamedPeriod(describe_period(name), spans)

@@ -30,6 +30,7 @@ MAX_OFFENDING_EVENTS = 20
 
 
 def _collect_invariants() -> dict[str, Check[Invariant]]:
+    """Returns the checks of all kinds of system that an `Invariant` decides, by name."""
     invariants: dict[str, Check[Invariant]] = {}
     for system in SYSTEMS.values():
         invariants.update(system.checks.decided_by(Invariant))
@@ -153,6 +154,7 @@ def iter_system_runs(
 
 
 def _group_by_member(events: Iterable[RunEvent]) -> dict[str, list[RunEvent]]:
+    """Returns the events that members reported, by member. Events from other sources are left out."""
     by_member: dict[str, list[RunEvent]] = {}
     for event in events:
         if event.source == "member" and event.subject is not None:
@@ -163,6 +165,7 @@ def _group_by_member(events: Iterable[RunEvent]) -> dict[str, list[RunEvent]]:
 def _select_system_events(
     record: RunRecord, name: str, by_member: Mapping[str, list[RunEvent]]
 ) -> list[RunEvent]:
+    """Returns the events of the named system's members, including temporary members, ordered by id."""
     members = (*record.members.get(name, ()), *record.passing.get(name, ()))
     events: list[RunEvent] = []
     for member in members:
@@ -171,12 +174,14 @@ def _select_system_events(
 
 
 def _list_components(record: RunRecord, name: str, system: System[Any]) -> tuple[str, ...]:
+    """Returns the names of the system's components, as its topology derives them from the recorded spec."""
     return system.topology.parts(
         {"metadata": {"name": name.rpartition("/")[2]}, "spec": record.get_system_spec(name)}
     )
 
 
 def _check_events(name: str, check: Invariant, events: Sequence[RunEvent]) -> CheckRecord:
+    """Runs an invariant over the events, and returns a timed record with any offending events."""
     started = time.perf_counter()
     outcome = to_check_outcome(check.run(events))
     elapsed_ms = (time.perf_counter() - started) * 1000

@@ -20,6 +20,7 @@ class LeadershipPeriod:
     """The later term that the leader learnt of. None if it stopped by itself or died."""
 
     def contains(self, time_ns: int) -> bool:
+        """Returns whether the member led at this time. The end is exclusive, and None means no end."""
         return self.start_ns <= time_ns and (self.end_ns is None or time_ns < self.end_ns)
 
 

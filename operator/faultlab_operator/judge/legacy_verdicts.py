@@ -49,6 +49,7 @@ def _upgrade_retry_advice(verdict: VerdictDocument) -> VerdictDocument:
 
 
 def _upgrade_record(record: CheckRecord) -> CheckRecord:
+    """Fills in the fields that an old record lacks from its name and message. Leaves a new one as is."""
     if record.check:
         return record
     name = _NAME.fullmatch(record.name)

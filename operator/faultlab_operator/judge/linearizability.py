@@ -127,6 +127,7 @@ def _estimate_damage(result: CheckResult) -> Damage:
 
 
 def _serialize_window(result: CheckResult) -> dict[str, Any]:
+    """Returns a violation's evidence as JSON: the key, its operations, and the longest valid order."""
     return {
         "key": result.key,
         "window": [serialize_operation(operation) for operation in result.window[:MAX_EVIDENCE]],

@@ -44,6 +44,7 @@ def explain_stalls(stalls: Sequence[LoadChange]) -> list[Reason]:
 
 
 def _blocked_ns(stall: LoadChange) -> int:
+    """Returns how long the user's code blocked the load, or 0 if the stall has no known blocker."""
     return 0 if stall.blocker is None else stall.blocker.blocked_ns
 
 
@@ -55,6 +56,7 @@ def _is_caused_by_machine(stall: LoadChange) -> bool:
 
 
 def _make_blocked_reason(stall: LoadChange, blocker: Blocker) -> Reason:
+    """Returns the doubt that names the line of code that blocked the load, with advice on fixing it."""
     length, time = format_duration(blocker.blocked_ns), format_history_time(stall.time_ns)
     how_long = f"for {length} at {time}"
     if blocker.repeated:

@@ -37,6 +37,7 @@ class Elections:
     """Whether the system has several leaders at a time, and has picked the elections that matter."""
 
     def list_events_since(self, wall_time_ns: int) -> list[RunEvent]:
+        """Returns the elections that took place at or after the wall time."""
         return [event for event in self.events if parse_wall_ns(event.wall_time) >= wall_time_ns]
 
     def find_leader_before(self, wall_time_ns: int | None) -> str | None:
@@ -52,6 +53,7 @@ class Elections:
         return None if latest is None else latest.subject
 
     def list_terms_since(self, wall_time_ns: int) -> tuple[int, ...]:
+        """Returns the distinct terms of the elections at or after the wall time, in order of occurrence."""
         terms = [event.term for event in self.list_events_since(wall_time_ns) if event.term is not None]
         return tuple(dict.fromkeys(terms))
 

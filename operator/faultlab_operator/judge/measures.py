@@ -135,6 +135,7 @@ def _measure_failover_without_terms(run: MeasureInputs, fault: Window) -> Measur
 
 
 def _measure_unavailability(run: MeasureInputs, fault: FaultWindow) -> MeasuredDuration:
+    """Measures the longest time without a successful write that overlaps the fault."""
     return availability.measure_unavailability(run.operations, fault.window)
 
 

@@ -47,6 +47,7 @@ def _shows_damage(check: CheckRecord) -> bool:
 
 
 def _format_files(failures: Sequence[PowerFailure]) -> str:
+    """Lists the first few files that the failures could not follow, with reasons, or says "its files"."""
     files: list[str] = []
     for failure in failures:
         files += [f"{file.path} ({_explain_unfollowed(file.reason)})" for file in failure.unfollowed]
@@ -54,10 +55,12 @@ def _format_files(failures: Sequence[PowerFailure]) -> str:
 
 
 def _format_first_few(items: Sequence[str]) -> str:
+    """Joins the first MAX_NAMES_IN_REASON items in a phrase that ends with "others" if there are more."""
     return join_names([*items[:MAX_NAMES_IN_REASON], "others"] if len(items) > MAX_NAMES_IN_REASON else items)
 
 
 def _explain_unfollowed(reason: str) -> str:
+    """Returns in words why a file was not followed. An unknown reason is returned unchanged."""
     return _UNFOLLOWED_REASONS.get(reason, reason)
 
 
@@ -86,6 +89,7 @@ def build_power_failure_tables(record: RunRecord) -> Iterator[TableRecord]:
 
 
 def _iter_file_rows(failure: PowerFailure) -> Iterator[tuple[str, str, str]]:
+    """Yields the pod, path and reason of each unfollowed file, and a last row if there may be more."""
     for file in failure.unfollowed:
         yield failure.pod, file.path, _explain_unfollowed(file.reason)
     if len(failure.unfollowed) >= MAX_UNFOLLOWED:

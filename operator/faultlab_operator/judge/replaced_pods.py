@@ -60,6 +60,7 @@ def check_successors(name: str, record: RunRecord, starvation: Starvation) -> Ch
 def _check_unready_successors(
     name: str, record: RunRecord, fault: FaultRecord, starvation: Starvation
 ) -> CheckRecord:
+    """Returns a failure for new pods that were not ready in time, unless CPU starvation excuses it."""
     assert fault.replacement is not None
     assert fault.onset is not None
     assert fault.healed_at is not None
@@ -100,6 +101,8 @@ def build_replacement_tables(record: RunRecord) -> Iterator[TableRecord]:
 
 
 def _iter_rows(record: RunRecord, replacement: Replacement) -> Iterator[tuple[str, ...]]:
+    """Yields a table row for each refused eviction, each removed pod, and each new pod."""
+
     def format_at(wall_time: str) -> str:
         return format_history_time(to_history_ns(record, wall_time))
 

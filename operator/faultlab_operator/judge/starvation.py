@@ -147,6 +147,7 @@ class Starvation:
         return replace(check, result="unknown", message=message, damage=None, busy_machine=True)
 
     def _stalled_ns(self, windows: Sequence[Window]) -> int:
+        """Returns for how long the load was stalled within the windows."""
         total_ns = 0
         for stall in self._load_stalls:
             total_ns += sum(stall.overlap_ns(window) for window in windows)
@@ -160,6 +161,7 @@ def find_busy_machine_doubts(checks: Sequence[CheckRecord]) -> list[Reason]:
 
 
 def _read_intervals(machine: MachineCpu, zero_ns: int) -> Iterator[_Interval]:
+    """Yields the CPU usage and pressure between each two readings, with times relative to `zero_ns`."""
     for first, last in pairwise(machine.readings):
         if (length_s := (last.time_ns - first.time_ns) / NS_PER_S) <= 0:
             continue

@@ -96,12 +96,14 @@ def _group_by_entry(record: RunRecord) -> list[list[FaultTraffic]]:
 
 
 def _make_idle_reason(traffic: FaultTraffic) -> Reason:
+    """Returns the doubt for a fault that met only start-up traffic, idle links, or idle pods."""
     if traffic.met == "startUp":
         return doubts.ONLY_AT_START.make_reason(fault=traffic.fault)
     return _make_idle_links_reason(traffic) if traffic.on_links else _make_idle_pods_reason(traffic)
 
 
 def _make_idle_pods_reason(traffic: FaultTraffic) -> Reason:
+    """Returns the doubt that a fault's targets were idle, with where the work went and what to change."""
     targets = [pod for pod in traffic.pods if pod.is_target]
     groups = {pod.group for pod in targets}
     replicas = [pod for pod in traffic.pods if pod.group in groups and pod.share]
@@ -120,6 +122,7 @@ def _make_idle_pods_reason(traffic: FaultTraffic) -> Reason:
 
 
 def _make_idle_links_reason(traffic: FaultTraffic) -> Reason:
+    """Returns the doubt that a fault's links were idle, which names the pods that had work."""
     return doubts.IDLE_LINKS.make_reason(fault=traffic.fault, went=_format_pods_with_work(traffic))
 
 
@@ -137,6 +140,7 @@ def _has_background_traffic(pods: Sequence[PodTraffic]) -> bool:
 
 
 def _format_first_few(texts: list[str]) -> str:
+    """Joins the texts in a phrase of at most MAX_NAMED items, the last of which counts any others."""
     if len(texts) > MAX_NAMED:
         texts = [*texts[: MAX_NAMED - 1], f"{len(texts) - MAX_NAMED + 1} more"]
     return join_names(texts) if texts else ""

@@ -58,6 +58,7 @@ def find_invalidity_reasons(measured: Measurements, subject: Subject) -> list[Re
 
 
 def _convert_operator_reasons(measured: Measurements) -> list[Reason]:
+    """Turns each reason that the operator recorded into the doubt of an aborted or interrupted run."""
     reasons: list[Reason] = []
     for message in measured.record.reasons:
         doubt = doubts.ABORTED if message == measured.record.abort_reason else doubts.INTERRUPTED
@@ -66,6 +67,7 @@ def _convert_operator_reasons(measured: Measurements) -> list[Reason]:
 
 
 def _find_unstarted_fault_doubts(measured: Measurements) -> list[Reason]:
+    """Returns a doubt if planned faults never began, unless the load ended early after some had run."""
     record, spec = measured.record, measured.record.scenario_spec
     planned = len(spec.timeline) or bool(spec.nemesis)
     missing = planned - len(record.faults)

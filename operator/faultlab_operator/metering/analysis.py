@@ -76,11 +76,13 @@ class TrafficAnalysis:
         return sorted(counts, key=counts.__getitem__, reverse=True)
 
     def _compute_fault_span(self, fault: FaultRecord) -> Span:
+        """Returns the wall time from the fault's onset to its heal, or to now if it is not healed."""
         assert fault.onset is not None
         end_s = parse_wall_ns(fault.healed_at) / NS_PER_S if fault.healed_at else self._traces.now_s
         return Span(parse_wall_ns(fault.onset) / NS_PER_S, end_s)
 
     def _classify_affected_traffic(self, fault: FaultRecord) -> TrafficKind:
+        """Returns what the fault disturbed: `startUp`, `work`, `unclear`, `nothing` or `unmeasured`."""
         useful = [
             stream for stream in self._iter_disturbed_streams(fault) if stream.traffic_class != "chatter"
         ]
@@ -157,6 +159,7 @@ class TrafficAnalysis:
                     )  # The node may hide the other end of the link.
 
     def _count_pod_traffic(self, fault: FaultRecord) -> tuple[PodTraffic, ...]:
+        """Returns each measured pod's messages before and during the fault, and share of its group."""
         span = self._spans[fault.name]
         present, targets = self._find_measured_members(span), _get_target_pods(fault)
         counts = {
@@ -196,6 +199,7 @@ def _count_messages(streams: Iterable[Stream], loaded: Span, fault: Span) -> Cou
 
 
 def _may_be_among(address: str, addresses: AddressSet) -> bool:
+    """Returns whether the address is in the set. Merged flows may be, and the node is not."""
     try:
         return ip_address(address).packed in addresses
     except ValueError:  # The node, or the flows beyond the limit, which were merged.

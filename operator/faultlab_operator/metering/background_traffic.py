@@ -58,6 +58,7 @@ class RunSpans(NamedTuple):
 
     @property
     def under_load(self) -> list[Span]:
+        """The spans `calm` and `loaded`, each only if it lasts at least MIN_SPAN_S."""
         return [span for span in (self.calm, self.loaded) if span.length_s >= MIN_SPAN_S]
 
 
@@ -163,6 +164,7 @@ def find_greetings(flow: Flow, shapes: Iterable[Shape], times: RunSpans, *, is_c
 
 
 def count_opened_connections(flow: Flow, span: Span) -> int:
+    """Returns the number of attempts to connect that the flow had within the span."""
     return sum(series.count(span) for shape, series in flow.items() if shape.size == CONNECT)
 
 
@@ -208,5 +210,6 @@ def _may_yet_recur(series: Series, times: RunSpans, witnesses: Sequence[Witness]
 
 
 def _median_gap_s(series: Series) -> float | None:
+    """Returns the median time between readings at which the counter grew, or None for fewer than two."""
     gaps = [later - earlier for earlier, later in pairwise(series.times_s)]
     return statistics.median_high(gaps) if gaps else None

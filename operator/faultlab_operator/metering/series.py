@@ -56,5 +56,6 @@ class Series:
         return max(growth, default=0)
 
     def _find_index_range(self, span: Span) -> tuple[int, int]:
+        """Returns the start and the exclusive end of the indexes of the readings within the span."""
         first = bisect_right(self.times_s, span.start_s)
         return first, max(bisect_right(self.times_s, span.end_s), first)

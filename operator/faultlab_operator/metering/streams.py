@@ -82,6 +82,7 @@ class Streams:
         return series.times_s[-1] <= self.load.start_s + START_UP_S
 
     def _find_load_span(self) -> Span | None:
+        """Returns the span from the first to the last message of the load, or None if none was seen."""
         flows = list(self._iter_load_flows())
         for trace in self._traces.by_uid.values():
             if trace.pod.is_load:
@@ -97,6 +98,7 @@ class Streams:
         return Span(min(first_times_s), max(last_times_s))
 
     def _iter_load_flows(self) -> Iterator[Flow]:
+        """Yields the members' flows whose peer is the load's pod."""
         for trace in self.members:
             for key, flow in trace.flows.items():
                 if (peer := self._traces.get_pod_by_address(key.address)) is not None and peer.is_load:
@@ -113,6 +115,7 @@ class Streams:
         return not (self._node_relays or background_traffic.exceeds_probes(from_node, times))
 
     def _classify_flow(self, trace: Trace, key: FlowKey, fault: Span) -> dict[Shape, TrafficClass]:
+        """Classifies each shape of message that a flow carried under load as work, background or unclear."""
         flow, times = trace.flows[key], self.compute_spans(trace, fault)
         # Attempts to connect only say something if nothing else passed: a dead pod gets many.
         has_payload = any(shape.size != CONNECT and flow[shape].times_s[0] <= fault.end_s for shape in flow)
@@ -130,6 +133,7 @@ class Streams:
         return classes | dict.fromkeys(by_products, "chatter")
 
     def _classify_shape(self, trace: Trace, key: FlowKey, shape: Shape, fault: Span) -> TrafficClass:
+        """Returns whether a flow's messages of one shape are work, background traffic or unclear."""
         series, times = trace.flows[key][shape], self.compute_spans(trace, fault)
         if shape.size == OTHER_SIZE:  # Background traffic repeats itself, and has few sizes.
             return "unclear" if key.address == NODE else "work"
@@ -165,6 +169,7 @@ class Streams:
         return 0.5 <= opened / max(self._probes_per_s * span.length_s, 1) <= 1.5
 
     def _get_client_group(self, trace: Trace, key: FlowKey) -> str:
+        """Returns the group of the side that opened the flow, which is the traced pod or its peer."""
         return trace.pod.group if key.is_client else self._to_group_key(key).address
 
     def _find_witnesses(self, trace: Trace, key: FlowKey, shape: Shape, fault: Span) -> Iterator[Witness]:

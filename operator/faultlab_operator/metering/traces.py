@@ -28,6 +28,7 @@ class Pod(NamedTuple):
 
     @property
     def is_load(self) -> bool:
+        """Whether this is the load's pod, which has no group."""
         return not self.group
 
 
@@ -123,6 +124,7 @@ class Traces:
             self._count(trace, time_s, reading)
 
     def _count(self, trace: Trace, time_s: float, reading: MeterReading) -> None:
+        """Adds a meter's reading to the pod's trace, by flow and shape. Flows beyond MAX_FLOWS are merged."""
         for reported_flow in reading.flows:
             if reported_flow.peer in trace.pod.addresses:
                 continue  # A network fault sends the pod's incoming packets out again, on their detour.
@@ -139,6 +141,7 @@ class Traces:
 
 
 def _get_or_add_series(flow: Flow, shape: Shape) -> Series:
+    """Returns the flow's series for a similar shape, or adds one. Beyond MAX_SIZES, new sizes share one."""
     similar = next((candidate for candidate in flow if candidate.resembles(shape)), None)
     if similar is None:
         similar = shape if len(flow) < MAX_SIZES or shape.size <= 0 else Shape(False, OTHER_SIZE)

@@ -136,6 +136,7 @@ class MemberTracker:
             yield RunEvent(0, warm_up_times[0], "member", "Started", "", subject=member)
 
     def _build_document(self, name: str, at_ms: int, has_leader_role: bool) -> System:
+        """Returns a system's document at a time, with the members in an outage marked unreachable."""
         views = {member: view for member, view in self._views[name].items() if member not in self._absent}
         for member, from_ms, until_ms in self._outages:
             if member in views and from_ms <= at_ms and (until_ms is None or at_ms < until_ms):
@@ -155,6 +156,7 @@ class MemberTracker:
 
 
 def _rebuild_manifest(record: RunRecord, name: str) -> dict[str, Any]:
+    """Returns a minimal manifest of the named system from the run's record: kind, name and spec."""
     return {
         "kind": record.kinds_of_systems.get(name, ""),
         "metadata": {"name": name.rpartition("/")[2]},

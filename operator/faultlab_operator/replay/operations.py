@@ -38,6 +38,7 @@ class _TickCounts:
         self.handovers = 0
 
     def to_slice(self) -> Slice:
+        """Returns the tick's counts by outcome, with its median and 99th percentile of latency."""
         latencies_ms = sorted(self.latencies_ms)
         return Slice(
             **self.ended, p50_ms=round_percentile(latencies_ms, 50), p99_ms=round_percentile(latencies_ms, 99)
@@ -94,11 +95,13 @@ def read_events_and_cache_ticks(
 
 
 def _build_cache_key(path: Path, since_ms: int, load: str, system: str | None) -> str:
+    """Returns a key that changes with the history file's size or modification time, or the arguments."""
     stat = path.stat()
     return f"{stat.st_size} {stat.st_mtime_ns} {since_ms} {load} {system}"
 
 
 def _save_cache(file: Path, cache: _TickCache) -> None:
+    """Writes the ticks to the file as compressed JSON, and ignores a failure to write."""
     with suppress(OSError):  # Without the cache, the next replay only takes longer.
         replace_file(file, gzip.compress(msgspec.json.encode(cache), 1))
 
@@ -167,6 +170,7 @@ class _TickBuilder:
             yield Holds(self._end_ms, self._system)
 
     def _emit_tick(self) -> Iterator[Tick | Holds]:
+        """Yields the current tick, and the locks' holders if they changed, then begins the next tick."""
         end_ms = self._end_ms
         yield Tick(end_ms, loads={self._load: self._counts.to_slice()})
         if self._system is not None and self._last_emitted != tuple(self._held.values()):

@@ -116,6 +116,7 @@ def _keep_last_changes(changes: list[Change]) -> Iterator[Change]:
 
 
 def _iter_run_documents(run: RecordedRun) -> Iterator[Run]:
+    """Yields the run's document at the start of each phase, and a last one with the verdict, if any."""
     record, verdict = run.record, run.verdict
     spans = tuple(
         PhaseSpan(phase.name, parse_unix_ms(phase.started_at) or 0, parse_unix_ms(phase.ended_at))
@@ -169,6 +170,7 @@ def _choose_end_ms(run: RecordedRun, verdict: VerdictDocument, spans: Sequence[P
 
 
 def _get_load_id(run: RecordedRun) -> str:
+    """Returns the id of the run's LoadTest or, without a load, an id for the system's own clients."""
     spec = run.record.spec.get("load")
     if spec:
         return format_id(Key("LoadTest", run.record.namespace, spec["system"]["name"]))
@@ -177,6 +179,7 @@ def _get_load_id(run: RecordedRun) -> str:
 
 
 def _iter_load_documents(run: RecordedRun) -> Iterator[Load]:
+    """Yields the load's document as running, finishing and finished; nothing if the load never started."""
     record = run.record
     since_ms = parse_unix_ms(record.load_started_at)
     if since_ms is None:
@@ -339,6 +342,9 @@ def read_history_for_replay(directory: Path) -> Iterator[Event]:
 
 
 def _create_request_classifier(run: RecordedRun) -> RequestClassifier | None:
+    """Returns a classifier with the scenario's rules for failed requests, or None unless the load sends
+    requests.
+    """
     return RequestClassifier((), run.record.scenario_spec) if run.record.is_request_load else None
 
 
@@ -360,6 +366,7 @@ def _iter_history_documents(run: RecordedRun, marks: Sequence[Mark]) -> Iterator
 
 
 def main() -> int:
+    """Prints the replay of the run directory in `argv[1]` as JSON. Returns 2 if the run cannot be read."""
     try:
         document = build_replay(Path(sys.argv[1]))
     except RecordError as error:

@@ -21,6 +21,7 @@ def map_members_to_systems(record: RunRecord) -> dict[str, str]:
 
 
 def select_joins_and_leaves(events: Iterable[RunEvent]) -> list[RunEvent]:
+    """Returns the scenario's events in which a pod joined or left a system."""
     return [event for event in events if event.source == "scenario" and event.type in (JOINED, LEFT)]
 
 

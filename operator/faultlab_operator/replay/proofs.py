@@ -143,6 +143,7 @@ def _prove_with_requests(check: CheckRecord, evidence: Mapping[str, Any], since_
 
 
 def _prove_cycle(check: CheckRecord, evidence: Mapping[str, Any], since_ms: int) -> Proof:
+    """Returns the proof for a dependency cycle: its operations, and why each must precede the next."""
     labels = {encoded["index"]: encoded["label"] for encoded in evidence["operations"]}
     steps = tuple(CycleStep(labels[step["before"]], step["why"]) for step in evidence["cycle"])
     in_cycle = {step.operation for step in steps}
@@ -161,6 +162,7 @@ def _prove_cycle(check: CheckRecord, evidence: Mapping[str, Any], since_ms: int)
 
 
 def _prove_two_holders(check: CheckRecord, evidence: Mapping[str, Any], since_ms: int) -> Proof:
+    """Returns the proof that two clients held a lock at once, with a bar for each tenure."""
     holders, bars = evidence["holders"], []
     for number, tenure in enumerate(holders):
         pod, client = parse_tenure_owner(tenure["hold"])
@@ -197,6 +199,7 @@ def _prove_no_valid_order(check: CheckRecord, evidence: Mapping[str, Any], since
 
 
 def _explain_no_valid_order(key: str | None, possible_values: ValueTrace | None) -> str:
+    """Returns why a key's operations are not linearizable, with the values that it could have, if known."""
     key_text = "the key" if key is None else f"the key {key}"
     if possible_values is None:
         return (
@@ -215,6 +218,7 @@ def _explain_no_valid_order(key: str | None, possible_values: ValueTrace | None)
 
 
 def _iter_value_intervals(possible_values: ValueTrace, since_ms: int) -> Iterator[Held]:
+    """Yields the values that the key could have in each interval, with times in Unix milliseconds."""
     for stretch in possible_values.stretches:
         values = tuple(map(_format_state, stretch.states))
         yield Held(_to_unix_ms(stretch.start, since_ms), _to_unix_ms(stretch.end, since_ms), values)
@@ -230,6 +234,7 @@ def _format_state(state: str) -> str:
 
 
 def _prove_stale_read(check: CheckRecord, evidence: Mapping[str, Any], count: int, since_ms: int) -> Proof:
+    """Returns the proof that shows one of `count` stale reads beside the write that it missed."""
     read = _decode_operation(evidence)
     newer = _decode_operation(evidence["newer"])
     why = (
@@ -244,6 +249,7 @@ def _prove_stale_read(check: CheckRecord, evidence: Mapping[str, Any], count: in
 def _prove_lost_writes(
     check: CheckRecord, writes: Sequence[Mapping[str, Any]], count: int, since_ms: int
 ) -> Proof:
+    """Returns the proof that shows up to MAX_EXAMPLES of `count` lost writes as bars."""
     why = (
         "Clients were told that these writes had succeeded. In the end their keys show neither them nor "
         "anything newer."
@@ -275,6 +281,7 @@ def _decode_operation(encoded: Mapping[str, Any]) -> Operation:
 
 
 def _to_bar(operation: Operation, since_ms: int, *, with_key: bool = False) -> OffendingOperation:
+    """Converts an operation into a labelled bar of a proof, with times in Unix milliseconds."""
     return OffendingOperation(
         operation.index,
         f"{_describe_action(operation)} ({operation.key})"
@@ -322,10 +329,12 @@ def _describe_action(operation: Operation) -> str:
 
 
 def _to_unix_ms(time_ns: int, since_ms: int) -> float:
+    """Converts a time on the history's clock, which began at `since_ms`, to Unix milliseconds."""
     return round(since_ms + time_ns / NS_PER_MS, 3)
 
 
 def _to_mark(event: Mapping[str, Any]) -> Mark:
+    """Converts a member's event from a check's evidence into an alarm mark."""
     return Mark(
         parse_unix_ms(event["wallTime"]) or 0,
         event["type"],

@@ -64,6 +64,7 @@ class Throughput:
         return Slice(ok, fail, info, window.p50_ms, window.p99_ms)
 
     def _interpolate_totals(self, at_ms: int) -> tuple[int, int, int]:
+        """Returns the totals of ok, failed and unknown operations at a time, interpolated between samples."""
         before: _Sample | None = None
         for sample in self._samples:
             if sample.at_ms >= at_ms:

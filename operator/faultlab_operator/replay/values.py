@@ -33,6 +33,7 @@ def format_value(value: Any, function: str = "") -> str:
 
 
 def _format_record(record: Mapping[str, Any], function: str) -> str:
+    """Returns a mapping briefly: its field named `function` or "value", if any, and its short fields."""
     subject = next((name for name in (function, "value") if name in record), None)
     fields = [
         f"{name} {format_value(value)}"

@@ -49,6 +49,10 @@ def build_system_document(
     drawing: Drawing | None = None,
     workloads: Mapping[str, str] = MappingProxyType({}),
 ) -> System:
+    """Returns a system's document with its members, leader and highest term.
+
+    `message` is kept only if the system is not ready.
+    """
     terms = [view.status.term for view in views.values() if view.status is not None and view.status.term]
     return System(
         at_ms=at_ms,
@@ -70,6 +74,7 @@ def build_system_document(
 
 
 def _build_member_document(view: MemberView, placement: Place | None, workload: str | None) -> Member:
+    """Returns a member's document with its placement, and with its reported status if there is one."""
     status = view.status
     role, component = (None, None) if placement is None else (placement.role, placement.part)
     if status is None:
@@ -155,6 +160,7 @@ def build_bundle_documents(cut: Sequence[CutEdge], degraded: Sequence[CutEdge]) 
 
 
 def _group_into_bundles(edges: Sequence[CutEdge], state: Literal["cut", "slow"]) -> list[Bundle]:
+    """Groups the links so that all targets with the same set of sources form one bundle."""
     targets: dict[frozenset[str], list[str]] = {}
     for target, sources in group_sources_by_target(edges).items():
         targets.setdefault(sources, []).append(target)

@@ -128,4 +128,5 @@ def _draw_lane(
 
 
 def _get_bucket_height(bucket: Bucket) -> int:
+    """Returns the largest of the bucket's plotted values: reads plus writes, refused, or unknown."""
     return max(bucket.reads + bucket.writes, bucket.refused, bucket.unknown)

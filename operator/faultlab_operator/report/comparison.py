@@ -56,6 +56,7 @@ class JudgedRun(NamedTuple):
 
     @property
     def lesson(self) -> Summary:
+        """The summary at the top of the run's verdict."""
         return get_summary(self.verdict)
 
     @property
@@ -86,10 +87,12 @@ def compare_numbers(before: JudgedRun, after: JudgedRun) -> list[Difference]:
 
 
 def _list_check_results(verdict: VerdictDocument) -> dict[str, str]:
+    """Returns each check's result under the row label "check NAME"."""
     return {f"check {check.name}": check.result for check in verdict.checks}
 
 
 def _to_differences(rows: Sequence[Row]) -> list[Difference]:
+    """Converts rows that compare two runs into differences, each with the name and both texts."""
     return [Difference(row.name, *row.texts) for row in rows]
 
 
@@ -106,6 +109,7 @@ _FIGURE_NAMES: Final = {"acknowledged writes lost": "writesLost", "unavailabilit
 
 
 def _build_measured_rows(runs: Sequence[JudgedRun]) -> list[Row]:
+    """Returns the rows that compare the runs' numbers, served load, component outcomes and table cells."""
     verdicts = [judged.verdict for judged in runs]
     rows = build_rows([_format_general_numbers(judged) for judged in runs])
     if any(verdict.served is not None for verdict in verdicts):
@@ -115,6 +119,7 @@ def _build_measured_rows(runs: Sequence[JudgedRun]) -> list[Row]:
 
 
 def _list_component_outcomes(verdict: VerdictDocument) -> dict[str, str]:
+    """Returns the summary of what happened to each component, by the component's name."""
     return {part.name: part.happened for part in verdict.parts}
 
 
@@ -143,6 +148,10 @@ def _format_general_numbers(judged: JudgedRun) -> dict[str, str]:
 
 
 def _format_served(share: float | None) -> str:
+    """Returns the share of the load that was served in percent.
+
+    None means that there was capacity for all.
+    """
     return "there was capacity for all" if share is None else format_percent(share)
 
 
@@ -227,6 +236,7 @@ def _embed_replays(runs: Sequence[JudgedRun], limit: int) -> list[tuple[str, str
 
 
 def _get_first_fault_s(time_axis: TimeAxis) -> float:
+    """Returns when the earliest fault on the axis began. The axis must have a fault."""
     return min(band.start_s for band in time_axis.bands)
 
 

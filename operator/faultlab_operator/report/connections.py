@@ -66,6 +66,7 @@ def _draw_attempts(time_axis: TimeAxis, attempts: Sequence[ConnectionAttempt]) -
 
 
 def _draw_endpoints(time_axis: TimeAxis, levels: Sequence[EndpointCounts]) -> Markup:
+    """Draws the number of ready endpoints over time, and marks the times at which there was none."""
     highest = max(1, *(level.ready for level in levels))
     y = LinearScale(0, highest * HEADROOM, HEIGHT - BOTTOM, TOP)
     # One box for each pixel and count is enough, however often pods come and go.
@@ -82,8 +83,10 @@ def _draw_endpoints(time_axis: TimeAxis, levels: Sequence[EndpointCounts]) -> Ma
 
 
 def _format_box(left: float, right: float, bottom: float, top: float) -> str:
+    """Returns the SVG path commands for a rectangle."""
     return f"M{left:.1f} {bottom:.1f}V{top:.1f}H{right:.1f}V{bottom:.1f}z"
 
 
 def _draw_paths(shapes: dict[str, list[str]]) -> list[Markup]:
+    """Returns one SVG path for each CSS class that has boxes, with all those boxes in it."""
     return [element("path", class_=colour, d="".join(boxes)) for colour, boxes in shapes.items() if boxes]

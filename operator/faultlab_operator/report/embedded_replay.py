@@ -50,6 +50,7 @@ def embed_replay(changes: Sequence[Change], proofs: Sequence[Proof], limit: int)
 
 
 def _pack(changes: Sequence[Change], proofs: Sequence[Proof]) -> str:
+    """Returns the changes and proofs as JSON, compressed with gzip and encoded in Base64."""
     document = msgspec.json.encode(Recording(tuple(changes), tuple(proofs)))
     # Without the time at which it was packed: the same run gives the same file.
     return base64.b64encode(gzip.compress(document, mtime=0)).decode()

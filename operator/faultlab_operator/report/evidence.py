@@ -60,6 +60,7 @@ def describe_operation(op: Mapping[str, Any]) -> str:
 
 
 def _list_operations(about: str, operations: Sequence[Mapping[str, Any]]) -> _Listing:
+    """Returns a table of the operations in order of their start, introduced by `about`."""
     heads = ("start (s)", "end (s)", "client", "member", "term", "operation", "error")
     rows = [
         (
@@ -77,6 +78,7 @@ def _list_operations(about: str, operations: Sequence[Mapping[str, Any]]) -> _Li
 
 
 def _list_lost_writes(writes: Sequence[Mapping[str, Any]], count: int) -> _Listing:
+    """Returns a table of the lost writes with an explanation. `count` is their total number."""
     about = (
         f"{_format_truncation(writes, count)}Clients were told that these writes had succeeded. "
         f"The last reads of "
@@ -97,6 +99,7 @@ def _list_lost_writes(writes: Sequence[Mapping[str, Any]], count: int) -> _Listi
 
 
 def _list_stale_reads(reads: Sequence[Mapping[str, Any]], count: int) -> _Listing:
+    """Returns a table of the stale reads, each with the write that it missed. `count` is their total."""
     about = (
         f"{_format_truncation(reads, count)}Each of these reads misses a write that had succeeded "
         f"before the read began."
@@ -118,6 +121,7 @@ def _list_stale_reads(reads: Sequence[Mapping[str, Any]], count: int) -> _Listin
 
 
 def _format_truncation(listed: Sequence[object], count: int) -> str:
+    """Returns "The first N of M. ", or an empty string if everything is listed."""
     return "" if len(listed) == count else f"The first {len(listed)} of {count:,}. "
 
 
@@ -126,6 +130,7 @@ def _format_seconds(time_ns: int) -> str:
 
 
 def _list_events(events: Sequence[Mapping[str, Any]], why: str | None) -> _Listing:
+    """Returns a table of the members' events that violate an invariant, introduced by `why` if given."""
     heads = ("time (UTC)", "member", "event", "term", "index", "digest", "what")
     rows = [
         (

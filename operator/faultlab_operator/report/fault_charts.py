@@ -59,6 +59,7 @@ def _build_columns(counter: CounterSeries, run: RecordedRun, time_axis: TimeAxis
 
 
 def _draw_rates(title: str, time_axis: TimeAxis, columns: list[_Column]) -> Markup:
+    """Draws a fault's counter per second as a line, over the load's requests per second as an area."""
     highest = max(max(column.counted_per_s, column.requests_per_s) for column in columns)
     y = LinearScale(0, max(5.0, highest * 1.2), HEIGHT - BOTTOM, TOP)
     counted: list[tuple[float, float]] = []

@@ -111,10 +111,12 @@ def draw_heat_map(heat: HeatMap, time_axis: TimeAxis, top: float) -> Markup:
 
 
 def _paint_warm(level: int) -> Attributes:
+    """Returns the SVG attributes that give a cell the heat colour of its level, through a CSS class."""
     return {"class_": f"h{level}"}
 
 
 def _paint_cool(level: int) -> Attributes:
+    """Returns the SVG attributes for a cell of demand: one colour, more opaque at higher levels."""
     return {"fill": DEMAND_COLOUR, "fill_opacity": 0.04 + 0.56 * level / LEVELS}
 
 
@@ -145,6 +147,7 @@ def _to_level(value: float | None, top: float) -> int | None:
 
 
 def _to_x(time_ns: int, time_axis: TimeAxis) -> float:
+    """Returns the x coordinate of a time, clamped to the ends of the axis."""
     return time_axis.x(min(max(time_ns / NS_PER_S, time_axis.start_s), time_axis.end_s))
 
 

@@ -73,6 +73,7 @@ def draw_latency_charts(time_axis: TimeAxis, operations: Sequence[Operation]) ->
 
 
 def _draw_marks(outcome: str, points: list[tuple[float, float]]) -> Markup:
+    """Returns one SVG path that marks an outcome's points, thinned out, and as specks if there are many."""
     mark = _SPECK if len(points) > _MAX_LARGE_MARKS else _SHAPES[outcome]
     path = "".join(f"M{x:.1f} {y:.1f}{mark}" for x, y in _thin_out(points))
     return element("path", d=path, fill_opacity=0.8, style=f"--is: var(--{outcome})")
@@ -88,4 +89,5 @@ def _thin_out(points: list[tuple[float, float]]) -> list[tuple[float, float]]:
 
 
 def _format_axis_label(power: int) -> str:
+    """Returns the label for 10 to the given power in milliseconds, such as "10 ms" or "1 s"."""
     return f"{10.0**power:g} ms" if power < 3 else f"{10 ** (power - 3):,} s"

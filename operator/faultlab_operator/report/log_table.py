@@ -91,10 +91,12 @@ def clip(text: str, max_bytes: int) -> Markup:
 
 
 def _format_source(container: ContainerLog | Termination) -> str:
+    """Returns `pod/container`."""
     return f"{container.pod}/{container.container}"
 
 
 def _list_markers(findings: Diagnosis) -> Iterator[Row]:
+    """Yields a row for each container that ended, and for each point at which a log was cut."""
     for termination in findings.containers.terminations:
         yield Row(
             termination.time_ns,
@@ -116,6 +118,10 @@ def _list_markers(findings: Diagnosis) -> Iterator[Row]:
 
 
 def _fold_repetitions(records: Sequence[LogRecord], fault_times_ns: Sequence[int]) -> list[Row]:
+    """Returns the records as rows, with at most MAX_REPETITIONS similar lines for each log and period.
+
+    The last such row counts the rest.
+    """
     similar: dict[object, list[Row]] = {}
     for record in records:
         message, period = record.message, bisect_right(fault_times_ns, record.time_ns)

@@ -132,6 +132,7 @@ def render_page(template: str, **values: object) -> str:
 
 
 def _draw_load_charts(run: RecordedRun, time_axis: TimeAxis, buckets: Buckets) -> dict[str, object]:
+    """Returns the template's variables for the charts of throughput, latency, faults and connections."""
     if run.record.is_request_load:
         requests = RequestCharts(run)
         throughput, latency = requests.draw_requests(time_axis), requests.draw_latency(time_axis)
@@ -148,6 +149,7 @@ def _draw_load_charts(run: RecordedRun, time_axis: TimeAxis, buckets: Buckets) -
 
 
 def _build_glossary(run: RecordedRun, verdict: VerdictDocument, description: str) -> Markup:
+    """Renders the definitions of the terms that occur in the report's summary, story, checks and tables."""
     summary = get_summary(verdict)
     texts = [summary.happened, summary.cause, *summary.remarks, *(figure.label for figure in summary.figures)]
     texts += [description, *verdict.story, *(name for name, _ in list_statistics(verdict, summary))]
@@ -200,11 +202,13 @@ def build_time_axis(run: RecordedRun, buckets: Buckets) -> TimeAxis:
 
 
 def _describe_election(event: RunEvent, record: RunRecord) -> str:
+    """Returns a label that says which member becomes leader, with the system's title and the term."""
     system = next((name for name, members in record.members.items() if event.subject in members), "")
     return f"{event.subject} becomes {get_leader_title(record, system)}{format_term_suffix(event.term, ', ')}"
 
 
 def _format_band_label(fault: FaultRecord, record: RunRecord) -> str:
+    """Returns a fault's label in the charts: the shape of its partition, or else what the fault does."""
     reachability = compute_reachability(fault, record)
     return (
         (fault.does or fault.name)

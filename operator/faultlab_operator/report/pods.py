@@ -75,6 +75,9 @@ def _group_pods(
 
 
 def _classify_share(affected: SourcesByTarget, senders: Sequence[str], receivers: Sequence[str]) -> Share:
+    """Returns whether `all`, `some` or `none` of the links from the senders to the receivers are affected, or
+    `self` if there is no such link.
+    """
     possible = len(senders) * len(receivers) - (len(senders) if senders is receivers else 0)
     count = sum(len(affected.get(pod, frozenset()).intersection(senders)) for pod in receivers)
     if not possible:
@@ -107,6 +110,7 @@ def pick_representatives(
 
 
 def list_members_during(fault: FaultRecord, record: RunRecord, events: Sequence[RunEvent]) -> list[str]:
+    """Returns the members of all systems, without the pods that were absent at the fault's onset."""
     absent = find_absent_pods(events, fault.onset or "")
     return [member for member in map_members_to_systems(record) if member not in absent]
 

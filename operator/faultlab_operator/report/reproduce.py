@@ -77,11 +77,13 @@ def render_manifest(verdict: VerdictDocument) -> str:
 
 
 def _get_file_name(verdict: VerdictDocument) -> str:
+    """Returns the manifest's file name, with the suffix `-again` if container values are left out."""
     # The extracted manifest must not overwrite the user's original.
     return f"{verdict.scenario}-again.yaml" if _has_container_values(verdict) else f"{verdict.scenario}.yaml"
 
 
 def _has_container_values(verdict: VerdictDocument) -> bool:
+    """Returns whether the run's settings have values for containers, which the report leaves out."""
     return bool(_omit_container_values(verdict.settings) != verdict.settings)
 
 
@@ -106,5 +108,6 @@ def _omit_container_values(node: Any, in_container: bool = False) -> Any:
 
 
 def _omit_override_value(override: str) -> str:
+    """Replaces the value of an override for a container with a placeholder. Leaves others unchanged."""
     match = _CONTAINER_OVERRIDE.match(override)
     return match[0] + PLACEHOLDER if match else override

@@ -38,6 +38,7 @@ class _Line:
 
     @property
     def peak(self) -> int:
+        """The highest value in any of the line's segments."""
         return max(value for _, value in chain.from_iterable(self.segments))
 
 
@@ -71,6 +72,7 @@ def render_usage_charts(run: RecordedRun, time_axis: TimeAxis) -> Markup:
 def _build_lines(
     usage: UsageRecord, resource: Resource, time_axis: TimeAxis, zero_ns: int
 ) -> dict[str, _Line]:
+    """Returns each container's line for one resource by label, with a segment for each instance."""
     instances: defaultdict[str, list[ContainerUsage]] = defaultdict(list)
     for container in usage.containers.values():
         instances[container.label].append(container)
@@ -100,6 +102,7 @@ def _rank_containers(lines: dict[Resource, dict[str, _Line]]) -> list[str]:
 
 
 def _describe(line: _Line, resource: Resource) -> str:
+    """Returns a line's caption: the container, its usage before and after, and whether it restarted."""
     text = (
         f"{line.label}: {format_quantity(line.before, resource.unit)} → "
         f"{format_quantity(line.after, resource.unit)}"
@@ -108,6 +111,7 @@ def _describe(line: _Line, resource: Resource) -> str:
 
 
 def _draw(lines: Sequence[_Line], resource: Resource, colours: dict[str, str], time_axis: TimeAxis) -> Markup:
+    """Draws the chart of one resource over time, with a line for each container."""
     scale, unit = (2**20, "MiB") if resource is Resource.MEMORY else (1, "")
     y = LinearScale(0, max(4.0, 1.15 * max(line.peak for line in lines) / scale), HEIGHT - BOTTOM, TOP)
     paths: list[Markup] = []

@@ -99,6 +99,7 @@ def _list_stages(record: FaultRecord, members: int) -> list[tuple[str, str, str,
 
 
 def _format_elapsed(first: str | None, later: str | None) -> str:
+    """Returns the seconds between two wall times as text, or an empty string if either is missing."""
     if first is None or later is None:
         return ""
     return f"{(parse_wall_ns(later) - parse_wall_ns(first)) / NS_PER_S:.3f} s"

@@ -54,6 +54,7 @@ class Buckets:
         return 1000 / self.width_ms
 
     def middle_s(self, index: int) -> float:
+        """Returns the time at the middle of the bucket with this index."""
         return self.start_s + (index + 0.5) * self.width_ms / 1000
 
 
@@ -122,6 +123,7 @@ def build_role_lanes(
 def _merge_into_spans(
     changes: Sequence[tuple[float, str, int | None, bool]], start_s: float, end_s: float
 ) -> list[RoleSpan]:
+    """Turns role changes into spans clipped to the time range, and merges equal neighbours."""
     spans: list[RoleSpan] = []
     for index, (at, role, term, leads) in enumerate(changes):
         until = changes[index + 1][0] if index + 1 < len(changes) else end_s

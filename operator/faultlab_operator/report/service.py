@@ -106,12 +106,14 @@ class RequestCharts:
         return draw_chart(time_axis, LATENCY_HEIGHT, "Latency over time", axis, body, with_labels=False)
 
     def _draw_area(self, time_axis: TimeAxis, y: LinearScale, values: list[float], class_: str) -> str:
+        """Returns the SVG area between zero and a step line of the columns' values."""
         upper = self._to_step_points(time_axis, y, values)
         return area(upper, [(x, y(0)) for x, _ in (*upper[:1], *upper[-1:])], class_)
 
     def _to_step_points(
         self, time_axis: TimeAxis, y: LinearScale, values: list[float]
     ) -> list[tuple[float, float]]:
+        """Returns the points of a step line: the left and right end of each column, at its value."""
         points: list[tuple[float, float]] = []
         for index, value in enumerate(values):
             start_ns = self._start_ns + index * self._width_ns
@@ -121,4 +123,5 @@ class RequestCharts:
 
 
 def _to_decades(latency_ms: float) -> float:
+    """Returns the latency's position on a base-10 logarithmic scale, on which 1 ms or less is 0."""
     return log10(max(1.0, latency_ms))

@@ -59,6 +59,7 @@ class Row(NamedTuple):
 
     @property
     def differs(self) -> bool:
+        """Whether the runs' cells do not all have the same text."""
         return len(set(self.texts)) > 1
 
 
@@ -138,6 +139,7 @@ def find_differences(verdicts: Sequence[VerdictDocument]) -> tuple[list[Row], li
 
 
 def _flatten_settings(spec: Any) -> Iterator[tuple[str, Any]]:
+    """Yields the path and value of each setting to compare, with defaults filled in and secrets masked."""
     spec = _fill_defaults(mask_manifest(spec, declared=()))  # An earlier release stored the secrets.
     if isinstance(spec, Mapping):
         spec = {field: value for field, value in spec.items() if field not in DESCRIPTIVE_FIELDS}
@@ -157,6 +159,7 @@ def _fill_defaults(settings: Any) -> Any:
 
 
 def _iter_leaves(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
+    """Yields each scalar or empty collection with its path, in which list items go by name or index."""
     if isinstance(value, Mapping) and value:
         for key, inner in value.items():
             yield from _iter_leaves(inner, f"{path}.{key}" if path else str(key))
@@ -188,5 +191,6 @@ def _shorten_path(path: str) -> str:
 
 
 def _format_setting(value: Any) -> str:
+    """Returns the value as text, with booleans in lower case, cut off after MAX_LENGTH characters."""
     text = str(value).lower() if isinstance(value, bool) else str(value)
     return text if len(text) <= MAX_LENGTH else f"{text[:MAX_LENGTH]}…"

@@ -26,6 +26,7 @@ def element(tag: str, *children: str, **attributes: object) -> Markup:
 
 
 def _format_value(value: object) -> str:
+    """Returns an attribute's value as text, a float with at most two decimals and no trailing zeros."""
     return f"{value:.2f}".rstrip("0").rstrip(".") if isinstance(value, float) else str(value)
 
 

@@ -58,6 +58,7 @@ class TimeAxis:
 
     @property
     def x(self) -> LinearScale:
+        """The scale that converts seconds on the history's clock to x coordinates."""
         return LinearScale(self.start_s, self.end_s, self.left, WIDTH - RIGHT)
 
 
@@ -115,6 +116,7 @@ def draw_value_axis(time_axis: TimeAxis, labels: Sequence[tuple[float, str]], un
 
 
 def _draw_time_axis(time_axis: TimeAxis, bottom: float) -> list[Markup]:
+    """Returns the SVG elements of the axis at height `bottom`: its line, labelled ticks and caption."""
     elements = [element("line", class_="axis", x1=time_axis.left, x2=WIDTH - RIGHT, y1=bottom, y2=bottom)]
     for value in compute_ticks(time_axis.start_s - time_axis.zero_s, time_axis.end_s - time_axis.zero_s, 12):
         x = time_axis.x(value + time_axis.zero_s)
@@ -145,6 +147,7 @@ class _Label(NamedTuple):
 
 
 def _find_visible_spans(time_axis: TimeAxis) -> list[_Span]:
+    """Returns the left and right x and the label of each fault's band, clipped to the axis and sorted."""
     spans: list[_Span] = []
     for band in time_axis.bands:
         start_s, end_s = max(band.start_s, time_axis.start_s), min(band.end_s, time_axis.end_s)
@@ -154,6 +157,7 @@ def _find_visible_spans(time_axis: TimeAxis) -> list[_Span]:
 
 
 def _draw_bands(time_axis: TimeAxis, bottom: float) -> list[Markup]:
+    """Returns a rectangle for each visible fault, with the fault's label as its tooltip."""
     return [
         element(
             "rect",

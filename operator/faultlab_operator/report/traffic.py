@@ -32,6 +32,7 @@ def build_traffic_tables(verdict: VerdictDocument) -> Iterator[TableRecord]:
 
 
 def _build_row(pod: PodTraffic, traffic: FaultTraffic) -> tuple[str, ...]:
+    """Returns a pod's cells: its name, marked if it was hit, its share of its group, and its counts."""
     mark = "on its links" if traffic.on_links else "target"
     name = f"{pod.pod} ({mark})" if pod.is_target else pod.pod
     share = "none" if pod.share is None else f"{format_percent(pod.share)} of {pod.group}"

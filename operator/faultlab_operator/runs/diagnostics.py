@@ -181,6 +181,7 @@ def write_responses(directory: Path, responses: ErrorResponses) -> None:
 
 
 def _read(path: Path, shape: type[_Record]) -> _Record:
+    """Decodes a JSON file, or returns an empty record if it is missing. Raises RecordError if damaged."""
     try:
         return decode_stored(path.read_bytes(), shape)
     except FileNotFoundError:
@@ -190,4 +191,5 @@ def _read(path: Path, shape: type[_Record]) -> _Record:
 
 
 def _write(path: Path, record: msgspec.Struct) -> None:
+    """Replaces the file with the record as indented JSON."""
     replace_file(path, msgspec.json.format(msgspec.json.encode(record), indent=1))

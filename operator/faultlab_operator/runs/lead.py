@@ -165,5 +165,6 @@ def explain_withheld(reason: WithheldReason) -> str:
 
 
 def _shorten(text: str) -> str:
+    """Returns the text on one line, cut off with an ellipsis after MAX_QUOTE_LENGTH characters."""
     line = " ".join(text.split())
     return line if len(line) <= MAX_QUOTE_LENGTH else f"{line[:MAX_QUOTE_LENGTH]} …"

@@ -290,6 +290,7 @@ def mask_secrets(record: RunRecord, secrets: ManifestSecrets) -> RunRecord:
 
 
 def _mask_fault_secrets(fault: FaultRecord, secrets: ManifestSecrets) -> FaultRecord:
+    """Returns a copy of the record with secrets masked in its spec and in the texts that quote paths."""
     replace, mask = msgspec.structs.replace, secrets.masker.mask
     fault = replace(fault, spec=secrets.mask(fault.spec))
     if fault.http is not None:
@@ -350,6 +351,10 @@ def read_run_events(directory: Path) -> list[RunEvent]:
 
 
 def _decode_events(path: Path) -> Iterator[RunEvent]:
+    """Yields the events of an NDJSON file, upgraded to the current format.
+
+    Ignores an unfinished last line, and raises RecordError for any other invalid line.
+    """
     lines = path.read_bytes().split(b"\n")
     for number, line in enumerate(lines, start=1):
         if not line.strip():

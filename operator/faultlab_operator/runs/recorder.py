@@ -195,10 +195,12 @@ def _make_identity(event: RunEvent) -> _Identity:
 
 
 def _encode_lines(events: list[RunEvent]) -> bytes:
+    """Returns the events as newline-delimited JSON."""
     return b"".join(_iter_encoded(events))
 
 
 def _iter_encoded(events: list[RunEvent]) -> Iterator[bytes]:
+    """Yields each event's JSON, followed by a line break as a separate chunk."""
     for event in events:
         yield msgspec.json.encode(event)
         yield b"\n"

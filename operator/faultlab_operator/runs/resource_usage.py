@@ -28,10 +28,12 @@ class Resource(Enum):
 
     @property
     def label(self) -> str:
+        """The resource's name for people, such as "file descriptors"."""
         return self.name.lower().replace("_", " ")
 
     @property
     def unit(self) -> Unit:
+        """The unit of the resource's values: `bytes` for memory, and otherwise `count`."""
         return "bytes" if self is Resource.MEMORY else "count"
 
 
@@ -44,6 +46,7 @@ class UsageSample(msgspec.Struct, frozen=True, array_like=True):
     threads: _Unsigned
 
     def get(self, resource: Resource) -> int:
+        """Returns the sample's value for the resource: bytes of memory, or a count."""
         if resource is Resource.MEMORY:
             return self.memory_bytes
         return self.threads if resource is Resource.THREADS else self.file_descriptors
@@ -67,6 +70,7 @@ class ContainerUsage(msgspec.Struct, rename="camel"):
 
     @property
     def label(self) -> str:
+        """The container's name for people, as `pod/container`."""
         return f"{self.pod}/{self.name}"
 
     def list_samples_before(self, time_ns: int, count: int) -> list[UsageSample]:

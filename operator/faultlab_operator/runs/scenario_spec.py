@@ -114,6 +114,7 @@ class TimelineEntry(msgspec.Struct, frozen=True):
 
     @property
     def rounds(self) -> int:
+        """How many times the entry's fault is injected, from its `repeat.times`."""
         return self.fault.spec.repeat.times
 
 

@@ -46,6 +46,7 @@ class RunStore:
         self._root = data_dir / "runs"
 
     def get_run_path(self, namespace: str, name: str, uid: str) -> Path:
+        """Returns the path of a run's directory, whether or not it exists."""
         return self._root / namespace / name / uid
 
     def open(self, summary: RunSummary) -> Path:
@@ -71,6 +72,7 @@ class RunStore:
         return max(self._scan(f"{namespace}/{name}/*"), key=start_order_key, default=None)
 
     def find_by_uid(self, uid: str) -> StoredRun | None:
+        """Returns the run with this uid, in any namespace and under any name, or None."""
         return next(self._scan(f"*/*/{uid}"), None)
 
     def list_runs(self, namespace: str | None = None, name: str | None = None) -> list[StoredRun]:
@@ -93,6 +95,7 @@ class RunStore:
                 return  # other runs live there
 
     def _scan(self, pattern: str) -> Iterator[StoredRun]:
+        """Yields the readable runs whose directories match a glob of the form `NAMESPACE/NAME/UID`."""
         for path in self._root.glob(pattern):
             run = _read_run(path)
             if run is not None:
@@ -130,10 +133,12 @@ def _read_summary(path: Path, modified_s: float) -> RunSummary:
 
 
 def _write_summary(path: Path, summary: RunSummary) -> None:
+    """Replaces the summary file in the run's directory, leaving out the list of files."""
     replace_file(path / SUMMARY_FILE, msgspec.json.encode(msgspec.structs.replace(summary, files={})))
 
 
 def _make_directory(path: Path) -> None:
+    """Creates a directory with its parents, and tries again if a parent is removed meanwhile."""
     try:
         path.mkdir(parents=True, exist_ok=True)
     except FileNotFoundError:

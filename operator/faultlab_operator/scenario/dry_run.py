@@ -100,6 +100,7 @@ def find_unsupported_expectations(scenario: Scenario, cache: Cache | None = None
 
 
 def _get_spec_under_load(scenario: Scenario, cache: Cache | None) -> Mapping[str, Any] | None:
+    """Returns the spec of the system under load, from the scenario or else the cache; None if unknown."""
     key, own = get_loaded_system(scenario), get_own_systems(scenario)
     if key in own:
         return own[key].spec.wire()
@@ -119,6 +120,7 @@ def find_faults_without_targets(scenario: Scenario) -> list[str]:
 
 
 def _find_nemesis_errors(scenario: Scenario, cache: Cache) -> list[str]:
+    """Returns why the nemesis cannot target the system under load; nothing if the system is unknown."""
     key, own = get_loaded_system(scenario), get_own_systems(scenario)
     if scenario.spec.nemesis is None or key is None:
         return []

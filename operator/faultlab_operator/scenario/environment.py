@@ -35,6 +35,7 @@ class Progress:
     """Whether something went wrong, so that the run is now only healed, collected and judged."""
 
     def started_at(self, phase: Phase) -> datetime | None:
+        """Returns when the run first entered the phase, or None if it has not."""
         record = next((candidate for candidate in self.phases if candidate.name == phase), None)
         return None if record is None else parse_time(record.started_at)
 

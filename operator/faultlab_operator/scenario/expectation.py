@@ -27,6 +27,7 @@ from faultlab_operator.systems.checks import Measure
 
 
 def _list_checks() -> Iterable[str]:
+    """Returns the names that an expectation's `check` may have."""
     # Imported late: the command line loads the models faster without the checker.
     from faultlab_operator.judge.expectations import list_check_names
 
@@ -34,6 +35,7 @@ def _list_checks() -> Iterable[str]:
 
 
 def _list_anomalies() -> Iterable[str]:
+    """Returns the names that an expectation's `anomaly` may have."""
     # Imported late: the command line loads the models faster without the checker.
     from faultlab_operator.judge.expectations import list_anomaly_names
 

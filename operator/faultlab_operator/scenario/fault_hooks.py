@@ -55,9 +55,14 @@ class _HookContext:
         """Whether a node has a capability, by (node, capability)."""
 
     def find_scope(self, fault: FaultResource) -> Scope:
+        """Resolves the fault's selector to a system and its pods, from the cache.
+
+        Raises Refusal or NotYet.
+        """
         return find_scope(fault, self._cache)
 
     async def can_inject(self, node: str, fault: FaultResource) -> bool:
+        """Returns whether the node's agent has every capability that the fault needs. Answers are cached."""
         assert self._agents is not None
         for capability in FAULTS[fault.kind_name].capabilities_for(fault):
             if (node, capability) not in self._capabilities:
@@ -68,6 +73,10 @@ class _HookContext:
         return True
 
     async def put(self, node: str, injections: Sequence[AnyInjection]) -> Sequence[InjectionState] | None:
+        """Replaces this hook's injections on the node, and sends those of all the run's hooks to its agent.
+
+        Returns their states, or None if the request failed.
+        """
         assert self._agents is not None
         self._wanted[node][self] = injections
         wanted = WantedInjections(self._owner, tuple(chain.from_iterable(self._wanted[node].values())))

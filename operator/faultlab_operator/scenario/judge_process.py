@@ -26,10 +26,12 @@ class JudgeProcess:
         self._task = asyncio.create_task(self._run(), name=f"judge {directory.name}")
 
     async def close(self) -> None:
+        """Kills the judge if it is still running, and waits for its task to end."""
         self._task.cancel()
         await asyncio.gather(self._task, return_exceptions=True)
 
     async def _run(self) -> None:
+        """Runs the judge. If it fails, sets `error` to the reason and how to judge the run elsewhere."""
         if problem := await self._judge():
             namespace, name, uid = self._directory.parts[-3:]
             self.error = (
@@ -71,6 +73,7 @@ class JudgeProcess:
         return f"the judge ended with code {code}: {' '.join(text.splitlines()[-1:])[:500]}"
 
     async def _forward(self, output: asyncio.StreamReader) -> None:
+        """Passes the judge's lines that begin with "judging: " to the progress callback."""
         async for line in output:
             if line.startswith(b"judging: "):
                 self._on_progress(line.decode(errors="replace").strip())

@@ -92,6 +92,10 @@ class KubernetesEnvironment:
         self.observed = Observation()
 
     async def observe(self) -> Observation:
+        """Returns the current state of the run's systems, load, faults and judge.
+
+        Also starts and stops the run's hooks and samplers according to the phase.
+        """
         scenario, cache, run = self._scenario, self._services.cache, self._run
         name, load = get_load_name(scenario), self._observe_load()
         run.note_load(name, load.status)
@@ -205,6 +209,10 @@ class KubernetesEnvironment:
                 await clean_up(self._services, self._scenario)
 
     async def _observe_systems(self) -> dict[Key, ObservedSystem]:
+        """Returns each system's state.
+
+        In the phase Healthy, adds alarms and what keeps it from being ready.
+        """
         cache, plain, status = self._services.cache, await self._poll_plain_objects(), self._scenario.status
         systems = observation.observe_systems(self._scenario, cache, plain)
         if status.phase != "Healthy" or (since := read_progress(status).started_at("Healthy")) is None:
@@ -214,6 +222,7 @@ class KubernetesEnvironment:
         return add_obstacles(systems, cache, plain, since, self._services.clock.now())
 
     def _observe_load(self) -> ObservedLoad:
+        """Returns the load's state or, without a load, that of the members that write their own histories."""
         if self._scenario.spec.load is None:
             return self._run.writers.refresh(list_history_writers(self._scenario, self._services.cache))
         status = self._services.loads.get_status(self._namespace, get_load_name(self._scenario))
@@ -233,6 +242,7 @@ class KubernetesEnvironment:
         return self._run.check_members(self._scenario, progress, [fault.record for fault in faults])
 
     async def _finish(self) -> None:
+        """Tells the load or the history writers to finish. First saves the record if members do not serve."""
         if self._run.not_serving:
             # An operator that takes over cannot measure this again once the load has ended.
             with contextlib.suppress(OSError):
@@ -243,6 +253,7 @@ class KubernetesEnvironment:
             await self._services.loads.finish(self._namespace, get_load_name(self._scenario))
 
     def _describe_lost_events(self) -> str:
+        """Returns why the run's events are incomplete, or an empty string if none were lost."""
         if self._run.recorder.write_error:
             return self._run.recorder.write_error
         # The number grows while the run goes on, and each reason is given once.
@@ -251,6 +262,10 @@ class KubernetesEnvironment:
         return ""
 
     async def _check_recovery(self, index: int) -> None:
+        """Checks whether the members have recovered from a nemesis fault, and stores the result in the run.
+
+        Also updates which faults are impossible, and the nemesis's refusals.
+        """
         run, key, nemesis = self._run, get_loaded_system(self._scenario), self._scenario.spec.nemesis
         assert key is not None, "a nemesis without a load is refused"
         assert nemesis is not None
@@ -272,6 +287,7 @@ class KubernetesEnvironment:
         run.refusals = (*errors, *check_faults_remain(nemesis, run.left_out))
 
     async def _change(self, key: Key, applied: int) -> None:
+        """Patches the system with the scenario's next change after the `applied` ones, if there is one."""
         obj = self._services.cache.get(*key)
         patch = build_next_patch(self._scenario.spec, ChangeTarget(key.kind, key.name), applied)
         if obj is not None and patch is not None:
@@ -279,6 +295,7 @@ class KubernetesEnvironment:
             await self._services.kube.patch(*key, patch)
 
     async def _heal(self, name: str) -> None:
+        """Annotates the named fault to heal at once, if it exists and belongs to this scenario."""
         candidates = (self._services.cache.get(kind, self._namespace, name) for kind in FAULTS)
         obj = next((candidate for candidate in candidates if candidate is not None), None)
         if obj is not None and classify_ownership(obj, self._scenario, self._services.cache) == "ours":
@@ -299,6 +316,7 @@ class KubernetesEnvironment:
         return self._run.plain
 
     async def _get_or_none(self, key: Key) -> Mapping[str, Any] | None:
+        """Fetches the object from the API server, not from the cache. Returns None if it does not exist."""
         try:
             return await self._services.kube.get(*key)
         except NotFound:
@@ -329,12 +347,17 @@ class KubernetesEnvironment:
         return True
 
     def _has_remaining_pods(self, system: Key) -> bool:
+        """Returns whether the cache still has a Pod or a StatefulSet of the system."""
         labels = {SYSTEM_KIND: system.kind, SYSTEM_NAME: system.name}
         return any(
             self._services.cache.list(kind, self._namespace, labels) for kind in ("Pod", "StatefulSet")
         )
 
     async def _collect_history(self, progress: Progress) -> None:
+        """Fetches the history into the run's directory, and saves the record and the load's other files.
+
+        Sets `history_refused` if the history cannot be stored.
+        """
         run, status, path = self._run, self.observed.load.status, self._run.directory / HISTORY_FILE
         settings = self._services.settings
         operations = 0 if status is None else status.ok + status.fail + status.info
@@ -369,6 +392,10 @@ class KubernetesEnvironment:
                 await run.diagnostics.collect_responses()
 
     def _judge(self, progress: Progress) -> None:
+        """Writes the final events and record, and starts the judge once.
+
+        Sets `judge_error` if writing fails.
+        """
         if self._run.judge is not None:
             return
         self._run.traffic.close()
@@ -383,5 +410,6 @@ class KubernetesEnvironment:
         self._run.start_judge()
 
     def _write_record(self, progress: Progress) -> None:
+        """Saves the run's record with the given progress and the faults as they were last observed."""
         faults = tuple(fault.record for fault in self.observed.faults.values())
         self._run.write(self._scenario, progress, faults, self._seed)

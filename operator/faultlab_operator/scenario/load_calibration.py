@@ -54,6 +54,7 @@ def is_below_minimum(spec: ScenarioSpec, status: LoadStatus) -> bool:
 
 
 def _was_lowered(status: LoadStatus) -> bool:
+    """Returns whether the load has been told an upper limit for its rate."""
     return status.told is not None and status.told.at_most is not None
 
 

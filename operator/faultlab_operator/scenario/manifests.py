@@ -258,6 +258,7 @@ def _build_owned_manifest(
     labels: dict[str, str] | None = None,
     annotations: dict[str, str] | None = None,
 ) -> dict[str, Any]:
+    """Returns the manifest of a lab resource in the scenario's namespace, labelled and owned by it."""
     metadata: dict[str, Any] = {
         "name": name,
         "namespace": scenario.metadata.namespace,

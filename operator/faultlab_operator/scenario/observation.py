@@ -91,6 +91,7 @@ def observe_load(scenario: Scenario, cache: Cache, status: LoadStatus | None) ->
 
 
 def _load_profile(scenario: Scenario, cache: Cache) -> LoadProfile:
+    """Returns the load profile of the system under load, or the default if there is no such system."""
     key = get_loaded_system(scenario)
     if key is None or (system := cache.get(*key)) is None:
         return DEFAULT_PROFILE
@@ -137,6 +138,7 @@ def observe_deleted_faults(
 
 
 def observe_fault(fault: FaultResource) -> ObservedFault:
+    """Returns the state machine's view of a fault: its record, and whether it is over or was refused."""
     status = fault.status
     failed = [status.condition(name) for name in ("Selected", "Injected") if status.is_false(name)]
     over = is_finished(fault)
@@ -163,6 +165,7 @@ def _describe_interruption(fault: FaultResource) -> str:
 
 
 def _build_record(fault: FaultResource) -> FaultRecord:
+    """Copies what the judge needs from a fault's spec and status into a record."""
     status, action = fault.status, getattr(fault.spec, "action", None)
     return FaultRecord(
         name=fault.metadata.name,
@@ -201,6 +204,7 @@ def _build_record(fault: FaultResource) -> FaultRecord:
 
 
 def _observe_plain(scenario: Scenario, plain: PlainObject, cache: Cache) -> ObservedSystem:
+    """Returns the state of a plain Kubernetes object, which is ready once no rollout is pending."""
     state = _observe_own_system(scenario, plain.obj, cache)
     if plain.obj is None or not state.exists:
         return state
@@ -209,6 +213,10 @@ def _observe_plain(scenario: Scenario, plain: PlainObject, cache: Cache) -> Obse
 
 
 def _observe_own_system(scenario: Scenario, obj: Mapping[str, Any] | None, cache: Cache) -> ObservedSystem:
+    """Returns the state of a system that the scenario creates.
+
+    An object of the same name that is foreign or left from an earlier run does not count as existing.
+    """
     if obj is None:
         return ObservedSystem()
     owner = classify_ownership(obj, scenario, cache)
@@ -233,6 +241,7 @@ def _observe_external_system(scenario: Scenario, key: Key, cache: Cache) -> Obse
 
 
 def _observe_readiness(obj: Mapping[str, Any]) -> ObservedSystem:
+    """Returns a system's state from its `Ready` condition, which must be for the current generation."""
     ready = get_condition(obj, "Ready")
     is_ready = ready.get("status") == "True"
     generation = obj["metadata"].get("generation")

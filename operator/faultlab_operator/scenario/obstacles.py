@@ -77,6 +77,7 @@ def _describe_failing_probe(pods: list[Pod]) -> str:
 
 
 def _list_pods(key: Key, cache: Cache, plain: Mapping[Key, PlainObject]) -> list[Pod]:
+    """Returns the existing pods of a plain object or a system's members; none if its spec is invalid."""
     if key in plain:
         return [pod for pod in plain[key].pods if pod["metadata"]["name"].startswith(f"{key.name}-")]
     names: tuple[str, ...] = ()

@@ -11,6 +11,7 @@ from faultlab_operator.scenario.resource import ScenarioSpec
 
 
 def has_client(spec: ScenarioSpec) -> bool:
+    """Returns whether the scenario's load uses the user's own client."""
     return spec.load is not None and spec.load.client is not None
 
 

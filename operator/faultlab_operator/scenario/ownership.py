@@ -15,6 +15,7 @@ Ownership = Literal["ours", "leftover", "foreign"]
 
 
 def _list_scenario_owners(obj: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+    """Returns the object's owner references whose kind is Scenario."""
     return [owner for owner in obj["metadata"].get("ownerReferences") or () if owner.get("kind") == KIND]
 
 

@@ -140,6 +140,7 @@ class _Context:
     now: datetime
 
     def seconds_since(self, phase: Phase) -> float:
+        """Returns the seconds since the run entered the phase, which it must have done."""
         started = self.progress.started_at(phase)
         assert started is not None, f"phase {phase} was never entered"
         return (self.now - started).total_seconds()
@@ -150,6 +151,7 @@ class _Context:
         return sum(collect_extensions_s(self.name, self.spec, self.observed).values())
 
     def advance_to(self, phase: Phase, *reasons: str) -> Step:
+        """Returns a step that records the reasons, enters the phase, and is requeued at once."""
         progress = self.progress
         for reason in reasons:
             progress = progress.add_reason(reason)
@@ -162,9 +164,11 @@ class _Context:
         return Step(refused.enter("Done", self.now), requeue_after_s=None)
 
     def wait(self, *actions: Action, requeue_after_s: float = POLL_INTERVAL_S) -> Step:
+        """Returns a step that stays in the phase, performs the actions, and is requeued later."""
         return Step(self.progress, actions, requeue_after_s)
 
     def break_off(self, reason: str) -> Step:
+        """Returns a step that aborts the run for the reason, and goes straight to Heal."""
         return Step(self.progress.break_off(reason, self.now), requeue_after_s=0.0)
 
 
@@ -181,6 +185,7 @@ def _find_break_off_reason(context: _Context) -> str:
 
 
 def _count_operations(observed: Observation) -> int:
+    """Returns how many operations the load has completed with any outcome, or 0 without a status."""
     status = observed.load.status
     return 0 if status is None else status.ok + status.fail + status.info
 
@@ -200,6 +205,7 @@ def _describe_full_history(observed: Observation) -> str:
 
 
 def _has_timed_out(context: _Context) -> bool:
+    """Returns whether the run has outlasted `spec.timeout` plus the time added to its faults."""
     phases = context.progress.phases
     started = parse_time(phases[0].started_at) if phases else context.now
     return (context.now - started).total_seconds() > context.spec.timeout.seconds + context.extended_s
@@ -222,6 +228,7 @@ def _plan_pending(context: _Context) -> Step:
 
 
 def _plan_deploy(context: _Context) -> Step:
+    """Applies the missing systems, and advances to Healthy once all exist. Aborts on a name conflict."""
     missing = [
         key for key, system in context.observed.systems.items() if not system.exists and not system.external
     ]
@@ -234,6 +241,7 @@ def _plan_deploy(context: _Context) -> Step:
 
 
 def _plan_healthy(context: _Context) -> Step:
+    """Waits until all systems are ready, and recreates any that vanished. Aborts if waiting is hopeless."""
     unready = {key: system for key, system in context.observed.systems.items() if not system.ready}
     if not unready:
         return context.advance_to("Setup" if has_client(context.spec) else "WarmUp")
@@ -501,6 +509,10 @@ def _plan_changes(context: _Context, elapsed_s: float, waits: list[float]) -> tu
 
 
 def _plan_heal(context: _Context) -> Step:
+    """Heals the open faults, and advances once all are closed or HEAL_TIMEOUT_S has passed.
+
+    An aborted run skips Settle.
+    """
     open_faults = {name: fault for name, fault in context.observed.faults.items() if not fault.closed}
     if not open_faults:
         if not context.progress.broken_off:
@@ -514,10 +526,14 @@ def _plan_heal(context: _Context) -> Step:
 
 
 def _needs_heal(fault: ObservedFault) -> bool:
+    """Returns whether the fault is not over yet."""
     return not fault.over
 
 
 def _plan_settle(context: _Context) -> Step:
+    """Waits for the settling time, and longer while members or requests are pending, then advances to
+    FinalRead. A failed load, a full history or the run's timeout ends the wait early.
+    """
     left_s = (
         0.0
         if _has_load_ended(context.observed)
@@ -582,6 +598,7 @@ def _describe_unread_keys(observed: Observation) -> tuple[str, ...]:
 
 
 def _plan_check(context: _Context) -> Step:
+    """Has the run judged, and advances to Done with a verdict, on the judge's error, or after a timeout."""
     observed = context.observed
     if observed.verdict is not None:
         return _finish(context.advance_to("Done"), should_clean_up(context.spec, observed.verdict))
@@ -595,6 +612,7 @@ def _plan_check(context: _Context) -> Step:
 
 
 def _finish(step: Step, clean: bool) -> Step:
+    """Makes the step the last one: it is not requeued, and its only action is the cleanup, if `clean`."""
     return replace(step, actions=(Cleanup(),) if clean else (), requeue_after_s=None)
 
 

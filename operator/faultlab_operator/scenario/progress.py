@@ -29,6 +29,7 @@ def read_progress(status: ScenarioStatus) -> Progress:
 
 
 def set_progress(status: ScenarioStatus, progress: Progress, observed: Observation) -> None:
+    """Writes the run's phases and reasons, and the times of the observed faults, into `status`."""
     status.phase = progress.phase
     status.phases = [
         ScenarioPhase(name=phase.name, started_at=phase.started_at, ended_at=phase.ended_at)

@@ -60,6 +60,10 @@ class ScenarioReconciler:
             await self._runs.pop(uid).close(is_over=False)
 
     async def reconcile(self, key: Key) -> float | None:
+        """Advances one Scenario by a step, and returns the seconds until the next, or None for no requeue.
+
+        Closes the run of a finished, removed or replaced Scenario. Raises BadSpec.
+        """
         obj = self._services.cache.get(KIND, key.namespace, key.name)
         uid = None if obj is None else obj["metadata"].get("uid")
         before = self._uids.pop(key, None)
@@ -138,6 +142,7 @@ class ScenarioReconciler:
     async def _write_status(
         self, scenario: Scenario, run: OngoingRun, step: Step, observed: Observation, problem: str
     ) -> None:
+        """Patches the Scenario's status after a step. At Done, adds the verdict and emits its Event."""
         status = scenario.status
         status.observed_generation = scenario.metadata.generation
         set_progress(status, step.progress, observed)
@@ -161,6 +166,7 @@ class ScenarioReconciler:
     def _set_conditions(
         self, scenario: Scenario, progress: Progress, problem: str, notes: tuple[str, ...] = ()
     ) -> None:
+        """Sets the conditions Accepted, Progressing and Complete in the scenario's status, in memory."""
         status = scenario.status
         now = self._services.clock.now()
         done = progress.phase == "Done"
@@ -205,6 +211,7 @@ class ScenarioReconciler:
     async def _emit_verdict_event(
         self, scenario: Scenario, status: ScenarioStatus, document: VerdictDocument | None
     ) -> None:
+        """Creates a Kubernetes Event with the verdict, unless the Scenario was deleted or replaced."""
         obj = self._services.cache.get(KIND, scenario.metadata.namespace, scenario.metadata.name)
         if obj is None or obj["metadata"].get("uid") != scenario.metadata.uid:
             return
@@ -214,6 +221,10 @@ class ScenarioReconciler:
         await self._services.kube.create_event(obj, kind, f"Verdict{status.verdict}", f"{summary}{failover}")
 
     async def _get_or_create_run(self, scenario: Scenario) -> OngoingRun:
+        """Returns the state of the scenario's run.
+
+        On first use, opens its directory in the artifact store.
+        """
         uid = scenario.metadata.uid
         if uid not in self._runs:
             secrets = await asyncio.to_thread(ManifestSecrets, scenario.spec.wire())
@@ -224,6 +235,7 @@ class ScenarioReconciler:
         return self._runs[uid]
 
     async def _close_run(self, uid: str) -> None:
+        """Closes and forgets the run with this uid, if it is open."""
         run = self._runs.pop(uid, None)
         if run is not None:
             await run.close()

@@ -58,6 +58,7 @@ PLAIN_KINDS: Final = {
 
 
 def _list_manifest_kinds() -> Iterable[str]:
+    """Returns the kinds that a scenario's systems may have: the lab's, and plain Kubernetes kinds."""
     return [*list_system_kinds(), *PLAIN_KINDS]
 
 
@@ -446,14 +447,17 @@ class ScenarioSpec(Model):
 
     @property
     def keeps_logs(self) -> bool:
+        """Whether the run stores its containers' logs. True unless `diagnostics` turns that off."""
         return self.diagnostics is None or self.diagnostics.logs
 
     @property
     def keeps_response_bodies(self) -> bool:
+        """Whether the run stores the bodies of error responses. True unless `diagnostics` turns that off."""
         return self.diagnostics is None or self.diagnostics.response_bodies
 
     @property
     def keeps_resource_usage(self) -> bool:
+        """Whether the run stores its containers' resource usage. True unless `diagnostics` turns that off."""
         return self.diagnostics is None or self.diagnostics.resource_usage
 
     @property

@@ -157,6 +157,10 @@ class RunRetention:
         return removed
 
     async def _record_end(self, run: StoredRun) -> StoredRun:
+        """Writes a run's final summary unless it has one, and returns the run with it.
+
+        Logs a failed write.
+        """
         if run.summary.ended_at is not None:
             return run
         summary = await asyncio.to_thread(
@@ -169,14 +173,17 @@ class RunRetention:
         return StoredRun(run.path, summary, run.size)
 
     def _get_scenario(self, run: StoredRun) -> Mapping[str, Any] | None:
+        """Returns the cached Scenario of the run's name, which may belong to a later run, or None."""
         return self._services.cache.get("Scenario", run.summary.namespace, run.summary.name)
 
     def _on_change(self, key: Key, _before: object, now: Mapping[str, Any] | None) -> None:
+        """Wakes the retention loop when a Scenario is deleted or done."""
         if key.kind == "Scenario" and (now is None or (now.get("status") or {}).get("phase") == "Done"):
             self._changed.set()
 
 
 def _build_headline(document: VerdictDocument) -> Headline:
+    """Returns a verdict's main figures: failover, unavailability, operations and leaders."""
     return Headline(
         failover_ms=document.failover_ms,
         unavailability_ms=document.unavailability_ms,
@@ -187,4 +194,5 @@ def _build_headline(document: VerdictDocument) -> Headline:
 
 
 def _end_order_key(run: StoredRun) -> tuple[datetime, tuple[str, str]]:
+    """Returns the key that sorts runs by their end, or by their start if they have not ended."""
     return parse_time(run.summary.ended_at or run.summary.started_at), start_order_key(run)

@@ -189,6 +189,7 @@ class OngoingRun:
             self.set_load_start(compute_load_start_ns(status))
 
     def note_faults(self, faults: Iterable[FaultRecord]) -> None:
+        """Remembers what each injected fault did when it began. Later calls do not overwrite that."""
         for fault in faults:
             if fault.injected_at:
                 self._first_effects.setdefault(fault.name, fault.does)
@@ -221,6 +222,7 @@ class OngoingRun:
             self._report(sentence)
 
     def note_programs(self) -> None:
+        """Updates the record of which programs run in the pods of the systems and plain objects."""
         plain_pods = chain.from_iterable(plain.pods for plain in self.plain.values())
         self.programs.refresh(self.collector.systems, plain_pods)
 
@@ -267,6 +269,7 @@ class OngoingRun:
             self._report(f"waiting for {describe_members(problems)} to serve again")
 
     def note_standbys(self) -> None:
+        """Remembers the user's own pods that are not Ready now, so that no fault is blamed for them."""
         pods = self._list_external_pods()
         self._standbys = {pod["metadata"]["name"] for pod in pods} - find_ready_pods(pods)
 
@@ -278,6 +281,7 @@ class OngoingRun:
                     yield self.collector.workloads.get(name, key.name), pod
 
     def _list_external_pods(self) -> list[Object]:
+        """Returns the member pods of the run's external systems, which are the user's own workloads."""
         return self._list_member_pods(EXTERNAL_SYSTEM_KIND)
 
     def _list_member_pods(self, kind: str | None = None) -> list[Object]:
@@ -290,6 +294,7 @@ class OngoingRun:
 
     @property
     def history_collected(self) -> bool:
+        """Whether the history file exists in the run's directory."""
         return (self.directory / HISTORY_FILE).exists()
 
     def read_verdict(self) -> VerdictDocument | None:
@@ -300,11 +305,13 @@ class OngoingRun:
             return None
 
     def start_judge(self) -> None:
+        """Starts the judge's process on the run's directory, unless it was started before."""
         if self.judge is None:
             self.judge = JudgeProcess(self.directory, self.check_timeout_s, self._report)
 
     @property
     def check_timeout_s(self) -> float:
+        """The time allowed for judging: the spec's `checkTimeout`, or a time that grows with the history."""
         return check_timeout_s(self._spec, self.directory)
 
     def report_transfer(self) -> None:
@@ -331,6 +338,7 @@ class OngoingRun:
         return waits
 
     def _report(self, message: str) -> None:
+        """Records a progress message of the judge as an event of the run."""
         self.recorder.add("scenario", "Progress", message, format_time(self._services.clock.now()))
 
     def write(

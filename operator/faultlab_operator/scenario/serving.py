@@ -111,6 +111,7 @@ class ServingMonitor:
         return not (self._is_load_idle and self._describe_failure(member))
 
     def _record_baseline(self) -> None:
+        """Notes which members were ready or reachable before the first fault, and their usual refusals."""
         for name, view in self._views.items():
             self._baseline.was_ready[name] = self._baseline.was_ready.get(name, False) or _is_ready(view)
             self._baseline.was_reachable[name] = (
@@ -123,6 +124,9 @@ class ServingMonitor:
                 kinds.add(_classify_error(outcomes.error))
 
     def _describe_failure(self, member: str) -> str:
+        """Returns why the member does not serve the load since the heal, or an empty string if it does or is
+        excused.
+        """
         outcomes = self._outcomes.get(member)
         if outcomes is None or not outcomes.is_addressed or self._is_serving(outcomes):
             return ""
@@ -139,10 +143,12 @@ class ServingMonitor:
         return f"its operations fail with {outcomes.error}"
 
     def _is_serving(self, outcomes: MemberOutcomes) -> bool:
+        """Returns whether the member served after the heal, and no failure came much later than that."""
         return outcomes.served_ns > max(self._healed_ns, outcomes.failed_ns - MAX_FAILING_NS)
 
 
 def _is_ready(view: MemberView) -> bool:
+    """Returns whether the member is reachable and reports itself as ready."""
     return view.reachable and view.status is not None and view.status.ready
 
 

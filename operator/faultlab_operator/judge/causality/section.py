@@ -61,6 +61,7 @@ def find_widest_inversion(inversions: Sequence[Inversion]) -> Inversion | None:
 
 
 def describe_inversion(inversion: Inversion) -> str:
+    """Returns a clause that says how much earlier than its cause an effect is stamped."""
     cause, effect = inversion.cause.event.message, inversion.effect.event.message
     return (
         f'"{effect}" is stamped {format_duration(inversion.gap_ns)} earlier than "{cause}", '
@@ -99,6 +100,7 @@ def _choose_events(order: CausalOrder, inversion: Inversion | None, since_ns: in
 
 
 def _build_events_table(events: LetteredEvents) -> TableRecord:
+    """Returns the table of the lettered events with their wall, Lamport and vector clocks."""
     hosts = build_host_labels(stamped.clocks.host for _, stamped in events)
     rows: list[tuple[str, ...]] = []
     for letter, stamped in events:
@@ -117,6 +119,7 @@ def _build_events_table(events: LetteredEvents) -> TableRecord:
 
 
 def _build_orders_table(events: LetteredEvents) -> TableRecord:
+    """Returns the table that orders the events by each kind of clock, and says if each order is true."""
     by_lamport = sorted(events, key=lambda pair: (pair[1].clocks.lamport, pair[1].clocks.host))
     concurrent = [
         (a, b)

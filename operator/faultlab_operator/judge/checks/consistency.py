@@ -123,6 +123,7 @@ def _format_short_message(outcome: ConsistencyResult) -> str:
 
 
 def _build_figures(outcome: ConsistencyResult, counted_reads: int) -> tuple[Figure, ...]:
+    """Returns the number of diverged keys or violating reads as a figure, if there is a usable count."""
     if outcome.consistency == "eventual":
         return (Figure("keysDiverged", "Keys that differ in the end", outcome.diverged_keys, harm=True),)
     # The count is a lower bound, so a zero beside a violation would mislead.
@@ -133,6 +134,7 @@ def _build_figures(outcome: ConsistencyResult, counted_reads: int) -> tuple[Figu
 
 
 def _measure_damage(outcome: ConsistencyResult, counted_reads: Sequence[Operation]) -> Damage:
+    """Counts the diverged keys for eventual consistency, and otherwise a lower bound of violations."""
     if outcome.consistency == "eventual":
         ended = "ended with different values at different members"
         return counted_damage(outcome.diverged_keys, f"key {ended}", f"keys {ended}")

@@ -190,6 +190,7 @@ class DurabilityChecks:
         return "; ".join(text)
 
     def _describe_missing(self, writes: Sequence[Operation]) -> str:
+        """Returns a clause that counts and dates the lost writes, and says how many followed the heal."""
         noun = "delete" if all(write.f == "delete" for write in writes) else "write"
         text = (
             f"{format_count(len(writes), f'acknowledged {noun}')} {_is_or_are(len(writes))} gone: "
@@ -210,6 +211,7 @@ class DurabilityChecks:
         )
 
     def _build_evidence(self, durability: DurabilityResult) -> dict[str, Any]:
+        """Returns the first lost writes as JSON, with their number in total, after the heal and by member."""
         covered = self.run.covered_losses
         lost = [*durability.lost, *(loss.write for loss in covered)]
         return {
@@ -248,10 +250,12 @@ def _describe_divergence(record: CheckRecord, skipped: Mapping[str, Sequence[Ope
 
 
 def _serialize_stale_read(stale_read: StaleRead) -> dict[str, Any]:
+    """Returns the read as JSON evidence, with the write that it missed under `newer`."""
     return {**serialize_operation(stale_read.read), "newer": serialize_operation(stale_read.newer)}
 
 
 def _describe_excused(count: int) -> str:
+    """Begins a sentence about the messages that dequeues with an unknown outcome may have taken."""
     return (
         f"{format_count(count, 'message')} that dequeues with an unknown outcome may have taken "
         f"{_is_or_are(count)}"
@@ -263,12 +267,17 @@ def _is_or_are(count: int) -> str:
 
 
 def _describe_hidden_losses(covered: Sequence[OverwrittenMiss], *, besides: bool) -> str:
+    """Returns a clause that counts the lost writes that later writes covered.
+
+    With `besides`, they are called "other" writes.
+    """
     writes = format_count(len(covered), "other acknowledged write" if besides else "acknowledged write")
     were, them = ("was", "it") if len(covered) == 1 else ("were", "them")
     return f"{writes} {were} gone when clients read {them}, and later writes covered the loss"
 
 
 def _describe_missed_write(covered: Sequence[OverwrittenMiss]) -> str:
+    """Returns a clause about the first read that missed a write which was then overwritten."""
     read = covered[0].read
     others = f" (likewise {format_count(len(covered) - 1, 'other')})" if len(covered) > 1 else ""
     return (
@@ -279,6 +288,7 @@ def _describe_missed_write(covered: Sequence[OverwrittenMiss]) -> str:
 
 
 def _format_time_span(writes: Sequence[Operation]) -> str:
+    """Returns when the writes completed, as "from A to B", or as "the one at A" for a single write."""
     first, last = (write.completed or write.start for write in (writes[0], writes[-1]))
     return (
         f"from {format_history_time(first)} to {format_history_time(last)}"
@@ -288,6 +298,7 @@ def _format_time_span(writes: Sequence[Operation]) -> str:
 
 
 def _describe_stale_reads(reads: Staleness) -> str:
+    """Returns a clause with the number of stale reads, the worst staleness, and the first such read."""
     read = reads.first[0].read
     return (
         f"{format_count(reads.stale, 'read')} returned a value out of date by up to "

@@ -91,39 +91,48 @@ def _check_linearizable(entry: ExpectEntry, findings: CheckContext) -> CheckReco
 
 
 def _check_promised_reads(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    """Returns the history's result for the promised consistency, under the name of the entry's check."""
     return msgspec.structs.replace(findings.history.promised_consistency, name=str(entry.check))
 
 
 def _check_writes_kept(_entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    """Decides `acknowledgedWritesKept`: whether any acknowledged write was lost."""
     return findings.measured.durability.check_writes_kept()
 
 
 def _check_reads_fresh(_entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    """Decides `freshReads`: whether any read missed a write that was acknowledged before it began."""
     return findings.measured.durability.check_reads_fresh()
 
 
 def _check_consistency_model(model: str, _entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    """Checks the history against the named consistency model, within the judge's deadline."""
     return run_consistency_check(findings.measured.run, findings.deadline, findings.measured.gap_ns, model)
 
 
 def _check_isolation_anomaly(name: str, _entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    """Searches the run's transactions for the isolation anomaly that the named check is about."""
     return run_isolation_check(findings.measured.run, findings.measured.gap_ns, name)
 
 
 def _check_isolation_level(name: str, _entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    """Checks the run's transactions against the named isolation level, within the judge's deadline."""
     return run_level_check(findings.measured.run, findings.deadline, findings.measured.gap_ns, name)
 
 
 def _check_contents(name: str, _entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    """Runs the named check of what the clients found in the store."""
     return run_content_check(findings.measured.run, findings.measured.gap_ns, name)
 
 
 def _run_system_history_check(name: str, _entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    """Runs the named check of the history that a kind of system declares."""
     measured = findings.measured
     return run_system_check(measured.run, measured.faults, measured.gap_ns, name)
 
 
 def _check_figure(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    """Compares a figure with the entry's bounds, on the steady state if possible, else by `FigureChecks`."""
     steady_state = findings.steady_state
     if not can_check(steady_state, entry):
         return findings.figures.check(entry)
@@ -132,18 +141,26 @@ def _check_figure(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
 
 
 def _check_pod_expectation(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    """Decides `readyEndpoints` or `restarts`, which rest on the Kubernetes API and not on requests."""
     return check_pods(entry, findings.measured.record, findings.steady_state.timeline, findings.starvation)
 
 
 def _check_for_fault(check: Check[Comparison], entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    """Runs a check that a kind of fault declares, against the bounds of the entry."""
     return run_fault_check(check, entry, findings.measured.run, findings.steady_state.timeline)
 
 
 def _check_leaks(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    """Decides `noLeaks`: whether the containers' resource usage returned to its earlier level."""
     return check_leaks(entry, findings.measured.run, findings.starvation)
 
 
 def _check_leader_changed(_entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    """Passes if another member was elected after the fault began.
+
+    The result is unknown if there was no earlier leader, or if the fault hit a leader that had just been
+    replaced.
+    """
     elections, injected_ns = findings.measured.elections, findings.measured.injected_ns
     before = elections.find_leader_before(injected_ns)
     if injected_ns is None or before is None:
@@ -173,6 +190,10 @@ def _find_deposed_target(record: RunRecord, leader: str) -> str | None:
 
 
 def _check_leader_unchanged(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    """Passes if no election followed the start of the fault.
+
+    CPU starvation before every election can excuse a failure, unless the scenario expects the anomaly.
+    """
     elections, injected_ns = findings.measured.elections, findings.measured.injected_ns
     before = elections.find_leader_before(injected_ns)
     if injected_ns is None or before is None:
@@ -235,6 +256,7 @@ def _check_duration_limit(entry: ExpectEntry, findings: CheckContext) -> CheckRe
 
 
 def _make_duration_damage(prefix: str, length_ms: float, measure: MeasuredDuration) -> Damage:
+    """Returns a damage of `length_ms`, worded as the prefix and the duration, and dated to the fault."""
     return Damage(
         length_ms,
         "ms",
@@ -255,6 +277,7 @@ def collect_system_checks() -> dict[str, Check[ExpectationRule]]:
 
 
 def _declare_model_check(name: str, held: str, violated: str) -> Check[ExpectationRule]:
+    """Returns the safety check for a consistency model, whose anomaly is named `<name>Violated`."""
     question, by = (
         CONSISTENCY_MODELS[name].question,
         ExpectationRule(partial(_check_consistency_model, name), safety=True),

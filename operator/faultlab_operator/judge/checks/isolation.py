@@ -59,6 +59,7 @@ def _get_step_values(transaction: Operation, f: str) -> list[Any]:
 
 
 def _iter_overlapping_pairs(group: TransactionGroup) -> Iterator[tuple[Operation, Operation]]:
+    """Yields each pair of transactions that ran at the same time, the earlier one first."""
     running: list[Operation] = []
     for later in group:
         running = [transaction for transaction in running if (transaction.end or 0) > later.start]

@@ -19,6 +19,7 @@ class _RequiredState:
     elements: set[str] = field(default_factory=set)
 
     def is_missed_by(self, read: Operation) -> bool:
+        """Returns whether the read lacks a required element or, if none is required, has an older version."""
         if self.elements:
             return not self.elements <= _parse_elements(read.result)
         return self.version is not None and read.version is not None and read.version < self.version

@@ -126,6 +126,7 @@ def _build_timeline(run: RecordedRun, verdict: VerdictDocument) -> ErrorTimeline
 
 
 def _is_crash(termination: Termination) -> bool:
+    """Returns whether the container ended for a reason other than a fault or an exit on pod removal."""
     if termination.cause == "exited":
         return not termination.pod_removed
     return termination.cause != "fault"

@@ -91,6 +91,7 @@ def has_log_prefix(line: str) -> bool:
 
 
 def _read_plain(line: str) -> tuple[Severity, str]:
+    """Returns the severity of a plain-text log line, and its text without the timestamp."""
     if is_access_log(line):
         return Severity.INFO, line  # The history already has the statuses.
     if match := _KLOG_OR_REDIS.match(line):
@@ -107,6 +108,7 @@ def _read_plain(line: str) -> tuple[Severity, str]:
 
 
 def _rate_severity(level: str, text: str) -> Severity:
+    """Returns a record's severity from its log level, and from exception names or failure words."""
     if level in _ERRORS:
         return Severity.ERROR
     if _EXCEPTION_NAME.search(text):
@@ -118,6 +120,7 @@ def _rate_severity(level: str, text: str) -> Severity:
 
 
 def _parse_fields(line: str) -> dict[str, Any]:
+    """Returns the fields of a JSON or logfmt line, even a truncated one. Other lines have no fields."""
     if line.startswith("{"):
         try:
             return decode_stored(line.encode(), dict[str, Any])

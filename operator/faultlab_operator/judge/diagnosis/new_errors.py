@@ -66,6 +66,7 @@ def find_last_error(records: Sequence[LogRecord]) -> LoggedError:
 
 
 def _group_errors(records: Iterable[LogRecord]) -> list[list[LogRecord]]:
+    """Groups the warnings and errors by workload, container, message template and stack frame."""
     errors = [record for record in records if record.message.severity > Severity.INFO]
     templates = _find_templates({record.pattern for record in errors})
     groups: defaultdict[object, list[LogRecord]] = defaultdict(list)
@@ -95,6 +96,7 @@ def _list_templates(pattern: str) -> list[str]:
 
 
 def _get_workload(record: LogRecord) -> str:
+    """Returns the workload of the pod that logged the record, or the pod's name if it has none."""
     return record.log.workload or record.log.pod
 
 

@@ -50,6 +50,7 @@ def parse_stack_trace(lines: Sequence[str]) -> StackTrace | None:
 
 @lru_cache(maxsize=1024)
 def _is_library(path: str) -> bool:
+    """Returns whether a frame's source file belongs to a library and not to the application."""
     return _LIBRARY_PATH.search(path) is not None
 
 
@@ -99,6 +100,7 @@ def _parse_jvm_or_node(lines: Sequence[str]) -> StackTrace | None:
 
 
 def _parse_go(lines: Sequence[str]) -> StackTrace | None:
+    """Returns a Go trace with its innermost application frame, if any, or None without Go frames."""
     trace = None
     for call, location in pairwise(lines):
         if match := _GO_FRAME.match(location):

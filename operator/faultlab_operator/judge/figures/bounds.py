@@ -67,6 +67,7 @@ class FigureChecks:
         )
 
     def _measure(self, figure: str, during: str) -> tuple[float, str]:
+        """Returns a figure's value and description for a period, and keeps a sentence about it."""
         start_ns, end_ns = _find_period_limits(self._run, during)
         value, text = FIGURES[figure].by.take(
             Period(start_ns, end_ns, self._run.operations, self._run.events)
@@ -118,6 +119,7 @@ def _find_period_limits(run: RecordedRun, during: str) -> tuple[int, int]:
 
 
 def _find_wall_times(record: RunRecord, during: str) -> tuple[str | None, str | None]:
+    """Returns when the phase or fault that `during` names began and ended; None for an unknown time."""
     if during in _PHASES:
         phases = (
             (phase.started_at, phase.ended_at) for phase in record.phases if phase.name == _PHASES[during]

@@ -53,10 +53,12 @@ class PeriodFigure(NamedTuple):
 
 
 def _was_served(operation: Operation) -> bool:
+    """Returns whether the operation succeeded, or was a compare-and-set that found another value."""
     return operation.outcome == "ok" or operation.error == CAS_MISMATCH
 
 
 def _measure_throughput(period: Period) -> tuple[float, str]:
+    """Returns the rate per second of operations begun and served within the period, and a clause."""
     begun = select_started_between(period.operations, period.start_ns, period.end_ns)
     count = sum(_was_served(op) and (op.completed or 0) < period.end_ns for op in begun)
     rate = count * NS_PER_S / (period.end_ns - period.start_ns)
@@ -64,6 +66,10 @@ def _measure_throughput(period: Period) -> tuple[float, str]:
 
 
 def _measure_latency(period: Period) -> tuple[float, str]:
+    """Returns the served operations' median latency in ms, from when each was due, and a clause.
+
+    Raises Unmeasurable if none was served.
+    """
     begun = select_started_between(period.operations, period.start_ns, period.end_ns)
     latencies = [(op.completed or 0) - op.due for op in begun if _was_served(op)]
     if not latencies:
@@ -73,6 +79,10 @@ def _measure_latency(period: Period) -> tuple[float, str]:
 
 
 def _measure_error_rate(period: Period) -> tuple[float, str]:
+    """Returns the share of the period's operations that were not served, and a clause about it.
+
+    Raises Unmeasurable if none began.
+    """
     served = Counter(
         map(_was_served, select_started_between(period.operations, period.start_ns, period.end_ns))
     )
@@ -93,11 +103,13 @@ def _read_leader_samples(period: Period, field: str) -> list[int]:
 
 
 def _measure_follower_lag(period: Period) -> tuple[float, str]:
+    """Returns the slowest follower's lag in log entries at the leader's last sample, and a clause."""
     lags = _read_leader_samples(period, "lag")
     return lags[-1], f"the slowest follower's lag in log entries went from {lags[0]:,} to {lags[-1]:,}"
 
 
 def _measure_voters(period: Period) -> tuple[float, str]:
+    """Returns the number of voters at the leader's last sample, and a clause about its change."""
     voters = _read_leader_samples(period, "voters")
     if len(set(voters)) == 1:
         return voters[-1], f"the number of voters stayed at {voters[-1]}"
@@ -122,11 +134,13 @@ def _measure_cost_per_write(period: Period, counter: str) -> tuple[float, str]:
 
 
 def _measure_bytes_per_write(period: Period) -> tuple[float, str]:
+    """Returns the bytes that all members together exchanged per applied write, and a clause."""
     cost, members = _measure_cost_per_write(period, "peerBytes")
     return cost, f"{members} exchanged {cost:,.0f} bytes per write"
 
 
 def _measure_cpu_per_write(period: Period) -> tuple[float, str]:
+    """Returns the milliseconds of CPU that all members together used per applied write, and a clause."""
     cost, members = _measure_cost_per_write(period, "cpuMs")
     return cost, f"{members} used {cost:,.2f} ms of CPU per write"
 

@@ -84,6 +84,7 @@ class FigureValue(NamedTuple):
 
     @property
     def _period_phrase(self) -> str:
+        """The period in words, such as "before the fault" or "during the second fault"."""
         faults = [fault.name for fault in self.run.faults]
         all_of_them = "the faults" if len(faults) > 1 else "the fault"
         phrases = {

@@ -133,6 +133,7 @@ def _extrapolate_warm_up(growth: Growth, comparison: UsageComparison) -> float:
 
 
 def _report_leaks(leaks: Sequence[Growth], comparison: UsageComparison, zero_ns: int) -> CheckRecord:
+    """Returns the failed `noLeaks` record, which lists the leaks, the worst first, with their totals."""
     leaks = sorted(leaks, key=lambda leak: leak.amount / max(1, leak.tolerance), reverse=True)
     figures: list[Figure] = []
     for resource in Resource:
@@ -169,6 +170,7 @@ def _find_onset_ns(leak: Growth) -> int:
 
 
 def _report_survivors(comparison: UsageComparison) -> CheckRecord:
+    """Returns a pass that counts the containers that ran throughout, or unknown if there is none."""
     original = [container for container in comparison.containers if not comparison.is_new(container)]
     killed = [container.label for container in original if container.state == "killed"]
     survivors = len(original) - len(killed)
@@ -183,19 +185,23 @@ def _report_survivors(comparison: UsageComparison) -> CheckRecord:
 
 
 def _describe(growth: Growth) -> str:
+    """Returns a clause such as "pod/container: threads rose from 4 to 9"."""
     return f"{growth.container.label}: {growth.resource.label} {_format_change(growth)}"
 
 
 def _format_change(growth: Growth) -> str:
+    """Returns "rose from A to B", with both values in the resource's unit."""
     unit = growth.resource.unit
     return f"rose from {format_quantity(growth.before, unit)} to {format_quantity(growth.after, unit)}"
 
 
 def _join(clauses: Sequence[str]) -> str:
+    """Joins the first MAX_NAMED distinct clauses with semicolons, and counts the rest."""
     distinct = list(dict.fromkeys(clauses))
     rest = f"; and {len(distinct) - MAX_NAMED} more" if len(distinct) > MAX_NAMED else ""
     return "; ".join(distinct[:MAX_NAMED]) + rest
 
 
 def _make_unknown(message: str, *, busy_machine: bool = False) -> CheckRecord:
+    """Returns a `noLeaks` record with the result unknown, and the message as the reason."""
     return CheckRecord(NO_LEAKS.name, "unknown", 0, 0.0, message, busy_machine=busy_machine)

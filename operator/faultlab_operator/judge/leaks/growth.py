@@ -36,10 +36,12 @@ class Growth:
 
     @property
     def amount(self) -> int:
+        """How much the usage grew; negative if it fell."""
         return self.after - self.before
 
     @property
     def excess(self) -> int:
+        """The growth beyond the tolerance; negative if the growth is smaller."""
         return self.amount - self.tolerance
 
 
@@ -123,6 +125,7 @@ class UsageComparison:
         return False
 
     def _add(self, container: ContainerUsage) -> None:
+        """Adds a container, and updates its workload's highest usage of each resource before the faults."""
         self.containers.append(container)
         for resource in Resource:
             level = measure_level(container, resource, self.onset_ns)
@@ -140,6 +143,7 @@ class UsageComparison:
 
 
 def _parse_size(text: str) -> int:
+    """Converts a size such as `64Mi` to bytes. Raises ValueError if the text is not a size."""
     digits = text.rstrip("MGi")
     unit = text.removeprefix(digits)
     if not digits.isdecimal() or unit not in _SIZE_UNITS:

@@ -46,6 +46,7 @@ class Staleness(NamedTuple):
 
     @property
     def worst_ns(self) -> int:
+        """How far out of date the stalest read was, or 0 if no read was stale."""
         return 0 if self.worst is None else self.worst.behind_ns
 
 
@@ -258,6 +259,7 @@ def measure_staleness(operations: Sequence[Operation]) -> Staleness:
 
 
 def _merge_staleness(results: Sequence[Staleness], view: PrunedBuckets | None) -> Staleness:
+    """Combines several results into one, and counts the reads that the view omitted as checked."""
     first: list[StaleRead] = []
     members: set[str] = set()
     for result in results:
@@ -282,10 +284,12 @@ def summarize_staleness(checked: int, stale: list[StaleRead]) -> Staleness:
 
 
 def _select_stalest(stale: Iterable[StaleRead]) -> StaleRead | None:
+    """Returns the read that was furthest out of date, or None if there are no stale reads."""
     return max(stale, key=lambda stale_read: (stale_read.behind_ns, stale_read.read.index), default=None)
 
 
 def _read_order(stale_read: StaleRead) -> tuple[int, int]:
+    """Returns the key that sorts stale reads by their start, then by their index in the history."""
     return stale_read.read.start, stale_read.read.index
 
 
@@ -300,4 +304,5 @@ def find_stale_reads(operations: Iterable[Operation]) -> tuple[int, list[StaleRe
 
 
 def _select_stale(key: KeyHistory, reads: Iterable[Operation]) -> list[StaleRead]:
+    """Returns the reads that miss an acknowledged write of the key, each with the missed write."""
     return [StaleRead(read, newer) for read in reads if (newer := key.find_missed_write(read)) is not None]

@@ -93,6 +93,7 @@ def iter_keys(operations: Iterable[Operation]) -> Iterable[tuple[KeyHistory, lis
 
 
 def _get_key_type(f: str, model: str | None) -> Callable[[Sequence[Operation]], KeyHistory] | None:
+    """Returns the `KeyHistory` class for a kind of write under a model, or None if there is none."""
     if model == LIST_APPEND:
         return _ListGroup
     return KINDS.get(f) if _MODELS.get(f) in (None, model) else None
@@ -108,6 +109,7 @@ _GET_END: Final = attrgetter("end")
 
 
 def _sort_acknowledged(writes: Iterable[Operation]) -> list[Operation]:
+    """Returns only the acknowledged writes, in order of acknowledgement."""
     return sorted([write for write in writes if write.outcome == "ok"], key=_GET_END)
 
 
@@ -117,10 +119,12 @@ class _Cumulative:
     acknowledged: list[Operation]
 
     def find_unrepaired_misses(self, reads: Sequence[Operation]) -> list[StaleRead]:
+        """Returns an empty list, because the final reads of such a key show every loss."""
         del reads
         return []
 
     def oldest_dependency_ns(self, read: Operation) -> float:
+        """Returns when the first write was acknowledged, because every read depends on all earlier writes."""
         del read
         return get_end_ns(self.acknowledged[0])
 
@@ -139,6 +143,7 @@ class _Register:
         )
 
     def find_missed_write(self, read: Operation) -> Operation | None:
+        """Returns the first write that superseded the read's value before the read began, or None."""
         written_ns = self._superseded_after_ns(read)
         ends, index = self._ends, bisect_right(self._ends, written_ns)
         while index < len(ends) and ends[index] < read.start:
@@ -148,11 +153,13 @@ class _Register:
         return None
 
     def find_missing(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> MissingWrites:
+        """Returns the writes that began after the newest value that the reads show had been written."""
         written_ns = max(map(self._superseded_after_ns, reads))
         missing = [write for write in writes if write.start > written_ns]
         return MissingWrites(missing, is_complete=len(writes) - len(missing) <= 1)
 
     def find_unrepaired_misses(self, reads: Sequence[Operation]) -> list[StaleRead]:
+        """Returns the stale reads whose missed values no later read or swap saw, each with its last miss."""
         # A member's last read of a value misses all that its earlier reads of that value miss.
         in_order = sorted(reads, key=lambda read: read.start)
         last = {(read.last_member, freeze(read.result)): read for read in in_order}
@@ -187,10 +194,12 @@ class _Register:
 
 
 def _is_swap(write: Operation) -> bool:
+    """Returns whether the write is a compare-and-set with a pair of expected and new value."""
     return write.f == "cas" and isinstance(write.value, Sequence) and len(write.value) == 2
 
 
 def _get_written_value(write: Operation) -> Hashable:
+    """Returns the value that a write or a compare-and-set stores, in hashable form."""
     return freeze(write.value[1] if _is_swap(write) else write.value)
 
 
@@ -204,6 +213,7 @@ class _List(_Cumulative):
         self._values = [str(write.value).removesuffix(",") for write in self.acknowledged]
 
     def find_missed_write(self, read: Operation) -> Operation | None:
+        """Returns the first append that ended before the read and is not in its result, or None."""
         before = bisect_left(self._ends, read.start)
         read_values = _parse_list(read)
         if read_values.issuperset(self._values[:before]):
@@ -215,12 +225,14 @@ class _List(_Cumulative):
         )
 
     def find_missing(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> MissingWrites:
+        """Returns the appends whose values are in none of the reads."""
         read_values = set().union(*map(_parse_list, reads))
         pairs = zip(writes, self._values, strict=False)
         return MissingWrites([write for write, value in pairs if value not in read_values])
 
 
 def _parse_list(read: Operation) -> set[str]:
+    """Returns the values that a read shows, whether its result is a list or comma-separated text."""
     if isinstance(read.result, list):
         return {str(value).removesuffix(",") for value in read.result}
     return set(str(read.result or "").split(","))
@@ -242,11 +254,13 @@ class _Counter(_Cumulative):
         return sorted(stale, key=lambda stale_read: stale_read.read.start)[-1:]
 
     def find_missed_write(self, read: Operation) -> Operation | None:
+        """Returns the first increment beyond the total read, if acknowledged before the read, or None."""
         before = bisect_left(self._ends, read.start)
         total = _parse_counter(read)
         return self.acknowledged[int(total)] if total < before else None
 
     def find_missing(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> MissingWrites:
+        """Counts the increments by which the highest total read falls short. They cannot be identified."""
         total = max(map(_parse_counter, reads))
         missing = len(writes) - int(total) if total < len(writes) else 0
         return MissingWrites([], missing, is_complete=len(writes) == self._possible)
@@ -269,10 +283,13 @@ class _Siblings(_Cumulative):
                 self._replaced_at[value] = min(write.start, self._replaced_at.get(value, math.inf))
 
     def find_missed_write(self, read: Operation) -> Operation | None:
+        """Returns the first write that was acknowledged before the read and that the read misses, or None."""
         before = self.acknowledged[: bisect_left(self.acknowledged, float(read.start), key=get_end_ns)]
         return next((write for write in before if self._misses(read, write)), None)
 
     def find_missing(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> MissingWrites:
+        """Returns the writes that every one of the reads misses."""
+
         def is_missing(write: Operation) -> bool:
             return all(self._misses(read, write) for read in reads)
 
@@ -297,6 +314,7 @@ class _RegisterGroup:
         self._registers = {key: _Register(key_writes) for key, key_writes in by_key.items()}
 
     def find_missed_write(self, read: Operation) -> Operation | None:
+        """Returns the earliest acknowledged transaction that the read misses in any register, or None."""
         missed = (
             register.find_missed_write(_project_read(key, read)) for key, register in self._registers.items()
         )
@@ -305,6 +323,7 @@ class _RegisterGroup:
         )
 
     def find_missing(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> MissingWrites:
+        """Returns the transactions whose write to at least one register is missing from the reads."""
         lost: set[int] = set()
         for key, register in self._registers.items():
             key_reads = [_project_read(key, read) for read in reads]
@@ -316,6 +335,7 @@ class _RegisterGroup:
         )
 
     def find_unrepaired_misses(self, reads: Sequence[Operation]) -> list[StaleRead]:
+        """Returns the unrepaired misses of all registers, each with its whole read and transaction."""
         reads_by_index = {read.index: read for read in reads}
         misses: list[StaleRead] = []
         for key, register in self._registers.items():
@@ -325,6 +345,7 @@ class _RegisterGroup:
         return misses
 
     def oldest_dependency_ns(self, read: Operation) -> float:
+        """Returns when the oldest write was acknowledged that the read depends on in any register."""
         relied_on = (
             register.oldest_dependency_ns(_project_read(key, read))
             for key, register in self._registers.items()
@@ -349,10 +370,12 @@ class _ListGroup(_Cumulative):
             self._appended[write.index] = {value for f, _, value in write.result if f == "append"}
 
     def find_missed_write(self, read: Operation) -> Operation | None:
+        """Returns the first transaction that ended before the read and has an entry missing, or None."""
         before = self.acknowledged[: bisect_left(self.acknowledged, float(read.start), key=get_end_ns)]
         return next(iter(self.find_missing(before, [read]).writes), None)
 
     def find_missing(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> MissingWrites:
+        """Returns the transactions that appended an entry which none of the reads shows."""
         read_entries: set[Hashable] = set()
         for read in reads:
             for _, _, entries in read.result:

@@ -31,9 +31,11 @@ class Losses(NamedTuple):
 
     @property
     def total(self) -> int:
+        """The number of lost writes and lost increments together."""
         return len(self.writes) + self.increments
 
     def count_by_noun(self) -> Counter[str]:
+        """Returns the number of losses for each kind of change, such as "write" or "increment"."""
         return Counter(get_change_noun(write.f) for write in self.writes) + Counter(increment=self.increments)
 
     def to_damage(self) -> Damage:

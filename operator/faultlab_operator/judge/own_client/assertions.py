@@ -32,6 +32,7 @@ def check_client_assertions(run: RecordedRun) -> list[CheckRecord]:
 
 
 def _build_check(run: RecordedRun, failures: Sequence[tuple[int, FailedAssertion]]) -> CheckRecord:
+    """Returns the failed audit for one assertion's failures; unknown if the client lacked a file."""
     first_ns, first = failures[0]
     name = make_one_line(f"assert at {first.place}")
     clause = make_one_line(first.message).removesuffix(".")

@@ -49,6 +49,7 @@ class ClientNotes(NamedTuple):
 
 
 def read_client_notes(history: Iterable[Event]) -> ClientNotes:
+    """Collects the client's problems, final reads, missing files and failed assertions from a history."""
     problems: list[ClientProblem] = []
     final_reads: FinalReads | None = None
     misses: list[Miss] = []
@@ -160,12 +161,16 @@ def judge_final_state(
 
 
 def _is_provably_lost(write: Operation, state: FinalState, final_reads: FinalReads) -> bool:
+    """Returns whether the write's member answered the final reads, or was not down while a later write was
+    kept.
+    """
     if write.last_member in state.answering:
         return True
     return write.last_member not in final_reads.down and state.latest_kept_ns > get_end_ns(write)
 
 
 def _explain_unproven_loss(missing: Sequence[Operation], state: FinalState) -> str:
+    """Returns why the missing writes may not be lost, or an empty string if they are lost."""
     lacked = f"the final reads lack {format_count(len(missing), 'acknowledged write')}"
     if state.is_catching_up:
         return f"{lacked}, but the store may still have been catching up: {MORE_TIME_ADVICE}"

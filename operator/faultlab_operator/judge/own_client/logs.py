@@ -138,6 +138,7 @@ class _FinalPolls:
 def _build_final_state(
     sends: Sequence[Operation], polls: Sequence[Operation], final_reads: FinalReads
 ) -> FinalState:
+    """Compares the earlier sends with each member's final polls, to find missing and disputed messages."""
     final = _FinalPolls(polls, final_reads)
     missing: list[Operation] = []
     disputed, unread = 0, 0

@@ -24,6 +24,7 @@ _BRIEF_NS: Final = 250_000_000
 
 
 def _get_dequeued_values(dequeue: Operation) -> Intervals:
+    """Returns a set with the dequeue's value, or an empty set if the dequeue returned nothing."""
     return Intervals.from_values(() if dequeue.result is None else (dequeue.result,))
 
 
@@ -99,6 +100,7 @@ def _count_dequeues_during_outages(operations: Iterable[Operation]) -> int:
 
 
 def _describe_dequeue(dequeue: Operation) -> str:
+    """Returns a clause with the dequeue's member, time and result."""
     return (
         f"a dequeue from {dequeue.last_member} at {format_history_time(dequeue.start)} returned "
         f"{dequeue.result}"

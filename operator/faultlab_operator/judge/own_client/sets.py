@@ -90,6 +90,7 @@ class _Scan:
             yield operation
 
     def _record_read(self, read: Operation) -> None:
+        """Counts a successful read, and notes if it is stale, has duplicates, or is a final read."""
         self.reads += 1
         if missed := self._due - _get_read_values(read):
             self.stale.append(
@@ -140,6 +141,7 @@ def analyze_contents(
 
 
 def _describe_read(read: Operation) -> str:
+    """Returns a phrase that identifies the read by its member and its start."""
     return f"the read from {read.last_member} at {format_history_time(read.start)}"
 
 
@@ -219,6 +221,7 @@ def _find_latest_kept_ns(operations: Sequence[Operation], missing: Intervals) ->
 
 
 def _measure_staleness(scan: _Scan, adds: Mapping[int, Operation]) -> Staleness:
+    """Summarizes the scan's stale reads, each paired with the earliest add that it is known to miss."""
     stale: list[StaleRead] = []
     for read, values in scan.stale:
         earliest_missed = min((adds[value] for value in values), key=get_end_ns)

@@ -118,6 +118,7 @@ def _collect_read_values(reads: Iterable[Operation]) -> set[Any]:
 
 
 def _iter_written_values(operation: Operation) -> Iterator[Any]:
+    """Yields the values that a write, a compare-and-set or a transaction's appends try to store."""
     if operation.f == "write":
         yield operation.value
     elif operation.f == "cas":
@@ -127,6 +128,7 @@ def _iter_written_values(operation: Operation) -> Iterator[Any]:
 
 
 def _iter_read_values(operation: Operation) -> Iterator[Any]:
+    """Yields the result of a plain read, or the elements of every list that a transaction read."""
     if operation.model is not None:
         for f, _, values in operation.result:
             if f == "r":

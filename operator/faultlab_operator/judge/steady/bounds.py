@@ -203,6 +203,7 @@ def measure_figure(figure: str, tally: Tally) -> tuple[float | None, str]:
 
 
 def _parse_bound(entry: ExpectEntry, field: str, unit: float) -> float | None:
+    """Returns a bound as a number, or None if unset: ms for an absolute p99, else scaled by `unit`."""
     text = entry.get_bound(field)
     if not text:
         return None
@@ -216,6 +217,7 @@ def _format_exact_percent(share: float) -> str:
 
 
 def describe_too_few_requests(count: int, needed: int, period: str) -> str:
+    """Returns the message for a period with too few requests, which names the setting to increase."""
     longer = {"before": "warmUp.duration", "warmUp": "warmUp.duration", "after": "settle", "settle": "settle"}
     return (
         f"only {format_count(count, 'request')} could be measured {describe_period(period)}, "
@@ -225,6 +227,7 @@ def describe_too_few_requests(count: int, needed: int, period: str) -> str:
 
 
 def _describe_unlisted(tally: Tally) -> str:
+    """Returns a suffix about the problems that `failures` does not list, or an empty string."""
     if not tally.unlisted:
         return ""
     return (

@@ -293,6 +293,7 @@ def _judge_late_recovery(
 
 
 def _recovers_within(state: SteadyState, limit_ns: float, baseline: Baseline) -> bool:
+    """Returns whether every recovery, measured against the baseline, took at most `limit_ns`."""
     recoveries = state.measure_recoveries(state.requests, baseline)
     return all(recovery.after_ns <= limit_ns for recovery in recoveries)
 

@@ -66,5 +66,6 @@ class ServiceEndpoints:
         )
 
     def time_unknown_ns(self, windows: Sequence[Window]) -> int:
+        """Returns for how long within the windows the number of ready endpoints was not recorded."""
         known_ns = sum(level.window.length_ns for level in self.clip_to(windows))
         return sum(window.length_ns for window in windows) - known_ns

@@ -57,6 +57,7 @@ def collect_evidence(
 
 
 def _serialize_request(request: JudgedRequest, faults: Sequence[FaultWindow]) -> dict[str, Any]:
+    """Returns the request as JSON evidence, with the faults that it overlapped or the last before it."""
     operation = request.operation
     begun = [fault for fault in faults if fault.window.start_ns < request.end_ns]
     active = [fault.name for fault in begun if operation.start < fault.window.end_ns]
@@ -131,6 +132,7 @@ class FailureCounter:
         return self._counts.total()
 
     def add(self, request: JudgedRequest) -> None:
+        """Counts the request under its problem, and keeps it as the latest example of that problem."""
         self._counts[request.problem] += 1
         self._latest[request.problem] = request
 

@@ -79,6 +79,7 @@ class ServiceNarrator:
         )
 
     def build_tables(self) -> tuple[TableRecord, ...]:
+        """Returns the tables of requests by period and by endpoint, and of the Locust file's exceptions."""
         exceptions = self._steady.users.build_tables()
         if not self._tallies:
             return exceptions
@@ -107,6 +108,7 @@ class ServiceNarrator:
         return Tally(period, self._steady.requests) if period.windows else None
 
     def build_story(self) -> Story:
+        """Narrates the baseline, faults and recoveries in order. The worst fault provides the headline."""
         record, before = self._record, self._steady.before
         opening = [] if before is None else self._describe_baseline(before)
         chapters = list(self._build_chapters())
@@ -137,9 +139,11 @@ class ServiceNarrator:
         return Story(headline, sentences, tuple(remarks), worst.fault)
 
     def _is_unrecovered(self, recovery: Recovery) -> bool:
+        """Returns whether recovery is unconfirmed, and either pods are missing or there was time to tell."""
         return not recovery.is_confirmed and (self._lacks_pods or not recovery.is_too_short_to_tell)
 
     def _describe_recovery(self, recovery: Recovery) -> str:
+        """Returns whether and when the service recovered, or that the time left was too short to tell."""
         if recovery.is_confirmed or self._is_unrecovered(recovery):
             return f"T{recovery.describe()[1:]}."
         return (
@@ -149,6 +153,7 @@ class ServiceNarrator:
         )
 
     def _describe_baseline(self, tally: Tally) -> list[str]:
+        """Returns sentences about the requests before the first fault, and why they were unhealthy, if so."""
         since = f"From {format_history_time(tally.period.windows[0].start_ns)}"
         has_faults = any(fault.onset for fault in self._record.faults)
         sentences = [
@@ -169,6 +174,7 @@ class ServiceNarrator:
         return sentences
 
     def _build_chapters(self) -> Iterator[_Chapter]:
+        """Yields a chapter for each fault: what it did, how requests fared, and what restarted."""
         timeline = self._steady.timeline
         records = {fault.name: fault for fault in self._record.faults}
         for fault in timeline.faults[:MAX_SENTENCES]:
@@ -210,6 +216,7 @@ class ServiceNarrator:
                 )
 
     def _describe_failures(self, tally: Tally) -> Iterator[str]:
+        """Yields sentences if only a few endpoints failed, or if nothing succeeded for unusually long."""
         if not tally.failed:
             return
         spared = len(tally.sent) > len(tally.failures)
@@ -249,6 +256,7 @@ def build_cpu_tables(periods: Sequence[PeriodCpu]) -> tuple[TableRecord, ...]:
 
 
 def _describe_outcomes(tally: Tally) -> str:
+    """Returns a clause with how many of the requests failed, in which ways, and their p99."""
     requests, p99_ns = format_count(tally.total, "request"), tally.percentile_ns(99)
     if not tally.total:
         text = "no request was counted"
@@ -262,6 +270,7 @@ def _describe_outcomes(tally: Tally) -> str:
 
 
 def _build_period_figures(name: str, tally: Tally) -> PeriodFigures:
+    """Returns a period's counts, throughput, availability and latencies in the verdict's format."""
     p50_ns, p99_ns = tally.percentile_ns(50), tally.percentile_ns(99)
     return PeriodFigures(
         name=name,
@@ -276,6 +285,7 @@ def _build_period_figures(name: str, tally: Tally) -> PeriodFigures:
 
 
 def _build_period_table(tallies: Mapping[str, Tally], labels: Mapping[str, str]) -> TableRecord:
+    """Returns the table "Requests by period", with a row of counts and latencies for each tally."""
     rows: list[tuple[str, ...]] = []
     for name, tally in tallies.items():
         p50_ns, p99_ns = tally.percentile_ns(50), tally.percentile_ns(99)

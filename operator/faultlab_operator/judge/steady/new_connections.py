@@ -65,6 +65,7 @@ class NewConnections:
             self._attempts.extend(self._classify(batch))
 
     def select_attempts(self, windows: Sequence[Window]) -> list[ConnectionAttempt]:
+        """Returns the probe's attempts to connect whose times lie within the windows."""
         attempts: list[ConnectionAttempt] = []
         for window in windows:
             first = bisect_left(self._attempts, window.start_ns, key=lambda attempt: attempt.time_ns)
@@ -110,6 +111,10 @@ class NewConnections:
         return tuple(by_period)
 
     def _classify(self, batch: Attempts) -> Iterator[ConnectionAttempt]:
+        """Yields each attempt of the batch with its problem, and whether it counts as failed.
+
+        Yields nothing for attempts that were cut short before their timeout.
+        """
         # An attempt that was cut short by the end of the load may still have opened in time.
         is_late = batch.waited_ms >= min(self._timeout_ms, CONNECT_TIMEOUT_MS)
         if batch.outcome == "unanswered" and not is_late:
@@ -165,6 +170,7 @@ class NewConnections:
 def build_connection_tables(
     figures: Sequence[ConnectionFigures], *, has_faults: bool
 ) -> tuple[TableRecord, ...]:
+    """Returns the table "New connections by period", or no table if there are no figures."""
     heads = ("period", "new connections", "failed", "not counted", "fewest ready endpoints", "none ready for")
     rows: list[tuple[str, ...]] = []
     for period in figures:
@@ -203,6 +209,7 @@ def _find_leaving_windows(record: RunRecord, endpoints: ServiceEndpoints) -> Ite
 
 
 def _read_connections_report(run: RecordedRun) -> ConnectionsReport:
+    """Returns the probe's first valid report in the history, or an empty report if there is none."""
     for note in iter_notes(run.history, CONNECTIONS):
         with suppress(msgspec.ValidationError):
             return msgspec.convert(note, ConnectionsReport)

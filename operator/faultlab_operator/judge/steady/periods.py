@@ -51,6 +51,7 @@ class Period(NamedTuple):
 
     @property
     def length_ns(self) -> int:
+        """The total length of the period's windows, without the time between them."""
         return sum(window.length_ns for window in self.windows)
 
 
@@ -120,6 +121,7 @@ class Timeline:
         return [Period.between(fault.end_ns, end) for fault, end in zip(broken, ends, strict=False)]
 
     def _build_period(self, name: str) -> Period:
+        """Returns the windows of the period that a `during` value names, such as `fault` or `timeline.0`."""
         if name == "fault":
             return self.merge_fault_windows(fault.window for fault in self.faults)
         if name in BASELINE_PERIODS:
@@ -146,10 +148,12 @@ class Timeline:
         return max((fault.window.end_ns for fault in self.faults), default=otherwise)
 
     def _list_phase_starts_ns(self, name: str) -> list[int]:
+        """Returns each time at which the run entered the named phase, on the history's clock."""
         record = self._record
         return [to_history_ns(record, phase.started_at) for phase in record.phases if phase.name == name]
 
     def _clip_at_next_fault(self, window: Window) -> Window:
+        """Ends the window at the first fault that begins more than MIN_PERIOD_NS after the window's start."""
         later = (fault.window.start_ns for fault in self.faults)
         ends = (start for start in later if start > window.start_ns + MIN_PERIOD_NS)
         return Window(window.start_ns, min([window.end_ns, *ends]))

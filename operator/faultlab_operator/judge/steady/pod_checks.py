@@ -61,6 +61,10 @@ def check_pods(
 def _check_ready_endpoints(
     entry: ExpectEntry, record: RunRecord, windows: Sequence[Window], when: str
 ) -> CheckRecord:
+    """Fails if the Service ever had fewer than `atLeast` ready endpoints within the windows.
+
+    Otherwise the result is unknown if too much of that time was not recorded.
+    """
     endpoints, minimum = ServiceEndpoints(record), float(entry.at_least or 0)
     fewest, expected = endpoints.find_min_ready(windows), f"at least {entry.at_least} expected"
     subject = f"the Service {endpoints.service} had"
@@ -84,6 +88,10 @@ def _check_ready_endpoints(
 def _check_restarts(
     entry: ExpectEntry, record: RunRecord, windows: Sequence[Window], when: str
 ) -> CheckRecord:
+    """Fails if containers restarted more than `atMost` times within the windows.
+
+    Restarts of containers that a fault kept down do not count.
+    """
     if record.restarts is None or record.load_started_at is None:
         return CheckRecord(RESTARTS, "unknown", 0, 0.0, "the containers' restarts were not recorded")
     zero_ns, expected = parse_wall_ns(record.load_started_at), f"at most {entry.at_most} expected"
@@ -140,6 +148,7 @@ def _describe(restarts: Sequence[Restart]) -> str:
 
 
 def _describe_exit(restart: Restart) -> str:
+    """Returns why the container ended, as a suffix in parentheses, or an empty string if unknown."""
     if restart.reason == OUT_OF_MEMORY:
         return " (out of memory)"
     if restart.has_liveness_probe and was_stopped(restart):

@@ -45,6 +45,7 @@ class Baseline(NamedTuple):
 
     @classmethod
     def from_tally(cls, before: Tally, *, constant_load: bool, percentile: int = 95) -> "Baseline":
+        """Derives the usual error rate and throughput, and the limit for slow requests, from a tally."""
         usual_ns = before.prompt_percentile_ns(percentile) or 0
         return cls(
             before.error_rate or 0.0,
@@ -55,6 +56,7 @@ class Baseline(NamedTuple):
         )
 
     def is_slow(self, request: JudgedRequest) -> bool:
+        """Returns whether a served request exceeded `slow_ns`. Long timeouts and new routes may be exempt."""
         if request.problem or request.timeout.is_long or request.latency_ns <= self.slow_ns:
             return False
         return not self.exempts_new_routes or self.tally.may_contain(request.route)
@@ -68,6 +70,7 @@ class Baseline(NamedTuple):
         return failed > (1.5 * usual + 3 * sqrt(usual) + 1 if usual else 0)
 
     def has_low_throughput(self, served: float, length_ns: int) -> bool:
+        """Returns whether `served` is clearly below the usual number for that time, and not by chance."""
         usual = self.per_second * length_ns / NS_PER_S
         return served < min(MIN_THROUGHPUT_SHARE * usual, usual - 3 * sqrt(usual))
 
@@ -87,6 +90,7 @@ class Recovery(NamedTuple):
 
     @property
     def ended_with_failures(self) -> bool:
+        """Whether the last symptom was failed requests, as opposed to slowness or low throughput."""
         return self.symptom == _FAILED
 
     @property
@@ -112,6 +116,7 @@ class Recovery(NamedTuple):
         return f"{self.describe_time()}{'; until then' if self.is_confirmed else ':'} {self.symptom}"
 
     def describe_time(self) -> str:
+        """Returns a clause that says how long after the fault the service was, or was not yet, normal."""
         if not self.symptom:
             return "the service was back to normal as soon as the fault ended"
         state = "was back to normal" if self.is_confirmed else "had not recovered"
@@ -139,6 +144,7 @@ class _Second:
 
     @property
     def is_slow(self) -> bool:
+        """Whether more than MAX_SLOW_SHARE_IN_SECOND of the requests were slow."""
         return self.slow > MAX_SLOW_SHARE_IN_SECOND * self.total
 
 

@@ -76,6 +76,7 @@ class JudgedRequest(NamedTuple):
 
     @property
     def latency_ns(self) -> int:
+        """The time from when the request was due until its end, less the excused time."""
         return self.end_ns - self.operation.due - self.excused_ns
 
     @property
@@ -88,19 +89,23 @@ class JudgedRequest(NamedTuple):
 
     @property
     def span(self) -> Window:
+        """The window from the request's start to its end."""
         return Window(self.operation.start, self.end_ns)
 
     @property
     def user(self) -> int | str:
+        """The session that sent the request, or its process if it has no session."""
         return _get_user(self.operation)
 
     @property
     def endpoint(self) -> str:
+        """The request's printable name, or the function, such as `read`, of an operation on a store."""
         operation = self.operation
         return make_printable(operation.key or "") if operation.f == REQUEST else operation.f
 
     @property
     def route(self) -> str:
+        """The endpoint with `{id}` in place of its ids."""
         return route_of(self.endpoint)
 
 
@@ -134,6 +139,7 @@ class RequestClassifier:
         return 0
 
     def has_any(self) -> bool:
+        """Returns whether the run has any operation, counting only the chosen endpoint if there is one."""
         return any(not self.endpoint or _matches_endpoint(op, self.endpoint) for op in self.operations)
 
     def select(self, period: Period) -> Iterator[JudgedRequest]:
@@ -196,9 +202,11 @@ class RequestClassifier:
         return "info" if kind == "info" else "fail"
 
     def _get_timeout(self, operation: Operation) -> RequestTimeout:
+        """Returns the timeout of the operation's endpoint, or the general timeout if it has none."""
         return self._own_timeout(operation.key or "") if self.timeouts.endpoints_ms else self._default_timeout
 
     def _select_between(self, start_ns: int, end_ns: int) -> Iterable[Operation]:
+        """Returns the operations that began between the times, only for the chosen endpoint if one is set."""
         operations = select_started_between(self.operations, start_ns, end_ns)
         return (
             (op for op in operations if _matches_endpoint(op, self.endpoint)) if self.endpoint else operations
@@ -256,6 +264,7 @@ _PROBLEM_BY_KIND: Final = {
 
 
 def read_timeouts(spec: RecordedSpec) -> Timeouts:
+    """Returns the scenario's request timeout, or the default, and its timeouts by endpoint, in ms."""
     request_ms = Duration(spec.request_timeout).ms if spec.request_timeout else DEFAULT_TIMEOUT_MS
     return Timeouts(
         request_ms, {entry.endpoint: Duration(entry.timeout).ms for entry in spec.endpoint_timeouts}
@@ -263,6 +272,7 @@ def read_timeouts(spec: RecordedSpec) -> Timeouts:
 
 
 def _make_timeout(timeouts: Timeouts, entry: str | None) -> RequestTimeout:
+    """Returns the timeout of an entry of `endpointTimeouts`, or the general timeout for None."""
     timeout_ms = timeouts.request_ms if entry is None else timeouts.endpoints_ms[entry]
     ns = round(timeout_ms * NS_PER_MS)
     return RequestTimeout(
@@ -271,6 +281,7 @@ def _make_timeout(timeouts: Timeouts, entry: str | None) -> RequestTimeout:
 
 
 def _find_timeout(timeouts: Timeouts, key: str) -> RequestTimeout:
+    """Returns the timeout for the endpoint `key`: its own if an entry matches, else the general one."""
     return _make_timeout(timeouts, timeouts.find_entry(key))
 
 
@@ -288,6 +299,7 @@ def _index_last_completions(operations: Sequence[Operation]) -> dict[int, float]
 
 
 def _get_user(operation: Operation) -> int | str:
+    """Identifies the operation's user by its session, or by its process if it has no session."""
     return operation.process if operation.session is None else operation.session
 
 

@@ -178,6 +178,9 @@ def _find_silence_doubts(state: SteadyState) -> Iterator[Reason]:
 
 
 def _find_still_failing_doubts(state: SteadyState) -> Iterator[Reason]:
+    """Yields a doubt for each of the first few endpoints that kept failing after a fault, unless a check
+    reports them or the scenario allows it.
+    """
     # A scenario that expects nothing of the time after the faults may end before a sound service is back.
     if state.record.abort_reason or _expects_lasting_damage(state) or not state.users.expects_after_faults:
         return
@@ -200,5 +203,6 @@ def _find_still_failing_doubts(state: SteadyState) -> Iterator[Reason]:
 
 
 def _expects_lasting_damage(state: SteadyState) -> bool:
+    """Returns whether the scenario expects an anomaly in the recovery or in the time after the faults."""
     expected = (entry for entry in state.record.scenario_spec.expect if entry.anomaly)
     return any(resolve_check_name(entry) == RECOVERED or entry.during == "after" for entry in expected)

@@ -62,6 +62,7 @@ def describe_missed_shutdown(record: RunRecord, requests: RequestClassifier, per
 
 
 def _list_shutdown_times(record: RunRecord, replacement: Replacement) -> Iterator[tuple[str, int]]:
+    """Yields a clause and a time for when each removed pod began to terminate, and when it was gone."""
     for pod in replacement.removed:
         yield f"{pod.name} began to terminate", to_history_ns(record, pod.removed_at)
         if pod.gone_at is not None:

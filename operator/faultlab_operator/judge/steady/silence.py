@@ -46,6 +46,7 @@ class SilentEndpoint(NamedTuple):
 
     @property
     def subject(self) -> str:
+        """The endpoint's name, with the number of affected users if only some of them fell silent."""
         if self.users is None:
             return self.name
         return f"{self.name} (for {self.users[0]:,} of its {self.users[1]:,} users)"
@@ -96,6 +97,7 @@ class Silences:
         return recovery._replace(after_ns=until_ns - window.start_ns, symptom=symptom)
 
     def _read(self, requests: RequestClassifier) -> None:
+        """Records every request under its route and its type, and the last start of each user."""
         end_ns = self._timeline.end_ns
         for request in requests.select(Period.between(0, end_ns)):
             route = request.route
@@ -108,6 +110,9 @@ class Silences:
                     self._usages[name].add(request)
 
     def _find_silences(self, name: str) -> Iterator[SilentEndpoint]:
+        """Yields the unusually long gaps that faults caused in a steadily used endpoint's requests, and any
+        silence of only some users.
+        """
         usage, end_ns = self._usages[name], self._timeline.end_ns
         pace = usage.measure_steady_pace(self._timeline.onset_ns)
         if pace is None:
@@ -271,6 +276,7 @@ def _is_within_any(time_ns: int, windows: Sequence[Window]) -> bool:
 
 
 def _get_min_silence_ns(usual_gap_ns: int) -> int:
+    """Returns how long a gap between requests must be to count as a silence, given the usual gap."""
     return max(MIN_HEALTHY_NS, MIN_GAP_FACTOR * usual_gap_ns)
 
 
@@ -298,4 +304,5 @@ def _list_served_times(usage: EndpointUsage, gap: Window) -> list[int]:
 
 
 def _get_type_pattern(route: str) -> str:
+    """Returns the name that stands for all routes of this route's request type, such as GET."""
     return route.partition(" ")[0] + _ANY_NAME

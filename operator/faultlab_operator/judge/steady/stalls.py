@@ -37,6 +37,7 @@ class Stall(NamedTuple):
     end_ns: int
 
     def describe(self, period_ns: int) -> str:
+        """Returns a clause that says for how much of the period requests hung and none succeeded."""
         requests = f"requests for {self.endpoint}" if self.endpoint else "requests"
         return (
             f"for {format_duration(self.length_ns)} of {format_duration(period_ns)} {requests} hung and "
@@ -53,6 +54,7 @@ class SilentUsers(NamedTuple):
     """The silent time, as a share of the time of all users."""
 
     def describe(self, predicate: str) -> str:
+        """Returns a clause such as "3 of 10 users", followed by the predicate."""
         return f"{self.users:,} of {format_count(self.total_users, 'user')} {predicate}"
 
 
@@ -214,6 +216,7 @@ def _iter_pauses(period: Period, before: Tally) -> Iterator[_Pause]:
 def _count_silent_users(
     period: Period, silences: Iterable[tuple[User, Window]], total_users: int
 ) -> SilentUsers:
+    """Counts the users who were silent for over half of a window, and their share of all users' time."""
     # Only the longest silence of a user in each window counts: requests that are sent together wait together.
     longest_ns: dict[tuple[User, Window], int] = {}
     for user, silence in silences:

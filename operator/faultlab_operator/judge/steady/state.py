@@ -122,6 +122,10 @@ class SteadyState:
         return Bounds(entry, unit, self.before, is_service=self.is_service)
 
     def _measure_unit(self, entry: ExpectEntry, period: str) -> float:
+        """Returns the figure's value in the period that a relative bound refers to.
+
+        Raises Unmeasurable if the period has too few requests or the value is 0.
+        """
         tally = self.tally(period)
         if tally.total < MIN_REQUESTS:
             raise Unmeasurable(describe_too_few_requests(tally.total, MIN_REQUESTS, period))
@@ -153,18 +157,22 @@ class SteadyState:
 
     @cached_property
     def users(self) -> LoadUsers:
+        """What the load reported about its users and their exceptions."""
         return LoadUsers(self._measured.run, self.timeline, self._measured.load_changes)
 
     @cached_property
     def new_connections(self) -> NewConnections:
+        """The connection probe's attempts and the Service's ready endpoints."""
         return NewConnections(self._measured.run)
 
     @cached_property
     def silences(self) -> Silences:
+        """The endpoints that were in steady use until a fault, and then got no requests."""
         return Silences(self.requests, self.timeline, self.users.may_have_left)
 
     @cached_property
     def still_failing(self) -> FailingEndpoints:
+        """The endpoints that failed after a fault had ended, and did not succeed again."""
         return FailingEndpoints(self.requests, self.timeline)
 
     @cached_property

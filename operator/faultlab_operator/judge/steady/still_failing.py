@@ -61,12 +61,14 @@ class _Route:
     last: JudgedRequest | None = None
 
     def record_success(self) -> None:
+        """Marks the route as having worked, and forgets its failures so far."""
         if self.last is not None:
             self.failures = FailureCounter()
         self.has_worked, self.last, self.unexcused = True, None, 0
         del self.recent_starts[:]
 
     def fail(self, request: JudgedRequest) -> None:
+        """Records the request as the route's latest failure since its last success."""
         self.failures.add(request)
         self.recent_starts.append(request.operation.start)
         self.last = request
@@ -82,6 +84,7 @@ class _Outage:
         """The end of each route's share of the outage."""
 
     def add(self, failed: JudgedRequest) -> None:
+        """Extends the outage, overall and for the request's route, unless the request began after its end."""
         if failed.operation.start <= self._end_ns:
             end_ns = failed.end_ns + OUTAGE_GAP_NS
             self._end_ns = max(self._end_ns, end_ns)
@@ -115,6 +118,7 @@ class FailingEndpoints:
 
     @property
     def at_the_end(self) -> list[FailingEndpoint]:
+        """The endpoints that were still failing in the last period after a heal, if there is one."""
         return next(reversed(self.by_period.values()), [])
 
     def extend_recovery(self, recovery: Recovery) -> Recovery:
@@ -170,6 +174,9 @@ class FailingEndpoints:
             self._usual_error_rate = failed / sum(route.sent_before for route in working)
 
     def _read_until_end_of(self, period: Period, from_ns: int) -> None:
+        """Updates each route's state with the requests from `from_ns` to the period's end, and counts the
+        failures that the outage after the heal does not excuse.
+        """
         window = period.windows[0]
         outage = _Outage(window)
         for request, route in self._iter_requests(from_ns, window.end_ns):
@@ -210,6 +217,7 @@ class FailingEndpoints:
         return max(self._usual_error_rate, route.failed_before / max(1, route.sent_before))
 
     def _find_failing(self) -> Iterator[FailingEndpoint]:
+        """Yields the routes whose unexcused failures since their last success are too many to be chance."""
         for name, route in self._routes.items():
             if route.last is None or self._estimate_error_rate(route) ** route.unexcused > MAX_CHANCE:
                 continue

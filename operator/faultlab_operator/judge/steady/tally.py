@@ -55,6 +55,7 @@ class RequestTimes:
                 yield hanging
 
     def _measure_hanging(self, gap: Window) -> HangingGap:
+        """Measures for how long within the gap any request hung, until when, and how many requests did."""
         total_ns, counted_to, requests = 0, gap.start_ns, 0
         for hang in self.hangs:
             requests += hang.overlap_ns(gap) > 0
@@ -116,6 +117,7 @@ class Tally:
         return name in self.endpoints or name in self.sent or OTHERS in self.sent
 
     def _iter_request_times(self, request: JudgedRequest, endpoint: str) -> Iterator[RequestTimes]:
+        """Yields the records that a request belongs to: the service's, its endpoint's and its route's."""
         yield self.traffic
         yield self.endpoints[endpoint]
         route = request.route
@@ -123,10 +125,12 @@ class Tally:
             yield self.endpoints[route]
 
     def _contains_time(self, time_ns: int) -> bool:
+        """Returns whether the time lies within one of the period's windows."""
         index = bisect_right(self._starts, time_ns)
         return index > 0 and time_ns < self._seconds[index - 1].end_ns
 
     def _count(self, request: JudgedRequest) -> None:
+        """Adds a request to the counts by endpoint, user and second, and records its failure or success."""
         endpoint, start_ns = self.get_endpoint(request), request.operation.start
         self.sent[endpoint] += 1
         self.users[request.user] += 1
@@ -151,18 +155,22 @@ class Tally:
 
     @property
     def total(self) -> int:
+        """The number of requests in the period, failed or not."""
         return self.sent.total()
 
     @property
     def failed(self) -> int:
+        """The number of failed requests at all endpoints."""
         return self.failures.total()
 
     @property
     def error_rate(self) -> float | None:
+        """The share of requests that failed, or None without requests."""
         return self.failed / self.total if self.total else None
 
     @property
     def is_unhealthy(self) -> bool:
+        """Whether more than MAX_HEALTHY_ERROR_RATE of the requests failed."""
         return self.failed > MAX_HEALTHY_ERROR_RATE * self.total
 
     @property
@@ -207,10 +215,12 @@ class Tally:
         return max(self.iter_gaps(), key=lambda gap: gap.length_ns)
 
     def iter_gaps(self) -> Iterator[Window]:
+        """Yields the stretches of the period in which no request succeeded."""
         return self.traffic.iter_gaps(self.period)
 
 
 def _percentile(ordered: Sequence[int], percent: int) -> int | None:
+    """Returns a percentile of sorted values, or None if there are no values."""
     return percentile(ordered, percent) if ordered else None
 
 

@@ -43,6 +43,7 @@ class LatePath(NamedTuple):
 
     @property
     def suggested_timeout_s(self) -> int:
+        """The longest latency with headroom, rounded up to whole seconds."""
         return ceil(HEADROOM * self.longest.latency_ns / NS_PER_S)
 
 
@@ -62,6 +63,10 @@ class LateResponses:
                 self._count(request, before)
 
     def _count(self, request: JudgedRequest, before: Period) -> None:
+        """Records a failed request under its path, as only late or as failed otherwise.
+
+        Keeps the slowest late request of each path, preferring those that were answered.
+        """
         operation, path = request.operation, _get_path(request.endpoint)
         is_open = operation.completed is None or operation.completed > before.cutoff_ns
         is_good = operation.outcome == "ok" or (not is_open and get_status_code(operation) is not None)
@@ -110,6 +115,7 @@ class LateResponses:
         }
 
     def _is_usually_late(self, path: str) -> bool:
+        """Returns whether the path gave good answers, but was late more often than it was served in time."""
         return self._by_path[path].was_answered and self._late[path] > self._served[path]
 
     def format_advice(self) -> str:
@@ -146,6 +152,7 @@ def _get_path(endpoint: str) -> str:
 
 
 def _describe(late: LatePath) -> str:
+    """Returns a clause that compares the path's longest wait with its timeout."""
     timeout, waited = late.longest.timeout, format_duration(late.longest.latency_ns)
     limit = f"{'its own timeout' if timeout.entry else 'requestTimeout'} of {format_duration(timeout.ns)}"
     if late.was_answered:

@@ -38,15 +38,21 @@ def build_unready_notes(record: RunRecord, unready: Sequence[UnreadyContainer]) 
 
 
 def _is_broken(container: UnreadyContainer) -> bool:
+    """Returns whether the container crashed or is stuck."""
     return container.state in ("crashed", "stuck")
 
 
 def _rules_out_a_pass(record: RunRecord, container: UnreadyContainer) -> bool:
+    """Returns whether the container crashed or is stuck although the scenario expects recovery.
+
+    A pod whose data was corrupted is excused.
+    """
     # A member does well to refuse to run on damaged data.
     is_excused = container.pod in record.corrupted
     return _is_broken(container) and not is_excused and expects_recovery(record.scenario_spec.expect)
 
 
 def _describe(unready: UnreadyContainer) -> str:
+    """Returns a clause that names the pod that was not Ready at the end, and its container's state."""
     state = _STATE_CLAUSES[unready.state].format(code=unready.exit_code)
     return f"{unready.pod} was not Ready again at the end: its container {unready.container} {state}"

@@ -25,6 +25,7 @@ class UnstarvedClassifier(RequestClassifier):
         self._measured, self.starvation, self._usual_ns = measured, starvation, usual_ns
 
     def lost_ns(self, window: Window) -> int:
+        """Returns how much of the window the run lost to CPU starvation."""
         return self.starvation.lost_ns(window)
 
     def tally(self, period: Period) -> Tally:
@@ -59,6 +60,7 @@ class UnstarvedClassifier(RequestClassifier):
         return request
 
     def _classify(self, operation: Operation, end_ns: int, is_open: bool) -> JudgedRequest:
+        """Classifies the operation as usual, then subtracts the delay that starvation may have caused."""
         return self.discount(super()._classify(operation, end_ns, is_open))
 
     def _was_alive(self, request: JudgedRequest) -> bool:
@@ -68,6 +70,7 @@ class UnstarvedClassifier(RequestClassifier):
 
     @cached_property
     def _successes(self) -> dict[str, list[int]]:
+        """The sorted end times of the successful operations, by route."""
         ends_ns: defaultdict[str, list[int]] = defaultdict(list)
         for operation in self.operations:
             if operation.outcome == "ok" and operation.end is not None:
@@ -76,4 +79,5 @@ class UnstarvedClassifier(RequestClassifier):
 
 
 def _get_route(operation: Operation) -> str:
+    """Returns a request's endpoint with `{id}` for its ids, or the function of another operation."""
     return route_of(operation.key or "") if operation.f == REQUEST else operation.f

@@ -45,10 +45,12 @@ class EndpointUsage:
         """The indexes of each user's requests in the other arrays."""
 
     def add(self, request: JudgedRequest) -> None:
+        """Appends the request's user and times, and whether it was served and got a status code."""
         has_status = get_status_code(request.operation) is not None
         self._append(request.user, request.operation.start, request.end_ns, not request.problem, has_status)
 
     def _append(self, user: User, start_ns: int, end_ns: int, served: int, has_status: int) -> None:
+        """Appends one request to the parallel arrays, and its index to those of its user."""
         self.indexes[user].append(len(self.starts))
         self.starts.append(start_ns)
         self.ends.append(end_ns)
@@ -65,6 +67,7 @@ class EndpointUsage:
         return user_usage
 
     def count_before(self, time_ns: int) -> int:
+        """Returns the number of requests that began before the time."""
         return bisect_left(self.starts, time_ns)
 
     def get_indexes_before(self, time_ns: int) -> dict[User, Sequence[int]]:
@@ -83,6 +86,7 @@ class EndpointUsage:
         return sum(self.served[index] for index in indexes)
 
     def count_served_in(self, window: Window) -> int:
+        """Returns how many of the requests that began within the window were served."""
         return sum(self.served[self.count_before(window.start_ns) : self.count_before(window.end_ns)])
 
     def iter_gaps(self, end_ns: int) -> Iterator[Window]:
@@ -90,6 +94,7 @@ class EndpointUsage:
         return iter_uncovered(zip(self.starts, self.ends, strict=True), Window(self.starts[0], end_ns))
 
     def find_longest_user_gap_ns(self, window: Window) -> int:
+        """Returns the longest gap between the requests of any single user in the window, or 0 if none."""
         return max(self._iter_user_gaps(window), default=0)
 
     def _iter_user_gaps(self, window: Window) -> Iterator[int]:
@@ -136,10 +141,12 @@ class EndpointUsage:
 
 
 def find_longest_gap_ns(times_ns: Sequence[int]) -> int:
+    """Returns the longest distance between consecutive times, or 0 for fewer than two times."""
     return max((later - earlier for earlier, later in pairwise(times_ns)), default=0)
 
 
 def _count_bursts_once(starts: Sequence[int], burst_ns: int) -> int:
+    """Counts the sorted starts, skipping those within `burst_ns` of the last one that was counted."""
     count, next_ns = 0, 0
     for start_ns in starts:
         if start_ns >= next_ns:

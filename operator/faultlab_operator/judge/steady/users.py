@@ -31,6 +31,7 @@ class LoadUsers:
 
     @property
     def counts(self) -> UserCounts | None:
+        """How many users started, still run, died and stopped, or None if the load reported no classes."""
         classes = self._report.classes
         if not classes:
             return None
@@ -120,6 +121,7 @@ class LoadUsers:
         return [*sentences, *(f"The Locust file raised {what}." for what in raised or ["no exception"])]
 
     def build_tables(self) -> tuple[TableRecord, ...]:
+        """Returns the table of the Locust file's exceptions, or no table if it raised none."""
         rows = tuple(
             (
                 _format_location(raised),
@@ -149,6 +151,7 @@ class LoadUsers:
         return not raised.task or self._never_completes(raised) or raised.last_ns > self._timeline.start_ns
 
     def _never_completes(self, raised: ExceptionTally) -> bool:
+        """Returns whether the exception came from a task that never once ran to its end."""
         return bool(raised.task) and raised.task not in self._report.completed_tasks
 
     def _describe_most_frequent(self, exceptions: Sequence[ExceptionTally]) -> list[str]:
@@ -156,6 +159,7 @@ class LoadUsers:
         return [self._describe(raised) for raised in _group_by_line(exceptions)[:MAX_NAMED]]
 
     def _describe(self, raised: ExceptionRecord) -> str:
+        """Describes the exception, with how many users died of it or else how often it was raised."""
         text = describe_exception(raised.type, raised.file, raised.line, raised.message)
         counts = self.counts
         if raised.deaths and counts is not None:
@@ -181,6 +185,7 @@ class LoadUsers:
             yield doubts.LISTENER_UNFINISHED.make_reason(limit_s=round(report.waited_s))
 
     def _find_classes_without_users(self) -> Iterator[Reason]:
+        """Yields a doubt for each of the first few user classes that got no users while others ran."""
         ran = {user_class.name for user_class in self._report.classes}
         missing = {name: users for name, users in self._report.needed_users.items() if name not in ran}
         if ran and missing:
@@ -263,4 +268,5 @@ def _group_by_line(exceptions: Sequence[ExceptionTally]) -> tuple[ExceptionRecor
 
 
 def _format_location(raised: ExceptionRecord) -> str:
+    """Returns the file in which the exception was raised, with the line if it is known."""
     return raised.file if raised.line is None else f"{raised.file}, line {raised.line}"

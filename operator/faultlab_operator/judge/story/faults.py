@@ -79,6 +79,7 @@ def describe_restarts(fault: FaultRecord, fenced: Collection[str] = ()) -> list[
 
 
 def _describe_process_fault(fault: FaultRecord, record: RunRecord, end_ns: int) -> Iterator[Sentence]:
+    """Yields a sentence for each time at which the fault killed or paused members, and for how long."""
     onsets = {member: to_history_ns(record, onset) for member, onset in sorted(fault.onsets.items())}
     when = f" {describe_failpoint(fault.when, fault.nth)}" if fault.when else ""
     down = "and kept down" if fault.kept_down else "and allowed to restart; the fault lasted"
@@ -93,6 +94,7 @@ def _describe_process_fault(fault: FaultRecord, record: RunRecord, end_ns: int) 
 
 
 def _format_length(fault: FaultRecord, window: Window) -> str:
+    """Returns "for" and the fault's duration, noting if it was intermittent or never confirmed."""
     length = format_duration(window.end_ns - window.start_ns) if fault.healed_at else "the rest of the run"
     if fault.gaps:
         length += f", on and off (lifted {format_times(fault.gaps[-1].number)})"

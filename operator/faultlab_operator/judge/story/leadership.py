@@ -76,6 +76,7 @@ class LeadershipNarrator:
         return f"{new.leader} {action} {self._format_since_start(new.start_ns)}"
 
     def describe_during_fault(self) -> Iterator[Sentence]:
+        """Yields sentences on who had a majority, who was elected, and what became of the old leader."""
         start_ns, end_ns, old = self.window.start_ns, self.window.end_ns, self.old_leader
         yield from (Sentence(start_ns, text) for text in self._describe_situation())
         if self.elected:
@@ -135,13 +136,16 @@ class LeadershipNarrator:
         return self._needs_majority and not self.reachability.can_lead(period.leader)
 
     def _format_since_start(self, time_ns: int) -> str:
+        """Returns the time as a phrase such as "2 s after the fault began"."""
         return f"{format_duration(time_ns - self.window.start_ns)} after the fault began"
 
     def _describe_reach(self, member: str) -> str:
+        """Returns a clause that says how many of the voters the member could reach."""
         votes, total = self.reachability.count_votes(member), len(self.reachability.voters)
         return f"{member} could reach {votes} of the {total} members, counting itself"
 
     def _describe_situation(self) -> Iterator[str]:
+        """Yields at most one sentence on who could reach a majority or, if none is needed, on who led."""
         reachability, old, groups = self.reachability, self.old_leader, self.reachability.find_groups()
         subject = "every decision" if self.decides_by_majority else "electing a leader"
         total, needed = len(reachability.voters), f"{subject} needs a majority of {reachability.quorum}"
@@ -158,6 +162,7 @@ class LeadershipNarrator:
             yield f"The {self.title} {self._describe_reach(old.leader)}; {needed}."
 
     def _describe_old_leader(self, old: LeadershipPeriod) -> Iterator[Sentence]:
+        """Yields when the old leader stepped down, or that it did not, if it was disabled or replaced."""
         kills_process = self.fault.action == "kill" or self.fault.restart_cause or self.fault.replacement
         if kills_process and old.leader in self.fault.onsets:
             return  # A dead process reports no end of its leadership, and believes nothing.

@@ -157,6 +157,7 @@ def _describe_losses(
 
 
 def _build_fault_remarks(chapters: Sequence[_Chapter]) -> Iterator[Remark]:
+    """Yields each chapter's result and its sentence about the clients' sides as remarks for the summary."""
     for chapter in chapters:
         for text in filter(None, (chapter.result, chapter.sides)):
             incidental = text == chapter.sides or not any(chapter.severity)
@@ -179,6 +180,7 @@ def describe_existing(record: RunRecord) -> list[str]:
 def _build_chapters(
     run: RecordedRun, useful_operations: Sequence[Operation], end_ns: int
 ) -> Iterator[_Chapter]:
+    """Yields a chapter of the story for each fault that took effect, in order of onset."""
     record = run.record
     faults: list[tuple[FaultRecord, Window]] = []
     for fault in record.faults:
@@ -201,6 +203,7 @@ def _build_chapters(
 def _make_narrator(
     run: RecordedRun, fault: FaultRecord, active: Sequence[FaultRecord], window: Window, next_ns: int
 ) -> LeadershipNarrator:
+    """Returns the narrator of leadership in the system that the fault hit, up to the next fault."""
     system = find_system_hit_by(fault, run.record)
     reachability = compute_reachability(fault, run.record, active if fault.cut_edges else ())
     ending = "the fault ended" if fault.healed_at else "the run ended"
@@ -224,6 +227,7 @@ def _build_chapter(
     fault_window: Window,
     narrator: LeadershipNarrator,
 ) -> _Chapter:
+    """Narrates one fault: what it did, who led, how writes fared, and what followed the heal."""
     record, fault, window = run.record, narrator.fault, narrator.window
     useful_operations = useful_operations if record.has_load else ()
     members = (
@@ -284,6 +288,7 @@ def _describe_after_heal(
 
 
 def _is_outage(run: RecordedRun, gap: Window) -> bool:
+    """Returns whether the gap is long enough to count as an outage under the run's load profile."""
     return gap.length_ns >= run.record.load_profile.outage_ms * NS_PER_MS
 
 
@@ -308,6 +313,7 @@ def _was_removed(record: RunRecord, member: str, since_ns: int) -> bool:
 
 
 def _describe_final_leaders(run: RecordedRun, end_ns: int) -> Iterator[str]:
+    """Yields a sentence for each system with a leader at the end, which names the leader or its rivals."""
     for system, members in run.record.members.items():
         all_periods, title = (
             find_leadership_periods(run.events, members),

@@ -71,9 +71,11 @@ def _format_pods_were(pods: Sequence[RemovedPod | SuccessorPod]) -> str:
 
 
 def _get_refused_pods(replacement: Replacement) -> set[str]:
+    """Returns the names of the pods whose eviction was refused."""
     return {refusal.name for refusal in replacement.refused}
 
 
 def _format_budgets(replacement: Replacement) -> str:
+    """Returns a phrase that names the PodDisruptionBudgets that refused an eviction."""
     budgets = sorted({refusal.budget for refusal in replacement.refused})
     return f"the {pluralize(len(budgets), 'PodDisruptionBudget')} {join_names(budgets)}"

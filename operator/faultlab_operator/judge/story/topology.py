@@ -66,6 +66,7 @@ def format_chart_label(reachability: Reachability) -> str:
 
 
 def _format_group(group: Group, workloads: Mapping[str, str]) -> str:
+    """Returns a single member's name, several names in parentheses, or many pods summarized by workload."""
     if workloads and len(group) > MAX_NAMED:
         return summarize_pods(group, workloads)
     return group[0] if len(group) == 1 else f"({', '.join(group)})"

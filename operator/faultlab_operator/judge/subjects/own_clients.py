@@ -21,12 +21,15 @@ class OwnClientsSubject:
         self.unready = measured.record.unready
 
     def find_load_doubts(self) -> list[Reason]:
+        """Returns no doubts, because the run has no load."""
         return []
 
     def find_doubts(self) -> list[Reason]:
+        """Returns no doubts, because only the systems' checks can judge their clients."""
         return []
 
     def describe(self, sections: Sequence[ReportSection]) -> Description:
+        """Returns a description that has only the run's story, without figures or notes."""
         measured = self._measured
         return Description(
             narrate(measured.run, measured.useful_operations, measured.durability.describe_losses(), sections)

@@ -35,9 +35,11 @@ class ServiceSubject:
         return [*find_warm_up_doubts(self._measured), *find_load_stall_doubts(self._measured)]
 
     def find_doubts(self) -> list[Reason]:
+        """Returns the doubts about a broken Locust file, followed by those about the service."""
         return [*self.steady_state.users.find_broken_load_doubts(), *find_service_doubts(self.steady_state)]
 
     def describe(self, sections: Sequence[ReportSection]) -> Description:
+        """Returns the story, figures and tables of the service's requests and new connections."""
         del sections  # A service's story is about its requests alone.
         measured = self._measured
         narrator = ServiceNarrator(measured.record, self.steady_state, measured.run.events)

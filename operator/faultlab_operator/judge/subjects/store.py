@@ -76,9 +76,11 @@ class StoreSubject:
         return reasons
 
     def find_doubts(self) -> list[Reason]:
+        """Returns the doubts about the members' recovery and about the user's own client."""
         return [*find_recovery_doubts(self._record), *find_client_doubts(self._measured.run)]
 
     def describe(self, sections: Sequence[ReportSection]) -> Description:
+        """Returns the run's story, the store's figures, notes on the load, and the share that was served."""
         measured, record = self._measured, self._record
         # A system with several leaders reports their failovers itself.
         failover_ms = self.durations["failover"].ms if measured.own_failover is None else None
@@ -121,6 +123,7 @@ class StoreSubject:
         ]
 
     def _find_too_few_operations(self, fault: FaultWindow) -> list[Reason]:
+        """Returns the doubts if clients sent fewer operations during the fault than the run requires."""
         record, window = self._record, fault.window
         if any(recorded.replacement for recorded in record.faults if recorded.name == fault.name):
             window = Window(window.start_ns, max(window.end_ns, window.start_ns + REPLACEMENT_NS))

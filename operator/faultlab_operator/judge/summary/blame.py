@@ -125,6 +125,7 @@ def _find_suspects(onset_ns: int, faults: Sequence[Suspect], may_precede_fault: 
 
 
 def _blame_undated_damage(faults: Sequence[Suspect]) -> Blame:
+    """Blames the only fault for damage of unknown time. With several, says that the cause is unclear."""
     if len(faults) == 1:
         return Blame(faults[0].sentence, _get_names(faults))
     return Blame(f"It is unclear which of {len(faults)} faults did the damage.{_describe(faults)}")

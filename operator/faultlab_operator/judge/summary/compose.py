@@ -106,6 +106,7 @@ def _select_datable_damage(damaged: Sequence[CheckRecord]) -> list[Damage]:
 
 
 def _list_suspects(run: RecordedRun) -> Iterator[Suspect]:
+    """Yields each fault that took effect, with its window and a description of its onset."""
     record = run.record
     for fault in record.faults:
         if fault.onset is None:

@@ -21,11 +21,16 @@ def select_failures(checks: Sequence[CheckRecord]) -> list[CheckRecord]:
 
 
 def select_passed_audits(checks: Sequence[CheckRecord]) -> list[CheckRecord]:
+    """Returns the audits that passed, except for those that were expected to show an anomaly."""
     audits = (check for check in checks if check.check == AUDIT.name and check.anomaly is None)
     return [check for check in audits if check.result == "pass"]
 
 
 def choose_tone(verdict: Verdict, checks: Sequence[CheckRecord]) -> Tone:
+    """Returns `broken` for Fail and `unproven` for Inconclusive.
+
+    A Pass is `shown` or `prevented` if an anomaly was demonstrated or prevented, and otherwise `held`.
+    """
     if verdict != "Pass":
         return "broken" if verdict == "Fail" else "unproven"
     if any(is_demonstrated_anomaly(check) for check in checks):
@@ -50,6 +55,7 @@ def describe_outcome(verdict: Verdict, checks: Sequence[CheckRecord]) -> str:
 
 
 def _describe_preventions(checks: Sequence[CheckRecord]) -> list[str]:
+    """Returns a sentence "Prevented by ..." for each group of settings that prevented an anomaly."""
     by_settings: dict[str, list[str]] = {}
     for check in checks:
         if check.prevented_by is not None:
@@ -70,16 +76,19 @@ def _is_worth_saying(check: CheckRecord, checks: Sequence[CheckRecord]) -> bool:
 
 
 def _describe_unexpected(check: CheckRecord) -> str:
+    """Returns a clause for a failed check: its violation, or that its expected anomaly did not occur."""
     if check.anomaly is None:
         return _describe_violation(check)
     return f"{_describe_success(check)}, although the scenario is meant to show the opposite"
 
 
 def _describe_violation(check: CheckRecord) -> str:
+    """Returns the clause of the check's damage, or else the check's declared wording for a violation."""
     return check.damage.clause if check.damage is not None else get_declaration(check.check).violated
 
 
 def _describe_success(check: CheckRecord) -> str:
+    """Returns the clause that says what held: the record's own, or else the check's declared wording."""
     if check.held:
         return check.held
     clause = get_declaration(check.check).held
@@ -97,4 +106,5 @@ def _format_sentence(opening: str, clauses: Iterable[str]) -> str:
 
 
 def _join(*sentences: str) -> str:
+    """Joins the non-empty sentences with spaces."""
     return " ".join(filter(None, sentences))

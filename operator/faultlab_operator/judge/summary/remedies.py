@@ -41,6 +41,7 @@ def find_remedies(
 
 
 def _format_command(scenario_name: str, invocation: Invocation, alternative: Alternative) -> str:
+    """Returns the `faultlab run` command that runs the alternative with this run's options."""
     other = alternative.scenario
     if other is not None:
         # This run's settings are paths into this scenario, and may mean nothing in the other one.

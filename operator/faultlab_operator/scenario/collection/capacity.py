@@ -45,6 +45,7 @@ def make_room(store: RunStore, settings: Settings, size: int) -> None:
 
 
 def _estimate_operations(spec: ScenarioSpec) -> int:
+    """Estimates how many operations the load will send, including the warm-up; 0 without a set rate."""
     load = spec.load
     if load is None or load.arrival.operations_per_second is None:
         return 0

@@ -86,10 +86,15 @@ class MachineMeter:
         )
 
     def to_record(self) -> MachineCpu:
+        """Returns the machine's nodes, its number of cores, and the readings kept so far."""
         cores = next(iter(self._counters.values())).cores
         return MachineCpu(tuple(sorted(self._counters)), cores, tuple(self._readings))
 
     def _keep(self, reading: CpuReading) -> None:
+        """Stores the reading unless it is too soon after the last.
+
+        Halves the readings beyond MAX_READINGS.
+        """
         self._latest = reading
         if not self._readings or reading.time_ns - self._readings[-1].time_ns >= self._min_gap_ns:
             self._readings.append(reading)
@@ -144,13 +149,16 @@ class CpuSampler:
             self._task = asyncio.create_task(self._sample_forever(self._agents))
 
     def close(self) -> None:
+        """Stops sampling. The readings so far remain available."""
         if self._task is not None:
             self._task.cancel()
 
     def to_records(self) -> tuple[MachineCpu, ...]:
+        """Returns the CPU readings so far, as one record for each machine."""
         return tuple(meter.to_record() for meter in self._meters.values())
 
     async def _sample_forever(self, agents: Agents) -> None:
+        """Reads the counters of the pods' nodes every INTERVAL_S, and adds them to each machine's meter."""
         while True:
             on_node: defaultdict[str, list[PodRef]] = defaultdict(list)
             for location in filter(None, map(locate_network, self._pods())):
@@ -166,6 +174,7 @@ class CpuSampler:
 
 
 async def _read(agents: Agents, node: str, pods: list[PodRef]) -> CpuCounters | None:
+    """Asks a node's agent for the CPU counters of the node and the pods. Returns None if that fails."""
     try:
         return await agents.post(node, "/v1/cpu", ReadCpu(tuple(pods)), CpuCounters, TIMEOUT_MS)
     except AgentError as error:

@@ -42,6 +42,7 @@ class EndpointsLog:
         self._ready, self._read_ns = ready, time_ns
 
     def to_record(self) -> EndpointsRecord:
+        """Returns the changes so far, and marks the endpoints as unknown after the last reading."""
         end = [EndpointsChange(self._read_ns, None)] if self._changes else []
         return EndpointsRecord(self.service, (*self._changes, *end), self.error)
 
@@ -82,6 +83,7 @@ class EndpointsSampler:
             self._task = asyncio.create_task(self._read_forever(self._log))
 
     def close(self) -> None:
+        """Stops reading the EndpointSlices. What was recorded remains available."""
         if self._task is not None:
             self._task.cancel()
 
@@ -90,6 +92,7 @@ class EndpointsSampler:
         return None if self._log is None else self._log.to_record()
 
     async def _read_forever(self, log: EndpointsLog) -> None:
+        """Adds the Service's EndpointSlices to the log every INTERVAL_S, or notes the API's error."""
         while True:
             try:
                 slices = await self._kube.list("EndpointSlice", self._namespace, {SERVICE_LABEL: log.service})

@@ -82,6 +82,7 @@ class EventCollector:
         return any(hub.count_lost_events(key) > self._lost_before[key] for key in self._unsubscribe)
 
     def close(self) -> None:
+        """Ends all subscriptions to the members' events."""
         for unsubscribe in self._unsubscribe.values():
             unsubscribe()
 

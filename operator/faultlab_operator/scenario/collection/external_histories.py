@@ -61,6 +61,7 @@ class HistoryWriters:
 
     @property
     def _live_pods(self) -> list[str]:
+        """The names of the polled pods that have not ended."""
         return [pod for pod in self._fast_polling if pod not in self._ended]
 
     async def fetch(self, path: Path, *, max_bytes: int, timeout_s: float) -> tuple[int, int]:
@@ -107,6 +108,7 @@ class HistoryWriters:
                 return
 
     def close(self) -> None:
+        """Stops the fast polling of the pods, and makes the load hub forget them."""
         for pod, polling in self._fast_polling.items():
             polling.close()
             self._services.loads.forget(self._namespace, make_hub_name(pod))

@@ -100,6 +100,9 @@ def _running_since_ns(statuses: Sequence[LoadStatus]) -> int | None:
 
 
 def _merge_phases(phases: set[LoadPhase]) -> LoadPhase:
+    """Returns the writers' common phase, or else the first of failed, starting and stopped that any writer is
+    in, or else `finishing`.
+    """
     if len(phases) == 1:
         return phases.pop()
     by_priority: tuple[LoadPhase, ...] = ("failed", "starting", "stopped")

@@ -110,6 +110,7 @@ def record_warnings(recorder: Recorder, scenario: Scenario, observed: Observatio
 
 
 def _record_load(recorder: Recorder, scenario: Scenario, load: ObservedLoad, now: str) -> None:
+    """Adds events for the load's phase, complaint, ignored settings and failure, each only once."""
     status = load.status
     if status is not None and status.phase in _LOAD_EVENTS:
         counts = f"{status.ok:,} ok, {status.fail:,} failed, {status.info:,} unknown"
@@ -128,6 +129,7 @@ def _record_load(recorder: Recorder, scenario: Scenario, load: ObservedLoad, now
 
 
 def _record_changes(recorder: Recorder, scenario: Scenario, observed: Observation, now: str) -> None:
+    """Adds one `SystemChanged` event for each of the scenario's changes that has been applied."""
     for system, changes in group_changes(scenario.spec).items():
         states = (state for key, state in observed.systems.items() if (key.kind, key.name) == system)
         applied = next((state.applied_changes for state in states), 0)
@@ -140,6 +142,7 @@ def _record_changes(recorder: Recorder, scenario: Scenario, observed: Observatio
 
 
 def _is_slow_to_start(progress: Progress, now: str) -> bool:
+    """Returns whether the run has been waiting for ready systems for longer than SLOW_TO_START."""
     since = progress.started_at("Healthy")
     return progress.phase == "Healthy" and since is not None and parse_time(now) - since > SLOW_TO_START
 
@@ -184,6 +187,7 @@ def record_fault(recorder: Recorder, fault: ObservedFault, now: str) -> None:
 
 
 def _record_impact(recorder: Recorder, record: FaultRecord, now: str) -> None:
+    """Adds events for a fault's effects: the members hit, its measurement, its gaps, and restarts."""
     if record.injected_at is not None and not record.cut_edges:
         for member, onset in record.onsets.items():
             message = f"{record.name} hits {member}"
@@ -231,10 +235,12 @@ def _record_replacement(recorder: Recorder, fault: str, replacement: Replacement
 
 
 def _format_edges(type_: str, record: FaultRecord) -> str | None:
+    """Lists the cut links as "a→b" for an `Injected` event; None otherwise, or for none or too many."""
     if type_ != "Injected" or not _should_list_edges(record):
         return None
     return ", ".join(f"{edge.source}→{edge.target}" for edge in record.cut_edges)
 
 
 def _should_list_edges(record: FaultRecord) -> bool:
+    """Returns whether the fault cut any links, and few enough to list them."""
     return 0 < len(record.cut_edges) <= MAX_LISTED_EDGES

@@ -72,6 +72,7 @@ class RunTraffic:
         return has_services and self._now_s() < self._started_s + HEAD_START_S
 
     def close(self) -> None:
+        """Stops sampling, and withdraws the traffic rankings of the run's systems."""
         self._sampler.close()
         while self._ranked:
             self._services.traffic_rankings.pop(self._ranked.pop(), None)
@@ -106,6 +107,7 @@ class RunTraffic:
         )
 
     def _analyze(self, faults: Sequence[FaultRecord] = ()) -> TrafficAnalysis:
+        """Returns an analysis of the traces so far, which allows for the traffic of the connection probe."""
         load = self._scenario.spec.load
         probes = load is not None and load.connection_probe is not False
         return TrafficAnalysis(self._sampler.traces, faults, PROBES_PER_S if probes else 0)
@@ -139,9 +141,11 @@ class RunTraffic:
                     self._store_members.add(name)
 
     def _list_dashboard_pods(self) -> list[Object]:
+        """Returns the pods of the dashboards that belong to the run's systems."""
         return [dashboard.pod for dashboard in find_dashboards(self._services.cache, self._systems)]
 
     def _iter_grouped_pods(self) -> Iterator[tuple[Object, Pod]]:
+        """Updates the groups, and yields each of the run's pods that still exists, prepared for sampling."""
         self._update_groups()
         for name, group in self._groups.items():
             if (pod := self._services.cache.get("Pod", self._scenario.metadata.namespace, name)) is not None:

@@ -19,6 +19,7 @@ class HistoryTransfer:
 
     @property
     def running(self) -> bool:
+        """Whether an attempt has been started whose result has not been collected yet."""
         return self._task is not None
 
     async def advance(self, attempt: Callable[[], Coroutine[Any, Any, None]]) -> None:
@@ -33,6 +34,7 @@ class HistoryTransfer:
         self.seconds = time.monotonic() - self._started
 
     async def close(self) -> None:
+        """Cancels the current attempt, if any, and waits for it to end."""
         if self._task is not None:
             self._task.cancel()
             await asyncio.gather(self._task, return_exceptions=True)

@@ -97,6 +97,7 @@ class UsageSampler:
             replace_file(self._directory / USAGE_FILE, msgspec.json.encode(self.record))
 
     def close(self) -> None:
+        """Stops sampling. The samples so far stay in `record`."""
         if self._task is not None:
             self._task.cancel()
 
@@ -111,6 +112,7 @@ class UsageSampler:
                 container.samples = _downsample(container, limit // 4, self.record.onsets_ns)
 
     async def _sample_forever(self) -> None:
+        """Takes samples until cancelled, at an interval that depends on whether leaks are checked."""
         while True:
             await self.sample()
             await asyncio.sleep(CHECK_INTERVAL_S if self._leak_checks else CHART_INTERVAL_S)
@@ -143,6 +145,7 @@ class UsageSampler:
         return ids_by_node
 
     async def _sample_node(self, node: str, container_ids: Sequence[str]) -> None:
+        """Asks a node's agent for the containers' usage, and records a sample for each, or the error."""
         assert self._agents is not None
         request = ReadUsage(tuple(dict.fromkeys(container_ids)))
         try:

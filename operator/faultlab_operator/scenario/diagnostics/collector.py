@@ -144,17 +144,20 @@ class DiagnosticsCollector:
             await asyncio.wait(self._tasks, timeout=RETRY_INTERVAL_S)
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+        """Starts a background task, which is tracked until it ends and whose exception is only logged."""
         task = asyncio.create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._reap)
         return task
 
     def _reap(self, task: asyncio.Task[None]) -> None:
+        """Forgets a finished task, and logs a warning if it raised an exception."""
         self._tasks.discard(task)
         if not task.cancelled() and (error := task.exception()):
             log.warning("the diagnostics of %s are incomplete", self._scenario.metadata.name, exc_info=error)
 
     def _is_permitted(self, pod: TrackedPod) -> bool:
+        """Returns whether the pod's diagnostics may be kept: the run owns the pod, or has consent."""
         return bool(pod.is_owned) or self._scope.has_consent()
 
     def _is_leftover(self, pod: TrackedPod) -> bool:
@@ -162,6 +165,7 @@ class DiagnosticsCollector:
         return pod.is_owned is False and self._scope.has_own_labels(pod.manifest)
 
     def _on_pod(self, manifest: Object, is_gone: bool) -> None:
+        """Tracks a new, changed or deleted pod of the run, records terminations, and starts readers."""
         metadata = manifest["metadata"]
         if metadata.get("namespace") != self._namespace:
             return
@@ -185,12 +189,17 @@ class DiagnosticsCollector:
         self._changed.set()
 
     def _on_load_pod(self, manifest: Object) -> None:
+        """Remembers a new load pod that is not terminating, so that its secrets are looked up again."""
         is_new = self._load_pod is None or self._load_pod["metadata"]["uid"] != manifest["metadata"]["uid"]
         if is_new and not is_terminating(manifest):
             self._load_pod, self._load_secrets = manifest, None
             self._changed.set()
 
     def _start_readers(self, pod: TrackedPod) -> None:
+        """Starts a log reader for each running or ended container of the pod, and wakes existing readers.
+
+        Does nothing until the pod's ownership is known, or if the scenario keeps no logs.
+        """
         if pod.is_owned is None or self._is_leftover(pod):
             return
         if not self._scenario.spec.keeps_logs:
@@ -206,6 +215,7 @@ class DiagnosticsCollector:
                 self._start_reader(pod, status["name"], status.get("restartCount", 0))
 
     def _start_reader(self, pod: TrackedPod, container: str, instance: int) -> None:
+        """Starts reading one container instance's log, unless it has a reader or a limit is reached."""
         key = (pod.uid, container, instance)
         if key in self._readers:
             return
@@ -217,6 +227,7 @@ class DiagnosticsCollector:
         self._following[reader].add_done_callback(lambda _: self._following.pop(reader))
 
     async def _sync_forever(self) -> None:
+        """Syncs with the API server after every change, and retries after an error."""
         while True:
             self._changed.clear()
             try:
@@ -245,6 +256,7 @@ class DiagnosticsCollector:
             await asyncio.wait(self._following.values())
 
     async def _find_pods(self) -> None:
+        """Lists the namespace's pods if the run's systems changed, and checks the ownership of new pods."""
         if (systems := set(self._scope.systems)) != self._listed_systems:
             for manifest in await self._services.kube.list("Pod", self._namespace):
                 self._on_pod(manifest, False)

@@ -35,6 +35,7 @@ class Block:
 
     @property
     def size(self) -> int:
+        """The bytes that the block counts for: its data and a fixed overhead."""
         return len(self.data) + BLOCK_OVERHEAD_BYTES
 
 
@@ -65,6 +66,7 @@ class LogBuffer:
         self._size = 0
 
     def create_log(self) -> RawLog:
+        """Returns a new, empty log that shares this buffer's size limit."""
         self._logs.append(RawLog())
         return self._logs[-1]
 
@@ -104,10 +106,12 @@ class LogBuffer:
             _remove_empty_blocks(log)
 
     def _find_period(self, block: Block) -> int:
+        """Returns the index of the block's period: the number of fault times up to the block's time."""
         return bisect_right(self.fault_times_ns, block.time_ns)
 
 
 def _remove_empty_blocks(log: RawLog) -> None:
+    """Removes the log's emptied blocks, and marks a cut on the next block or at the log's end."""
     follows_cut = False
     for block in log.blocks:
         block.cut_before |= follows_cut

@@ -77,6 +77,7 @@ def build_mask(
 
 
 def _mask_printed_fields(text: str, masker: Masker) -> str:
+    """Returns the text with the values of printed fields hidden, where their names suggest a secret."""
     if not masker.may_name_a_secret(text):
         return text
     for name_pattern, value_pattern in _PRINTED_FIELDS:

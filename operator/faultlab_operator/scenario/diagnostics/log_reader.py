@@ -88,13 +88,16 @@ class LogReader:
         self._context.flooding.discard(self)
 
     def _count_successors(self) -> int:
+        """Returns how often the container has restarted since this instance; 0 for the current instance."""
         return self.pod.count_restarts(self.container) - self.instance
 
     def _is_running(self) -> bool:
+        """Returns whether this instance is the container's current one and is still running."""
         is_current = not self.pod.is_gone and self._count_successors() == 0
         return is_current and self.pod.is_in_state(self.container, "running")
 
     def _is_available(self) -> bool:
+        """Returns whether the kubelet can still serve this instance's log, and access was not forbidden."""
         # During a back-off, a kubelet returns the latest instance for `previous`.
         reach = 0 if self.pod.is_in_state(self.container, "waiting") else 1
         return not self.pod.is_gone and self.problem != "forbidden" and self._count_successors() <= reach
@@ -115,12 +118,14 @@ class LogReader:
         return True
 
     def _check_consent(self) -> bool:
+        """Returns whether the pod's log may be read. If not, sets `problem` to `noConsent`."""
         if self._context.is_permitted(self.pod):
             return True
         self.problem = "noConsent"
         return False
 
     def _build_query(self, *, follow: bool) -> dict[str, str]:
+        """Returns the parameters of a log request that resumes this instance at its last known time."""
         # The API takes whole seconds, so the response overlaps what was read before.
         since = format_wall_ns(self._last_ns).partition(".")[0] + "Z"
         query = {"container": self.container, "timestamps": "true", "sinceTime": since}
@@ -181,6 +186,7 @@ class LogReader:
         return self._count_successors() == successors
 
     def _add(self, lines: bytes) -> None:
+        """Appends the lines that are new to the buffer, clears `problem`, and remembers where to resume."""
         if self._is_resuming:
             lines = self._skip_known(lines)
         if not lines:

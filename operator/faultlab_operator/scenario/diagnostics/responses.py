@@ -48,6 +48,7 @@ def save_responses(
 
 
 def _mask_sample(sample: ResponseSample, mask: Callable[[str], str]) -> ErrorResponse:
+    """Returns the sample as it is stored, with its secrets masked and its texts truncated."""
     body = mask(sample.body[:MAX_SAMPLE_LENGTH])
     return ErrorResponse(
         time_ns=sample.time_ns,

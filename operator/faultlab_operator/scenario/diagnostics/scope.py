@@ -104,10 +104,12 @@ class DiagnosticsScope:
         return False
 
     def _get_system(self, pod: Object) -> Key:
+        """Returns the key of the system that the pod's labels name; kind and name are empty without them."""
         labels = _get_labels(pod)
         return Key(labels.get(SYSTEM_KIND, ""), self._namespace, labels.get(SYSTEM_NAME, ""))
 
     def _selects(self, system: Key, pod: Object) -> bool:
+        """Returns whether the system is part of the run and has a selector that matches the pod."""
         selects = SYSTEMS[system.kind].topology.selects
         return selects is not None and system in self.systems and selects(self.systems[system], pod)
 

@@ -52,4 +52,5 @@ def save_logs(directory: Path, logs: Iterable[ContainerLog]) -> None:
 
 
 def _identify(record: ContainerLog | Termination) -> tuple[str, str, int]:
+    """Returns the key of the record's container instance: pod uid, container name and instance number."""
     return record.pod_uid, record.container, record.instance

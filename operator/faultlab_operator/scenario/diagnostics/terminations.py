@@ -97,6 +97,10 @@ class TerminationLog:
     def _record_termination(
         self, now_ns: int, pod: Object, container: str, instance: int, ended: Object
     ) -> None:
+        """Records once when and why a container instance ended, up to MAX_TERMINATIONS.
+
+        Ignores init containers that succeeded.
+        """
         metadata, spec, exit_code = pod["metadata"], get_container_spec(pod, container), ended.get("exitCode")
         key = (metadata["uid"], container, instance)
         is_finished_init = not spec and exit_code == 0

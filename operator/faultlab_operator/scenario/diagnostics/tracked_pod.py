@@ -36,6 +36,7 @@ class TrackedPod:
             self.manifest = manifest
 
     def count_restarts(self, container: str) -> int:
+        """Returns the container's restart count from the latest status, or 0 if it has no status."""
         return int(get_container_status(self.manifest, container).get("restartCount", 0))
 
     def is_in_state(self, container: str, state: str) -> bool:

@@ -56,6 +56,7 @@ def build_reproduction(run: RecordedRun, verdict: VerdictDocument) -> str | None
 
 class _WithoutAnchors(yaml.SafeDumper):
     def ignore_aliases(self, _data: Any) -> bool:
+        """Makes the dumper write repeated values in full, without YAML anchors."""
         return True
 
 
@@ -115,6 +116,7 @@ def _find_named_sides(node: Any) -> Iterator[dict[str, Any]]:
 
 
 def _replace_node(node: Any, old: Any, new: Any) -> Any:
+    """Returns a copy of nested dicts and lists with `new` in place of `old`, compared by identity."""
     if node is old:
         return new
     if isinstance(node, dict):

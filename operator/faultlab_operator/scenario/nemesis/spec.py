@@ -48,5 +48,6 @@ class Nemesis(Model):
 
     @property
     def interval_ms(self) -> tuple[int, int]:
+        """The lower and upper bound of `interval`, which are equal if it is a single duration."""
         shortest, _, longest = self.interval.partition("-")
         return round(Duration(shortest).ms), round(Duration(longest or shortest).ms)

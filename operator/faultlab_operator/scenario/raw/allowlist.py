@@ -25,23 +25,28 @@ def one_of(*values: Any) -> ValueCheck:
 
 
 def _format_value(value: Any) -> str:
+    """Returns the value as text, with booleans in lower case as in YAML."""
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
 def _check_user(value: Any) -> str:
+    """Returns what to write instead if the id is that of root, or an empty string if it is allowed."""
     return "" if value != 0 else "write the number of a user who is not root, such as 65532"
 
 
 def _check_replicas(value: Any) -> str:
+    """Returns what to write instead, or an empty string if the replicas are from 0 to MAX_REPLICAS."""
     fits = isinstance(value, int) and 0 <= value <= MAX_REPLICAS
     return "" if fits else f"write at most {MAX_REPLICAS}"
 
 
 def _check_dropped_capabilities(value: Any) -> str:
+    """Returns what to write instead, or an empty string if the list drops `ALL`."""
     return "" if "ALL" in (value or ()) else "write [ALL]"
 
 
 def _check_added_capabilities(value: Any) -> str:
+    """Returns what to write instead, or an empty string if at most `NET_BIND_SERVICE` is added."""
     return "" if set(value or ()) <= {"NET_BIND_SERVICE"} else "leave out all but NET_BIND_SERVICE"
 
 
@@ -186,6 +191,7 @@ def find_refused_fields(spec: Mapping[str, Any], shape: Shape, path: str = "spec
 
 
 def _check_value(value: Any, allowed: Any, path: str) -> Iterator[str]:
+    """Yields a message for each part of the value that its entry in the allowlist refuses."""
     if callable(allowed):
         if instead := allowed(value):
             yield f"{path} is {_format_value(value)}: {instead}"

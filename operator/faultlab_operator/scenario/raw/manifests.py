@@ -37,6 +37,7 @@ def build_plain_spec(scenario: Scenario, system: SystemManifest) -> dict[str, An
 
 
 def _apply_security_defaults(pod: dict[str, Any]) -> None:
+    """Fills in a pod's unset security fields: no token, root, escalation or capabilities, and seccomp on."""
     pod.setdefault("automountServiceAccountToken", False)
     security = _ensure_path(pod, "securityContext")
     security.setdefault("runAsNonRoot", True)
@@ -62,6 +63,7 @@ def _ensure_path(obj: dict[str, Any], *path: str) -> dict[str, Any]:
 
 
 def _iter_containers(pod: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
+    """Yields the init containers and then the containers of a pod's spec, skipping malformed entries."""
     for name in ("initContainers", "containers"):
         for container in pod.get(name) or ():
             if isinstance(container, dict):
@@ -92,6 +94,7 @@ def _has_children(kind: str) -> bool:
 
 
 def _check_labels(system: SystemManifest) -> Iterator[str]:
+    """Yields an error for each reserved label on the object or its pods, and for the object's annotations."""
     template = (system.spec.wire().get("template") or {}) if system.kind in WORKLOAD_KINDS else {}
     pods = (template.get("metadata") or {}).get("labels") or {}
     for where, labels in (("metadata", system.metadata.labels or {}), ("spec.template.metadata", pods)):

@@ -12,6 +12,7 @@ MAX_ERROR_SHARE: Final = 0.05
 
 
 def get_audit_timeout_s(spec: ScenarioSpec) -> float:
+    """Returns the scenario's `auditTimeout`, or the default if it is not set."""
     return DEFAULT_TIMEOUT_S if spec.audit_timeout is None else spec.audit_timeout.seconds
 
 
@@ -36,10 +37,12 @@ def get_audits_limit_s(spec: ScenarioSpec) -> float:
 
 
 def _recovery_limit_s(spec: ScenarioSpec) -> float:
+    """Returns how long the audits wait for recovery: their own timeout, but at least the default."""
     return max(DEFAULT_TIMEOUT_S, get_audit_timeout_s(spec))
 
 
 def _is_serving(status: LoadStatus) -> bool:
+    """Returns whether few enough requests fail or hang for the audits to begin. True if none are sent."""
     pace = status.pace
     if pace is None or status.phase != "running":
         return True  # No more requests are sent, so there is nothing to learn by waiting.

@@ -44,6 +44,7 @@ def find_abort_reason(spec: ScenarioSpec, observed: Observation) -> str:
 
 
 def _describe_met_condition(limits: AbortWhen | None, status: LoadStatus | None, timeout_ms: float) -> str:
+    """Returns which condition of `abortWhen` the load's recent requests meet, or an empty string."""
     pace = None if status is None or status.phase != "running" else status.pace
     if limits is None or status is None or pace is None or pace.seconds < MIN_MEASURED_S:
         return ""

@@ -14,6 +14,7 @@ SLACK_S: Final = 1.0
 
 
 def get_timeouts(spec: ScenarioSpec) -> Timeouts:
+    """Returns the scenario's request timeout, or the default, and its timeouts by endpoint, in ms."""
     request_ms = DEFAULT_TIMEOUT_MS if spec.request_timeout is None else spec.request_timeout.ms
     return Timeouts(request_ms, {entry.endpoint: entry.timeout.ms for entry in spec.endpoint_timeouts or ()})
 

@@ -55,6 +55,7 @@ def find_steady_state_errors(spec: ScenarioSpec, *, of_requests: bool) -> Iterat
 
 
 def _get_check_name(entry: ExpectEntry) -> str:
+    """Returns the name of the check behind the entry's anomaly, or else of the entry's own check."""
     return ANOMALIES.get(str(entry.anomaly)) or resolve_check_name(entry)
 
 
@@ -69,6 +70,7 @@ def _find_missing_fault_error(check_name: str, spec: ScenarioSpec) -> str:
 
 
 def _find_audit_timeout_error(spec: ScenarioSpec) -> str:
+    """Returns why `auditTimeout` cannot be used with this load, or an empty string if it can or is unset."""
     locustfile = None if spec.load is None else spec.load.locustfile
     if spec.audit_timeout is None:
         return ""
@@ -104,6 +106,7 @@ def _find_entry_error(entry: ExpectEntry, *, of_requests: bool, has_faults: bool
 
 
 def _is_percentage(name: str, entry: ExpectEntry) -> bool:
+    """Returns whether an absolute bound on a share exceeds 1, so that it was probably meant in percent."""
     if name not in ("errorRate", "availability") or entry.relative_to:
         return False
     return any(float(bound or 0) > 1 for bound in (entry.at_least, entry.at_most))
