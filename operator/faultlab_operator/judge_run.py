@@ -78,6 +78,10 @@ def judge_directory(directory: Path, timeout_s: float | None = None) -> VerdictD
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
+    """Judges the run's directory and prints the verdict.
+
+    Returns 0 whatever the verdict is, or 2 if the run cannot be judged.
+    """
     parser = argparse.ArgumentParser(prog="faultlab_operator.judge_run", description=__doc__)
     parser.add_argument("directory", type=Path, help="a run's directory, with its run.json")
     parser.add_argument("--progress", action="store_true", help="progress to stdout instead of stderr")

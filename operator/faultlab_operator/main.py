@@ -48,6 +48,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def _create_parser(kind_names: Sequence[str]) -> argparse.ArgumentParser:
+    """Returns the parser of the operator's options, whose help lists `kind_names`."""
     parser = argparse.ArgumentParser(
         prog="faultlab-operator",
         description="Runs Faultlab's systems, loads, faults and scenarios as custom resources "
@@ -89,6 +90,7 @@ def _read_settings(options: argparse.Namespace) -> Settings:
 
 
 def _log_to_stderr(debug: bool) -> None:
+    """Sends the log to stderr at INFO or DEBUG level, and limits kopf's and the access log to warnings."""
     logging.basicConfig(
         level=logging.DEBUG if debug else logging.INFO,
         format="%(asctime)s %(levelname)s %(name)s: %(message)s",

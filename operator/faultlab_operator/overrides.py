@@ -204,6 +204,7 @@ def _set_at_path(node: Any, names: Sequence[str], value: Any, text: str, setting
 
 
 def _parse_index(entries: list[Any], name: str, setting: str) -> int:
+    """Returns `name` as an index into `entries`. Raises InputError, quoting `setting`, if invalid."""
     if not re.fullmatch(r"\d{1,9}", name) or int(name) >= len(entries):
         raise InputError(
             f"--set {setting!r}: {name!r} is not an index into a list of {len(entries)}: indexes start at 0"

@@ -235,6 +235,7 @@ class Operator:
                 await asyncio.sleep(0.5)
 
     async def _relist(self, kube: KubeClient) -> None:
+        """Lists every watched kind at the API server, and makes the cache match the result."""
         await watch.relist(self._cache, kube, self._settings.watch_namespaces, self._settings.namespace)
 
     async def _relist_periodically(self, kube: KubeClient) -> None:
@@ -262,6 +263,7 @@ async def _cancel_and_wait(tasks: Sequence[asyncio.Task[Any]]) -> None:
 
 
 def _create_kopf_settings() -> kopf.OperatorSettings:
+    """Returns settings with which kopf posts no Events, and reconnects and exits quickly."""
     settings = kopf.OperatorSettings()
     settings.posting.enabled = False
     settings.queueing.exit_timeout = 0.2

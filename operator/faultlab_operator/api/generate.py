@@ -70,6 +70,7 @@ class _NoAliasDumper(yaml.SafeDumper):
     """Writes repeated values in full, because YAML anchors are hard to read and some tools lack them."""
 
     def ignore_aliases(self, _data: Any) -> bool:
+        """Returns True for every value, so that no anchor or alias is written."""
         return True
 
 
@@ -78,6 +79,7 @@ _NoAliasDumper.add_implicit_resolver("tag:yaml.org,2002:bool", re.compile(r"^[yY
 
 
 def _build_root_schema(kind: type[Resource]) -> dict[str, Any]:
+    """Returns the OpenAPI schema of a kind's whole object: its spec, status and top-level CEL rules."""
     spec_field = kind.model_fields["spec"]
     spec_model = _require_model(spec_field.annotation)
     spec = build_structural_schema(spec_model)
@@ -110,6 +112,7 @@ def _require_model(annotation: Any) -> type[Model]:
 
 
 def _build_printer_column(column: Column) -> dict[str, Any]:
+    """Returns an entry of a CRD's `additionalPrinterColumns`. A wide column gets priority 1."""
     entry: dict[str, Any] = {"name": column.name, "type": column.type, "jsonPath": column.path}
     if column.description:
         entry["description"] = column.description

@@ -50,6 +50,7 @@ def build_selector_labels(app: str, component: str, instance: str) -> dict[str, 
 
 
 def build_child_metadata(name: str, owner_kind: str, owner: Metadata, labels: dict[str, str]) -> Object:
+    """Returns the metadata of a child in its owner's namespace, with a reference to the owner."""
     return {
         "name": name,
         "namespace": owner.namespace,
@@ -80,6 +81,7 @@ def compute_digest(*documents: Any) -> str:
 def build_http_probe(
     path: str, port: str, *, period_s: int, failures: int, timeout_s: int = 1, delay_s: int = 0
 ) -> Object:
+    """Returns a container probe that GETs `path` at the named port, and fails after `failures` tries."""
     return {
         "httpGet": {"path": path, "port": port, "scheme": "HTTP"},
         "initialDelaySeconds": delay_s,

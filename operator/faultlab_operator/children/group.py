@@ -106,6 +106,7 @@ def group_addresses(group: Group, plan: Plan) -> tuple[GroupMember, ...]:
 
 
 def _get_client_port(role: Role) -> int:
+    """Returns the port of the role's server if the role has no program, and otherwise `CLIENT_PORT`."""
     return role.server.port if role.server and not role.program else CLIENT_PORT
 
 

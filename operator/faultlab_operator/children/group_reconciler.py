@@ -42,6 +42,7 @@ class GroupReconciler(BaseReconciler[Group]):
         self._plan = plan
 
     def _list_prerequisites(self, group: Group) -> Prerequisites:
+        """Returns the StatefulSet name of each role, the volumes' selector and the key's labels."""
         plan = self._plan(group)
         return Prerequisites(
             stateful_sets=[f"{group.metadata.name}-{role}" for role in plan.roles],
@@ -50,6 +51,10 @@ class GroupReconciler(BaseReconciler[Group]):
         )
 
     async def _converge(self, key: Key, group: Group) -> float:
+        """Applies the plan's objects, follows the members and writes the status.
+
+        Returns the requeue delay.
+        """
         plan, settings = self._plan(group), self._services.settings
         children = build_group_children(group, plan, settings.image, settings.pull_policies)
         with block_on_refusal():
@@ -61,6 +66,7 @@ class GroupReconciler(BaseReconciler[Group]):
         return await self._write_status(key, group, status)
 
     async def _report_blocked(self, key: Key, group: Group, blocked: Blocked) -> float:
+        """Writes a status that says why the group is blocked, and returns the requeue delay."""
         status = self._build_status(key, group, self._services.members.get_views(key), blocked.condition)
         return await self._write_status(key, group, status)
 
@@ -123,6 +129,7 @@ class GroupReconciler(BaseReconciler[Group]):
         return member.model_copy(update={"ready": member.ready and pod_ready})
 
     def _compute_ready_condition(self, members: list[Member]) -> ConditionValue:
+        """Returns the Ready condition: true if all members are ready, or else naming those that are not."""
         not_ready = [member.name for member in members if not member.ready]
         if not_ready:
             return False, "MembersNotReady", f"not ready: {', '.join(not_ready)}"

@@ -183,6 +183,7 @@ def build_peer_secret_metadata(kind: str, owner: Metadata, labels: dict[str, str
 
 
 def _get_peer_secret_name(name: str) -> str:
+    """Returns `NAME-peers`, the name of the Secret that the members of system `name` share."""
     return f"{name}-peers"
 
 

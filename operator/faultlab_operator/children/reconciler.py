@@ -92,6 +92,7 @@ class BaseReconciler(ABC, Generic[ResourceT]):
         """Writes a status that says what blocks the system. Returns the seconds until the next pass."""
 
     def _list_prerequisites(self, _resource: ResourceT, /) -> Prerequisites:
+        """Returns what the resource needs before its children can be applied; by default nothing."""
         return Prerequisites()
 
     def _parse(self, obj: Object) -> ResourceT:

@@ -51,6 +51,7 @@ def starts_a_server(container: Mapping[str, Any]) -> bool:
 
 
 def is_sentinel(command: Command) -> bool:
+    """Returns whether the command starts a Redis or Valkey Sentinel, by its program or `--sentinel`."""
     return command.program in ("redis-sentinel", "valkey-sentinel") or "--sentinel" in command.arguments
 
 

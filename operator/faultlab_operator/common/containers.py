@@ -35,6 +35,7 @@ def list_containers(pod: Object) -> list[Object]:
 
 
 def list_container_names(pod: Object) -> tuple[str, ...]:
+    """Returns the names of the pod's regular containers and native sidecars."""
     return tuple(container["name"] for container in list_containers(pod))
 
 
@@ -136,6 +137,7 @@ def _find_port_owners(pod: Object, port: int) -> list[str]:
 
 
 def _find_port_declarations(container: Object, port: int) -> list[Object]:
+    """Returns the entries of the container's `ports` that declare this TCP port."""
     declared = container.get("ports") or ()
     return [
         declaration
@@ -145,6 +147,7 @@ def _find_port_declarations(container: Object, port: int) -> list[Object]:
 
 
 def _find_probed_ports(container: Object) -> set[int | None]:
+    """Returns the ports of the container's probes, with None for a name that it does not declare."""
     ports: set[int | None] = set()
     for probe_kind in ("readinessProbe", "livenessProbe", "startupProbe"):
         probe = container.get(probe_kind) or {}
@@ -182,4 +185,5 @@ def _is_for_monitoring(pod: Object, service: Object, service_port: Object, port:
 
 
 def _get_metadata_field(obj: Object, field: str) -> Mapping[str, str]:
+    """Returns a mapping in the object's metadata, such as its labels; empty if it is missing."""
     return (obj.get("metadata") or {}).get(field) or {}

@@ -22,6 +22,7 @@ SourcesByTarget: TypeAlias = Mapping[str, frozenset[str]]
 
 
 def group_sources_by_target(edges: Iterable[CutEdge]) -> SourcesByTarget:
+    """Returns, for each pod that is the target of an edge, the pods at which its edges begin."""
     grouped: dict[str, set[str]] = {}
     for edge in edges:
         grouped.setdefault(edge.target, set()).add(edge.source)
@@ -29,6 +30,7 @@ def group_sources_by_target(edges: Iterable[CutEdge]) -> SourcesByTarget:
 
 
 def count_edges(edges: SourcesByTarget) -> int:
+    """Returns the number of directed edges, which is the sum of all targets' sources."""
     return sum(map(len, edges.values()))
 
 
@@ -108,4 +110,5 @@ def choose_covering_sample(edges: SourcesByTarget) -> list[tuple[str, str]]:
 
 
 def _pick_least_used(sources: Iterable[str], uses_as_source: Mapping[str, int]) -> str:
+    """Returns the source with the fewest uses so far; of equal sources, the first by name."""
     return min(sorted(sources), key=uses_as_source.__getitem__)

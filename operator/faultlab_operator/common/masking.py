@@ -207,6 +207,7 @@ def _mask_arguments(masker: Masker, arguments: list[Any], entrypoint: list[Any])
 
 
 def _is_option(word: str) -> bool:
+    """Returns whether the word is a command-line option without an attached value, such as `--token`."""
     return word.startswith("-") and "=" not in word and len(word.split()) == 1
 
 
@@ -246,6 +247,10 @@ def _mask_data_entry(masker: Masker, name: str, text: Any) -> Any:
 
 
 def _mask_locustfile(masker: Masker, locustfile: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns a copy of the section with secrets masked in its settings, inline code and files.
+
+    A packed file that cannot be unpacked is replaced with the placeholder.
+    """
     # Variables and settings come first, since a masker knows only so many values.
     plain = sorted(locustfile.keys() - {"inline", "packedFiles"}, key=lambda field: field == "files")
     result = {**locustfile, **_mask_node(masker, {field: locustfile[field] for field in plain})}
@@ -313,6 +318,7 @@ def _walk_fields(node: Any) -> Iterator[tuple[str, Any]]:
 
 
 def _find_locustfiles(document: Any) -> list[Mapping[str, Any]]:
+    """Returns the `locustfile` and `client` sections at any depth of the document."""
     return [
         value
         for field, value in _walk_fields(document)
@@ -321,6 +327,7 @@ def _find_locustfiles(document: Any) -> list[Mapping[str, Any]]:
 
 
 def _find_public_names(document: Any) -> Iterator[str]:
+    """Yields the values of the fields that are never secret, such as `name` and `image`, at any depth."""
     return (
         value for field, value in _walk_fields(document) if field in _PUBLIC_FIELDS and isinstance(value, str)
     )

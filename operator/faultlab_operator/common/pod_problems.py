@@ -64,6 +64,7 @@ class PodProblem(NamedTuple):
 
     @property
     def message(self) -> str:
+        """The problem as `pod: reason: detail`, without the last part if there is no detail."""
         return f"{self.pod}: {self.reason}: {self.detail}".rstrip(": ")
 
     @property
@@ -187,6 +188,7 @@ def _compute_min_uptime(ended: Mapping[str, Any], healed: datetime) -> timedelta
 
 
 def find_ready_pods(pods: Sequence[Pod]) -> set[str]:
+    """Returns the names of the pods that are Ready."""
     return {pod["metadata"]["name"] for pod in pods if is_pod_ready(pod)}
 
 
@@ -253,6 +255,9 @@ def _compute_probe_delay(spec: Mapping[str, Any], status: Mapping[str, Any]) -> 
 
 
 def _find_container_problem(pod: Pod, container: Mapping[str, Any]) -> PodProblem | None:
+    """Returns why the container with this status crashes or cannot start; None if it runs or is starting
+    normally.
+    """
     state = container.get("state") or {}
     waiting, ended = state.get("waiting") or {}, state.get("terminated") or {}
     reason, detail = waiting.get("reason"), waiting.get("message") or ""
@@ -277,6 +282,10 @@ def _mask_message(pod: Pod, message: str) -> str:
 
 
 def _describe_crash(pod: Pod, container: Mapping[str, Any], ended: Mapping[str, Any]) -> PodProblem:
+    """Returns a CrashLoopBackOff problem with the exit code, the cause and the command for the log.
+
+    `crashed_at` is set only if the container crashes repeatedly and by itself.
+    """
     metadata, name = pod["metadata"], container.get("name", "")
     code, out_of_memory = ended.get("exitCode"), ended.get("reason") == "OOMKilled"
     ending = "ended" if code is None else f"exited with code {code}"
@@ -311,6 +320,7 @@ def _filter_remaining(pods: Sequence[Pod]) -> list[Pod]:
 
 
 def _get_creation_time(pod: Pod) -> datetime:
+    """Returns the pod's `creationTimestamp`, or the earliest possible time if it has none."""
     created = pod["metadata"].get("creationTimestamp")
     return parse_time(created) if created else _LONG_AGO
 

@@ -49,6 +49,7 @@ class Reachability:
         return len(set(self.list_connected(member)) & set(self.voters))
 
     def can_lead(self, member: str) -> bool:
+        """Returns whether the member has two-way connectivity with a majority of the voters."""
         return self.count_votes(member) >= self.quorum
 
     def find_groups(self) -> tuple[tuple[str, ...], ...] | None:

@@ -82,6 +82,7 @@ class Cache:
         return {Key(kind, *namespace_and_name) for namespace_and_name in self._objects.get(kind, {})}
 
     def _notify(self, key: Key, before: Object | None, now: Object | None) -> None:
+        """Calls each listener with an object's old and new version, where None means no such object."""
         for listener in self._listeners:
             listener(key, before, now)
 

@@ -19,7 +19,9 @@ class SystemClock:
     """The machine's own clocks."""
 
     def now(self) -> datetime:
+        """Returns the wall-clock time in UTC."""
         return datetime.now(UTC)
 
     def monotonic(self) -> float:
+        """Returns `time.monotonic()`, in seconds."""
         return time.monotonic()

@@ -171,6 +171,10 @@ class WorkQueue:
             self.wake(key, requeue_after_s)
 
     async def _reconcile_with_metrics(self, key: Key, reconciler: Reconciler) -> float | None:
+        """Reconciles the key, and records the outcome and duration for its kind.
+
+        Returns the requeue delay.
+        """
         began_s, outcome = self._clock.monotonic(), "error"
         try:
             requeue_after_s = await reconciler.reconcile(key)

@@ -62,6 +62,7 @@ class Settings:
 
     @property
     def pull_policies(self) -> PullPolicies:
+        """The chooser of each container's `imagePullPolicy`, for the configured image and policy."""
         return PullPolicies(self.image, self.image_pull_policy)
 
     @property

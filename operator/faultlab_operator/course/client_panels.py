@@ -37,6 +37,10 @@ class ClientPanels:
                 break
 
     def _draw_writes(self, at_ns: int) -> Timeline:
+        """Returns a timeline of the writes acknowledged until `at_ns` and of the killed members' downtime.
+
+        At the end of the run it also shows the lost writes.
+        """
         run = self._run
         writes = [
             operation for operation in run.operations if operation.is_write and operation.outcome == "ok"
@@ -67,6 +71,7 @@ class ClientPanels:
         return timeline("When the writes were acknowledged", run, at_ns, lanes)
 
     def _draw_responses_by_server(self, cut_off: Sequence[str], from_ns: int, until_ns: int) -> Table:
+        """Returns a table of each server's successful writes, successful reads and errors in the period."""
         ended = [
             operation
             for operation in self._run.operations

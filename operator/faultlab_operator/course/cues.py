@@ -223,6 +223,7 @@ def _narrate_tally(operations: Sequence[Operation], from_ns: int, until_ns: int)
 
 
 def _name_operation(operation: Operation) -> str:
+    """Returns the noun for an operation in narration: `read`, `write`, `transaction` or `F request`."""
     if not operation.is_write:
         return "read"
     if operation.f == "txn":
@@ -231,4 +232,5 @@ def _name_operation(operation: Operation) -> str:
 
 
 def _format_counts(counts: Counter[str]) -> str:
+    """Returns the counted nouns as one phrase, the most frequent first: `3 reads and 1 write`."""
     return join_names([format_count(count, noun) for noun, count in counts.most_common()])

@@ -94,4 +94,5 @@ def _find_near_misses(
 
 
 def _do_overlap(first: Operation, second: Operation) -> bool:
+    """Returns whether each operation started before the other ended."""
     return first.start < (second.end or 0) and second.start < (first.end or 0)

@@ -100,6 +100,7 @@ class FollowedKey:
         ]
 
     def _build_read_row(self, read: Operation, at_ns: int) -> Row:
+        """Returns a table row with a read's server, value and age, and the write that it lacks if stale."""
         missed = self._missed_write_by_read.get(read.index)
         if self._stale_pair and read.index == self._stale_pair[1].index:
             missed = self._stale_pair[0]
@@ -117,6 +118,10 @@ class FollowedKey:
         )
 
     def _build_write_row(self, writes: Sequence[Operation], at_ns: int) -> Row:
+        """Returns a table row with the last write's value, age and server.
+
+        Appends list earlier values too.
+        """
         last = writes[-1]
         labels = [self._label_value(_format_written_value(write)) for write in writes]
         value = _join_last_items(labels) if last.f == "append" else labels[-1]
@@ -125,6 +130,7 @@ class FollowedKey:
         )
 
     def _label_value(self, value: str) -> str:
+        """Returns `#N` for the key's Nth written value, or the value itself if it has no number."""
         return f"#{self._numbers[value]}" if value in self._numbers else value
 
 
@@ -142,6 +148,7 @@ def _rate_clarity(pair: tuple[Operation, Operation]) -> tuple[bool, int, int]:
 
 
 def _format_written_value(write: Operation) -> str:
+    """Formats the value that a write stored, which is the new value of a compare-and-set."""
     return format_value(write.value[-1] if write.f == "cas" else write.value).rstrip(",")
 
 
@@ -156,18 +163,22 @@ def _split_items(value: object) -> list[str]:
 
 
 def _join_last_items(items: Sequence[str]) -> str:
+    """Joins the last `_MAX_SHOWN_ITEMS` items with commas, after an ellipsis if there are more."""
     return ", ".join(["…", *items[-_MAX_SHOWN_ITEMS:]] if len(items) > _MAX_SHOWN_ITEMS else items)
 
 
 def _get_server_name(operation: Operation) -> str:
+    """Returns the member that the operation was last sent to, or `the system` if that is unknown."""
     return operation.last_member or "the system"
 
 
 def _get_end_ns(operation: Operation) -> int:
+    """Returns when the operation completed, or its start if it never did."""
     return operation.completed or operation.start
 
 
 def _format_age(operation: Operation, at_ns: int) -> str:
+    """Returns how long before `at_ns` the operation ended, as `just now` or `DURATION ago`."""
     return (
         "just now"
         if at_ns - _get_end_ns(operation) < NS_PER_MS
@@ -176,4 +187,5 @@ def _format_age(operation: Operation, at_ns: int) -> str:
 
 
 def _format_length(length_ns: int) -> str:
+    """Formats nanoseconds as a duration for readers. A negative length counts as zero."""
     return format_duration(max(length_ns, 0) / NS_PER_MS)

@@ -220,4 +220,5 @@ def _is_logged_before(first: Operation, second: Operation, example: TransactionE
 
 
 def _get_written_keys(transaction: Operation) -> set[str]:
+    """Returns the keys to which the transaction appended, according to its result."""
     return {key for f, key, _ in transaction.result or () if f == "append"}

@@ -101,6 +101,7 @@ def _build_snapshot_read(reader: Operation, name: str, followed_keys: Collection
 def _build_write(
     name: str, key: str, entry: str, steps: Sequence[Any], settings: TransactionSettings
 ) -> SentStatement:
+    """Returns the statement that wrote `entry` to `key`, as SQL and in the words of the load's pattern."""
     list_name, command, value = _shorten_key(key), "RPUSH", _format_row_value([entry])
     if settings.pattern == "deposits":
         command, before = "SET", steps[0][2]
@@ -132,14 +133,17 @@ def _describe_audit(steps: Sequence[Any]) -> tuple[str, Tone]:
 
 
 def _fill_parameters(statement: str, *parameters: str) -> str:
+    """Returns the SQL with `$1`, `$2` and so on replaced by the parameters."""
     return re.sub(r"\$(\d+)", lambda match: parameters[int(match[1]) - 1], statement)
 
 
 def _shorten_key(key: str) -> str:
+    """Returns the part of the key after its last dot."""
     return key.rpartition(".")[2]
 
 
 def _quote(text: str) -> str:
+    """Puts the text in single quotes, to show it as an SQL string. Nothing is escaped."""
     return f"'{text}'"
 
 
@@ -153,4 +157,5 @@ def _format_row_value(entries: Sequence[str]) -> str:
 
 
 def _format_amount(entries: Sequence[str]) -> str:
+    """Returns the dollar amount that the entries stand for, at `ENTRY_DOLLARS` each."""
     return format_dollars(len(entries) * ENTRY_DOLLARS)

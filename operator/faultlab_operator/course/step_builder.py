@@ -59,6 +59,7 @@ class StepBuilder:
         ]
 
     def is_up(self, member: str, at_ns: int) -> bool:
+        """Returns whether none of the member's outages covers the time."""
         return self._get_state(member, at_ns) == "up"
 
     def list_restarts(self) -> list[tuple[str, int]]:
@@ -95,6 +96,7 @@ class StepBuilder:
         )
 
     def _draw_member(self, member: web_ui.Member, at_ns: int) -> Member:
+        """Returns a member as the diagram shows it at `at_ns`: short name, role, caption and state."""
         state = self._get_state(member.name, at_ns)
         role = member.role or member.place or ""
         caption = self._teaching.caption(self._run, member.name, at_ns)
@@ -107,18 +109,21 @@ class StepBuilder:
         )
 
     def _get_state(self, member: str, at_ns: int) -> _State:
+        """Returns the state of the member's outage that covers the time, or `up` if there is none."""
         for outage in self._outages:
             if outage.member == member and outage.from_ns <= at_ns < outage.until_ns:
                 return outage.state
         return "up"
 
     def _iter_cut_links(self, at_ns: int) -> Iterator[tuple[str, str]]:
+        """Yields the short names of source and target for each link that a fault cuts at `at_ns`."""
         for fault in self._run.faults:
             for edge in fault.record.cut_edges if fault.start_ns <= at_ns < fault.end_ns else ():
                 # Only the load's pod is at the end of a link without being a member.
                 yield self._names.get(edge.source, CLIENTS), self._names.get(edge.target, CLIENTS)
 
     def _to_history_ns(self, at_ms: int) -> int:
+        """Converts Unix milliseconds to nanoseconds since the start of the load."""
         return (at_ms - self._zero_ms) * NS_PER_MS
 
     def _with_short_names(self, state: Sequence[Panel]) -> tuple[Panel, ...]:
@@ -129,4 +134,5 @@ class StepBuilder:
         return msgspec.json.decode(text, type=tuple[Panel, ...])
 
     def _shorten_names(self, text: str) -> str:
+        """Replaces each member's full name in the text with the name that the lesson shows."""
         return self._any_name.sub(lambda match: self._names[match[0]], text)

@@ -80,6 +80,7 @@ def read_lesson_run(directory: Path) -> Run:
 def _build_steps(
     run: FinishedRun, record: RunRecord, teaching: Teaching, step_builder: StepBuilder
 ) -> Iterator[Step]:
+    """Yields a step for each cue of the run, with the panels that show the state at the cue's time."""
     followed_key, client_panels = FollowedKey(run), ClientPanels(run, step_builder.list_restarts())
     settings = Transactions.model_validate(
         (record.spec.get("load") or {}).get("transactions") or {}
@@ -114,6 +115,7 @@ def _is_from_member(event: RunEvent) -> bool:
 
 
 def _iter_injected_faults(record: RunRecord) -> Iterator[InjectedFault]:
+    """Yields each fault that was injected and healed, with its start and end on the history's clock."""
     for fault in record.faults:
         if fault.injected_at and fault.healed_at:
             # A fault that waits for a failpoint acts on a member only after it was injected.
@@ -125,6 +127,7 @@ def _iter_injected_faults(record: RunRecord) -> Iterator[InjectedFault]:
 
 
 def _compute_client_facts(run: FinishedRun) -> dict[str, Value]:
+    """Returns the facts that a lesson takes from the history, with the judge's count of lost writes."""
     facts = compute_client_facts(run.operations, run.fault, run.fault[0] - LEAD_IN_NS if run.fault else 0)
     if has_store_history(run):
         facts |= compute_consistency_facts(run.operations)
@@ -155,6 +158,7 @@ def _count_cut_off_successes(run: FinishedRun, cut: InjectedFault) -> dict[str, 
 
 
 def main() -> int:
+    """Prints the lesson's `Run` for the directory in `sys.argv[1]` as JSON. Returns 2 on a CourseError."""
     try:
         run = read_lesson_run(Path(sys.argv[1]))
     except CourseError as error:

@@ -58,6 +58,7 @@ class ArtifactHandlers:
         self._live = live
 
     def routes(self) -> list[web.RouteDef]:
+        """Returns the routes of runs, tickets, live views and artifacts, by run uid or by scenario name."""
         scenario = "/v1/namespaces/{namespace}/scenarios/{name}"
         return [
             web.get("/v1/runs", self.list_runs),
@@ -71,6 +72,7 @@ class ArtifactHandlers:
         ]
 
     async def list_runs(self, request: web.Request) -> web.Response:
+        """Serves the summaries of the stored runs, filtered by the query's `namespace` and `name`."""
         namespace, name = request.query.get("namespace"), request.query.get("name")
         if not all(is_name(value) for value in (namespace, name) if value):
             raise web.HTTPBadRequest(text="namespace and name are Kubernetes names: a-z, 0-9, '-' and '.'\n")
@@ -78,12 +80,14 @@ class ArtifactHandlers:
         return _make_json_response(RunList(tuple(self._get_current_summary(run) for run in stored_runs)))
 
     async def get_run(self, request: web.Request) -> web.Response:
+        """Serves the summary of the run with the path's uid, or 404."""
         stored = self._find(request)
         if stored is None:
             raise _make_not_found(request)
         return _make_json_response(self._get_current_summary(stored))
 
     async def get_live_view(self, request: web.Request) -> web.Response:
+        """Serves a scenario's live view with the events that follow the query's `after` id, or 404."""
         namespace, name = request.match_info["namespace"], request.match_info["name"]
         after = request.query.get("after", "0")
         if not re.fullmatch(r"[0-9]{1,16}", after) or int(after) > MAX_EVENT_ID:
@@ -94,6 +98,7 @@ class ArtifactHandlers:
         return _make_json_response(view)
 
     async def list_artifacts(self, request: web.Request) -> web.Response:
+        """Serves the names of a run's files, including the token-only files if the request may read them."""
         stored = self._find(request)
         if stored is None and "uid" in request.match_info:
             raise _make_not_found(request)
@@ -103,6 +108,7 @@ class ArtifactHandlers:
         return web.json_response({"artifacts": names})
 
     async def issue_ticket(self, request: web.Request) -> web.Response:
+        """Serves an expiring ticket that stands in for the token in links to one run. Requires the token."""
         self._tokens.require_token(request)
         stored = self._find(request)
         if stored is None:
@@ -148,6 +154,7 @@ class ArtifactHandlers:
         return self._store.find(namespace, name, None if obj is None else obj["metadata"].get("uid"))
 
     def _get_current_summary(self, run: StoredRun) -> RunSummary:
+        """Returns the stored run's summary, with its Scenario's current phase if it is in progress."""
         summary = run.summary
         return get_current_summary(run, self._services.cache.get("Scenario", summary.namespace, summary.name))
 
@@ -158,6 +165,7 @@ def is_name(text: str) -> bool:
 
 
 def _make_not_found(request: web.Request) -> web.HTTPNotFound:
+    """Returns a 404 error that names the requested run or scenario, and points to `/v1/runs`."""
     names = request.match_info
     description = f"no run {names['uid'][:100]!r}" if "uid" in names else f"no run of {names['name'][:100]!r}"
     return web.HTTPNotFound(

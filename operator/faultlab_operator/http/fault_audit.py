@@ -32,9 +32,11 @@ class FaultAudit:
         self._next_at = 0.0
 
     def routes(self) -> list[web.RouteDef]:
+        """Returns the route of `GET /v1/faults/audit`."""
         return [web.get("/v1/faults/audit", self._get)]
 
     async def _get(self, _request: web.Request) -> web.Response:
+        """Serves the audits of all nodes as JSON. Requests take turns, `MIN_INTERVAL_S` apart."""
         clock = self._services.clock
         async with self._lock:
             await asyncio.sleep(max(0.0, self._next_at - clock.monotonic()))
@@ -90,6 +92,7 @@ class FaultAudit:
         return {make_run_owner(scenario["metadata"].get("uid", "")) for scenario in running}
 
     def _describe_location(self, container_id: str) -> str:
+        """Returns `pod NAMESPACE/NAME` for a known container, else its id, or `the node` for an empty id."""
         if not container_id:
             return "the node"
         for pod in self._services.cache.list("Pod"):

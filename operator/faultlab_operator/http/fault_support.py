@@ -39,12 +39,18 @@ class FaultSupportReport:
         self._requests = asyncio.Semaphore(MAX_REQUESTS)
 
     def routes(self) -> list[web.RouteDef]:
+        """Returns the route of `GET /v1/faults/support`."""
         return [web.get("/v1/faults/support", self._get)]
 
     async def _get(self, _request: web.Request) -> web.Response:
+        """Serves the result of `report` as JSON."""
         return web.Response(body=msgspec.json.encode(await self.report()), content_type="application/json")
 
     async def report(self) -> ClusterSupport:
+        """Returns which faults each node supports.
+
+        If the nodes cannot be listed, covers only those with an agent and includes the error.
+        """
         error = ""
         try:
             nodes = await self._services.kube.list("Node")
@@ -55,6 +61,10 @@ class FaultSupportReport:
         return ClusterSupport(tuple(await asyncio.gather(*map(self._query_node, nodes))), error)
 
     async def _query_node(self, node: Object) -> NodeSupport:
+        """Asks the node's agent which faults it supports.
+
+        Without an answer, all faults are marked as unknown or unsupported, with the reason.
+        """
         name = node["metadata"]["name"]
         if is_not_ready(node):
             return NodeSupport(name, _build_support_without_agent("unknown", NOT_READY))
@@ -86,6 +96,7 @@ def _iter_fault_variants() -> Iterator[tuple[str, str, tuple[str, ...]]]:
 def _check_support(
     kind: str, variant: str, needs: tuple[str, ...], capabilities: Capabilities
 ) -> FaultSupport:
+    """Returns the variant as supported, or as unsupported with the first missing capability's remedy."""
     for name in needs:
         missing = find_missing_capability(capabilities, name)
         if missing is not None:

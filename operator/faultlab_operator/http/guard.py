@@ -100,6 +100,7 @@ def _is_same_origin(request: web.Request) -> bool:
 
 
 def _has_same_authority(first_url: str, second_url: str) -> bool:
+    """Returns whether both URLs are valid and have the same host and port."""
     first, second = _parse_host_port(first_url), _parse_host_port(second_url)
     return bool(first[0]) and first == second
 

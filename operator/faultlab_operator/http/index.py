@@ -72,6 +72,7 @@ class IndexPage:
         self._masked_scenarios = masked_scenarios
 
     async def render(self, _request: web.Request) -> web.Response:
+        """Serves the HTML list of the running scenarios and the last `MAX_SHOWN` finished runs."""
         stored = await asyncio.to_thread(self._store.list_runs)
         cache = self._services.cache
         finished_runs = [
@@ -91,6 +92,7 @@ class IndexPage:
         )
 
     async def _iter_running(self) -> AsyncIterator[RunningRow]:
+        """Yields a row for each valid Scenario that is neither done nor being deleted."""
         for obj in self._services.cache.list("Scenario"):
             metadata = obj["metadata"]
             if (obj.get("status") or {}).get("phase") == "Done" or metadata.get("deletionTimestamp"):
@@ -107,6 +109,7 @@ class IndexPage:
                 yield RunningRow(view, heading, leader or "", self._find_locust_url(scenario))
 
     def _find_locust_url(self, scenario: Scenario) -> str:
+        """Returns the URL of Locust's page for the scenario's load or dashboard, or an empty string."""
         namespace, name = scenario.metadata.namespace, get_load_name(scenario)
         loads = [(name, get_load_pod_name(name))]
         dashboards = find_dashboards(self._services.cache, get_all_systems(scenario))
@@ -118,6 +121,7 @@ class IndexPage:
 
 
 def _build_finished_row(run: RunSummary, now: datetime) -> FinishedRow:
+    """Returns a finished run's row: its verdict, reason, timing and files, with the report first."""
     verdict = run.verdict or ("Deleted" if run.phase == "Abandoned" else "None")
     files = sorted(run.files.items(), key=lambda file: file[0] != REPORT_FILE)
     return FinishedRow(run, verdict, _format_reason(run), tuple(files), _format_timing(run, now))
@@ -134,6 +138,7 @@ def _format_reason(run: RunSummary) -> str:
 
 
 def _format_timing(run: RunSummary, now: datetime) -> str:
+    """Returns how long ago the run began and, if it has ended, its length: `2 hours ago, took 40 s`."""
     began = parse_time(run.started_at)
     ago = _format_age((now - began).total_seconds())
     if run.ended_at is None:
@@ -142,6 +147,7 @@ def _format_timing(run: RunSummary, now: datetime) -> str:
 
 
 def _format_age(seconds: float) -> str:
+    """Returns an age in its largest whole unit, such as `3 hours ago`; `just now` below a minute."""
     for unit, length in (("day", 86_400), ("hour", 3_600), ("minute", 60)):
         if seconds >= length:
             return f"{format_count(int(seconds // length), unit)} ago"

@@ -80,6 +80,7 @@ class LiveViews:
         return hub.get_status(namespace, get_load_name(scenario))
 
     def _elapsed_ms(self, scenario: Scenario) -> int:
+        """Returns the time from the run's start until its end or now; 0 if it has not started."""
         if scenario.status.started_at is None:
             return 0
         ended = scenario.status.ended_at
@@ -87,6 +88,7 @@ class LiveViews:
         return int((until - parse_time(scenario.status.started_at)).total_seconds() * 1000)
 
     def _list_members(self, scenario: Scenario) -> tuple[MemberView, ...]:
+        """Returns the latest views of the members of all the scenario's systems, by system and name."""
         hub = self._services.members
         members: list[MemberView] = []
         for system in get_all_systems(scenario):
@@ -105,6 +107,10 @@ class LiveViews:
         return tuple(cut)
 
     def _get_tail(self, directory: Path) -> "_EventTail":
+        """Returns the reader of a run's event file, creating it if needed.
+
+        Keeps the last `MAX_TAILS` used.
+        """
         tail = self._tails.pop(directory, None) or _EventTail(directory / EVENTS_FILE)
         self._tails[directory] = tail
         while len(self._tails) > MAX_TAILS:
@@ -129,6 +135,10 @@ class _EventTail:
         return tuple(sorted(later, key=lambda event: event.id)[:MAX_EVENTS])
 
     def _read_new_events(self) -> None:
+        """Adds the file's new complete lines to the events, except checkpoints.
+
+        Starts over if the file was replaced.
+        """
         try:
             with self._path.open("rb") as lines:
                 inode = os.fstat(lines.fileno()).st_ino

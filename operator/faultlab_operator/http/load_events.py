@@ -49,6 +49,7 @@ class LoadEventPublisher:
         await asyncio.gather(task, return_exceptions=True)
 
     async def _run(self) -> None:
+        """Publishes to the loads shortly after each change, until the journal is closed. Logs any error."""
         while not self._journal.closed:
             await self._journal.wait(self._journal.end)
             await asyncio.sleep(BATCH_DELAY_S)
@@ -93,6 +94,10 @@ class LoadEventPublisher:
         return loads
 
     async def _send_changes(self, uid: str, name: str, system: Key) -> None:
+        """Sends a load the journal's unsent changes that concern its system.
+
+        If the load is unreachable, forgets its position in the journal and delays the next attempt.
+        """
         system_id = format_id(system)
         changes, next_entry = self._read_changes(self._next.get(uid))
         relevant = [

@@ -58,6 +58,7 @@ class LocustProxy:
         self._client: aiohttp.ClientSession | None = None
 
     def routes(self) -> list[web.RouteDef]:
+        """Returns the routes of the list of loads, and of GET and POST below `/NAMESPACE/POD/`."""
         return [
             web.get("/", self.index),
             web.get("/{namespace}/{pod}", self.redirect_to_slash),
@@ -66,6 +67,7 @@ class LocustProxy:
         ]
 
     async def open_session(self, _app: web.Application) -> AsyncIterator[None]:
+        """Keeps the proxy's HTTP client open while the application runs. The client stores no cookies."""
         timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_S, sock_read=READ_TIMEOUT_S)
         async with aiohttp.ClientSession(
             connector=aiohttp.TCPConnector(limit=MAX_CONNECTIONS),
@@ -76,6 +78,7 @@ class LocustProxy:
             yield
 
     async def index(self, _request: web.Request) -> web.Response:
+        """Redirects to the page of the only running load, or else serves a list of the running loads."""
         running = [pod["metadata"] for pod in self._list_load_pods() if _get_address(pod)]
         if len(running) == 1:
             return _redirect(f"{running[0]['namespace']}/{running[0]['name']}/")
@@ -115,6 +118,7 @@ class LocustProxy:
             return await _stream_response(request, upstream, rest)
 
     def _list_load_pods(self) -> list[Mapping[str, Any]]:
+        """Returns the pods that serve Locust's page: those of LoadTests, and the systems' dashboards."""
         cache = self._services.cache
         uids = {load["metadata"].get("uid") for load in cache.list("LoadTest")}
         pods = cache.list("Pod", labels={COMPONENT_LABEL: COMPONENT})
@@ -174,6 +178,10 @@ def _filter_request_headers(request: web.Request) -> list[tuple[str, str]]:
 async def _stream_response(
     request: web.Request, upstream: aiohttp.ClientResponse, rest: str
 ) -> web.StreamResponse:
+    """Relays Locust's response to the browser, making redirects relative and forbidding framing.
+
+    Aborts the connection if the transfer fails.
+    """
     response = web.StreamResponse(status=upstream.status, reason=upstream.reason)
     for name, value in upstream.headers.items():
         if name.lower() not in _NOT_RETURNED:
@@ -201,4 +209,5 @@ def _make_relative(location: str, rest: str) -> str:
 
 
 def _redirect(location: str) -> web.Response:
+    """Returns a 302 response that points to `location`."""
     return web.Response(status=302, headers={"Location": location})

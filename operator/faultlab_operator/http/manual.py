@@ -31,9 +31,11 @@ class Manual:
         self._folder = folder
 
     def routes(self) -> list[web.RouteDef]:
+        """Returns the route of all files below `/manual/`."""
         return [web.get("/manual/{path:.*}", self.serve_file)]
 
     async def serve_file(self, request: web.Request) -> web.StreamResponse:
+        """Serves a file of the manual or 404, or a substitute page if the manual has not been built."""
         if not (self._folder / "index.html").is_file():
             return render_html_page("no_manual.html")
         name = request.match_info["path"]

@@ -53,11 +53,13 @@ class MaskedScenarios:
             del self._tasks[uid]
 
     def _notify(self, _task: object) -> None:
+        """Calls each listener when the masking of a Scenario has finished."""
         for listener in self._listeners:
             listener()
 
 
 def _mask_scenario(scenario: Scenario) -> MaskedScenario:
+    """Returns the scenario's title and expectations without secrets, and a masker for other texts."""
     spec = scenario.spec
     secrets = ManifestSecrets(spec.wire())
     masked = secrets.mask(

@@ -120,6 +120,7 @@ def render(
 
 
 def _iter_queue_samples(queue: WorkQueue | None) -> Iterator[Sample]:
+    """Yields the number of reconciles by kind and outcome, and their total duration by kind."""
     if queue is not None:
         yield from (
             ("operator_reconciles", labels, number) for labels, number in queue.outcome_counts.items()
@@ -156,6 +157,7 @@ def iter_samples(
 
 
 def _iter_system_samples(system: System, alarms: int) -> Iterator[Sample]:
+    """Yields a system's readiness, violations, member counts and, with terms, whether it has a leader."""
     labels = (system.namespace, system.kind, system.name)
     yield "system_ready", labels, float(system.ready)
     yield "violations", labels, alarms
@@ -166,12 +168,14 @@ def _iter_system_samples(system: System, alarms: int) -> Iterator[Sample]:
 
 
 def _iter_lock_samples(holds: Holds) -> Iterator[Sample]:
+    """Yields the number of current holders of each lock that is held."""
     _, namespace, name = holds.id.split("/")
     for lock in sorted({tenure.lock for tenure in holds.holds}):
         yield "lock_holders", (namespace, name, lock), sum(tenure.lock == lock for tenure in holds.holds)
 
 
 def _iter_shard_samples(spread: Spread) -> Iterator[Sample]:
+    """Yields a sharded store's moves, its imbalance, and each node's operation and refusal rates."""
     _, namespace, name = spread.id.split("/")
     yield "shard_moves", (namespace, name), len(spread.moves)
     if spread.max_to_mean is not None:
@@ -182,6 +186,7 @@ def _iter_shard_samples(spread: Spread) -> Iterator[Sample]:
 
 
 def _iter_load_samples(load: Load, status: LoadStatus) -> Iterator[Sample]:
+    """Yields a load's users, operations by outcome, missed requests and latencies."""
     _, namespace, name = load.id.split("/")
     labels = (namespace, (load.system or "//").split("/")[2], name)
     yield "load_users", labels, status.users
@@ -207,6 +212,7 @@ class _Collector:
         self._samples = list(samples)
 
     def collect(self) -> Iterator[Metric]:
+        """Yields a Prometheus metric family for each of `FAMILIES`, filled with its samples."""
         for name, definition in FAMILIES.items():
             family = _KINDS[definition.type](f"faultlab_{name}", definition.meaning, labels=definition.labels)
             for sample_name, labels, value in self._samples:
@@ -221,4 +227,5 @@ class _Collector:
             yield family
 
     def describe(self) -> Iterable[Metric]:
+        """Returns no descriptions, so that registering the collector does not call `collect`."""
         return ()

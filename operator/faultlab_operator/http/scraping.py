@@ -39,6 +39,7 @@ class ScrapeProxy:
         self._services = services
 
     def routes(self) -> list[web.RouteDef]:
+        """Returns the routes of the list of scrape targets, and of each pod's proxied metrics."""
         return [
             web.get("/v1/metrics/targets", self.list_targets),
             web.get("/v1/metrics/{namespace}/{pod}", self.scrape),
@@ -75,6 +76,7 @@ class ScrapeProxy:
             raise web.HTTPBadGateway(text=f"pod {pod_key[1]} does not answer: {reason}\n") from error
 
     def _iter_sources(self) -> Iterator[MetricsSource]:
+        """Yields the metrics URL and labels of the agents, and of the lab's pods with an admin port."""
         operator_namespace = self._services.settings.namespace
         for pod in self._services.cache.list("Pod"):
             metadata, spec = pod["metadata"], pod.get("spec") or {}
@@ -92,6 +94,7 @@ class ScrapeProxy:
 
 
 def _has_admin_port(spec: Mapping[str, Any]) -> bool:
+    """Returns whether any container of the pod spec declares a port named `admin`."""
     for container in spec.get("containers") or ():
         if any(port.get("name") == "admin" for port in container.get("ports") or ()):
             return True

@@ -55,6 +55,7 @@ class HttpServers:
         self.port, self.locust_port = ports
 
     async def close(self) -> None:
+        """Stops all servers, and runs their applications' shutdown and cleanup hooks."""
         for runner in self._runners:
             await runner.cleanup()
 
@@ -101,6 +102,7 @@ def build_pages(
     key: Callable[[], str],
     queue: WorkQueue | None,
 ) -> web.Application:
+    """Returns the application of the pages' port: web UI, manual, runs, health checks and metrics."""
     app = _create_application(services)
     live = LiveViews(services, store)
     artifacts = ArtifactHandlers(services, store, live, Tokens(key, services.settings.namespace))
@@ -124,6 +126,7 @@ def build_pages(
 
 
 def build_locust(services: Services) -> web.Application:
+    """Returns the application that proxies the loads' own Locust pages."""
     app = _create_application(services)
     proxy = LocustProxy(services)
     app.add_routes(proxy.routes())
@@ -132,6 +135,7 @@ def build_locust(services: Services) -> web.Application:
 
 
 def _create_application(services: Services) -> web.Application:
+    """Returns an application without routes that guards browser requests and adds the common headers."""
     settings = services.settings
     app = web.Application(middlewares=[make_guard_middleware((settings.pages_url, settings.locust_url))])
     app.on_response_prepare.append(add_headers)
@@ -139,10 +143,13 @@ def _create_application(services: Services) -> web.Application:
 
 
 async def _handle_health_check(_request: web.Request) -> web.Response:
+    """Answers `ok` unconditionally, to show that the process is alive."""
     return web.Response(text="ok\n")
 
 
 def _make_readiness_handler(ready: ReadinessCheck) -> Callable[[web.Request], Awaitable[web.Response]]:
+    """Returns a handler that answers `ok`, or 503 with the reason that `ready` gives."""
+
     async def serve_readiness(_request: web.Request) -> web.Response:
         reason = ready()
         if reason is not None:
@@ -155,6 +162,7 @@ def _make_readiness_handler(ready: ReadinessCheck) -> Callable[[web.Request], Aw
 def _make_metrics_handler(
     services: Services, ready: ReadinessCheck, alarms: Mapping[str, int], queue: WorkQueue | None
 ) -> Callable[[web.Request], Awaitable[web.Response]]:
+    """Returns the handler of `/metrics`, which imports the renderer only at the first request."""
     snapshots = LabSnapshots(services)
 
     async def serve_metrics(_request: web.Request) -> web.Response:

@@ -46,6 +46,7 @@ class _Assets:
 
 @functools.cache
 def _get_assets() -> _Assets:
+    """Returns the pages' style, script and Content-Security-Policy, which are read only once."""
     return _Assets()
 
 

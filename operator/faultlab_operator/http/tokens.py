@@ -27,6 +27,7 @@ class Tokens:
         self._namespace = namespace
 
     def has_token(self, request: web.Request) -> bool:
+        """Returns whether the request's `TOKEN_HEADER` holds the page's token."""
         return self._matches(request.headers.get(TOKEN_HEADER, ""), derive_page_token(self._key()))
 
     def require_token(self, request: web.Request) -> None:
@@ -41,6 +42,7 @@ class Tokens:
             )
 
     def issue_ticket(self, run_uid: str) -> str:
+        """Returns a signed ticket for one run, which expires after `TICKET_LIFETIME_S`."""
         return self._sign(run_uid, str(int(time.time()) + TICKET_LIFETIME_S))
 
     def may_read_run(self, request: web.Request, run_uid: str) -> bool:
@@ -51,8 +53,10 @@ class Tokens:
         return has_ticket or self.has_token(request)
 
     def _sign(self, run_uid: str, expiry: str) -> str:
+        """Returns the ticket `EXPIRY.SIGNATURE`, signed with an HMAC of the run's uid and the expiry."""
         message = f"ticket {run_uid} {expiry}".encode(errors="replace")
         return f"{expiry}.{hmac.new(self._key().encode(), message, 'sha256').hexdigest()[:32]}"
 
     def _matches(self, given: str, expected: str) -> bool:
+        """Compares a token or ticket in constant time. Nothing matches while the operator has no key."""
         return bool(self._key()) and given.isascii() and hmac.compare_digest(given, expected)

@@ -345,6 +345,11 @@ class KubeClient:
         return document
 
     async def _send(self, request: ApiRequest, credential: Credential) -> ApiResponse:
+        """Sends the request once.
+
+        Raises Unavailable if the client is not open, and LeadershipLost for a write while this operator is
+        not the leader.
+        """
         if self._sender is None:
             raise Unavailable(0, "Closed", "the operator's API client was used before it was opened")
         if request.method != "GET" and not self._may_write():

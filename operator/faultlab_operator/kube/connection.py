@@ -76,6 +76,7 @@ class KopfLogin(kopf.ConnectionInfo):  # type: ignore[misc]
         return [*self.impersonation, *self.credential.headers.items()]
 
     def as_ssl_context(self) -> ssl.SSLContext:
+        """Returns the connection's own SSL context, or the default context if it has none."""
         return self.context or ssl.create_default_context()
 
 

@@ -45,9 +45,11 @@ class _TokenBucket:
 class ObjectWriter(Protocol):
     """The methods of the API client that the recorder needs."""
 
-    async def create(self, obj: Mapping[str, Any]) -> object: ...
+    async def create(self, obj: Mapping[str, Any]) -> object:
+        """Creates the object at the API server."""
 
-    async def patch(self, kind: str, namespace: str, name: str, patch: Mapping[str, Any]) -> object: ...
+    async def patch(self, kind: str, namespace: str, name: str, patch: Mapping[str, Any]) -> object:
+        """Applies a patch to the named object at the API server."""
 
 
 class EventRecorder:
@@ -102,12 +104,14 @@ def _remember(store: "OrderedDict[Any, Any]", key: Any, value: Any) -> None:
 
 
 def _format_timestamp(timestamp: datetime) -> str:
+    """Formats a UTC time as RFC 3339 in whole seconds."""
     return timestamp.strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
 def _build_event(
     involved: Mapping[str, Any], name: str, namespace: str, kind: str, reason: str, message: str
 ) -> dict[str, Any]:
+    """Returns a new Event about `involved`, of type `kind`, with its message masked and truncated."""
     metadata = involved["metadata"]
     now = datetime.now(UTC)
     return {

@@ -118,6 +118,7 @@ class LeaderLock:
         return False
 
     async def _read(self) -> None:
+        """Fetches the Lease, and reports it or its absence to the election."""
         try:
             async with asyncio.timeout(REQUEST_TIMEOUT_S):
                 record = _parse_lease(await self._kube.get("Lease", self._namespace, LEASE))
@@ -126,6 +127,9 @@ class LeaderLock:
         self._election.on_read(record, self._clock.monotonic())
 
     async def _write(self, record: LeaseRecord) -> None:
+        """Replaces the Lease, or creates it if the record has no version, and reports the write to the
+        election.
+        """
         lease = _build_lease(self._namespace, record)
         sent_at = self._clock.monotonic()
         async with asyncio.timeout(REQUEST_TIMEOUT_S):
@@ -136,6 +140,7 @@ class LeaderLock:
         self._election.on_written(_parse_lease(written), sent_at, self._clock.monotonic())
 
     def _describe_holder(self) -> str:
+        """Returns the holder in the last known record of the Lease, or `nobody`."""
         return ("" if self._election.last_record is None else self._election.last_record.holder) or "nobody"
 
     def _log_once(self, text: str) -> None:
@@ -146,6 +151,7 @@ class LeaderLock:
 
 
 def _parse_lease(lease: dict[str, Any]) -> LeaseRecord:
+    """Converts a Lease object to a record, with empty values for the fields that its spec lacks."""
     spec = lease.get("spec") or {}
     return LeaseRecord(
         holder=spec.get("holderIdentity") or "",
@@ -158,6 +164,7 @@ def _parse_lease(lease: dict[str, Any]) -> LeaseRecord:
 
 
 def _build_lease(namespace: str, record: LeaseRecord) -> dict[str, Any]:
+    """Returns the operator's Lease object for a record, with the record's resourceVersion if it has one."""
     metadata: dict[str, Any] = {"name": LEASE, "namespace": namespace}
     if record.version:
         metadata["resourceVersion"] = record.version

@@ -39,7 +39,8 @@ class Sender(Protocol):
         Raises aiohttp.ClientError, TimeoutError or OSError if there is no response.
         """
 
-    async def close(self) -> None: ...
+    async def close(self) -> None:
+        """Closes the connections to the API server."""
 
 
 def create_sender(connection: KubeConnection, user_agent: str) -> Sender:
@@ -84,6 +85,7 @@ class LibrarySender:
         self._api = DynamicClient(client)
 
     async def send(self, request: ApiRequest, headers: dict[str, str]) -> ApiResponse:
+        """Sends the request, and returns the response even if the library raises for its error status."""
         from kubernetes.aio.client import ApiException
 
         try:
@@ -114,6 +116,7 @@ class AiohttpSender:
         self._session = create_session(connection, user_agent, MAX_CONNECTIONS)
 
     async def send(self, request: ApiRequest, headers: dict[str, str]) -> ApiResponse:
+        """Sends the request with its body as JSON, and returns the response whatever its status."""
         async with self._session.request(
             request.method,
             self._server + request.path,
@@ -129,4 +132,5 @@ class AiohttpSender:
 
 
 async def _read_response(response: aiohttp.ClientResponse) -> ApiResponse:
+    """Returns the response's status, reason and whole body, decoded as UTF-8."""
     return ApiResponse(response.status, response.reason or "", await response.text("utf-8", "replace"))

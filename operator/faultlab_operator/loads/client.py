@@ -34,6 +34,7 @@ class ClientConfigMap(Model):
 
 
 def _require_1s_to_10m(field: str) -> Rule:
+    """Returns a CEL rule that the duration in `field` is from 1 second to 10 minutes."""
     return Rule(
         f"!self.{field}.matches('{get_cel_pattern()}') || "
         f"(duration(self.{field}) >= duration('1s') && duration(self.{field}) <= duration('10m'))",

@@ -157,6 +157,7 @@ class Locustfile(Model):
     )
 
     def get_files(self) -> Files:
+        """Returns the text files and packed files that are sent along with the Locust file."""
         return Files(self.files or {}, self.packed_files or {})
 
     def get_entry_path(self) -> str:

@@ -83,6 +83,7 @@ class SecretCopy(NamedTuple):
 
 
 def get_load_pod_name(name: str) -> str:
+    """Returns `NAME-load`, the name of the pod of the LoadTest `name`."""
     return f"{name}-load"
 
 
@@ -336,6 +337,10 @@ def _build_pod_spec(
     token: str,
     secrets: SecretCopy | None,
 ) -> Object:
+    """Returns the spec of the pod that runs `faultlab-load` once, with resources for its number of workers.
+
+    The pod gets only a digest of the token.
+    """
     files = list(_iter_optional_volumes(load, login, tls))
     mounts = [{"name": name, "mountPath": folder, "readOnly": True} for name, folder, _ in files]
     volumes = [{"name": name, **source} for name, _, source in files]

@@ -177,6 +177,10 @@ class LoadTestReconciler:
         return REQUEUE_S
 
     async def _reconcile_with_pod(self, key: Key, load: LoadTest, pod: Mapping[str, Any]) -> float | None:
+        """Follows the load's existing pod, sends it changes of the spec and members, and writes the status.
+
+        Returns the requeue delay, or None once the load has finished or failed.
+        """
         services = self._services
         address = (pod.get("status") or {}).get("podIP")
         ended = (pod.get("status") or {}).get("phase") in ("Failed", "Succeeded")
@@ -257,6 +261,7 @@ class LoadTestReconciler:
             log.warning("%s; it is tried again", error)
 
     def _derive_token(self, load: LoadTest) -> str:
+        """Returns the token that is valid for this load only, derived from the operator's key and its uid."""
         return derive_token(self._services.key(), load.metadata.uid)
 
     async def _write_status(
@@ -299,6 +304,7 @@ class LoadTestReconciler:
         )
 
     async def _report_invalid_spec(self, obj: Mapping[str, Any], message: str) -> None:
+        """Sets the LoadTest's Ready condition to false, with the reason InvalidSpec and this message."""
         metadata = obj["metadata"]
         old_conditions = [
             Condition.model_validate(condition)
@@ -339,6 +345,7 @@ def build_page_url(locust_url: str, namespace: str, pod: str) -> str | None:
 
 
 def _extract_counters(status: LoadStatus) -> dict[str, Any]:
+    """Returns the fields of a LoadTest's status that hold the load's counts, rates and latencies."""
     window = status.window
     return {
         "operations": status.ok + status.fail + status.info,
@@ -407,6 +414,7 @@ def _describe_image_problem(load: LoadTest, pod: Mapping[str, Any]) -> str:
 
 
 def _describe_pod_end(pod: Mapping[str, Any]) -> str:
+    """Returns a sentence with the exit code and last message of the load's process, if they are known."""
     for container in (pod.get("status") or {}).get("containerStatuses") or ():
         ended = (container.get("state") or {}).get("terminated") or {}
         if ended:

@@ -70,6 +70,7 @@ class ChangeDetector:
     def _build_event(
         self, status: MemberStatus, change: _Change, at: datetime, monotonic_ns: int
     ) -> MemberEvent:
+        """Returns the event for a change, with the next id and the role, term and leader of the status."""
         number, self._next_id = self._next_id, self._next_id + 1
         return MemberEvent(
             id=number,
@@ -116,6 +117,7 @@ def _diff_statuses(before: MemberStatus | None, after: MemberStatus) -> Iterator
 
 
 def _diff_shard_leader(before: MemberStatus | None, after: MemberStatus) -> Iterator[_Change]:
+    """Yields LeaderElected if a member newly leads its shard, and ShardTakenOver if it followed before."""
     if before is None or not before.leads or before.shard != after.shard:
         # Only a detail, because the judge takes any other election for that of the whole system's leader.
         yield _Change("LeaderElected", f"leads {after.shard}", "detail")
@@ -124,6 +126,7 @@ def _diff_shard_leader(before: MemberStatus | None, after: MemberStatus) -> Iter
 
 
 def _diff_leader(before: MemberStatus | None, after: MemberStatus) -> Iterator[_Change]:
+    """Yields LeaderElected for a member that leads, unless it already led in the same term."""
     if before is not None and before.leads and before.term == after.term:
         return
     adverb = "" if before is None else " now"
@@ -132,6 +135,7 @@ def _diff_leader(before: MemberStatus | None, after: MemberStatus) -> Iterator[_
 
 
 def _diff_follower(before: MemberStatus | None, after: MemberStatus) -> Iterator[_Change]:
+    """Yields the changes of a follower: a lost leadership or leader, a new role or leader."""
     if before is not None:
         if before.leads:
             role_clause = f": it is {_add_article(after.role)} now" if after.role else ""
@@ -147,10 +151,12 @@ def _diff_follower(before: MemberStatus | None, after: MemberStatus) -> Iterator
 
 
 def _format_term_suffix(status: MemberStatus) -> str:
+    """Returns ` in term N`, or an empty string if the status has no term."""
     return "" if status.term is None else f" in term {status.term}"
 
 
 def _add_article(role: str) -> str:
+    """Returns the role with `a` or `an` before it."""
     return f"an {role}" if role[0] in "aeiou" else f"a {role}"
 
 

@@ -104,6 +104,7 @@ class MemberFollower:
         self._poll_requested.set()
 
     async def close(self) -> None:
+        """Cancels the polling and the reading of events, and waits until they have stopped."""
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
@@ -161,11 +162,13 @@ class MemberFollower:
         return True
 
     def _update_view(self, view: MemberView) -> None:
+        """Stores the new view, and calls `on_status` if reachability or an urgent field changed."""
         before, self.view = self.view, view
         if _get_significant_fields(view) != _get_significant_fields(before):
             self._on_status()
 
     async def _poll(self) -> None:
+        """Refreshes the member's status until cancelled, after each interval or earlier on request."""
         while True:
             self._poll_requested.clear()
             await self.refresh()
@@ -175,11 +178,13 @@ class MemberFollower:
             )
 
     def _choose_poll_interval_s(self) -> float:
+        """Returns a short interval while fast polls are needed or polls fail, and otherwise `SLOW_POLL_S`."""
         if self._needs_fast_polls():
             return FAST_POLL_S if self.fetch_status is None else EVENTLESS_POLL_S
         return FAST_POLL_S if self._failures else SLOW_POLL_S
 
     async def _follow_events(self) -> None:
+        """Reads the member's event stream until cancelled, and reconnects with backoff when it breaks."""
         breaks = 0
         while True:
             self._recovered.clear()
@@ -229,6 +234,7 @@ class MemberFollower:
 
 
 async def _wait_at_most(event: asyncio.Event, timeout_s: float) -> None:
+    """Waits until the event is set or the timeout passes, without raising."""
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(timeout_s):
             await event.wait()

@@ -49,9 +49,11 @@ class _Cluster:
         return len({(status.term, status.leader) for status in statuses if status.leader is not None}) <= 1
 
     def has_fast_poll_requests(self) -> bool:
+        """Returns whether any caller currently asks for faster polling of these members."""
         return self.fast_poll_requests > 0
 
     def needs_fast_polls(self) -> bool:
+        """Returns whether a caller asks for faster polling, or the members are not yet ready and agreed."""
         return self.has_fast_poll_requests() or not self.is_settled()
 
     def drop(self, name: str) -> None:
@@ -136,6 +138,7 @@ class MembersHub:
             del self._clusters[system]
 
     async def close(self) -> None:
+        """Stops following all members of all systems, and waits until their followers have closed."""
         for cluster in self._clusters.values():
             for member in list(cluster.followers):
                 cluster.drop(member)
@@ -229,6 +232,7 @@ class MembersHub:
         return self._clusters.setdefault(system, _Cluster(system))
 
     def _publish_event(self, cluster: _Cluster, generation: int, event: MemberEvent) -> None:
+        """Stores a member's event and passes it to the subscribers, unless the system was forgotten since."""
         if generation != cluster.generation:
             return  # A follower that is being closed still delivers what it has received.
         cluster.events.append(event)
@@ -239,5 +243,6 @@ class MembersHub:
                 log.exception("a subscriber of %s failed at event %s", cluster.key, event)
 
     def _notify(self, cluster: _Cluster) -> None:
+        """Calls each listener with the key of the system whose members changed."""
         for listener in self._listeners:
             listener(cluster.key)

@@ -78,6 +78,9 @@ class _LoadPoller:
                 continue
 
     def _choose_poll_interval_s(self) -> float:
+        """Returns the idle interval once the load has ended, the fast interval on request or while it starts
+        or finishes, and otherwise the slow interval.
+        """
         if self.status is not None and self.status.phase in ("finished", "failed"):
             return IDLE_POLL_S
         if self.fast_poll_requests or self.status is None or self.status.phase in ("starting", "finishing"):
@@ -117,6 +120,7 @@ class LoadsHub:
         self._loads[key] = _LoadPoller(self._http, name, address, self._port, on_status)
 
     def forget(self, namespace: str, name: str) -> None:
+        """Stops polling the load and drops its status; safe to repeat."""
         load = self._loads.pop((namespace, name), None)
         if load is not None:
             load.task.cancel()
@@ -124,6 +128,7 @@ class LoadsHub:
             load.task.add_done_callback(self._closing.discard)
 
     async def close(self) -> None:
+        """Stops polling all loads, and waits until the polling tasks have ended."""
         for namespace, name in list(self._loads):
             self.forget(namespace, name)
         await asyncio.gather(*self._closing, return_exceptions=True)
@@ -277,12 +282,14 @@ class LoadsHub:
         return bytes(body)
 
     def _require_load(self, namespace: str, name: str) -> _LoadPoller:
+        """Returns the load's poller. Raises MemberUnreachable if the load is not followed."""
         load = self._loads.get((namespace, name))
         if load is None:
             raise MemberUnreachable(f"load {namespace}/{name} has no running pod")
         return load
 
     def _notify(self, key: tuple[str, str]) -> None:
+        """Calls each listener with the namespace and name of a load."""
         for listener in self._listeners:
             listener(*key)
 

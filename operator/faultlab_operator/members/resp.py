@@ -56,6 +56,7 @@ async def send_commands(
 
 
 def _encode_command(command: tuple[str, ...]) -> bytes:
+    """Encodes the command's words as a RESP array of bulk strings."""
     words = [word.encode() for word in command]
     return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%b\r\n" % (len(word), word) for word in words)
 
@@ -69,6 +70,7 @@ class _ReplyParser:
         self._line = ""
 
     async def read_value(self, nesting: int = 0) -> Reply:
+        """Reads the next value: a string, integer, list or ErrorReply, or None for nil."""
         await self._read_line()
         if self._line.startswith("+"):
             return self._line[1:]
@@ -87,6 +89,7 @@ class _ReplyParser:
         return [await self.read_value(nesting + 1) for _ in range(number)]
 
     async def _read_line(self) -> None:
+        """Reads the next line into `_line`, without its line ending, and counts it toward the size limit."""
         try:
             line = await self._reader.readline()
         except ValueError as error:  # The line is longer than the reader's limit.
@@ -97,6 +100,7 @@ class _ReplyParser:
         self._add_to_size(len(line))
 
     async def _read_bulk_string(self, length: int) -> str:
+        """Reads `length` bytes and the line ending after them, and returns the bytes as text."""
         self._add_to_size(length)
         try:
             data = await self._reader.readexactly(length + len(b"\r\n"))
@@ -105,10 +109,12 @@ class _ReplyParser:
         return _decode(data[:length])
 
     def _add_to_size(self, byte_count: int) -> None:
+        """Adds to the reply's size, and raises InvalidReply once it exceeds MAX_REPLY_BYTES."""
         self._size += byte_count
         if self._size > MAX_REPLY_BYTES:
             raise InvalidReply(_TOO_LONG, self._line)
 
 
 def _decode(data: bytes) -> str:
+    """Decodes UTF-8, with backslash escapes for invalid bytes."""
     return data.decode("utf-8", "backslashreplace")

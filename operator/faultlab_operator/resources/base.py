@@ -160,6 +160,7 @@ class OneOf:
         return handler(core_schema.literal_schema(list(self.names())))
 
     def _validate_name(self, name: str) -> str:
+        """Returns the name if the table has it, or else raises a ValueError that lists the known names."""
         known = list(self.names())
         if name not in known:
             raise ValueError(f"{name!r} is not known: write one of {', '.join(known)}")

@@ -15,6 +15,7 @@ _ADVICE: Final = "write an amount that is not negative, such as 256Mi, 50m or 2"
 
 
 def _int_to_text(value: Any) -> Any:
+    """Returns an integer as a string, and any other value, including a boolean, unchanged."""
     return str(value) if isinstance(value, int) and not isinstance(value, bool) else value
 
 

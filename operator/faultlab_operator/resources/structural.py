@@ -30,6 +30,10 @@ def to_validations(rules: tuple[Rule, ...]) -> list[dict[str, str]]:
 
 
 def _convert_node(node: Schema, definitions: dict[str, Schema], *, in_list: bool) -> Schema:
+    """Returns a node and its children as a structural schema: resolved, and without unsupported keywords.
+
+    Inside lists and maps, CEL transition rules are dropped too.
+    """
     node = _resolve_node(node, definitions)
     clean: Schema = {}
     for key, value in node.items():

@@ -344,6 +344,10 @@ class System(Generic[ResourceT]):
         return changed
 
     def _set_fields(self, fields: dict[str, Any]) -> None:
+        """Sets whole groups, and single fields in the group that has them, also under their older names.
+
+        Raises TypeError for an unknown field.
+        """
         # Whole groups come first, so that they do not undo a single field.
         for name in ("resource", "reconciler", *_GROUPS):
             if name in fields and not isinstance(fields[name], Mapping):

@@ -24,6 +24,7 @@ def find_last_end_ns(run: FinishedRun) -> int:
 
 
 def make_span(from_ns: int, until_ns: int) -> Span:
+    """Returns a timeline's span in seconds, rounded to two decimals."""
     return Span(start=round(from_ns / NS_PER_S, 2), end=round(until_ns / NS_PER_S, 2))
 
 

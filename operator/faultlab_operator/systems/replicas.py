@@ -88,6 +88,7 @@ class SiblingReads(NamedTuple):
 
     @property
     def remarks(self) -> tuple[str, ...]:
+        """A sentence on how many reads returned siblings; empty if none did."""
         if not self.reads:
             return ()
         return (
@@ -97,6 +98,7 @@ class SiblingReads(NamedTuple):
 
     @property
     def figures(self) -> tuple[Figure, ...]:
+        """The figure `readsWithSiblings`; empty if no read returned siblings."""
         return (Figure("readsWithSiblings", "Reads with siblings", self.reads),) if self.reads else ()
 
 

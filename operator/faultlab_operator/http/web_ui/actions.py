@@ -66,9 +66,11 @@ class Actions:
         self._fault_actions = {ui_action.name: (kind, ui_action) for kind, ui_action in _list_fault_actions()}
 
     def routes(self) -> list[web.RouteDef]:
+        """Returns the routes of `/v1/lab/deeds`, where GET lists the actions and POST performs one."""
         return [web.get("/v1/lab/deeds", self.list_actions), web.post("/v1/lab/deeds", self.perform_action)]
 
     async def list_actions(self, _request: web.Request) -> web.Response:
+        """Serves the available actions: run a library scenario, inject each fault, read, write and heal."""
         fault_actions = [
             Action(ui_action.name, ui_action.title, ui_action.on)
             for _, ui_action in self._fault_actions.values()
@@ -82,6 +84,7 @@ class Actions:
         return _make_json_response(ActionList((*runs, *fault_actions, READ, WRITE, HEAL)))
 
     async def perform_action(self, request: web.Request) -> web.Response:
+        """Performs the action in the request's body (201), or only previews it (200). Requires the token."""
         self.require_token(request)
         if (request.content_length or 0) > MAX_REQUEST_BYTES:
             raise web.HTTPRequestEntityTooLarge(MAX_REQUEST_BYTES, request.content_length or 0)
@@ -101,6 +104,10 @@ class Actions:
         return await _write_or_raise_http(lambda: self._create_scenario(manifest))
 
     async def _dispatch(self, action_request: Order) -> Done:
+        """Performs or previews the named action, and returns what was done.
+
+        Raises 422 for an unknown name.
+        """
         if action_request.deed == HEAL.name:
             return await self._heal(action_request)
         if action_request.deed == RUN.name:
@@ -237,6 +244,10 @@ class Actions:
         return Done("".join(lines) or "# no fault is active\n", tuple(map(format_id, active)))
 
     async def _run_library_scenario(self, action_request: Order) -> Done:
+        """Creates the named Scenario of the library, unless previewing, and returns its YAML and uid.
+
+        Raises 422 if the scenario is unknown or cannot be parsed.
+        """
         if action_request.scenario is None or action_request.scenario not in await asyncio.to_thread(
             self._list_library
         ):
@@ -259,6 +270,7 @@ class Actions:
         return Done(text, (await self._create_scenario(manifest),))
 
     async def _create_scenario(self, manifest: Manifest) -> str:
+        """Creates the Scenario, replacing a finished one of the same name, and returns its uid."""
         await self._delete_if_finished(get_object_key(manifest))
         created = await self._services.kube.create(manifest)
         return str(created["metadata"]["uid"])
@@ -285,6 +297,7 @@ class Actions:
         )
 
     def _list_library(self) -> list[str]:
+        """Returns the sorted names of the library's scenarios; empty if the operator has no library."""
         folder = self._services.settings.scenarios_dir
         return sorted(file.stem for file in folder.glob("*.yaml")) if folder is not None else []
 
@@ -336,6 +349,7 @@ async def _retry_until_leader(write: Callable[[], Awaitable[T]]) -> T:
 
 
 def _read_first_sentence(file: Path) -> str:
+    """Returns the first sentence of the `#` comment at the top of the file, or an empty string."""
     lines = takewhile(lambda line: line.startswith("# "), file.read_text("utf-8").splitlines())
     first, dot, _ = " ".join(line[2:] for line in lines).partition(". ")
     return first + dot.strip()

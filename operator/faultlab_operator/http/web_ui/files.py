@@ -33,6 +33,7 @@ class PageFiles:
         self._folder = folder
 
     def routes(self) -> list[web.RouteDef]:
+        """Returns the routes of `/`, `/runs` and `/assets/FILE`."""
         return [
             web.get("/", self.index),
             web.get("/runs", self._runs),
@@ -40,12 +41,14 @@ class PageFiles:
         ]
 
     async def index(self, request: web.Request) -> web.StreamResponse:
+        """Serves the web UI's `index.html`, or the run list if the web UI has not been built."""
         page = self._folder / "index.html"
         if not page.is_file():
             return await self._runs(request)
         return _make_file_response(page, "no-cache")
 
     async def serve_asset(self, request: web.Request) -> web.StreamResponse:
+        """Serves a file from `assets/`, which browsers may cache forever, or 404."""
         name = request.match_info["file"]
         path = self._folder / "assets" / name
         if not _NAME.fullmatch(name) or not path.is_file():
@@ -54,6 +57,7 @@ class PageFiles:
 
 
 def _make_file_response(path: Path, caching: str) -> web.FileResponse:
+    """Returns the file with its content type, the page's security policy, and `caching` as Cache-Control."""
     kind = mimetypes.guess_type(path.name)[0] or "application/octet-stream"
     kind = "text/javascript" if path.suffix == ".js" else kind
     charset = "; charset=utf-8" if kind.startswith("text/") else ""

@@ -160,6 +160,7 @@ class Journal:
         self._changed.set()
 
     def _encode_state(self, state: dict[_Key, bytes], at_ms: int) -> bytes:
+        """Returns the JSON of a `lab` document at `at_ms`, joined from the already encoded documents."""
         parts = [b'{"type":"lab","atMs":%d,%s' % (at_ms, self._lab_fields)]
         for kind, field in _FIELDS.items():
             documents = [data for (type_, _), data in state.items() if type_ == kind]
@@ -169,10 +170,15 @@ class Journal:
 
 
 def _get_tag(change: Change) -> str:
+    """Returns the tag that names the change's type in JSON."""
     return str(change.__struct_config__.tag)
 
 
 def _apply(state: dict[_Key, bytes], entry: _Entry) -> None:
+    """Stores the entry's document in `state`, or removes all documents with its id if the object is gone.
+
+    An entry without a key changes nothing.
+    """
     if entry.key is None:
         return
     if not entry.is_gone:

@@ -78,6 +78,7 @@ def format_command(protocol: str, member: MemberAddress, request: KeyRequest) ->
 
 
 async def _send_to_redis(_http: aiohttp.ClientSession, member: MemberAddress, request: KeyRequest) -> Answer:
+    """Sends the read or write to the member in the Redis protocol, and returns its answer."""
     (reply,) = await send_commands(member.host, member.port, request.redis_command)
     return _build_answer(reply)
 
@@ -94,12 +95,17 @@ async def _send_to_lab_store(
 
 
 def _build_answer(reply: Reply) -> Answer:
+    """Converts a Redis reply to an answer with either an error or a value, which is None for nil."""
     if isinstance(reply, ErrorReply):
         return Answer(error=reply.message)
     return Answer(value=None if reply is None else str(reply))
 
 
 async def _send_to_etcd(http: aiohttp.ClientSession, member: MemberAddress, request: KeyRequest) -> Answer:
+    """Reads or writes the key through etcd's JSON gateway, and returns the answer with the Raft term.
+
+    Raises NoReply if the response is not a JSON object.
+    """
     body = {"key": _encode_base64(request.key)}
     if request.value is not None:
         body["value"] = _encode_base64(request.value)
@@ -131,6 +137,7 @@ def _encode_base64(text: str) -> str:
 
 
 def _build_connect_command(member: MemberAddress, request: KeyRequest) -> tuple[str, ...]:
+    """Returns the `faultlab connect` command line that makes the same request at the same member."""
     return (
         "faultlab",
         "connect",
@@ -144,14 +151,17 @@ def _build_connect_command(member: MemberAddress, request: KeyRequest) -> tuple[
 
 
 def _build_exec_command(member: MemberAddress, *command: str) -> tuple[str, ...]:
+    """Returns the `faultlab exec` command line that runs `command` in the member's pod."""
     return ("faultlab", "exec", member.member, "-n", member.namespace, "--", *command)
 
 
 def _build_redis_cli_command(member: MemberAddress, request: KeyRequest) -> tuple[str, ...]:
+    """Returns the command line that makes the same request with `redis-cli` in the member's pod."""
     return _build_exec_command(member, "redis-cli", "-p", str(member.port), *request.redis_command)
 
 
 def _build_etcdctl_command(member: MemberAddress, request: KeyRequest) -> tuple[str, ...]:
+    """Returns the command line that makes the same request with `etcdctl` in the member's pod."""
     words = ("get", request.key) if request.value is None else ("put", request.key, request.value)
     return _build_exec_command(member, "etcdctl", "--endpoints", f"127.0.0.1:{member.port}", *words)
 

@@ -113,6 +113,7 @@ class LabSnapshots:
         return statuses
 
     def iter_system_keys(self) -> Iterator[Key]:
+        """Yields the key of each cached resource of any kind of system."""
         for kind in SYSTEMS:
             for obj in self._services.cache.list(kind):
                 yield get_object_key(obj)
@@ -131,6 +132,7 @@ class LabSnapshots:
                 self._broken.add(key)
 
     def _build_system_documents(self, key: Key) -> tuple[LabDocument, ...]:
+        """Returns a system's document, followed by the live views that its kind adds."""
         obj = self._services.cache.get(*key)
         assert obj is not None  # nothing was awaited since it was listed
         views = all_members.get_member_views(self._services, key, obj)
@@ -168,6 +170,7 @@ class LabSnapshots:
                 yield key, self._get_cached(("writers", key), version, system.clients.histories, obj)
 
     def _iter_loads(self) -> Iterator[Load]:
+        """Yields a document for each LoadTest, and for each system whose own clients report a status."""
         statuses = self.get_load_statuses()
         for obj in self._services.cache.list("LoadTest"):
             key = get_object_key(obj)
@@ -189,6 +192,7 @@ class LabSnapshots:
                 yield _build_load(_make_clients_load_id(key), format_id(key), pods, status, clients_page)
 
     def _iter_faults(self) -> Iterator[Fault]:
+        """Yields a document for each fault, except dry runs and faults that ended over `RECENT_MS` ago."""
         now = self._services.clock.now()
         recent_ms = now.timestamp() * 1000 - RECENT_MS
         for fault in self._fault_index.all():
@@ -211,6 +215,10 @@ class LabSnapshots:
             yield self._get_cached((fault.kind_name, fault.id), version, _build_fault, fault, phase, masked)
 
     def _iter_runs(self) -> Iterator[Run]:
+        """Yields a document for each valid Scenario that has not ended, or ended within `RECENT_MS`.
+
+        Starts the masking of each.
+        """
         recent_ms = self._services.clock.now().timestamp() * 1000 - RECENT_MS
         for obj in self._services.cache.list("Scenario"):
             version = obj["metadata"].get("resourceVersion")
@@ -228,6 +236,7 @@ class LabSnapshots:
             )
 
     def _get_masked(self, uid: str) -> MaskedScenario | None:
+        """Returns this uid's masked Scenario, or None if it is not ready or nothing masks Scenarios."""
         return None if self._masked_scenarios is None else self._masked_scenarios.get(uid)
 
     def _get_cached(self, cache_key: Hashable, version: object, make: Callable[..., T], *args: Any) -> T:
@@ -248,12 +257,14 @@ def _make_clients_load_id(system: Key) -> str:
 def _build_load(
     id_: str, system: str, pods: tuple[str, ...], status: LoadStatus | None, page: str | None
 ) -> Load:
+    """Returns a load's document for the page. Without a status it has only the id, system and pods."""
     if status is None:
         return Load(0, id_, system, pods)
     return Load(0, id_, system, pods, status.phase, status.users, status.offered_per_second, page)
 
 
 def _build_fault(fault: FaultResource, phase: FaultPhase, masked: MaskedScenario | None) -> Fault:
+    """Returns a fault's document for the page. Its description and message are empty without `masked`."""
     status, kind = fault.status, fault.kind_name
     description = status.condition("Selected").message if status.is_true("Selected") else ""
     system_ref = fault.spec.selector.system if fault.spec.selector else None
@@ -297,6 +308,7 @@ def _parse_scenario(obj: Object) -> Scenario | None:
 
 
 def _build_run(scenario: Scenario, masked: MaskedScenario) -> Run:
+    """Returns a Scenario's document for the page, with its phases, expectations and verdict."""
     status, metadata = scenario.status, scenario.metadata
     expect = masked.expectations
     return Run(

@@ -99,6 +99,7 @@ class CourseHandlers:
         """The Scenario's key by run uid, since a run has no directory at first."""
 
     def routes(self) -> list[web.RouteDef]:
+        """Returns the routes below `/v1/course`, whose handlers report errors as plain text."""
         return [
             web.get("/v1/course", _with_plain_errors(self.get_contents)),
             web.get("/v1/course/{name}", _with_plain_errors(self.get_opening)),
@@ -109,12 +110,15 @@ class CourseHandlers:
         ]
 
     async def get_contents(self, _request: web.Request) -> web.Response:
+        """Serves the course's table of contents."""
         return _make_json_response(await asyncio.to_thread(self._contents))
 
     async def get_opening(self, request: web.Request) -> web.Response:
+        """Serves what a lesson shows before any run, for the requested settings."""
         return _make_json_response(play.build_opening(*await _parse_lesson_request(request)))
 
     async def get_run(self, request: web.Request) -> web.Response:
+        """Serves a lesson's recorded run, or simulates one with the query's seed, along with its outcome."""
         lesson, settings = await _parse_lesson_request(request)
         seed = request.query.get("seed", str(lesson.seed))
         if not re.fullmatch(r"[0-9]{1,10}", seed) or int(seed) > MAX_SEED:
@@ -127,6 +131,7 @@ class CourseHandlers:
         return _make_json_response(Played(run, play.build_outcome(lesson, run)))
 
     async def start_live_run(self, request: web.Request) -> web.Response:
+        """Starts the lesson's scenario on the cluster, and serves the run's uid. Requires the token."""
         self._actions.require_token(request)
         lesson, settings = await _parse_lesson_request(request)
         manifest = await asyncio.to_thread(
@@ -138,6 +143,10 @@ class CourseHandlers:
         return _make_json_response(Started(uid), status=201)
 
     async def get_live_result(self, request: web.Request) -> web.Response:
+        """Serves a live run's steps and outcome, or 202 with its progress while it has no verdict.
+
+        Raises CourseError if the run is not of this lesson and these settings.
+        """
         lesson, settings = await _parse_lesson_request(request)
         uid = request.match_info["uid"]
         stored = await asyncio.to_thread(self._store.find_by_uid, uid) if is_name(uid) else None
@@ -153,6 +162,7 @@ class CourseHandlers:
         return _make_json_response(Played(run, play.build_outcome(lesson, run)))
 
     async def compare_runs(self, request: web.Request) -> web.Response:
+        """Serves the lesson's side-by-side comparison of the two runs whose settings and facts are posted."""
         lesson, _ = await _parse_lesson_request(request)
         body = await request.clone(client_max_size=MAX_PAIR_BYTES).read()
         try:
@@ -212,6 +222,7 @@ class CourseHandlers:
             self._waiting -= 1
 
     def _get_library(self) -> Path:
+        """Returns the folder of the library's scenarios. Raises CourseError if none is configured."""
         folder = self._services.settings.scenarios_dir
         if folder is None:
             raise CourseError("this operator has no library of scenarios: FAULTLAB_SCENARIOS is not set")
@@ -251,6 +262,7 @@ def _with_plain_errors(handler: _Handler) -> _Handler:
 
 
 def _trim(cache: OrderedDict[Any, Any]) -> None:
+    """Drops the cache's oldest entries until at most `_MAX_CACHED_RUNS` remain."""
     while len(cache) > _MAX_CACHED_RUNS:
         cache.popitem(last=False)
 

@@ -31,6 +31,7 @@ class ReplayHandlers:
         """The replays, keyed by the run's directory and its size."""
 
     def routes(self) -> list[web.RouteDef]:
+        """Returns the routes of `replay`, `proofs` and `differences` below `/v1/runs/UID`."""
         return [
             web.get("/v1/runs/{uid}/replay", self.get_replay),
             web.get("/v1/runs/{uid}/proofs", self.get_proofs),
@@ -38,10 +39,12 @@ class ReplayHandlers:
         ]
 
     async def get_replay(self, request: web.Request) -> web.Response:
+        """Serves the replay of the run with the path's uid, as JSON."""
         run = await self._find(request.match_info["uid"])
         return web.Response(body=await self._build_replay(run), content_type="application/json")
 
     async def get_proofs(self, request: web.Request) -> web.Response:
+        """Serves the run's proofs as JSON, or 422 if its files cannot be read."""
         run = await self._find(request.match_info["uid"])
         try:
             run_proofs = await asyncio.to_thread(read_proofs, run.path)
@@ -50,6 +53,7 @@ class ReplayHandlers:
         return web.Response(body=msgspec.json.encode(run_proofs), content_type="application/json")
 
     async def get_differences(self, request: web.Request) -> web.Response:
+        """Serves the settings in which the run differs from the run that the query's `from` names."""
         runs = await self._find(request.query.get("from", "")), await self._find(request.match_info["uid"])
         changes = await asyncio.to_thread(_compare_settings, *(run.path for run in runs))
         return web.Response(body=msgspec.json.encode(changes), content_type="application/json")
@@ -81,6 +85,7 @@ class ReplayHandlers:
 
 
 def _compare_settings(before: Path, after: Path) -> Differences:
+    """Returns the settings that differ between the verdicts in two runs' directories."""
     # Imported late to keep the report renderer out of start-up.
     from faultlab_operator.report.comparison import compare_settings
 
@@ -90,6 +95,7 @@ def _compare_settings(before: Path, after: Path) -> Differences:
 
 
 async def _build_replay(directory: Path) -> bytes:
+    """Returns a run's replay as JSON, built in a child process. Raises 503 on a timeout, 422 on a failure."""
     try:
         return await run_module("faultlab_operator.replay.playback", str(directory))
     except TimeoutError as error:

@@ -33,6 +33,7 @@ class WebUi:
         self._lessons = CourseHandlers(services, store, self._actions)
 
     def routes(self) -> list[web.RouteDef]:
+        """Returns the routes of the event stream, the replays, the actions and the course."""
         return [
             *self._stream.routes(),
             *self._replays.routes(),

@@ -33,9 +33,11 @@ class LabStream:
         self._viewers = 0
 
     def routes(self) -> list[web.RouteDef]:
+        """Returns the routes of `/v1/lab` and `/v1/lab/stream`."""
         return [web.get("/v1/lab", self.get_snapshot), web.get("/v1/lab/stream", self.stream)]
 
     async def get_snapshot(self, _request: web.Request) -> web.Response:
+        """Serves the lab's current state as one JSON document."""
         data, _ = self._journal.encode_lab(_now_ms())
         return web.Response(body=data, content_type="application/json")
 
@@ -70,6 +72,10 @@ class LabStream:
         return response
 
     async def _write_events(self, request: web.Request, response: web.StreamResponse, back_ms: int) -> None:
+        """Streams the journal's changes until it closes, resuming after `Last-Event-ID` if possible.
+
+        A new or lagging viewer first gets the whole state, and an idle viewer gets keep-alive comments.
+        """
         journal = self._journal
         last_event_id = request.headers.get("Last-Event-ID", "")
         first = journal.find_entry_after(last_event_id)

@@ -37,6 +37,7 @@ _WATCHED_KINDS: Final = frozenset((*SYSTEMS, *FAULTS, "LoadTest", "Scenario"))
 
 
 def _get_warnings(scenario: Object) -> list[str]:
+    """Returns a copy of the Scenario's `status.warnings`; empty if there are none."""
     return list((scenario.get("status") or {}).get("warnings") or ())
 
 
@@ -68,6 +69,7 @@ class LabWatcher:
         services.cache.listen(self._on_object_changed)
 
     async def run(self) -> None:
+        """Refreshes the journal at each tick and soon after each change. Unsubscribes when cancelled."""
         try:
             while True:
                 self._changed.clear()
@@ -121,6 +123,9 @@ class LabWatcher:
             self._failed = True
 
     def _on_object_changed(self, key: Key, before: Object | None, after: Object | None) -> None:
+        """Requests a refresh if the object's kind is watched, and adds a Scenario's new warnings to the
+        journal.
+        """
         if key.kind in _WATCHED_KINDS:
             self._changed.set()
         if key.kind == "Scenario" and before is not None and after is not None:
@@ -139,6 +144,10 @@ class LabWatcher:
             self.alarms.pop(format_id(key), None)
 
     def _on_member_event(self, system: str, event: MemberEvent) -> None:
+        """Adds a member's event to the journal as a mark, and counts alarms.
+
+        Skips checkpoints and old events.
+        """
         now_ms, at_ms = self._now_ms(), parse_unix_ms(event.wall_time) or 0
         if event.weight == "checkpoint" or at_ms < now_ms - RETENTION_MS:
             return

@@ -10,6 +10,7 @@ from faultlab_operator.systems.course import Cue, FinishedRun, Teaching
 
 
 def _compute_facts(run: FinishedRun) -> dict[str, Value]:
+    """Returns a lesson's facts about the decisions that clients saw, and about the members' agreement."""
     by_member = [(event.subject or "", event) for event in run.events]
     return compute_decision_facts(run.operations) | compute_agreement_facts(by_member)
 

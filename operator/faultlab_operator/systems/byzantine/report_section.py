@@ -24,6 +24,7 @@ class _Faction(NamedTuple):
 
     @property
     def member_names(self) -> str:
+        """The names of the faction's members, joined for a sentence."""
         return join_names([str(event.subject) for event, _ in self.decisions])
 
     @property
@@ -35,6 +36,7 @@ class _Faction(NamedTuple):
 def _group_by_member(
     events: Sequence[RunEvent], kind: type[_Facts]
 ) -> dict[str, list[tuple[RunEvent, _Facts]]]:
+    """Returns the events that carry facts of this kind, with those facts, by member in order of name."""
     grouped: dict[str, list[tuple[RunEvent, _Facts]]] = {}
     for event, facts in with_facts(events, kind):
         grouped.setdefault(str(event.subject), []).append((event, facts))
@@ -42,6 +44,7 @@ def _group_by_member(
 
 
 def _find_liars(events: Sequence[RunEvent]) -> list[str]:
+    """Returns the sorted names of the members that reported a `Lies` event."""
     return sorted({str(event.subject) for event in events if event.type == "Lies"})
 
 
@@ -126,6 +129,7 @@ def _count_tolerated_liars(settings: Mapping[str, int]) -> int:
 
 
 def _build_figures(run: SystemRun, liars: Sequence[str]) -> tuple[Figure, ...]:
+    """Returns the numbers of actual, tolerated and proven liars, and of honest members' view changes."""
     proven = {proof.liar for _, proof in with_facts(run.events, ProvenLie)}
     views = {event.term for event in run.events if event.type == "ViewChanged" and event.subject not in liars}
     return (
@@ -146,6 +150,9 @@ def _describe_events(events: Sequence[RunEvent]) -> Iterator[str]:
 
 
 def _explain_agreement(events: Sequence[RunEvent], faction: _Faction, liars: Sequence[str]) -> Iterator[str]:
+    """Yields a sentence that names the honest members that accepted another value than the decided one, if
+    any.
+    """
     misled: list[str] = []
     for member, acceptances in _group_by_member(events, Acceptance).items():
         if member not in liars and any(acceptance.value != faction.value for _, acceptance in acceptances):
@@ -157,6 +164,9 @@ def _explain_agreement(events: Sequence[RunEvent], faction: _Faction, liars: Seq
 def _explain_fork(
     settings: Mapping[str, int], factions: Sequence[_Faction], liars: Sequence[str]
 ) -> Iterator[str]:
+    """Yields the reasons why honest members decided differently: quorums that shared only liars, too many
+    liars, or too small a quorum.
+    """
     shared = sorted(set(factions[0].signers) & set(factions[1].signers))
     if shared and set(shared) <= set(liars):
         yield (
@@ -171,6 +181,7 @@ def _explain_fork(
 
 
 def _build_decisions_table(events: Sequence[RunEvent]) -> TableRecord:
+    """Returns a table of what each member accepted and decided, and on whose votes."""
     liars, accepted, decided = (
         _find_liars(events),
         _group_by_member(events, Acceptance),
@@ -200,6 +211,7 @@ def _build_decisions_table(events: Sequence[RunEvent]) -> TableRecord:
 
 
 def _build_evidence_table(events: Sequence[RunEvent]) -> TableRecord:
+    """Returns a table of each proven lie, with its liar and the signed statements that prove it."""
     first: dict[tuple[str, str], str] = {}
     for _, proof in with_facts(events, ProvenLie):
         first.setdefault((proof.liar, proof.lie), " and ".join(proof.statements))
@@ -208,10 +220,12 @@ def _build_evidence_table(events: Sequence[RunEvent]) -> TableRecord:
 
 
 def _get_group_size(settings: Mapping[str, int]) -> int:
+    """Returns the number of members in the settings, or the default of 4."""
     return int(settings.get("members", 4))
 
 
 def _build_safety_table(settings: Mapping[str, int], liars: int) -> TableRecord:
+    """Returns a table that compares the run's liars and quorum with what is safe for the group's size."""
     members = _get_group_size(settings)
     safe = safe_quorum(members)
     rows = (

@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 
 
 def _create_reconciler(services: "Services") -> SystemReconciler:
+    """Imports and returns the reconciler of ExistingSystems."""
     # Imported late, so that the judge and the command line start without kubernetes and aiohttp.
     from faultlab_operator.systems.existing.reconciler import ExistingSystemReconciler
 
@@ -31,6 +32,7 @@ def _create_reconciler(services: "Services") -> SystemReconciler:
 
 
 def _is_selected(manifest: Mapping[str, Any], obj: Mapping[str, Any]) -> bool:
+    """Returns whether the system with this manifest selects the pod, or the StatefulSet's pods."""
     from faultlab_operator.systems.existing.selection import is_selected
 
     return is_selected(manifest, obj)
@@ -42,6 +44,7 @@ def _get_members(manifest: Mapping[str, Any]) -> tuple[str, ...]:
 
 
 def _get_placements(manifest: Mapping[str, Any]) -> dict[str, Place]:
+    """Returns the shard of each member that the status assigns to one, and whether the member leads it."""
     members = (manifest.get("status") or {}).get("members") or ()
     return {
         member["name"]: Place("member", member["part"], leads=member.get("leader") == member["name"])
@@ -51,10 +54,12 @@ def _get_placements(manifest: Mapping[str, Any]) -> dict[str, Place]:
 
 
 def _get_sticky_members(manifest: Mapping[str, Any]) -> list[str]:
+    """Returns the members behind a Service that keeps each client on one pod; otherwise an empty list."""
     return list((manifest.get("status") or {}).get("stickyMembers") or ())
 
 
 def _get_workloads(manifest: Mapping[str, Any]) -> dict[str, Workload]:
+    """Returns the workload that owns each member's pod, by member name, from the system's status."""
     members = (manifest.get("status") or {}).get("members") or ()
     return {
         member["name"]: Workload(member["workload"]["kind"], member["workload"]["name"])
@@ -64,15 +69,18 @@ def _get_workloads(manifest: Mapping[str, Any]) -> dict[str, Workload]:
 
 
 def _get_protocol(system: ExistingSystem) -> str:
+    """Returns the protocol for the load: `redis-cluster` if the status has shards, else `spec.speaks`."""
     return system.spec.speaks if system.status.shards is None else "redis-cluster"
 
 
 def _get_tls(system: ExistingSystem) -> Tls | None:
+    """Returns the CA's Secret and the server name from `spec.tls`, or None if the system has no TLS."""
     tls = system.spec.tls
     return None if tls is None else Tls(tls.ca_secret.name, tls.ca_secret.key, tls.server_name)
 
 
 def _get_load_options(system: ExistingSystem) -> dict[str, str]:
+    """Returns the driver's options: the database's name for PostgreSQL, and nothing for other protocols."""
     return {"database": system.spec.database_name} if system.spec.speaks == "postgres" else {}
 
 
@@ -89,6 +97,7 @@ def _get_endpoints(system: ExistingSystem) -> tuple[PeerAddress, ...]:
 
 
 def _get_client_port(manifest: Mapping[str, Any]) -> ClientPort | None:
+    """Returns the Service's port and name, else `spec.port` or the protocol's default port, else None."""
     spec = manifest["spec"]
     if service := spec.get("service"):
         return ClientPort(service["port"], service["name"])
@@ -97,6 +106,7 @@ def _get_client_port(manifest: Mapping[str, Any]) -> ClientPort | None:
 
 
 def _get_login_secret(system: ExistingSystem) -> str | None:
+    """Returns the name of the Secret with the system's credentials, or None if it needs no login."""
     return None if system.spec.credentials is None else system.spec.credentials.secret_name
 
 

@@ -27,6 +27,7 @@ class _Consumer(NamedTuple):
 
 
 def _find_accepted_orders(run: FinishedRun) -> list[Operation]:
+    """Returns the successful `enqueue` operations, which the lesson presents as orders."""
     return [
         operation for operation in run.operations if operation.f == "enqueue" and operation.outcome == "ok"
     ]
@@ -50,6 +51,7 @@ def _find_consumers(run: FinishedRun) -> list[_Consumer]:
 
 
 def _compute_facts(run: FinishedRun) -> dict[str, Value]:
+    """Returns how many orders were accepted, and how many any consumer missed; empty without consumers."""
     consumers = _find_consumers(run)
     if not consumers:
         return {}
@@ -58,6 +60,9 @@ def _compute_facts(run: FinishedRun) -> dict[str, Value]:
 
 
 def _iter_cues(run: FinishedRun) -> Iterator[Cue]:
+    """Yields cues for when each consumer has caught up, and for the start of one that joins after the last
+    order.
+    """
     last_order_ns = max((order.start for order in _find_accepted_orders(run)), default=0)
     for number, consumer in enumerate(_find_consumers(run), 1):
         name, got = f"Projector {number}", len(consumer.expected - consumer.missed)

@@ -97,6 +97,10 @@ class EtcdClient:
         )
 
     async def _post(self, address: str, endpoint: str, body: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+        """Posts to `/v3/ENDPOINT` with the login token, if any.
+
+        Returns the HTTP status and the reply, which is empty unless it is a JSON object.
+        """
         url = f"{'https' if self._trust else 'http'}://{format_url_host(address)}:{self._port}/v3/{endpoint}"
         options = build_connect_options(self._trust, address)
         headers = {"Authorization": self._token} if self._token is not None else {}
@@ -110,6 +114,7 @@ class EtcdClient:
             return response.status, reply if isinstance(reply, dict) else {}
 
     def _describe_server(self, name: str, address: str) -> str:
+        """Returns `NAME at HOST:PORT`, for error messages."""
         return f"{name} at {format_host_port(address, self._port)}"
 
 
@@ -142,4 +147,5 @@ async def read_limited(response: aiohttp.ClientResponse, max_bytes: int) -> byte
 
 
 def _has_error_text(reply: dict[str, Any], *fragments: str) -> bool:
+    """Returns whether the reply's `message` or `error` contains any of the fragments."""
     return any(fragment in str(reply.get("message") or reply.get("error")) for fragment in fragments)

@@ -25,6 +25,7 @@ class _Failover(NamedTuple):
 
     @property
     def outcome(self) -> str:
+        """A sentence that says who took over as primary and how soon, or that nobody did."""
         old, shard = self.old.subject, self.shard
         if self.new is None:
             return f"Nobody took over from {old} as primary of {shard}."
@@ -59,6 +60,7 @@ def build_report_section(run: SystemRun) -> ReportSection:
 
 
 def _find_failovers(run: SystemRun, elections: Sequence[RunEvent]) -> Iterator[_Failover]:
+    """Yields, for each fault, the shards whose primary it hit or that got a new primary while it lasted."""
     for (start_ns, end_ns), targets in zip(run.faults, run.targets, strict=False):
         until_ns = min((start for start, _ in run.faults if start >= end_ns), default=float("inf"))
         primaries = {
@@ -78,6 +80,7 @@ def _find_failovers(run: SystemRun, elections: Sequence[RunEvent]) -> Iterator[_
 
 
 def _narrate_failover(failover: _Failover) -> Iterator[Sentence]:
+    """Yields two sentences: who was the shard's primary when the fault began, and who took over."""
     yield Sentence(failover.start_ns, f"{failover.old.subject} was the primary of {failover.shard}.")
     yield Sentence(failover.end_ns if failover.new is None else _get_time_ns(failover.new), failover.outcome)
 
@@ -109,4 +112,5 @@ def _get_shard(election: RunEvent) -> str:
 
 
 def _get_time_ns(event: RunEvent) -> int:
+    """Returns the event's time on the history's clock, or 0 if it has none."""
     return event.time_ns or 0

@@ -39,6 +39,9 @@ class ClientReader(PodReader):
         """The start time of each member's last container that was ready."""
 
     async def fetch_status(self, name: str, _address: str) -> MemberStatus:
+        """Returns the pod's status with a leader and a role, inferred from the load's reports if no leader is
+        known. The member is not ready while a running load reports no leader.
+        """
         status = await super().fetch_status(name, _address)
         leader, ready = self._leader, status.ready
         started_at = self.pods[name].started_at

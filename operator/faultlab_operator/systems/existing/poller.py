@@ -36,6 +36,7 @@ class ExternalStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
 
     @property
     def shard(self) -> str | None:
+        """The shard that the server belongs to, or None if the store has no shards."""
         return self.part
 
     def positions(self) -> dict[str, int]:
@@ -45,16 +46,19 @@ class ExternalStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
         return {self.part: self.applied_index or 0} if self.part else {}
 
     def urgent_fields(self) -> tuple[object, ...]:
+        """Returns the fields whose changes are reported at once, adding the shard and the shard count."""
         return *super().urgent_fields(), self.part, self.shards
 
     @property
     def software(self) -> str:
+        """The server's program and version, such as `redis 7.2.11`."""
         return f"{self.program} {self.version}"
 
 
 def _create_postgres_client(
     spec: ExistingSystemSpec, login: Login | None, trust: tls.TlsTrust | None
 ) -> "PostgresClient":
+    """Imports psycopg on first use, and returns a client for the spec's port and database."""
     # Imported late: psycopg takes 10 MB, and most operators never see a PostgreSQL.
     from faultlab_operator.systems.existing.postgres import PostgresClient
 
@@ -107,6 +111,9 @@ class StatusPoller:
             raise Unsuitable("NoAnswer", self._explain_no_answer(pod, error)) from error
 
     async def _check_port(self, name: str, address: str) -> None:
+        """Raises Unsuitable if the port does not speak the expected protocol or TLS, and OSError if nobody
+        listens.
+        """
         port = self.spec.client_port
         if self._trust is None or self.spec.speaks == "postgres":  # PostgreSQL begins without TLS.
             await check_port(self._http, self.spec.speaks, name, address, port)
@@ -144,6 +151,10 @@ class StatusPoller:
         )
 
     async def _query_server(self, name: str, address: str) -> ServerStatus:
+        """Fetches a server's status as etcd, PostgreSQL or Redis.
+
+        A connection error is raised as the TLS problem that explains it, or else as OSError.
+        """
         try:
             if self.spec.speaks == "etcd":
                 return await self._etcd.fetch_status(name, address)
@@ -169,6 +180,7 @@ class StatusPoller:
         return self._leaders.get(server_status.group)
 
     def _explain_no_answer(self, pod: ExternalPod, error: Exception) -> str:
+        """Returns why a pod does not answer: its own problem, not being Ready, or advice on `spec.port`."""
         assert pod.address is not None
         port = self.spec.client_port
         message = (
@@ -183,6 +195,7 @@ class StatusPoller:
 
 
 def _describe_error(error: Exception) -> str:
+    """Returns `connection refused`, or else the error's message, or its type's name if it has none."""
     if isinstance(error, ConnectionRefusedError):
         return "connection refused"
     return str(error) or type(error).__name__

@@ -146,6 +146,10 @@ class PostgresClient:
             raise
 
     async def _query(self, address: str, session: _Session) -> StatusRow:
+        """Runs the status query, and keeps the session for reuse for `SESSION_IDLE_S`.
+
+        Closes it on an error.
+        """
         try:
             (row,) = await (await session.execute(_STATUS_QUERY)).fetchall()
         except BaseException:
@@ -159,6 +163,7 @@ class PostgresClient:
         return StatusRow(*row)
 
     def _take_idle_session(self, address: str) -> _Session | None:
+        """Removes and returns the address's idle session, cancelling its timer; None if there is none."""
         if address not in self._idle_sessions:
             return None
         session, timer = self._idle_sessions.pop(address)
@@ -166,10 +171,12 @@ class PostgresClient:
         return session
 
     def _close_idle_session(self, address: str) -> None:
+        """Closes and drops the session kept for the address, if there is one."""
         if session := self._take_idle_session(address):
             session.pgconn.finish()
 
     async def _connect(self, address: str) -> _Session:
+        """Opens an autocommit session at the address, with the cluster's login, database and TLS settings."""
         with _prepare_tls_settings(self._trust, address) as settings:
             return await psycopg.AsyncConnection.connect(
                 psycopg.conninfo.make_conninfo("", **settings),

@@ -58,11 +58,13 @@ async def detect_protocol(http: aiohttp.ClientSession, address: str, port: int) 
 
 
 async def _answers_as_redis(address: str, port: int) -> bool:
+    """Returns whether the server answers PING with a Redis status or error reply."""
     # An error counts too, such as a missing password or data that is still being loaded.
     return (await _exchange_greeting(address, port, b"PING\r\n"))[:1] in (b"+", b"-")
 
 
 async def _answers_as_postgres(address: str, port: int) -> bool:
+    """Returns whether the server answers PostgreSQL's SSLRequest with `S` or `N`."""
     return await _exchange_greeting(address, port, _SSL_REQUEST) in (b"S", b"N")
 
 
@@ -99,6 +101,7 @@ async def _detect_http_server(
 
 
 async def answers_as_tls(address: str, port: int) -> bool:
+    """Returns whether the server completes a TLS handshake, or refuses it with a TLS alert."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     # No secrets are sent to this server, so its certificate is not verified.
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE

@@ -66,14 +66,17 @@ class ExistingSystemReconciler(BaseReconciler[ExistingSystem]):
         self._states: dict[Key, _SystemState] = {}
 
     async def _converge(self, key: Key, system: ExistingSystem) -> float:
+        """Observes the selected pods and writes the status. Returns the requeue delay."""
         return await self._write_status(key, system, await self._observe(key, system))
 
     async def _report_blocked(self, key: Key, system: ExistingSystem, blocked: Blocked) -> float:
+        """Stops following the members, and writes a status that says why. Returns the requeue delay."""
         self._services.members.forget(key)
         status = build_refused_status(system, blocked, self._services.clock.now())
         return await self._write_status(key, system, status)
 
     async def _reject_spec(self, key: Key, obj: Object, problem: str) -> None:
+        """Forgets the system and its members, and then raises BadSpec."""
         self._forget(key)  # Its pods must not remain members, which faults can target.
         await super()._reject_spec(key, obj, problem)
 
@@ -186,6 +189,7 @@ def _is_needed(obj: Object, cache: Cache) -> bool:
 
 
 async def _find_problem(poller: StatusPoller | PodReader, pod: ExternalPod) -> Unsuitable | None:
+    """Verifies the pod, and returns why it is unsuitable as a member, or None if it is suitable."""
     try:
         await poller.verify(pod)
     except Unsuitable as problem:

@@ -84,6 +84,7 @@ def _extract_text(at: str, reply: Reply) -> str:
 
 
 def _make_not_redis_error(at: str, received: str) -> Unsuitable:
+    """Returns the error for a server that does not answer as Redis does, quoting what was received."""
     return Unsuitable("NotSpoken", f"{at} does not answer as a Redis server: {received}")
 
 

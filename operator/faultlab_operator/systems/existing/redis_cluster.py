@@ -37,6 +37,9 @@ def add_cluster_state(status: ServerStatus, info: str, nodes: str) -> ServerStat
 
 
 def _parse_node(line: str) -> _Node:
+    """Parses a line of CLUSTER NODES into the node's id, whether it is `myself`, its primary and its lowest
+    slot.
+    """
     node_id, _address, flags, primary, _ping, _pong, _epoch, _link, *slots = line.split()
     # Slots in brackets are being moved, and their owner lists them once more.
     first_slots = [

@@ -178,6 +178,7 @@ class ExistingSystemSpec(Model):
 
     @property
     def database_name(self) -> str:
+        """The PostgreSQL database to connect to: `database`, or by default `postgres`."""
         return self.database or "postgres"
 
     @property

@@ -232,6 +232,7 @@ def _check_pod_allowed(pod: Pod) -> None:
 
 
 def _is_over(pod: Pod) -> bool:
+    """Returns whether the pod is being deleted, or has succeeded or failed."""
     return is_terminating(pod) or (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
 
 
@@ -240,6 +241,10 @@ def _get_labels(pod: Pod) -> Mapping[str, str]:
 
 
 def _to_external_pod(pod: Pod, port: int) -> ExternalPod:
+    """Extracts a member's address, readiness, start time, ports, workload and problem from its pod.
+
+    A `port` of 0 means that clients come through a Service.
+    """
     status = pod.get("status") or {}
     ports: list[Mapping[str, Any]] = []
     for container in list_containers(pod):
@@ -286,9 +291,11 @@ def _find_store_container(pod: Pod, port: int) -> str:
 
 
 def _get_started_at(container: Mapping[str, Any]) -> str:
+    """Returns when the container with this status started, or an empty string if it is not running."""
     return ((container.get("state") or {}).get("running") or {}).get("startedAt") or ""
 
 
 def _ordinal_sort_key(name: str) -> tuple[str, int]:
+    """Returns a key that sorts pod names by their trailing number, so that `db-2` precedes `db-10`."""
     stem, _, ordinal = name.rpartition("-")
     return (stem, int(ordinal)) if ordinal.isdigit() else (name, -1)

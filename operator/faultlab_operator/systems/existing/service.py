@@ -22,6 +22,7 @@ class PodStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
 
     @property
     def software(self) -> str:
+        """The container's image, since the member reports no program or version."""
         return self.image
 
 
@@ -132,6 +133,7 @@ def _check_endpoints(
 
 
 def _list_port_names(pod: Pod) -> set[str | None]:
+    """Returns the names of the ports that the pod's containers declare, with None for an unnamed port."""
     names: set[str | None] = set()
     for container in list_containers(pod):
         names.update(port.get("name") for port in container.get("ports") or ())

@@ -180,10 +180,12 @@ def _compute_accepted_condition(
 
 
 def _is_new(since: str | None, now: datetime) -> bool:
+    """Returns whether the timestamp is set, and less than `GRACE_PERIOD` old."""
     return bool(since) and now - parse_time(str(since)) < GRACE_PERIOD
 
 
 def _compute_ready_condition(members: Sequence[ExternalMemberStatus], leader: str | None) -> ConditionValue:
+    """Returns the Ready condition, which is true if all members are ready and follow the same leader."""
     not_ready = [member.name for member in members if not member.ready]
     if not_ready:
         return False, "MembersNotReady", f"not ready: {_join_limited(not_ready)}"
@@ -200,6 +202,9 @@ def _compute_ready_condition(members: Sequence[ExternalMemberStatus], leader: st
 
 
 def _compute_sharded_ready_condition(members: Sequence[ExternalMemberStatus], shards: int) -> ConditionValue:
+    """Returns the Ready condition, which is true if all members are ready, no shard is missing, and each
+    shard's members follow one primary.
+    """
     if not_ready := [member.name for member in members if not member.ready]:
         explanation = "a member is ready once it has its data and every slot has a primary that answers"
         return False, "MembersNotReady", f"not ready: {_join_limited(not_ready)}; {explanation}"
@@ -227,6 +232,10 @@ def _compute_sharded_ready_condition(members: Sequence[ExternalMemberStatus], sh
 
 
 def _build_member_entry(pod: ExternalPod, view: MemberView | None) -> ExternalMemberStatus:
+    """Returns a member's entry in the status.
+
+    An unreachable member keeps its last known shard, but no role.
+    """
     status = None if view is None or not view.reachable else view.status
     if status is None:
         shard = view.status.shard if view is not None and view.status is not None else None
@@ -256,10 +265,12 @@ def _to_workload_reference(pod: ExternalPod) -> WorkloadReference:
 
 
 def _find_first_problem(pods: Sequence[ExternalPod]) -> str:
+    """Returns the problem of the first pod that has one, or an empty string."""
     return next((pod.problem for pod in pods if pod.problem), "")
 
 
 def _join_limited(items: Sequence[str]) -> str:
+    """Joins the first `MAX_NAMED` items with commas, and adds `and N more` for the rest."""
     more = f" and {len(items) - MAX_NAMED} more" if len(items) > MAX_NAMED else ""
     return ", ".join(items[:MAX_NAMED]) + more
 
@@ -267,6 +278,10 @@ def _join_limited(items: Sequence[str]) -> str:
 def _update_conditions(
     system: ExistingSystem, values: Mapping[str, tuple[bool | None, str, str]], now: datetime
 ) -> list[Condition]:
+    """Returns the system's conditions with these values set.
+
+    A new reason for not being accepted resets that condition's transition time.
+    """
     conditions = system.status.conditions
     for kind, (status, reason, message) in values.items():
         conditions = set_condition(

@@ -32,6 +32,7 @@ def build_connect_options(trust: TlsTrust | None, address: str) -> dict[str, Any
 
 
 def make_wrong_name_error(at: str, trust: TlsTrust) -> Unsuitable:
+    """Returns the error for a certificate that is not valid for the expected server name or address."""
     expected_name = trust.server_name or "its pod's address, at which the lab connects"
     return Unsuitable(
         "CertificateName",
@@ -41,6 +42,7 @@ def make_wrong_name_error(at: str, trust: TlsTrust) -> Unsuitable:
 
 
 def make_untrusted_error(at: str, reason: str) -> Unsuitable:
+    """Returns the error for a certificate that fails verification against the user's CA."""
     return Unsuitable(
         "CertificateUntrusted",
         f"{at} has a certificate that fails verification ({reason}): it must be unexpired, "
@@ -50,6 +52,7 @@ def make_untrusted_error(at: str, reason: str) -> Unsuitable:
 
 
 def make_client_certificate_error(at: str) -> Unsuitable:
+    """Returns the error for a server that demands a client certificate, which the lab does not have."""
     return Unsuitable(
         "ClientCertificate",
         f"{at} asks for a client certificate, and the lab has none: let clients log in with a password "
@@ -58,6 +61,7 @@ def make_client_certificate_error(at: str) -> Unsuitable:
 
 
 def make_no_tls_error(at: str) -> Unsuitable:
+    """Returns the error for a server that does not speak TLS although the spec asks for it."""
     return Unsuitable("NoTLS", f"{at} does not speak TLS: write its TLS port in spec.port, or leave tls out")
 
 

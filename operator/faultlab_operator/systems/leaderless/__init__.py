@@ -25,6 +25,7 @@ def build_plan(spec: QuorumStoreSpec) -> Plan:
 
 
 def _can_reads_miss_writes(spec: Mapping[str, Any]) -> bool:
+    """Returns whether read and write quorums need not overlap: they are sloppy, or W + R <= N."""
     store = QuorumStoreSpec.model_validate(spec)
     return store.sloppy or store.write_quorum + store.read_quorum <= store.copies
 

@@ -8,6 +8,7 @@ from faultlab_operator.systems.course import FinishedRun, Teaching, compute_part
 
 
 def _compute_facts(run: FinishedRun) -> dict[str, Value]:
+    """Returns a lesson's facts about the run's copies, repairs and partition."""
     reports = [report for event in run.events if (report := facts_of(event, Repairs))]
     return (
         compute_copy_facts(run.operations, run.fault)

@@ -17,6 +17,7 @@ class OverruledWrites(NamedTuple):
 
     @property
     def starts_ns(self) -> list[int]:
+        """The start time of each overruled write."""
         return [write.start for write in self.writes]
 
 
@@ -31,6 +32,9 @@ def find_overruled_writes(operations: Sequence[Operation]) -> OverruledWrites:
 
 
 def _find_overruled_in(operations: Sequence[Operation]) -> OverruledWrites:
+    """Returns the acknowledged writes whose version is below that of an earlier, completed write to their
+    key, and when the last effective write began.
+    """
     writes = [op for op in operations if op.is_write and op.outcome == "ok" and op.version is not None]
     unfinished = sorted(writes, key=lambda write: write.end or 0, reverse=True)
     highest: dict[str | None, int] = {}

@@ -57,6 +57,9 @@ def build_report_section(run: SystemRun) -> ReportSection:
 
 
 def _explain_dropped_writes(overruled: OverruledWrites) -> Iterator[str]:
+    """Yields how many acknowledged writes last-writer-wins dropped, and for how long no write took effect at
+    the end.
+    """
     starts = overruled.starts_ns
     if not starts:
         return
@@ -137,6 +140,7 @@ class _RepairTotals:
                     self._times[name].append(event.time_ns)
 
     def describe_hints(self) -> Iterator[Sentence]:
+        """Yields a sentence on how many hints were delivered and when, if there were any."""
         if self._total["hints"]:
             first, last = min(self._times["hints"]), max(self._times["hints"])
             hints = format_count(self._total["hints"], "hint")
@@ -147,6 +151,7 @@ class _RepairTotals:
             yield Sentence(last, text)
 
     def describe_tree_repairs(self) -> Iterator[Sentence]:
+        """Yields a sentence on outdated copies that Merkle trees found and the bytes exchanged, if any."""
         total = self._total
         if total["keys"]:
             yield Sentence(

@@ -10,6 +10,7 @@ from faultlab_operator.resources.group import GroupSpec, LeaderlessGroup
 
 
 def _require_duration_between(field: str, minimum: str, maximum: str, *, or_zero: bool = False) -> Rule:
+    """Returns a CEL rule that the duration in `field` is within the bounds, or with `or_zero` is 0s."""
     value = f"duration(self.{field})"
     zero = f" || {value} == duration('0s')" if or_zero else ""
     return Rule(

@@ -34,6 +34,7 @@ class OperationHistograms:
 
 
 def compute_histograms(run: SystemRun) -> OperationHistograms:
+    """Returns the run's histograms of latency, failures and staleness, summed over all keys."""
     total = OperationHistograms()
     for chunk in map_keys(partial(_compute_histograms_in, run), run.operations, "measuring staleness"):
         total.stale_reads += chunk.stale_reads
@@ -45,6 +46,7 @@ def compute_histograms(run: SystemRun) -> OperationHistograms:
 
 
 def build_tables(run: SystemRun, tally: OperationHistograms) -> tuple[TableRecord, ...]:
+    """Returns the tables by period and by time since a write, leaving out a table without rows."""
     return tuple(table for table in (_build_period_table(run, tally), _build_age_table(tally)) if table.rows)
 
 
@@ -68,6 +70,9 @@ def _split_camel_case(kind: str) -> str:
 
 
 def _compute_histograms_in(run: SystemRun, operations: Sequence[Operation]) -> OperationHistograms:
+    """Counts these operations' latencies, failures and stale reads by period, and, outside the baseline,
+    stale reads by the time since the last write.
+    """
     stale = {read.index for read, _ in run.stale_reads(operations)}
     acknowledged: dict[str | None, list[int]] = defaultdict(list)
     for op in sorted(operations, key=lambda op: op.end or 0):
@@ -95,6 +100,7 @@ def _compute_histograms_in(run: SystemRun, operations: Sequence[Operation]) -> O
 
 
 def _build_period_table(run: SystemRun, tally: OperationHistograms) -> TableRecord:
+    """Returns a table of each period's median latencies, and its shares of stale reads and failures."""
     periods_with_data = {period for period, _ in tally.by_period}
     rows = []
     for period in dict.fromkeys([_BASELINE, *(name for _, name in _split_into_periods(run) if name)]):
@@ -129,10 +135,12 @@ def _build_age_table(tally: OperationHistograms) -> TableRecord:
 
 
 def _format_median(tenths_of_ms: Counter[int]) -> str:
+    """Formats the median of a latency histogram in milliseconds; `-` if the histogram is empty."""
     return format_milliseconds(median_low(tenths_of_ms.elements()) / 10) if tenths_of_ms else "-"
 
 
 def _format_share(answers: Counter[int]) -> str:
+    """Formats the share of True answers as a percentage; `none` if it is zero, and `-` without answers."""
     if not answers[True]:
         return "none" if answers else "-"
     return format_percent(answers[True] / answers.total())

@@ -42,6 +42,7 @@ if TYPE_CHECKING:
 
 
 def _create_reconciler(services: "Services") -> SystemReconciler:
+    """Imports and returns the reconciler of LockComparisons."""
     # Imported late, so that the judge and the command line start without kubernetes and aiohttp.
     from faultlab_operator.systems.locks.reconciler import LockComparisonReconciler
 
@@ -53,6 +54,7 @@ def _parse_spec(manifest: Mapping[str, Any]) -> LockComparisonSpec:
 
 
 def _get_placements(manifest: Mapping[str, Any]) -> Mapping[str, Place]:
+    """Returns the role and lock of each of the comparison's pods, by pod name."""
     return build_placements(manifest["metadata"]["name"], _parse_spec(manifest).backends)
 
 
@@ -66,6 +68,7 @@ def _list_history_writers(manifest: Mapping[str, Any]) -> tuple[str, ...]:
 
 
 async def _fetch_programs(services: "Services", manifest: Mapping[str, Any]) -> set[str]:
+    """Returns the programs and versions of the lock servers that answer, such as `redis 7.2.11`."""
     from faultlab_operator.systems.locks.servers import fetch_server_programs
 
     metadata = manifest["metadata"]

@@ -170,6 +170,7 @@ def _reduce_to_two_holders(events: Sequence[Event], judge: Judge) -> CheckRecord
 
 
 def _as_evidence(tenure: Tenure) -> dict[str, Any]:
+    """Returns a tenure's name, start, end and whether it expired, as JSON fields for a verdict."""
     return {
         "hold": tenure.name,
         "startNs": tenure.from_ns,

@@ -43,6 +43,7 @@ SERVER_USER: Final = 1000
 
 
 def build_labels(comparison: LockComparison, component: str) -> dict[str, str]:
+    """Returns the labels of the comparison's child objects that belong to one component."""
     name = comparison.metadata.name
     return build_child_labels(APP, component, name, comparison.kind_name, name)
 
@@ -92,6 +93,7 @@ def build_client_children(
 
 
 def _build_lockers_config(comparison: LockComparison, backend: Backend, role: str, pod: str) -> LockersConfig:
+    """Returns the configuration of one client pod of a lock: the single holder, or the competing clients."""
     spec = comparison.spec
     is_holder = role == HOLDER
     steps = None if is_holder else spec.steps
@@ -234,6 +236,7 @@ def _build_redis_command(backend: Backend) -> list[str]:
 
 
 def _build_etcd_command(comparison: LockComparison, backend: Backend) -> list[str]:
+    """Returns the command that starts an etcd server as a member of the backend's static cluster."""
     names = list_server_names(comparison.metadata.name, backend)
     peers = ",".join(f"{name}=http://{get_host(comparison, name)}:2380" for name in names)
     own_host = f"$(POD_NAME).{comparison.metadata.name}.{comparison.metadata.namespace}.svc"
@@ -262,6 +265,7 @@ def _build_component(comparison: LockComparison, component: str, replicas: int, 
 
 
 def _build_locker_pod(image: str, pulls: PullPolicies, config: str, clients: int, dashboard: str) -> Object:
+    """Returns the spec of a pod that runs lock clients once, from the ConfigMap named `config`."""
     return {
         "restartPolicy": "Never",
         "terminationGracePeriodSeconds": 5,

@@ -24,6 +24,9 @@ from faultlab_operator.systems.locks.tenures import Tenure, extract_tenures, ext
 
 
 def _compute_facts(run: FinishedRun) -> dict[str, Value]:
+    """Returns the longest wait for the lock and, if the holder was paused, the pause's length, the others'
+    tenures during it, and whether the late write was accepted.
+    """
     waits = extract_waits(run.operations, extract_tenures(run.operations))
     facts: dict[str, Value] = {
         "lock_wait_s": round(max((wait.length_ns for wait in waits), default=0) / NS_PER_S, 2)
@@ -42,6 +45,7 @@ def _compute_facts(run: FinishedRun) -> dict[str, Value]:
 
 
 def _iter_cues(run: FinishedRun) -> Iterator[Cue]:
+    """Yields cues around the holder's pause: its lease, the other client's tenures, and its late write."""
     pause = find_holder_pause(run)
     if pause is None:
         return
@@ -70,6 +74,7 @@ def _iter_cues(run: FinishedRun) -> Iterator[Cue]:
 
 
 def _narrate_write(run: FinishedRun, tenure: Tenure, write: Operation, at_ns: int) -> Cue:
+    """Returns a cue in which the tenure's client writes, and the storage accepts or refuses the write."""
     guard, result = find_member(run, f"{GUARD}-0"), "accepts" if is_accepted(write) else "refuses"
     label = "write" if tenure.token is None else f"write, token {tenure.token}"
     messages = (
@@ -82,10 +87,12 @@ def _narrate_write(run: FinishedRun, tenure: Tenure, write: Operation, at_ns: in
 
 
 def _format_token_suffix(tenure: Tenure) -> str:
+    """Returns ` with token N`, or an empty string if the tenure has no fencing token."""
     return "" if tenure.token is None else f" with token {tenure.token}"
 
 
 def _get_caption(run: FinishedRun, member: str, at_ns: int) -> str:
+    """Returns the text under the storage or a client in the lesson's diagram at `at_ns`."""
     if member.endswith(f"-{GUARD}-0"):
         return _get_storage_caption(run, at_ns)
     return _get_client_caption(run, member, at_ns)
@@ -116,6 +123,7 @@ def _get_client_caption(run: FinishedRun, member: str, at_ns: int) -> str:
 
 
 def _get_display_names(run: FinishedRun) -> dict[str, str]:
+    """Returns the lesson's names for the holder, the other client and the guard, by pod name."""
     return {
         find_member(run, HOLDER): "client-A",
         find_member(run, CLIENTS): "client-B",

@@ -62,6 +62,9 @@ def _build_belief_row(run: FinishedRun, client: str, pause: HolderPause | None, 
 
 
 def _draw_timeline(run: FinishedRun, pause: HolderPause, at_ns: int) -> Timeline:
+    """Returns a timeline from the holder's grant until `at_ns`, with lanes for its lease, the faults, the
+    other client's tenures and the late write.
+    """
     length_s = ceil((pause.written_ns + _MARGIN_NS - pause.began_ns) / NS_PER_S)
     now_ns = min(at_ns, pause.written_ns)
 
@@ -118,6 +121,7 @@ def _draw_timeline(run: FinishedRun, pause: HolderPause, at_ns: int) -> Timeline
 
 
 def _format_tokens(tenures: Sequence[Tenure]) -> str:
+    """Returns the tenures' fencing tokens as `token 3`, `tokens 3 to 7` or `no token`."""
     first, last = tenures[0].token, tenures[-1].token
     if first is None:
         return "no token"
@@ -174,6 +178,7 @@ def _draw_servers(run: FinishedRun, at_ns: int) -> Table:
 
 
 def _describe_restart(run: FinishedRun) -> Cell:
+    """Returns a table cell that says whether a restarted server of the first backend kept its keys."""
     backend = (run.spec.get("backends") or [{}])[0]
     if backend.get("type") in ("redis", "redlock") and backend.get("persistence", "none") == "none":
         return Cell(text="restarted without its keys", tone="bad")

@@ -112,6 +112,9 @@ def describe_long_waits(
 
 
 def _describe_holders_during(wait: Wait, tenures: Mapping[str, Tenure]) -> str:
+    """Returns a clause on who got the lock during the wait and who held it unusually long, or that nobody
+    did.
+    """
     earlier = [tenure for tenure in tenures.values() if tenure.from_ns < wait.until_ns]
     grants = Counter(tenure.pod for tenure in earlier if tenure.from_ns > wait.from_ns)
     clauses = [f"{pod} got it {format_count(count, 'time')}" for pod, count in grants.most_common()]
@@ -146,6 +149,9 @@ def _describe_handover(writer: Tenure, successor: Tenure, ends_ns: int | None) -
 
 
 def _describe_write_effect(writer: Tenure, evidence: GuardEvidence | None, *, accepted: bool) -> str:
+    """Returns a clause on whether a late write was accepted or refused and, given evidence, its effect on the
+    value.
+    """
     if evidence is None:
         return "accepted" if accepted else "refused because a higher token had been seen"
     before = "empty" if evidence.before is None else f'"{evidence.before}"'

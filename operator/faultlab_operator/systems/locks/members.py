@@ -22,6 +22,7 @@ PORTS: Final = {"redis": 6379, "redlock": 6379, "etcd": 2379, "raft": CLIENT_POR
 
 
 def list_server_names(name: str, backend: Backend) -> tuple[str, ...]:
+    """Returns the pod names of a backend's servers in the comparison `name`."""
     return tuple(f"{name}-{backend.name}-{index}" for index in range(backend.count))
 
 
@@ -31,6 +32,7 @@ def get_locker_names(name: str, backend: Backend) -> dict[str, str]:
 
 
 def get_guard_name(name: str) -> str:
+    """Returns the name of the guard's pod in the comparison `name`."""
     return f"{name}-{GUARD}-0"
 
 

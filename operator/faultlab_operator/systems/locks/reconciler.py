@@ -44,16 +44,22 @@ class LockComparisonReconciler(BaseReconciler[LockComparison]):
         self._events = LockEventPublisher(services)
 
     def _list_prerequisites(self, comparison: LockComparison) -> Prerequisites:
+        """Returns the name of the guard's StatefulSet, which nobody else may be using."""
         # The guard is applied first, so it stands for all of the comparison's StatefulSets.
         return Prerequisites(stateful_sets=[f"{comparison.metadata.name}-{GUARD}"])
 
     def _forget(self, key: Key) -> None:
+        """Drops all that is kept for a comparison, and stops following its dashboard and events."""
         self._next_apply_at.pop(key, None)
         self._services.loads.forget(key.namespace, make_hub_name(get_dashboard_pod_name(key.name)))
         self._events.forget(key)
         super()._forget(key)
 
     async def _converge(self, key: Key, comparison: LockComparison) -> float:
+        """Follows the existing pods, applies the children and writes the status.
+
+        Returns the requeue delay.
+        """
         pods = self._get_pods(key, comparison)
         # The pods that exist are followed even if another child is refused.
         self._follow(key, comparison, pods)
@@ -63,6 +69,7 @@ class LockComparisonReconciler(BaseReconciler[LockComparison]):
         return await self._write_status(key, comparison, pods)
 
     async def _report_blocked(self, key: Key, comparison: LockComparison, blocked: Blocked) -> float:
+        """Writes a status that says why the comparison is blocked, and returns the requeue delay."""
         return await self._write_status(key, comparison, self._get_pods(key, comparison), blocked.condition)
 
     def _get_pods(self, key: Key, comparison: LockComparison) -> dict[str, Object | None]:

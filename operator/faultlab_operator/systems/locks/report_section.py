@@ -162,6 +162,7 @@ def _iter_expected_figures(
 def _iter_general_figures(
     lock: str, tenures: Mapping[str, Tenure], waits: Sequence[Wait], *, with_faults: bool
 ) -> Iterator[Figure]:
+    """Yields the lock's number of tenures, preceded by its longest wait in a run with faults."""
     if with_faults and waits:
         longest_ms = max(wait.length_ns for wait in waits) / NS_PER_MS
         yield Figure(f"longestWait.{lock}", f"Longest wait ({lock})", longest_ms, "ms")
@@ -249,6 +250,7 @@ def _list_expectations(expect: Sequence[Mapping[str, str]], lock: str) -> list[s
 def _describe_outcome(
     tenures: Mapping[str, Tenure], waits: Sequence[Wait], events: Sequence[RunEvent]
 ) -> str:
+    """Summarizes a lock in one line: its tenures, overlaps, late writes, availability and longest wait."""
     overlap_count = sum(event.type == OVERLAP for event in events)
     late = [write.accepted for _, write in with_facts(events, LateWrite)]
     accepted, refused = late.count(True), late.count(False)

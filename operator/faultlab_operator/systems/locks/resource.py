@@ -84,6 +84,7 @@ class Backend(Model):
 
     @property
     def count(self) -> int:
+        """The number of the backend's servers: `servers`, `members`, or the default for its type."""
         return self.servers or self.members or DEFAULT_SERVER_COUNTS[self.type]
 
 

@@ -75,6 +75,7 @@ def build_comparison_status(
 
 
 def _get_locks_status(view: MemberView | None) -> LocksStatus | None:
+    """Returns the member's last status if it is a `LocksStatus`, and otherwise None."""
     status: MemberStatus | None = None if view is None else view.status
     return status if isinstance(status, LocksStatus) else None
 
@@ -85,6 +86,9 @@ def _build_backend_status(
     counts: Mapping[str, LockCounts],
     views: Mapping[str, MemberView],
 ) -> BackendStatus:
+    """Returns one lock's entry in the status: its counts, and the highest acquire latencies of its client
+    pods.
+    """
     count = counts.get(backend.name, LockCounts())
     lockers = [
         _get_locks_status(views.get(pod))
@@ -118,4 +122,5 @@ def _format_by_backend(
 
 
 def _format_rounded(number: float) -> str:
+    """Formats an integer as it is, and a float with one decimal."""
     return str(number if isinstance(number, int) else round(number, 1))

@@ -70,6 +70,7 @@ def measure_steps(run: SystemRun, steps: Steps) -> list[StepResult]:
 
 
 def build_step_table(steps: Sequence[StepResult]) -> TableRecord:
+    """Returns a table of throughput, waits, fairness and wake-ups for each lock and number of clients."""
     rows = []
     for lock, clients, reached, throughput in steps:
         if throughput is None:
@@ -119,5 +120,6 @@ def iter_step_figures(steps: Sequence[StepResult]) -> Iterator[Figure]:
 
 
 def _select_largest_steps(steps: Sequence[StepResult]) -> list[StepResult]:
+    """Returns the results of the steps with the highest number of clients."""
     most = max((step.clients for step in steps), default=0)
     return [step for step in steps if step.clients == most]

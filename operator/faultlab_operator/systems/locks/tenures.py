@@ -133,8 +133,10 @@ def _is_retry(op: Operation, previous: Operation) -> bool:
 
 
 def _get_start_ns(op: Operation) -> int:
+    """Returns when the operation started, without the margin for the uncertainty of the clocks."""
     return op.start + op.widened[0]
 
 
 def _get_end_ns(op: Operation) -> int:
+    """Returns when the operation completed, or its start if it never did."""
     return _get_start_ns(op) if op.completed is None else op.completed

@@ -79,6 +79,7 @@ def check_no_conflicts(run: SystemRun) -> CheckOutcome:
 
 
 def _resolve_run_conflicts(run: SystemRun) -> list[ConflictOutcome]:
+    """Returns what became of each conflicting write under the run's `conflicts` setting."""
     return resolve_conflicts(run.events, run.settings.get("conflicts", "lastWriterWins"))
 
 
@@ -96,10 +97,12 @@ def _find_write_operations(run: SystemRun, conflicting: Sequence[ConflictOutcome
 
 
 def _describe_conflict_count(conflicting: Sequence[ConflictOutcome]) -> str:
+    """Returns a clause that says how many writes conflicted with a write at another site."""
     return f"{format_count(len(conflicting), 'write')} conflicted with a write at another site"
 
 
 def _describe_resolutions(conflicting: Sequence[ConflictOutcome]) -> str:
+    """Returns a sentence on how many conflicting writes won, lost, were merged or were kept as siblings."""
     counts = Counter(fate.outcome for fate in conflicting)
     if counts["merged"] == len(conflicting):
         return "The sites merged all conflicting writes, so each of them counts."
@@ -116,6 +119,7 @@ def _describe_resolutions(conflicting: Sequence[ConflictOutcome]) -> str:
 
 
 def _describe_counters(counters: CounterTotals) -> str:
+    """Returns a sentence that compares the counters' final total with the acknowledged increments."""
     ended = "The counter ended at" if counters.keys == 1 else f"The {counters.keys:,} counters added up to"
     unknown = f" and {counters.unknown:,} with an unknown outcome" if counters.unknown else ""
     increments = format_count(counters.acknowledged, "acknowledged increment")
@@ -123,6 +127,7 @@ def _describe_counters(counters: CounterTotals) -> str:
 
 
 def _describe_delivery(run: SystemRun) -> Iterator[str]:
+    """Yields a sentence if sites apply writes as they arrive, or held writes back for causal order."""
     if run.settings.get("delivery") == "asItComes":
         yield "Each site applies a write as soon as it arrives, even ahead of the writes that led to it."
     elif any(state.behind for _, state in with_facts(run.events, ReplicaState)):
@@ -130,6 +135,7 @@ def _describe_delivery(run: SystemRun) -> Iterator[str]:
 
 
 def _build_site_table(conflicting: Sequence[ConflictOutcome]) -> TableRecord:
+    """Returns a table that counts each site's conflicting writes by outcome."""
     counts = Counter((fate.write.site, fate.outcome) for fate in conflicting)
     rows: list[tuple[str, ...]] = []
     for site in sorted({site for site, _ in counts}):
@@ -139,6 +145,7 @@ def _build_site_table(conflicting: Sequence[ConflictOutcome]) -> TableRecord:
 
 
 def _build_writes_table(run: SystemRun, conflicting: Sequence[ConflictOutcome]) -> TableRecord:
+    """Returns a folded table of the first `MAX_ROWS` conflicting writes, each with its outcome."""
     listed = conflicting[:MAX_ROWS]
     operations = _find_write_operations(run, listed)
     rows = []
@@ -156,6 +163,7 @@ def _build_writes_table(run: SystemRun, conflicting: Sequence[ConflictOutcome]) 
 
 
 def _describe_request(op: Operation | None) -> str:
+    """Returns a write's function and value for a table cell, or a note that the history has no reply."""
     if op is None:
         return "no reply in the history"
     if op.f == "incr":
@@ -165,6 +173,9 @@ def _describe_request(op: Operation | None) -> str:
 
 
 def _describe_fate(fate: ConflictOutcome, operations: Mapping[int, Operation]) -> str:
+    """Returns a phrase on which write this write lost to, or whose writes it beat, was kept beside or merged
+    with.
+    """
     if fate.winner is not None:
         op = operations.get(fate.winner.timestamp)
         return f"lost to {f'#{op.index}' if op else 'a write'} of {fate.winner.site}"

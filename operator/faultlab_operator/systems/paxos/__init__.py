@@ -16,6 +16,7 @@ from faultlab_operator.systems.paxos.resource import PaxosGroup, PaxosGroupSpec
 
 
 def _build_plan(spec: PaxosGroupSpec) -> Plan:
+    """Returns the group's plan: the numbers of proposers, acceptors and learners, and any broken rule."""
     roles = {"proposer": spec.proposers, "acceptor": spec.acceptors, "learner": spec.learners}
     return Plan("paxos", roles, "acceptor", None if spec.testing is None else spec.testing.break_rule)
 
@@ -42,6 +43,7 @@ def check_single_value_chosen(events: Sequence[RunEvent]) -> CheckOutcome:
 
 
 def _build_report_section(run: SystemRun) -> ReportSection:
+    """Returns a section that says which value the members learned, or that they learned none or several."""
     learned = list(with_facts(run.events, ChosenValue))
     values = list(dict.fromkeys(chosen.value for _, chosen in learned))
     if not values:

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 
 
 def _create_reconciler(services: "Services") -> SystemReconciler:
+    """Imports and returns the reconciler of ReplicatedStores."""
     # Imported late, so that the judge and the command line start without kubernetes and aiohttp.
     from faultlab_operator.systems.postgres.reconciler import ReplicatedStoreReconciler
 
@@ -25,6 +26,7 @@ def _create_reconciler(services: "Services") -> SystemReconciler:
 
 
 def _get_load_options(store: ReplicatedStore) -> dict[str, str]:
+    """Returns the driver's options: the database user, and the settings in `spec.clients`."""
     clients = store.spec.clients
     return {
         "user": "faultlab",
@@ -34,6 +36,7 @@ def _get_load_options(store: ReplicatedStore) -> dict[str, str]:
 
 
 def _get_fenced_members(event: RunEvent) -> tuple[str, ...]:
+    """Returns the members that a fencing event names; empty for any other event."""
     fencing = facts_of(event, Fencing)
     return () if fencing is None else fencing.members
 

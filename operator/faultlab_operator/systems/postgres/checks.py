@@ -111,6 +111,7 @@ def check_single_leader(run: SystemRun) -> CheckOutcome:
 def _describe_split_damage(
     split_brains: list[SplitBrain], writes: list[Operation], lacking: dict[str, list[Operation]]
 ) -> str:
+    """Returns a clause on how long replaced leaders took writes, and how many writes the leaders lack."""
     length = format_duration(compute_split_duration_ns(split_brains))
     if not any(_did_others_take_writes(split, writes) for split in split_brains):
         return f"a leader that had been replaced took writes for {length}"
@@ -122,6 +123,7 @@ def _describe_split_damage(
 
 
 def _did_others_take_writes(split: SplitBrain, writes: list[Operation]) -> bool:
+    """Returns whether any of the writes went to another member while the replaced leader took writes."""
     start, end = split.span_ns
     return any(start <= write.start <= end and write.last_member != split.leader for write in writes)
 
@@ -189,6 +191,10 @@ def find_longest_stall(run: SystemRun) -> Stall | None:
 
 
 def _find_longest_wait(run: SystemRun) -> Stall | None:
+    """Returns the longest time from a write's start until any write succeeded; None without writes.
+
+    Writes that definitely failed do not count.
+    """
     successes = sorted(op.completed or op.start for op in select_acknowledged_writes(run))
     # Group the writes by the index of the first success at or after their start.
     waiting: dict[int, list[Operation]] = defaultdict(list)
@@ -227,6 +233,7 @@ def check_writes_never_stall(run: SystemRun) -> CheckOutcome:
 
 
 def format_appended_value(append: Operation) -> str:
+    """Returns the value that an append wrote, in quotes and without its trailing comma."""
     return repr(str(append.value).removesuffix(","))
 
 

@@ -20,6 +20,9 @@ _ISOLATION_CHECKS: Final = ("noLostUpdate", "noReadSkew", "noWriteSkew", "noLong
 
 
 def _compute_facts(run: FinishedRun) -> dict[str, Value]:
+    """Returns a lesson's facts about promotion, fencing, split brain and isolation, from the events and
+    verdict.
+    """
     leaders = {event.subject for event in run.events if event.type == "LeaderElected"}
     facts: dict[str, Value] = {
         "replica_promoted": len(leaders) > 1,
@@ -43,6 +46,7 @@ def _compute_facts(run: FinishedRun) -> dict[str, Value]:
 
 
 def _narrate_isolation_checks(run: FinishedRun) -> Iterator[Cue]:
+    """Yields a cue at the end of the history with the finding of each isolation check."""
     for check in run.verdict.checks:
         if check.check in _ISOLATION_CHECKS:
             finding = check.damage.clause if check.damage else "no anomaly occurred"
@@ -51,6 +55,7 @@ def _narrate_isolation_checks(run: FinishedRun) -> Iterator[Cue]:
 
 
 def _iter_cues(run: FinishedRun) -> Iterator[Cue]:
+    """Yields cues for the isolation checks, the first role changes after the fault, and diverged writes."""
     yield from _narrate_isolation_checks(run)
     by_timeout = (run.spec.get("failover") or {}).get("mode") == "timeout"
     action_by_role = {

@@ -50,6 +50,7 @@ def draw_panels(run: FinishedRun, at_ns: int) -> Iterator[Panel]:
 
 
 def _collect_reports(run: FinishedRun) -> _Reports:
+    """Returns the log positions that each server reported, each with its time."""
     reports: dict[str, list[tuple[int, Progress]]] = {}
     for event, facts in with_facts(run.events, ReplicaState):
         progress = msgspec.convert(facts.picture or {}, Progress)
@@ -84,6 +85,7 @@ def _estimate_position(reports: _Reports, member: str, at_ns: int) -> _LogPositi
 
 
 def _get_epoch_leader(epoch: str) -> str:
+    """Returns the leader's name from an epoch of the form `TERM/LEADER`."""
     return epoch.partition("/")[2]
 
 
@@ -107,6 +109,7 @@ def _estimate_positions(reports: _Reports, at_ns: int) -> dict[str, _LogPosition
 
 
 def _draw_logs(reports: _Reports, at_ns: int) -> Iterator[Log]:
+    """Yields each server's log at `at_ns` in aligned segments, marking the writes that only it has."""
     promotions: dict[str, _LogPosition] = {}
     for member_reports in reports.values():
         for _, progress in member_reports:
@@ -146,10 +149,12 @@ def _split_into_segments(
 
 
 def _find_epoch(segments: list[_LogPosition], write: int) -> str | None:
+    """Returns the epoch of the segment that contains write number `write`; None if the log is shorter."""
     return next((segment.epoch for segment in segments if write <= segment.writes), None)
 
 
 def _draw_write_outcomes(run: FinishedRun, since_ns: int, at_ns: int) -> Table:
+    """Returns a table of each server's acknowledged, unanswered and failed writes in the period."""
     sent = [op for op in run.operations if op.is_write and since_ns <= op.start <= at_ns]
     rows = []
     for member in run.members:

@@ -22,6 +22,7 @@ class SplitBrain(NamedTuple):
 
     @property
     def span_ns(self) -> tuple[int, int]:
+        """The start of the replaced leader's first write, and the latest completion of its writes."""
         return self.writes[0].start, max(write.completed or 0 for write in self.writes)
 
 

@@ -76,4 +76,5 @@ def build_server_settings(spec: ReplicatedStoreSpec, name: str) -> dict[str, obj
 
 @cache
 def _read_server_script() -> str:
+    """Returns the text of the package's `server.sh`, which is read only once."""
     return files(__package__).joinpath("server.sh").read_text()

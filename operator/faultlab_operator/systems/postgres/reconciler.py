@@ -44,10 +44,14 @@ class ReplicatedStoreReconciler(GroupReconciler):
         """
 
     def _forget(self, key: Key) -> None:
+        """Drops all that is kept for a store, including the pods that remain to be fenced."""
         super()._forget(key)
         self._pods_to_fence.pop(key, None)
 
     def _compute_ready_condition(self, members: list[Member]) -> ConditionValue:
+        """Returns the Ready condition, which is also false while several members consider themselves the
+        leader.
+        """
         leaders = [member.name for member in members if member.leader == member.name]
         if len(leaders) > 1:
             advice = "delete the pod of the one whose writes are to be dropped"
@@ -92,6 +96,7 @@ class ReplicatedStoreReconciler(GroupReconciler):
         return pods
 
     def _get_pod_uid(self, key: Key, member: str) -> str | None:
+        """Returns the uid of the member's pod in the cache, or None if it has no pod."""
         pod = self._services.cache.get("Pod", key.namespace, member)
         return None if pod is None else str(pod["metadata"]["uid"])
 

@@ -85,6 +85,7 @@ def _describe_split_brain(run: SystemRun) -> Iterator[str]:
 
 
 def _describe_divergence(run: SystemRun) -> Iterator[str]:
+    """Yields a sentence on how many acknowledged writes each leader lacks, if their data differ."""
     if lacking := find_diverged_writes(run):
         lacks = [
             f"{name} lacks {format_count(len(missing), 'acknowledged write')}"
@@ -94,11 +95,13 @@ def _describe_divergence(run: SystemRun) -> Iterator[str]:
 
 
 def _explain_divergence(run: SystemRun) -> Iterator[str]:
+    """Yields a sentence that nothing merges the leaders' data, if their data differ."""
     if find_diverged_writes(run):
         yield "Nothing merges the leaders' data: whichever is kept, the writes that it lacks are lost."
 
 
 def _describe_fencing(run: SystemRun) -> Iterator[str]:
+    """Yields a sentence that names the members that were fenced before a promotion, if any."""
     fencings = [facts for event, facts in with_facts(run.events, Fencing) if event.type == "Fenced"]
     if fencings:
         fenced: set[str] = set()
@@ -131,6 +134,7 @@ def _describe_stall(run: SystemRun) -> Iterator[str]:
 
 
 def _describe_cancelled_writes(read_but_lost: Sequence[tuple[Operation, Operation]]) -> Iterator[str]:
+    """Yields how many cancelled writes were read and then lost, and why that can happen, if any were."""
     count = sum(write.error == UNREPLICATED for write, _ in read_but_lost)
     if count:
         yield f"Clients read {format_count(count, 'cancelled write')} that the failover then lost."
@@ -160,6 +164,7 @@ def _describe_missed_own_writes(run: SystemRun, lost: Sequence[Operation]) -> It
 
 
 def _explain_losses(run: SystemRun, lost: Sequence[Operation]) -> Iterator[str]:
+    """Yields a sentence on why asynchronous replication loses writes, if the run used it and lost any."""
     if lost and run.settings.get("replication", "async") == "async":
         yield "With asynchronous replication the leader acknowledges a write before any replica has it."
 
@@ -189,6 +194,7 @@ def _narrate_repairs(run: SystemRun) -> Iterator[Sentence]:
 
 
 def _build_leaders_table(run: SystemRun, writes: Sequence[Operation]) -> TableRecord:
+    """Returns a table of how many acknowledged writes each diverged leader has and lacks in the end."""
     appends = [write for write in writes if write.f == "append"]
     rows = []
     for member, missing in find_diverged_writes(run).items():
@@ -204,6 +210,7 @@ def _build_leaders_table(run: SystemRun, writes: Sequence[Operation]) -> TableRe
 
 
 def _build_lost_table(lost: Sequence[Operation]) -> TableRecord:
+    """Returns a table of the lost writes, with when and by which member each was acknowledged."""
     rows = [
         (
             format_appended_value(write),
@@ -218,6 +225,7 @@ def _build_lost_table(lost: Sequence[Operation]) -> TableRecord:
 
 
 def _build_read_but_lost_table(read_but_lost: Sequence[tuple[Operation, Operation]]) -> TableRecord:
+    """Returns a table of the unacknowledged writes that were read and then lost, each with its first read."""
     rows = [
         (
             format_appended_value(write),
@@ -233,6 +241,7 @@ def _build_read_but_lost_table(read_but_lost: Sequence[tuple[Operation, Operatio
 
 
 def _truncate_rows(rows: Sequence[tuple[str, ...]]) -> tuple[tuple[str, ...], ...]:
+    """Returns the first `_MAX_ROWS` rows, followed by a row `and N more` if any were left out."""
     if len(rows) <= _MAX_ROWS:
         return tuple(rows)
     return *rows[:_MAX_ROWS], (f"and {len(rows) - _MAX_ROWS:,} more", *[""] * (len(rows[0]) - 1))

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
 
 
 def _create_reconciler(services: "Services") -> SystemReconciler:
+    """Imports and returns the reconciler of RaftClusters."""
     # Imported late, so that the judge and the command line start without kubernetes and aiohttp.
     from faultlab_operator.systems.raft.reconciler import RaftClusterReconciler
 
@@ -22,6 +23,7 @@ def _create_reconciler(services: "Services") -> SystemReconciler:
 
 
 def _get_members(manifest: Mapping[str, Any]) -> tuple[str, ...]:
+    """Returns the names of the members that the manifest's `spec.replicas` asks for."""
     replicas = int((manifest.get("spec") or {}).get("replicas") or 0)
     return list_member_names(manifest["metadata"]["name"], replicas)
 

@@ -66,6 +66,10 @@ async def transfer_leadership(
 
 
 async def _post(http: aiohttp.ClientSession, url: str, token: str, body: bytes, timeout_s: float) -> bytes:
+    """Posts JSON with the token, and returns the reply's body.
+
+    Raises MemberRefused for an error status, and MemberUnreachable if there is no answer.
+    """
     headers = {KEY_HEADER: token, "Content-Type": "application/json"}
     timeout = aiohttp.ClientTimeout(total=timeout_s)
     try:
@@ -79,6 +83,7 @@ async def _post(http: aiohttp.ClientSession, url: str, token: str, body: bytes, 
 
 
 def _to_refusal_error(url: str, status: int, body: bytes) -> MemberRefused:
+    """Converts a member's error response to a MemberRefused, with its reason and the leader that it names."""
     try:
         refusal = msgspec.json.decode(body, type=_ErrorBody)
     except msgspec.DecodeError:

@@ -83,6 +83,7 @@ def list_peer_addresses(cluster: RaftCluster, replicas: int | None = None) -> tu
 
 
 def get_member_host(cluster: RaftCluster, member: str) -> str:
+    """Returns the member's DNS name under the cluster's headless Service."""
     return f"{member}.{cluster.metadata.name}.{cluster.metadata.namespace}.svc"
 
 
@@ -119,6 +120,7 @@ def compute_snapshot_log_bytes(cluster: RaftCluster) -> int:
 
 
 def build_raft_labels(cluster: RaftCluster) -> dict[str, str]:
+    """Returns the labels that all child objects of the cluster carry."""
     name = cluster.metadata.name
     return build_child_labels(APP, COMPONENT, name, "RaftCluster", name)
 
@@ -172,6 +174,7 @@ def get_config_hash(stateful_set: Mapping[str, Any]) -> str:
 
 
 def _build_pod_spec(cluster: RaftCluster, image: str, pulls: PullPolicies) -> Object:
+    """Returns a member's pod spec, which allows an election timeout plus `EXIT_TIME_S` for shutdown."""
     return build_member_pod(
         "raft",
         image,

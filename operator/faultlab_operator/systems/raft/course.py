@@ -13,6 +13,9 @@ from faultlab_operator.systems.course import FinishedRun, Teaching, compute_part
 
 
 def _compute_facts(run: FinishedRun) -> dict[str, Value]:
+    """Returns a lesson's facts about elections since the fault, client results, lag, clocks and the
+    partition.
+    """
     start_ns = run.fault[0] if run.fault else 0
     since_fault = [event for event in run.events if (event.time_ns or 0) >= start_ns]
     facts = (

@@ -52,6 +52,7 @@ class ElectionEventPublisher:
             )
 
     def forget(self, cluster: Key) -> None:
+        """Unsubscribes from the cluster's events and drops its state; safe to repeat."""
         unsubscribe = self._watched.pop(cluster, None)
         self._last_lost_term.pop(cluster, None)
         if unsubscribe is not None:
@@ -66,6 +67,9 @@ class ElectionEventPublisher:
                 await self._kube.create_event(cluster, queued.kind, queued.reason, queued.message)
 
     def _on_event(self, cluster: Key, event: MemberEvent) -> None:
+        """Queues a Kubernetes Event for a member's event, unless it is old, is not posted, or the queue is
+        full.
+        """
         if parse_time(event.wall_time) < self._since:
             return
         description = self._describe_event(cluster, event)

@@ -61,6 +61,7 @@ class RaftClusterReconciler(BaseReconciler[RaftCluster]):
         await self._election_events.run()
 
     def _parse(self, obj: Object) -> RaftCluster:
+        """Parses the RaftCluster, and raises BadSpec also for problems that its CRD cannot detect."""
         cluster = super()._parse(obj)
         problem = find_spec_problem(cluster)
         if problem is not None:
@@ -68,6 +69,7 @@ class RaftClusterReconciler(BaseReconciler[RaftCluster]):
         return cluster
 
     def _list_prerequisites(self, cluster: RaftCluster) -> Prerequisites:
+        """Returns the StatefulSet's name, the volumes' selector and the key's labels."""
         return Prerequisites(
             stateful_sets=[cluster.metadata.name],
             volume_selector=build_raft_selector(cluster),
@@ -75,6 +77,7 @@ class RaftClusterReconciler(BaseReconciler[RaftCluster]):
         )
 
     def _forget(self, key: Key) -> None:
+        """Drops all that is kept for a cluster, including its membership, rollout and election state."""
         self._membership.forget(key)
         self._roller.forget(key)
         self._election_events.forget(key)
@@ -128,6 +131,7 @@ class RaftClusterReconciler(BaseReconciler[RaftCluster]):
         await self._services.kube.patch_status(*key, cluster.status.wire(), uid=cluster.metadata.uid)
 
     def _follow(self, key: Key, cluster: RaftCluster, outcome: MembershipResult) -> None:
+        """Follows as many members as the membership has pods, and posts their elections as Events."""
         names = list_member_names(key.name, outcome.membership.pods)
         follow_pods(self._services, key, names, self._list_pods(cluster), RaftStatus)
         self._election_events.watch(key)
@@ -143,6 +147,7 @@ class RaftClusterReconciler(BaseReconciler[RaftCluster]):
         return [pod for pod in selected if get_controller_uid(pod) == uid]
 
     async def _report_blocked(self, key: Key, cluster: RaftCluster, blocked: Blocked) -> float:
+        """Sets Ready and Progressing to false with the blocking reason, and returns the requeue delay."""
         generation = cluster.metadata.generation
         conditions = self._set_not_ready(cluster.status.conditions, blocked.reason, str(blocked), generation)
         status = cluster.status.model_copy(
@@ -171,6 +176,7 @@ class RaftClusterReconciler(BaseReconciler[RaftCluster]):
     def _set_not_ready(
         self, conditions: list[Condition], reason: str, message: str, generation: int | None
     ) -> list[Condition]:
+        """Returns the conditions with both Ready and Progressing set to false for this reason."""
         now = self._services.clock.now()
         for kind in ("Ready", "Progressing"):
             conditions = set_condition(

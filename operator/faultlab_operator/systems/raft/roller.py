@@ -36,6 +36,7 @@ class RolloutController:
         """The uid of the pod that was deleted last, which the cache may briefly still show unchanged."""
 
     def forget(self, key: Key) -> None:
+        """Drops the record of which of the cluster's pods was restarted last."""
         self._restarted.pop(key, None)
 
     async def restart_next(

@@ -128,6 +128,9 @@ def _observe_member(
     view: MemberView | None,
     leader_view: MemberView | None,
 ) -> RolloutMember:
+    """Returns a member's state for the rollout: whether its pod exists, is outdated and is ready, and its
+    problem.
+    """
     if pod is None:
         return RolloutMember(name, "missing", problem="its pod does not exist yet")
     metadata = pod["metadata"]
@@ -176,5 +179,6 @@ def _describe_member_problem(
 
 
 def _is_running(pod: Mapping[str, Any]) -> bool:
+    """Returns whether the pod reports containers, and all of them are running."""
     containers = (pod.get("status") or {}).get("containerStatuses") or ()
     return bool(containers) and all("running" in (container.get("state") or {}) for container in containers)

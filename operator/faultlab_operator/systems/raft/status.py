@@ -140,6 +140,7 @@ def _compute_initialized_condition(cluster: RaftCluster, serving: ConditionValue
 def _compute_available_condition(
     summary: ClusterSummary, configuration: ConfigurationStatus | None
 ) -> ConditionValue:
+    """Returns the Available condition, which is true if a majority of ready members follows a leader."""
     if summary.has_majority(configuration):
         return (
             True,
@@ -178,6 +179,9 @@ def _compute_rolled_out_condition(
 def _compute_progressing_condition(
     members: Sequence[RolloutMember], rolled_out: ConditionValue, settled: ConditionValue
 ) -> ConditionValue:
+    """Returns the Progressing condition: true during a rollout, a membership change or the creation of pods,
+    and false if that is stuck, blocked or complete.
+    """
     done, reason, message = rolled_out
     if not done:
         return reason != STUCK, reason, message
@@ -200,12 +204,15 @@ def _is_stuck(member: RolloutMember, now: datetime) -> bool:
 
 
 def _count_pods(members: Sequence[RolloutMember]) -> int:
+    """Returns how many members have a pod that exists and is not terminating."""
     return sum(member.pod == "there" for member in members)
 
 
 def _count_updated(members: Sequence[RolloutMember]) -> int:
+    """Returns how many members have a running pod with the current template."""
     return sum(member.pod == "there" and member.running and not member.stale for member in members)
 
 
 def _find_condition(conditions: Sequence[Condition], kind: str) -> Condition | None:
+    """Returns the condition whose type is `kind`, or None."""
     return next((condition for condition in conditions if condition.type == kind), None)

@@ -61,11 +61,13 @@ def summarize(views: Mapping[str, MemberView]) -> ClusterSummary:
 
 
 def _index_sort_key(name_and_view: tuple[str, MemberView]) -> tuple[int, str]:
+    """Returns a key that sorts members by the index in their name, so that `raft-2` precedes `raft-10`."""
     name = name_and_view[0]
     return len(name), name
 
 
 def _build_member_entry(name: str, view: MemberView) -> MemberStatus:
+    """Returns a member's entry in the status, with its role, term and leader only if it is reachable."""
     status = view.status
     if not view.reachable or status is None:
         return MemberStatus(name=name, reachable=view.reachable)

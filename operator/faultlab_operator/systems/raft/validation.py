@@ -26,6 +26,7 @@ def find_spec_problem(cluster: RaftCluster) -> str | None:
 
 
 def _find_log_size_problem(cluster: RaftCluster) -> str | None:
+    """Returns why `snapshot.logSize` is too small or too large, or `maxUncommitted` too small; else None."""
     spec = cluster.spec
     log_bytes = compute_snapshot_log_bytes(cluster)
     if log_bytes < MIN_LOG_BYTES:
@@ -48,6 +49,7 @@ def _find_log_size_problem(cluster: RaftCluster) -> str | None:
 
 
 def _find_resources_problem(resources: Resources) -> str | None:
+    """Returns a message if a request exceeds its limit or the memory limit is too low; else None."""
     requests, limits = resources.requests.wire(), resources.limits.wire()
     for name in sorted(requests.keys() & limits.keys()):
         if parse_quantity(requests[name]) > parse_quantity(limits[name]):

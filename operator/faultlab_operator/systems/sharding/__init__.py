@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 
 
 def _create_reconciler(services: "Services") -> SystemReconciler:
+    """Imports and returns the reconciler of ShardedStores."""
     # Imported late, so that the judge and the command line start without kubernetes and aiohttp.
     from faultlab_operator.systems.sharding.reconciler import ShardedStoreReconciler
 
@@ -32,6 +33,7 @@ def _create_reconciler(services: "Services") -> SystemReconciler:
 
 
 def _get_members(manifest: Mapping[str, Any]) -> tuple[str, ...]:
+    """Returns the pod names of the store's nodes, for the number of nodes in its manifest."""
     return list_node_names(manifest["metadata"]["name"], get_node_count(manifest))
 
 

@@ -36,6 +36,7 @@ class _HandoverReport(NamedTuple):
 
     @property
     def took(self) -> bool:
+        """Whether the group took the ranges, as opposed to giving them away."""
         return self.event.type == "Took"
 
     def is_surely_before(self, other: "_HandoverReport") -> bool:
@@ -85,6 +86,9 @@ class _Liveness:
         return leader.wall_time < begun and self._was_alive_after(leader, at)
 
     def _was_alive_after(self, leader: RunEvent, at: str) -> bool:
+        """Returns whether the process that reported `leader` still ran after the wall time `at`, going by its
+        later events or the load snapshots.
+        """
         if self._last_event_at[leader.incarnation] > at:
             return True
         later = sum(sampled_at > at for sampled_at in self._sampled.get(str(leader.subject), ()))
@@ -152,6 +156,7 @@ def _group_by_range(reports: Sequence[_HandoverReport]) -> Iterator[list[_Handov
 
 
 def _decode_ranges(handover: Handover) -> list[tuple[bytes, bytes]]:
+    """Returns the handover's ranges as start and end tokens in bytes, with `END` for an open end."""
     return [
         (bytes.fromhex(start), END if end is None else bytes.fromhex(end)) for start, end in handover.places
     ]
@@ -195,6 +200,10 @@ def _find_taken_without_giving(
 
 
 def _derive_tenures(reports: Sequence[_HandoverReport]) -> list[_Tenure]:
+    """Pairs each group's `Took` with its next `Gave`.
+
+    A report without a partner becomes a tenure of no length.
+    """
     ended, under_way = list[_Tenure](), dict[int, _HandoverReport]()
     for report in reports:
         group = report.handover.group
@@ -209,6 +218,7 @@ def _derive_tenures(reports: Sequence[_HandoverReport]) -> list[_Tenure]:
 
 
 def _describe_violation(first: _HandoverReport, second: _HandoverReport) -> str:
+    """Returns the message that two groups owned the same keys, with their shards and reporting nodes."""
     groups = " and ".join(
         f"group {report.handover.group} (shard {report.handover.shard}, reported by {report.event.subject})"
         for report in (first, second)

@@ -34,6 +34,7 @@ GRACE_PERIOD_S: Final = 10
 
 
 def build_store_labels(store: ShardedStore) -> dict[str, str]:
+    """Returns the labels that all child objects of the store carry."""
     name = store.metadata.name
     return build_child_labels(PROGRAM, COMPONENT, name, "ShardedStore", name)
 

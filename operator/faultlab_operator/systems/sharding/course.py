@@ -15,6 +15,9 @@ _FIGURE_BY_FACT: Final = {"keys_moved": "keysMoved", "keys_moved_by_modulo": "ke
 
 
 def _compute_facts(run: FinishedRun) -> dict[str, Value]:
+    """Returns a lesson's facts about the requests, the final load distribution and the directory's elections,
+    plus some of the judge's shares as percentages.
+    """
     load_end_ns = _find_load_end_ns(run)
     snapshots: list[LoadSample] = []
     directory_leaders: list[str | None] = []

@@ -59,6 +59,7 @@ class SettingsReconciler:
         """The store's uid, and the number of pods beyond which there are no volumes."""
 
     def forget(self, key: Key) -> None:
+        """Drops the records of the store's confirmed settings and removed volumes."""
         self._reached.pop(key, None)
         self._cleared.pop(key, None)
 
@@ -152,6 +153,7 @@ class SettingsReconciler:
 
 
 def _choose_reason(leader: ShardsStatus, desired: int) -> str:
+    """Returns the condition's reason for a change in progress: scaling down, scaling up, or other."""
     if any(node.leaving for node in leader.nodes) or len(leader.nodes) > desired:
         return SCALING_DOWN
     if any(not node.holds for node in leader.nodes) or len(leader.nodes) < desired:

@@ -51,6 +51,7 @@ class StoreEventPublisher:
             )
 
     def forget(self, key: Key) -> None:
+        """Unsubscribes from the store's events and drops those not yet posted; safe to repeat."""
         unsubscribe = self._watched.pop(key, None)
         self._queues.pop(key, None)
         if unsubscribe is not None:
@@ -63,6 +64,7 @@ class StoreEventPublisher:
             await self._services.post_event(key, queue.popleft(), uid=uid)
 
     def _on_event(self, key: Key, event: MemberEvent) -> None:
+        """Queues a node's event and triggers a reconcile, if it is new and in `PUBLISHED_EVENTS`."""
         kind = PUBLISHED_EVENTS.get(event.type)
         if kind is None or parse_time(event.wall_time) < self._since:
             return

@@ -22,6 +22,7 @@ class ShardFailover(NamedTuple):
 
     @property
     def gap_ns(self) -> int:
+        """The length of the time without a successful write, or 0 if there was none."""
         return self.gap[1] - self.gap[0] if self.gap else 0
 
 
@@ -61,6 +62,9 @@ def _find_longest_write_gap(
 
 
 def narrate_failovers(shard_failovers: Sequence[ShardFailover]) -> Iterator[Sentence]:
+    """Yields which shards each node led when a fault began, then who took over each and how long its writes
+    stopped.
+    """
     led: dict[tuple[int, str], list[str]] = {}
     for failover in shard_failovers:
         led.setdefault((failover.fault[0], failover.old.node), []).append(str(failover.shard))

@@ -103,6 +103,7 @@ def average_load(
 
 
 def _average_by_name(loads: Sequence[Mapping[str, float]], names: Iterable[str]) -> dict[str, float]:
+    """Returns each name's mean load over the samples, where a missing value counts as 0."""
     means: dict[str, float] = {}
     for name in names:
         means[name] = sum(load.get(name, 0.0) for load in loads) / len(loads)
@@ -193,6 +194,7 @@ def _build_rows(
 
 
 def _average(values: Iterable[float | None]) -> float | None:
+    """Returns the mean of the values other than None, rounded to a whole number; None if there are none."""
     known = [value for value in values if value is not None]
     return round(fmean(known)) if known else None
 

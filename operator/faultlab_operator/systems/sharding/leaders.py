@@ -97,6 +97,10 @@ class ShardHistory:
 
     @cached_property
     def _writes_by_token(self) -> dict[str, WriteTimes]:
+        """When the writes to each hex token began and were acknowledged.
+
+        Empty if a mitigation stored keys under other names.
+        """
         # Imported late: its table of slots takes 1 MB, and the operator's own process judges nothing.
         from faultlab.systems.sharding.placement.space import TokenSpace
 

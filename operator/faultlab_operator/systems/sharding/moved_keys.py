@@ -33,6 +33,7 @@ class KeyMovement(NamedTuple):
         )
 
     def to_figures(self) -> tuple[Figure, ...]:
+        """Returns two figures: the share of keys that moved, and the share that `hash % n` would move."""
         return (
             Figure("keysMoved", "Keys moved", self.moved, "share"),
             Figure("keysMovedByModulo", "Keys that hash % n would move", self.modulo, "share"),
@@ -100,5 +101,6 @@ def _map_slots_to_nodes(events: Sequence[RunEvent], *, moves: bool) -> list[str 
 
 
 def _compute_true_share(flags: Iterable[bool]) -> float:
+    """Returns the fraction of the flags that are True. There must be at least one flag."""
     values = list(flags)
     return sum(values) / len(values)

@@ -40,6 +40,7 @@ class ShardedStoreReconciler(BaseReconciler[ShardedStore]):
         self._events = StoreEventPublisher(services)
 
     def _list_prerequisites(self, store: ShardedStore) -> Prerequisites:
+        """Returns the StatefulSet's name, the volumes' selector and the key's labels."""
         return Prerequisites(
             stateful_sets=[store.metadata.name],
             volume_selector=build_store_selector(store),
@@ -47,6 +48,7 @@ class ShardedStoreReconciler(BaseReconciler[ShardedStore]):
         )
 
     def _forget(self, key: Key) -> None:
+        """Drops all that is kept for a store, including its confirmed settings and queued events."""
         self._settings.forget(key)
         self._events.forget(key)
         super()._forget(key)
@@ -67,6 +69,7 @@ class ShardedStoreReconciler(BaseReconciler[ShardedStore]):
         return await self._write_status(key, store, settled, pods)
 
     async def _report_blocked(self, key: Key, store: ShardedStore, blocked: Blocked) -> float:
+        """Writes a status that says why the store is blocked, and returns the requeue delay."""
         return await self._write_status(key, store, blocked.condition, get_replicas(self._services, key) or 0)
 
     async def _record_directory(self, key: Key, store: ShardedStore, pods_now: int | None) -> None:
@@ -78,6 +81,7 @@ class ShardedStoreReconciler(BaseReconciler[ShardedStore]):
         await self._services.kube.patch_status(*key, store.status.wire(), uid=store.metadata.uid)
 
     def _follow(self, key: Key, store: ShardedStore, pods: int) -> None:
+        """Follows the store's first `pods` nodes, and subscribes to their events."""
         node_pods = self._services.cache.list("Pod", key.namespace, build_store_selector(store))
         follow_pods(self._services, key, list_node_names(key.name, pods), node_pods, ShardsStatus)
         self._events.watch(key)

@@ -63,6 +63,9 @@ def _build_load_section(run: SystemRun) -> ReportSection:
 
 
 def _build_tables(before: LoadDistribution, after: LoadDistribution) -> Iterator[TableRecord]:
+    """Yields tables of the nodes' and the busiest shards' load before and after; none if a max/mean is
+    unknown.
+    """
     ratios = before.max_to_mean, after.max_to_mean
     if ratios[0] is None or ratios[1] is None:
         return
@@ -95,11 +98,13 @@ def _build_tables(before: LoadDistribution, after: LoadDistribution) -> Iterator
 
 
 def _numeric_sort_key(name: str) -> tuple[int, str]:
+    """Returns a key that sorts shorter names first, so that `2` precedes `10`."""
     return len(name), name
 
 
 def _format_before_after(
     before: Mapping[str, float], after: Mapping[str, float], name: str
 ) -> tuple[str, str]:
+    """Returns the name's value in both mappings as whole numbers, with `-` where it is missing."""
     first, last = (f"{values[name]:,.0f}" if name in values else "-" for values in (before, after))
     return first, last

@@ -84,6 +84,7 @@ def _compute_serving_condition(
     leader: ShardsStatus | None,
     pods: Sequence[Mapping[str, Any]],
 ) -> ConditionValue:
+    """Returns a condition that is true if all desired nodes are ready and the directory has a leader."""
     not_ready = [name for name in desired_nodes if not _is_ready(views, name)]
     if not_ready:
         pod_errors = {pod["metadata"]["name"]: describe_pod_error(pod) for pod in pods}
@@ -107,6 +108,7 @@ def _get_not_ready_reason(views: Mapping[str, MemberView], name: str) -> str | N
 
 
 def _is_ready(views: Mapping[str, MemberView], name: str) -> bool:
+    """Returns whether the named node is reachable and reports that it is ready."""
     view = views.get(name)
     return view is not None and view.reachable and view.status is not None and view.status.ready
 

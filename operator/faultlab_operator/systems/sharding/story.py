@@ -73,6 +73,9 @@ def _describe_totals(moves: int, decisions: int) -> list[str]:
 
 
 def _build_figures(shard_failovers: Sequence[ShardFailover], moves: int) -> tuple[Figure, ...]:
+    """Returns the number of moves, preceded by the number of shards with a new leader if there were
+    failovers.
+    """
     figures = []
     if shard_failovers:
         taken_over = len({failover.shard for failover in shard_failovers if failover.new})

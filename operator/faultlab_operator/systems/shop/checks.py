@@ -18,6 +18,7 @@ from faultlab_operator.systems.shop.onsets import find_order_onsets
 
 
 def _make_violation(checked: int, message: str, proof: Sequence[Operation], cost: Cost) -> CheckOutcome:
+    """Returns the outcome of a violated check, with its proof, and the damage and figures of `cost`."""
     return CheckOutcome(checked, Violation(message, proof, cost.damage), cost.figures)
 
 
@@ -27,6 +28,7 @@ def _make_pass(checked: int, cost: Cost) -> CheckOutcome:
 
 
 def _make_undecided(shop: ShopRun) -> CheckOutcome:
+    """Returns the outcome of a check that lacks the audit, which says why if any order was placed."""
     return CheckOutcome(0, undecided=shop.explain_missing_audit() if shop.placements else "")
 
 
@@ -63,16 +65,19 @@ def _find_first_problem(shop: ShopRun, problems: Sequence[AuditProblem]) -> Audi
 
 
 def _decide_by_rule(name: str) -> OfHistory:
+    """Returns a check that applies the audit's rule of this name, and measures that rule's damage."""
     return OfHistory(partial(_check_audit_rules, [name], damage.MEASURE_BY_CHECK[name]))
 
 
 def _check_read_model_rule(rule: str, measure: Callable[[ShopRun], Cost], run: SystemRun) -> CheckOutcome:
+    """Checks one of the audit's rules about read models; undecided if the shop has no read model."""
     if run.settings.get("readModel") is None:
         return CheckOutcome(0, undecided="the shop has no readModel")
     return _check_audit_rules([rule], measure, run)
 
 
 def _check_orders_isolated(run: SystemRun) -> CheckOutcome:
+    """Checks that no customer saw an order half done, and reports the first read that did."""
     shop = ShopRun(run)
     for read, order in observations.find_half_done_reads(shop):
         text = (
@@ -84,6 +89,7 @@ def _check_orders_isolated(run: SystemRun) -> CheckOutcome:
 
 
 def _check_progress_known(run: SystemRun) -> CheckOutcome:
+    """Checks that no read showed an order as pending long after its stock was reserved."""
     shop = ShopRun(run)
     cost = damage.measure_unknown_progress(shop)
     worst = max(
@@ -100,6 +106,7 @@ def _check_progress_known(run: SystemRun) -> CheckOutcome:
 
 
 def _check_no_lock_timeouts(run: SystemRun) -> CheckOutcome:
+    """Checks that no order or cancellation gave up waiting for a locked row."""
     shop = ShopRun(run)
     waited, count = observations.find_blocked_requests(shop), len(shop.placements) + len(shop.cancellations)
     if not waited:
@@ -110,6 +117,7 @@ def _check_no_lock_timeouts(run: SystemRun) -> CheckOutcome:
 
 
 def _check_own_orders_seen(run: SystemRun) -> CheckOutcome:
+    """Checks that customers' reads showed their own accepted orders, and reports the longest delay."""
     shop = ShopRun(run)
     count, cost = sum(bool(read.value) for read in shop.reads), damage.measure_missing_own_orders(shop)
     missing = observations.find_reads_missing_own_order(shop)
@@ -126,6 +134,7 @@ def _check_own_orders_seen(run: SystemRun) -> CheckOutcome:
 
 
 def _check_replays_agree(run: SystemRun) -> CheckOutcome:
+    """Checks that each rebuilt read model has the same digest as the original at the same position."""
     shop = ShopRun(run)
     pairs, cost = list(observations.pair_replayed_checkpoints(shop)), damage.measure_differing_replays(shop)
     for original, replay in pairs:

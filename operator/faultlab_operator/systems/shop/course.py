@@ -25,6 +25,7 @@ _LONG_READ_NS: Final = NS_PER_S
 
 
 def _compute_facts(run: FinishedRun) -> dict[str, Value]:
+    """Returns a lesson's facts about the requests, broker, members' reports, replays and audited books."""
     facts = shop_facts.compute_request_facts(run.operations, run.fault) | course_broker.compute_facts(run)
     facts |= shop_facts.compute_report_facts(_collect_reports(run)) | shop_facts.compute_replay_facts(
         _collect_model_states(run)
@@ -46,6 +47,7 @@ def _collect_audits(run: FinishedRun) -> list[Audit]:
 
 
 def _collect_reports(run: FinishedRun) -> list[shop_facts.Report]:
+    """Returns the members' reports of doubts, their resolutions and saga actions, in order of time."""
     reports = []
     for kind in (InDoubt, Resolution, SagaAction):
         for event, facts in with_facts(run.events, kind):
@@ -127,12 +129,14 @@ def _narrate_longest_in_doubt(run: FinishedRun) -> Iterator[Cue]:
 
 
 def _draw_panels(run: FinishedRun, at_ns: int) -> Iterator[Panel]:
+    """Yields the broker's panels at `at_ns` and, if the run has operations, the timeline of its orders."""
     yield from course_broker.draw_panels(run, at_ns)
     if run.operations:
         yield course_broker.draw_orders_timeline(run, _collect_audits(run), at_ns)
 
 
 def _make_reply_cue(request: Operation, text: str, label: str) -> Cue:
+    """Returns a cue at the request's completion, with an arrow from the answering member to the clients."""
     arrow = Message(source=request.last_member or "", target=CLIENTS, label=label)
     return Cue(request.completed or request.start, text, (arrow,))
 

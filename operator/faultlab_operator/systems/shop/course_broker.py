@@ -138,6 +138,9 @@ def draw_orders_timeline(run: FinishedRun, audits: Sequence[Audit], at_ns: int) 
 
 
 def _draw_fault_lanes(run: FinishedRun, at_ns: int) -> Iterator[Lane]:
+    """Returns timeline lanes for the faults that began by `at_ns`, one for each set of targets and their
+    state.
+    """
     spans: dict[str, list[Span]] = {}
     for fault in run.faults:
         record = fault.record
@@ -160,4 +163,5 @@ def list_hidden_members(run: FinishedRun) -> list[str]:
 
 
 def _is_database(member: str) -> bool:
+    """Returns whether the member is the database of one of the shop's services."""
     return any(has_role(member, f"{service}-db") for service in SERVICES)

@@ -29,10 +29,12 @@ class Cost(NamedTuple):
 
 
 def _format_count_with_was(count: int, noun: str) -> str:
+    """Returns a phrase such as `1 order was` or `3 orders were`."""
     return f"{format_count(count, noun)} {pluralize(count, 'was', 'were')}"
 
 
 def _make_harm_figure(name: str, label: str, value: float, unit: Unit = "count") -> Figure:
+    """Returns a figure that is marked as a measure of harm."""
     return Figure(name, label, value, unit, harm=True)
 
 
@@ -43,24 +45,29 @@ def _make_cost_for_orders(shop: ShopRun, orders: Iterable[str], clause: str, *fi
 
 
 def _make_cost_at_times(times_ns: Iterable[int], clause: str, *figures: Figure) -> Cost:
+    """Returns a cost whose damage occurred at these times, and has the first figure's value and unit."""
     return Cost(Damage(figures[0].value, figures[0].unit, clause, tuple(sorted(times_ns))), figures)
 
 
 def compute_overcharged_figure(shop: ShopRun) -> Figure:
+    """Returns the figure of the total dollars that customers were wrongly charged."""
     amount = sum(balance.overcharged for balance in compute_balances(shop))
     return _make_harm_figure("dollarsWronglyCharged", "Wrongly charged", amount, "dollars")
 
 
 def _compute_given_away_figure(shop: ShopRun) -> Figure:
+    """Returns the figure of the total dollars that the shop gave away in goods and refunds."""
     amount = sum(balance.given_away for balance in compute_balances(shop))
     return _make_harm_figure("dollarsGivenAway", "Given away by the shop", amount, "dollars")
 
 
 def compute_gone_wrong_figure(shop: ShopRun) -> Figure:
+    """Returns the figure of how many orders broke any rule of the books."""
     return _make_harm_figure("ordersGoneWrong", "Orders gone wrong", len(shop.find_broken_orders(*BOOKS)))
 
 
 def measure_money_mismatch(shop: ShopRun) -> Cost:
+    """Returns the dollars wrongly charged or given away, or else by how much the accounts are off."""
     over = [balance for balance in compute_balances(shop) if balance.overcharged]
     under = [balance for balance in compute_balances(shop) if balance.undercharged]
     charged, given = compute_overcharged_figure(shop), _compute_given_away_figure(shop)
@@ -83,6 +90,7 @@ def measure_money_mismatch(shop: ShopRun) -> Cost:
 
 
 def measure_stock_mismatch(shop: ShopRun) -> Cost:
+    """Returns how many units of stock the inventory miscounted, by order or else from the totals."""
     wrong = [balance for balance in compute_balances(shop) if balance.miscounted_units]
     totals = max(
         (abs(audit.books.units_taken - audit.books.units_shipped) for audit in shop.audits), default=0
@@ -94,6 +102,7 @@ def measure_stock_mismatch(shop: ShopRun) -> Cost:
 
 
 def measure_only_paid_or_shipped(shop: ShopRun) -> Cost:
+    """Returns how many orders were paid but not shipped, or shipped but not paid, with the amounts."""
     unshipped = [balance for balance in compute_balances(shop) if balance.charges > 0 >= balance.parcels]
     unpaid = [balance for balance in compute_balances(shop) if balance.parcels > 0 >= balance.charges]
     clauses = []
@@ -111,6 +120,7 @@ def measure_only_paid_or_shipped(shop: ShopRun) -> Cost:
 
 
 def measure_unfinished_orders(shop: ShopRun) -> Cost:
+    """Returns how many orders broke the rule `ordersFinished`, by staying unfinished or half done."""
     orders = shop.find_broken_orders("ordersFinished")
     # Otherwise some have ended, but with effects that do not fit their end.
     state = "unfinished" if all(shop.get_state(order) not in FINAL for order in orders) else "half done"
@@ -121,6 +131,7 @@ def measure_unfinished_orders(shop: ShopRun) -> Cost:
 
 
 def measure_repeated_effects(shop: ShopRun) -> Cost:
+    """Returns how many orders had a step happen more than once, and what the shop gave away."""
     repeats: dict[str, list[int]] = {}
     for audit in shop.audits:
         for (_, effect), count in audit.counts.items():
@@ -139,6 +150,7 @@ def measure_repeated_effects(shop: ShopRun) -> Cost:
 
 
 def measure_effects_without_order(shop: ShopRun) -> Cost:
+    """Returns how many orders the services acted on although the orders service never stored them."""
     orders = shop.find_broken_orders("effectsHaveOrders")
     clause = f"services acted on {format_count(len(orders), 'order')} that the orders service does not have"
     figure = _make_harm_figure("ordersInvented", "Orders acted on but never stored", len(orders))
@@ -146,6 +158,7 @@ def measure_effects_without_order(shop: ShopRun) -> Cost:
 
 
 def measure_broken_answers(shop: ShopRun) -> Cost:
+    """Returns how many orders ended otherwise than their customers were told."""
     orders = shop.find_broken_orders("answersKept")
     clause = f"customers were told something untrue about {format_count(len(orders), 'order')}"
     return _make_cost_for_orders(
@@ -190,12 +203,14 @@ def _list_first_read_times(reads_and_orders: Iterable[tuple[Operation, str]]) ->
 
 
 def measure_half_done_reads(shop: ShopRun) -> Cost:
+    """Returns how many orders customers saw half done, each dated by the first such read."""
     times = _list_first_read_times(observations.find_half_done_reads(shop))
     figure = _make_harm_figure("ordersSeenHalfDone", "Orders seen half done", len(times))
     return _make_cost_at_times(times, f"customers saw {format_count(len(times), 'order')} half done", figure)
 
 
 def measure_unknown_progress(shop: ShopRun) -> Cost:
+    """Returns how many orders showed as pending long after their first step, and the longest delay."""
     lagging_reads = list(observations.find_lagging_reads(shop))
     times = _list_first_read_times((read, order) for read, order, _ in lagging_reads)
     longest = format_duration(max((delay_ns for _, _, delay_ns in lagging_reads), default=0))
@@ -208,6 +223,7 @@ def measure_unknown_progress(shop: ShopRun) -> Cost:
 
 
 def measure_blocked_requests(shop: ShopRun) -> Cost:
+    """Returns how many requests failed waiting for a locked row, and for how long any request was blocked."""
     waited, doubts = observations.find_blocked_requests(shop), observations.find_in_doubt_transactions(shop)
     # A blocked request is dated by when the holder of its lock got stuck, whatever other fault came later.
     times: list[int] = []
@@ -235,6 +251,7 @@ def _compute_covered_ns(operations: Sequence[Operation]) -> int:
 
 
 def measure_missing_own_orders(shop: ShopRun) -> Cost:
+    """Returns how many reads lacked the customer's own accepted order, and the longest such delay."""
     missing = list(observations.find_reads_missing_own_order(shop))
     longest = format_duration(max((read.start - (placed.end or 0) for read, placed in missing), default=0))
     reads = format_count(len(missing), "read")
@@ -244,6 +261,7 @@ def measure_missing_own_orders(shop: ShopRun) -> Cost:
 
 
 def measure_wrong_read_model(shop: ShopRun) -> Cost:
+    """Returns how many orders a read model was still wrong about in the end, dated by their last change."""
     orders = shop.find_broken_orders("readModelsAgree")
     clause = f"a read model stayed wrong about {len(orders):,} of {format_count(len(shop.orders), 'order')}"
     # An order's last change is the event that the projector missed or misread.
@@ -266,6 +284,7 @@ def measure_repeated_mails(shop: ShopRun) -> Cost:
 
 
 def measure_differing_replays(shop: ShopRun) -> Cost:
+    """Returns at how many log positions a rebuilt read model differed from the original."""
     pairs = list(observations.pair_replayed_checkpoints(shop))
     times = [replay.time_ns for original, replay in pairs if original.facts.digest != replay.facts.digest]
     positions = f"{len(times):,} of {format_count(len(pairs), 'position')}"

@@ -60,10 +60,12 @@ class ShopRun:
 
     @cached_property
     def settings(self) -> Settings:
+        """The shop's spec as flat settings, with the defaults filled in."""
         return flatten_settings(OrderProcessingSpec.model_validate(self.run.settings))
 
     @cached_property
     def audits(self) -> list[Audit]:
+        """Each customer's audit: the books as read at the end, and the replies that the customer got."""
         replies: dict[str | None, list[ReportedState]] = defaultdict(list)
         for customer, reply in self._iter_replies():
             replies[customer].append(reply)
@@ -89,6 +91,7 @@ class ShopRun:
 
     @cached_property
     def orders(self) -> dict[str, OrderRow]:
+        """The stored row of each order in any audit, by order id."""
         rows: dict[str, OrderRow] = {}
         for audit in self.audits:
             rows |= {row.id: row for row in audit.books.orders}
@@ -128,6 +131,7 @@ class ShopRun:
         return not any(self.problems[name] for name in BOOKS)
 
     def list_cancellations(self, order: str) -> list[Operation]:
+        """Returns the customer's requests to cancel this order, whatever their outcome."""
         return [cancellation for cancellation in self.cancellations if cancellation.value["order"] == order]
 
     def find_fault_windows(self, role: str) -> list[tuple[int, int]]:
@@ -164,6 +168,7 @@ class ShopRun:
 
     @cached_property
     def _epoch_ns(self) -> int:
+        """The Unix time in nanoseconds at which the history's clock is zero; 0 if no event has a time."""
         dated = (event for event in self.run.events if event.time_ns is not None)
         return next((parse_wall_ns(event.wall_time) - (event.time_ns or 0) for event in dated), 0)
 

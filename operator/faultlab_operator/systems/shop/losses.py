@@ -52,6 +52,7 @@ def compute_balances(shop: ShopRun) -> list[OrderBalance]:
 
 
 def _compute_balance(audit: Audit, order: str, units: int) -> OrderBalance:
+    """Returns an order's price and its net numbers of reservations, charges and parcels in the audit."""
     return OrderBalance(
         order,
         audit.customer,

@@ -84,6 +84,9 @@ class InDoubtTransaction(NamedTuple):
         return math.inf if self.resolution is None else self.resolution.time_ns - self.began_ns
 
     def is_open_at(self, time_ns: int) -> bool:
+        """Returns whether the transaction was in doubt at that time: the doubt had begun, and was not yet
+        resolved.
+        """
         return self.began_ns <= time_ns and (self.resolution is None or time_ns <= self.resolution.time_ns)
 
 

@@ -33,6 +33,9 @@ def find_order_onsets(shop: ShopRun, orders: Iterable[str]) -> dict[str, int]:
 
 
 def _find_break_time(shop: ShopRun, order: str) -> int:
+    """Returns when the order last made normal progress or, if no fault had touched it by then, the start of a
+    fault that followed closely.
+    """
     began_ns, stopped_ns = _find_last_progress(shop, order)
     faults = shop.run.faults
     if any(start <= stopped_ns and began_ns <= end for start, end in faults):

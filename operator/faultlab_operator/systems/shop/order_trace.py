@@ -36,6 +36,7 @@ def build_order_trace(shop: ShopRun, order: str) -> TableRecord:
 
 
 def _trace_requests(shop: ShopRun, order: str) -> Iterator[TraceStep]:
+    """Yields a step for each request to place or cancel the order, and a step for each reply."""
     placed = [shop.placements[order]] if order in shop.placements else []
     for request in (*placed, *shop.list_cancellations(order)):
         yield request.start, "customer", "ordered" if request.f == "order" else "asked to cancel"
@@ -44,6 +45,7 @@ def _trace_requests(shop: ShopRun, order: str) -> Iterator[TraceStep]:
 
 
 def _describe_reply(request: Operation) -> str:
+    """Returns what the customer learned, as a phrase: the result, no definite answer, or a refusal."""
     if request.outcome == "ok":
         return f"was told: {request.result}"
     if request.outcome == "info":
@@ -69,6 +71,7 @@ def _trace_rows(shop: ShopRun, order: str) -> Iterator[TraceStep]:
 
 
 def _trace_events(shop: ShopRun, order: str) -> Iterator[TraceStep]:
+    """Yields a step for each member's report about the order: saga actions, late outbox rows and doubts."""
     for event_type, text in _SAGA_EVENTS.items():
         for report in shop.list_reports(event_type, SagaAction):
             if report.facts.order == order:

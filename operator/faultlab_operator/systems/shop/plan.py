@@ -103,4 +103,5 @@ def build_plan(spec: OrderProcessingSpec) -> Plan:
 
 @cache
 def _read_postgres_script() -> str:
+    """Returns the text of the package's `postgres.sh`, which is read only once."""
     return files(__package__).joinpath("postgres.sh").read_text()

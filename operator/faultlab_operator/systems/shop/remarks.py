@@ -41,6 +41,10 @@ def build_remarks(shop: ShopRun) -> list[Remark]:
 
 
 def _explain_damage(shop: ShopRun) -> Iterator[Remark]:
+    """Yields the weakness to blame, if known, and what happened to the first broken order.
+
+    The books must have a problem.
+    """
     weakness = find_culprit(shop)
     if weakness is not None:
         yield Remark(weakness.explanation)
@@ -72,6 +76,9 @@ def _describe_order(shop: ShopRun, order: str) -> str:
 
 
 def _explain_in_doubt(shop: ShopRun) -> Iterator[Remark]:
+    """Yields remarks on the longest transaction in doubt, and on how the coordinator's log decided the
+    doubts.
+    """
     doubts = observations.find_in_doubt_transactions(shop)
     if not doubts:
         return
@@ -134,6 +141,7 @@ def _explain_isolation(shop: ShopRun) -> Iterator[Remark]:
 
 
 def _explain_read_models(shop: ShopRun) -> Iterator[Remark]:
+    """Yields remarks on whether and why the read models, if any, were wrong, behind or rebuilt."""
     if not shop.settings.read_model:
         return
     wrong = shop.problems["readModelsAgree"]
@@ -166,11 +174,13 @@ def _explain_read_models(shop: ShopRun) -> Iterator[Remark]:
 
 
 def describe_correct_read_models(shop: ShopRun) -> str:
+    """Returns the sentence that every read model was right about all orders in the end."""
     owner = "each projector's" if len(shop.audits[0].books.read_models) > 1 else "the projector's"
     return f"In the end {owner} read model was right about all {len(shop.orders):,} orders."
 
 
 def _explain_queue_losses(shop: ShopRun, order: str | None) -> Iterator[Remark]:
+    """Yields a remark on why projectors miss events with a queue, if there were several or one restarted."""
     starts = [event.subject or "" for event in shop.run.events if event.type == "Started"]
     projectors = [member for member in starts if has_role(member, "projector")]
     consequences = []
@@ -184,6 +194,9 @@ def _explain_queue_losses(shop: ShopRun, order: str | None) -> Iterator[Remark]:
 
 
 def _explain_recoveries(shop: ShopRun) -> Iterator[Remark]:
+    """Yields a remark for each safeguard that acted: an early compensation's note, the outbox relay, resumed
+    sagas, and inboxes.
+    """
     for late in shop.list_reports("LateStepIgnored", SagaAction)[:1]:
         order, action = late.facts.order, late.facts.action
         text = (
@@ -215,6 +228,7 @@ def _explain_recoveries(shop: ShopRun) -> Iterator[Remark]:
 
 
 def _describe_latencies(shop: ShopRun) -> Iterator[Remark]:
+    """Yields a remark on the customers' median waits in the last period, if the run had faults."""
     for speed in measure_speeds(shop)[-1:]:
         if not shop.run.faults or speed.answer_ns is None or speed.finish_ns is None:
             return
@@ -231,6 +245,7 @@ def _describe_latencies(shop: ShopRun) -> Iterator[Remark]:
 
 
 def _describe_compensations(shop: ShopRun) -> Iterator[Remark]:
+    """Yields a remark on how many orders failed after their first step and were undone, if any."""
     if undone := [order for order in shop.ledger if shop.get_state(order) == "rejected"]:
         text = f"{format_count(len(undone), 'order')} failed after the first step"
         yield Remark(f"{text}; compensations undid every step that had been done.", undone[0])

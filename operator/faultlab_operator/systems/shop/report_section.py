@@ -61,10 +61,12 @@ def build_report_section(run: SystemRun) -> ReportSection:
 
 
 def _to_sentence(clause: str) -> str:
+    """Capitalizes the clause, and ends it with a period."""
     return f"{clause[0].upper()}{clause[1:]}."
 
 
 def _describe_result(shop: ShopRun) -> str:
+    """Returns a sentence on whether the books balance, with the orders shipped and paid or the damage."""
     if not shop.books_balance:
         return f"The books do not balance: {damage.measure_books(shop).damage.clause}."
     states = Counter(row.state for row in shop.orders.values())
@@ -77,6 +79,7 @@ def _describe_result(shop: ShopRun) -> str:
 
 
 def _describe_blocked_requests(shop: ShopRun) -> Iterator[str]:
+    """Yields a sentence on how many requests failed waiting for a locked row, when and how long, if any."""
     if waited := observations.find_blocked_requests(shop):
         longest = format_duration(max((request.completed or 0) - request.start for request in waited))
         span = f"Between {format_history_time(waited[0].start)} and {format_history_time(waited[-1].start)}"
@@ -99,6 +102,7 @@ def _describe_read_anomalies(shop: ShopRun) -> Iterator[str]:
 
 
 def _describe_read_models(shop: ShopRun) -> Iterator[str]:
+    """Yields sentences on whether the read models and their replays were right, and on repeated mails."""
     if shop.problems["readModelsAgree"]:
         yield _to_sentence(damage.measure_wrong_read_model(shop).damage.clause)
     elif shop.is_audited and shop.audits[0].books.read_models:

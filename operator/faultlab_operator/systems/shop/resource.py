@@ -34,6 +34,7 @@ _LOSES_MESSAGES: Final = (
 
 
 def _cel_is_unchanged(field: str) -> str:
+    """Returns a CEL expression that is true if an update leaves the optional field equal, or still unset."""
     new, old = f"self.{field}", f"oldSelf.{field}"
     return f"(has({new}) ? has({old}) && {new} == {old} : !has({old}))"
 

@@ -43,6 +43,7 @@ def measure_speeds(shop: ShopRun) -> list[PeriodSpeed]:
 
 
 def _measure_period(shop: ShopRun, period: str, start_ns: int, end_ns: int) -> PeriodSpeed:
+    """Returns a period's rates of orders offered and finished, and the median times to answer and confirm."""
     offered = finished = all_finished = 0
     answer_times, confirm_times = [], []
     for order, placed in shop.placements.items():
@@ -76,10 +77,12 @@ def _find_finish_time(shop: ShopRun, order: str) -> int | None:
 
 
 def _median(values: Sequence[int]) -> int | None:
+    """Returns the median rounded to an integer, or None if there are no values."""
     return round(median(values)) if values else None
 
 
 def build_speed_table(periods: Sequence[PeriodSpeed]) -> TableRecord:
+    """Returns a table of each period's orders placed and finished per second, and their median latencies."""
     rows: list[tuple[str, ...]] = []
     for speed in periods:
         latencies = ["-" if ns is None else format_duration(ns) for ns in (speed.answer_ns, speed.finish_ns)]

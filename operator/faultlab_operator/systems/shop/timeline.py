@@ -22,6 +22,7 @@ _MAX_NAMED: Final = 3
 
 
 def narrate_events(shop: ShopRun) -> tuple[Sentence, ...]:
+    """Returns sentences on doubts, sagas, messages and changed projections, not sorted by time."""
     return (
         *_narrate_in_doubt(shop),
         *_narrate_sagas(shop),
@@ -31,6 +32,7 @@ def narrate_events(shop: ShopRun) -> tuple[Sentence, ...]:
 
 
 def _format_step(report: MemberReport[SagaAction]) -> str:
+    """Returns a saga step as its action followed by the order's short name."""
     return f"{report.facts.action} {strip_load_prefix(report.facts.order)}"
 
 
@@ -67,6 +69,7 @@ def describe_doubt(shop: ShopRun, doubt: InDoubtTransaction) -> str:
 
 
 def _narrate_in_doubt(shop: ShopRun) -> Iterator[Sentence]:
+    """Yields when the longest transactions in doubt began, were found still prepared, and were decided."""
     survived = {
         prepared.facts.order: prepared for prepared in reversed(shop.list_reports("StillPrepared", InDoubt))
     }
@@ -86,6 +89,7 @@ def _narrate_in_doubt(shop: ShopRun) -> Iterator[Sentence]:
 
 
 def _narrate_sagas(shop: ShopRun) -> Iterator[Sentence]:
+    """Yields sentences on resumed sagas, steps that timed out, and compensations that overtook their step."""
     for resumed in shop.list_reports("SagasResumed", ResumedSagas):
         steps = [f"{action} {strip_load_prefix(order)}" for order, action in resumed.facts.commands.items()]
         listed = join_names(steps if len(steps) <= _MAX_NAMED else [*steps[:_MAX_NAMED], "others"])
@@ -119,10 +123,12 @@ def find_most_overtaken_row(shop: ShopRun) -> MemberReport[LateRow] | None:
 
 
 def _count_overtakers(late: MemberReport[LateRow]) -> int:
+    """Returns by how many row numbers the outbox relay had passed the late row."""
     return late.facts.after - late.facts.number
 
 
 def describe_late_row(row: LateRow) -> str:
+    """Returns a sentence on an outbox row sent after later rows, and why the relay still found it."""
     return (
         f"Outbox row {row.number:,} ({strip_load_prefix(row.order)}) was still unsent after row "
         f"{row.after:,} had been "
@@ -131,11 +137,15 @@ def describe_late_row(row: LateRow) -> str:
 
 
 def describe_gap(report: MemberReport[OffsetJump]) -> str:
+    """Returns a sentence that a member missed messages because its log had already dropped them."""
     offsets = f"offset {report.facts.wanted:,} and got {report.facts.got:,}"
     return f"{report.member} asked its log for {offsets}: the log had dropped the messages in between."
 
 
 def _narrate_messages(shop: ShopRun) -> Iterator[Sentence]:
+    """Yields sentences on ignored duplicates, the most overtaken outbox row, missed messages and truncated
+    logs.
+    """
     duplicates = shop.list_reports("DuplicateIgnored", SagaAction)
     first = {(duplicate.member, duplicate.facts.action): duplicate for duplicate in reversed(duplicates)}
     for report in first.values():
@@ -166,6 +176,7 @@ def find_projection_changes(
 
 
 def _narrate_projection_changes(shop: ShopRun) -> Iterator[Sentence]:
+    """Yields a sentence for each projector whose replacement reread the log with another projection."""
     for old, new in find_projection_changes(shop):
         text = (
             f"{old.member} had applied at least {format_count(old.facts.position, 'event')} with the "

@@ -93,6 +93,7 @@ def derive_membership_events(before: RaftClusterStatus, after: RaftClusterStatus
 
 
 def _describe_change(before: RaftClusterStatus, after: RaftClusterStatus) -> str:
+    """Returns a message that lists the current voters, and the ids that were added and removed."""
     assert before.configuration is not None
     assert after.configuration is not None
     old, new = _get_previous_voter_ids(before.configuration), _get_ids(after.configuration.voters)
@@ -105,6 +106,7 @@ def _describe_change(before: RaftClusterStatus, after: RaftClusterStatus) -> str
 
 
 def _compute_replacement_condition(refusal: RefusingMember, outcome: MembershipResult) -> ConditionValue:
+    """Returns a false condition saying that a member without its data is being replaced, or why not yet."""
     detail = f" ({refusal.explanation})" if refusal.explanation else ""
     if refusal.blocked:
         clauses = [f"{refusal.name} must be replaced{detail}, but not now: {refusal.blocked}"]
@@ -133,6 +135,7 @@ def _choose_reason(cluster: RaftCluster, configuration: ConfigurationStatus) -> 
 
 
 def _describe_learners(configuration: ConfigurationStatus, leader: RaftStatus | None) -> list[str]:
+    """Returns a clause for each learner, with the number of entries that it has if the leader knows it."""
     clauses = []
     for member in configuration.learners:
         progress = leader.peers.get(member.name) if leader is not None else None
@@ -145,11 +148,13 @@ def _describe_learners(configuration: ConfigurationStatus, leader: RaftStatus | 
 
 
 def _describe_leaving(configuration: ConfigurationStatus, desired: Iterable[str]) -> list[str]:
+    """Returns one clause that names the voters that are not desired, or an empty list if there are none."""
     leaving = sorted(get_names((*configuration.voters, *configuration.outgoing)) - set(desired))
     return [f"{', '.join(leaving)} {pluralize(len(leaving), 'is', 'are')} to go"] if leaving else []
 
 
 def _describe_voters(members: Iterable[str]) -> str:
+    """Returns a clause such as `3 members decide: a, b, c`, or `a decides alone`."""
     listed = sorted(members)
     if len(listed) == 1:
         return f"{listed[0]} decides alone"
@@ -157,6 +162,7 @@ def _describe_voters(members: Iterable[str]) -> str:
 
 
 def _format_pod_count(surplus: int) -> str:
+    """Returns `one pod is` or `N pods are`."""
     return "one pod is" if surplus == 1 else f"{surplus} pods are"
 
 
@@ -169,6 +175,7 @@ def _get_ids(members: Iterable[ConfigurationMember]) -> set[str]:
 
 
 def _get_all_ids(configuration: Configuration) -> set[str]:
+    """Returns the ids of the configuration's voters, outgoing voters and learners."""
     return _get_ids((*configuration.voters, *configuration.outgoing, *configuration.learners))
 
 

@@ -118,8 +118,10 @@ def _get_term(status: RaftStatus) -> int:
 
 
 def _to_identities(members: Iterable[ConfigurationMember]) -> tuple[MemberIdentity, ...]:
+    """Converts the members in a resource's status to identities of name and id."""
     return tuple(MemberIdentity(member.name, member.id) for member in members)
 
 
 def _to_status_members(members: Iterable[MemberIdentity]) -> list[ConfigurationMember]:
+    """Converts identities to the entries that a resource's status lists."""
     return [ConfigurationMember(name=member.name, id=member.id) for member in members]

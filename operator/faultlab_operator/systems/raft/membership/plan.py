@@ -23,6 +23,7 @@ INITIALIZED = "Initialized"
 
 
 def list_desired_members(cluster: RaftCluster) -> tuple[str, ...]:
+    """Returns the names of the members that `spec.replicas` asks for."""
     return list_member_names(cluster.metadata.name, cluster.spec.replicas)
 
 

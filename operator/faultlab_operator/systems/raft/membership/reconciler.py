@@ -51,6 +51,7 @@ class MembershipReconciler:
         """The cluster's uid, and the number of pods beyond which there are no volumes."""
 
     def forget(self, key: Key) -> None:
+        """Drops the record that the cluster's leftover volumes have been removed."""
         self._cleared.pop(key, None)
 
     async def reconcile(
@@ -163,6 +164,7 @@ class MembershipReconciler:
 
 
 def _describe_refusal(member: str, error: MemberRefused) -> str:
+    """Returns why a member refused a command: it must hand over first, another leads, or the error's text."""
     if error.leader == member:
         return f"{member} must hand over first and has no successor yet"
     return f"{error.leader} has taken over from {member}" if error.leader else str(error)

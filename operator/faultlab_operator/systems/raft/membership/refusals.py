@@ -53,6 +53,7 @@ def is_refused(pod: Object) -> bool:
 
 
 def get_refused_id(pod: Object) -> str | None:
+    """Returns the member's id when its refusal to start was first seen, or None if none is noted."""
     member_id: str | None = (pod["metadata"].get("annotations") or {}).get(REFUSED_AS)
     return member_id
 
@@ -140,6 +141,7 @@ def _find_data_loss_exit(pod: Object) -> Mapping[str, Any] | None:
 
 
 def _is_running(pod: Object) -> bool:
+    """Returns whether any container of the pod is running."""
     containers = (pod.get("status") or {}).get("containerStatuses") or ()
     return any("running" in (container.get("state") or {}) for container in containers)
 
