@@ -156,6 +156,7 @@ def load_case(path: Path, simulation: SimulationSpec) -> Case:
 
 
 def _explain_failures(console: Console, campaign: Campaign, tally: CampaignTally) -> None:
+    """Explains the lowest `MAX_FAILURES` failed seeds, and lists up to 20 more by number."""
     simulation = campaign.simulation
     failed = sorted(tally.failed, key=lambda outcome: outcome.seed)
     for outcome in failed[:MAX_FAILURES]:
@@ -211,6 +212,10 @@ def _write_case_files(console: Console, folder: Path, case: Case, reported: str 
 
 
 def _print_summary(console: Console, campaign: Campaign, tally: CampaignTally, elapsed_s: float) -> None:
+    """Prints the campaign's speed and the situations reached.
+
+    If no seed failed, also lists the situations that were missed.
+    """
     rate = tally.runs / max(elapsed_s, 1e-9) * 60
     console.print(
         f"{tally.runs} of {len(campaign.seeds)} seeds in {elapsed_s:.1f} s on {campaign.jobs} processes:"
@@ -244,6 +249,7 @@ def _print_summary(console: Console, campaign: Campaign, tally: CampaignTally, e
 def _build_statistics(
     campaign: Campaign, tally: CampaignTally, elapsed_s: float, missed: Sequence[str]
 ) -> dict[str, Any]:
+    """Returns the campaign's speed, failed seeds and situations as a document for JSON."""
     return {
         "firstSeed": campaign.seeds[0],
         "seeds": tally.runs,
@@ -257,6 +263,7 @@ def _build_statistics(
 
 
 def _write_statistics(path: Path, statistics: dict[str, Any]) -> None:
+    """Writes the statistics as JSON, creating the folder. Raises CliError if the write fails."""
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(msgspec.json.format(msgspec.json.encode(statistics), indent=2) + b"\n")

@@ -35,6 +35,7 @@ def complete_scenarios(incomplete: str) -> list[str]:
 
 
 def complete_faults(incomplete: str) -> list[str]:
+    """Returns the names of the bundled faults that begin with the typed text."""
     return _complete_from_library(FAULTS, incomplete)
 
 
@@ -54,10 +55,12 @@ def complete_objects(ctx: typer.Context, incomplete: str) -> list[str]:
 
 
 def complete_pods(ctx: typer.Context, incomplete: str) -> list[str]:
+    """Returns the names of the pods in the command's namespace that begin with the typed text."""
     return _complete_object_names("pods", ctx, incomplete)
 
 
 def _complete_from_library(shelf: ManifestLibrary, incomplete: str) -> list[str]:
+    """Returns the names of the library's manifests that begin with the typed text."""
     return [name for name in shelf.list_names() if name.startswith(incomplete)]
 
 
@@ -73,6 +76,10 @@ def _read_own_kinds() -> Iterator[str]:
 
 
 def _complete_object_names(kind: str, ctx: typer.Context, incomplete: str) -> list[str]:
+    """Returns the names of a kind's objects that begin with the typed text.
+
+    Returns none if an option selects a world or cluster, or if the lookup fails.
+    """
     params: dict[str, Any] = ctx.params
     if not kind or any(params.get(option) for option in ("world", "context", "kubeconfig")):
         return []  # A cluster may take its time to answer.

@@ -69,6 +69,7 @@ def normalize_term(phrase: str) -> Sequence[str]:
 
 
 def _singularize(word: str) -> str:
+    """Strips a plural's -s, or turns -ies into -y, in a word of more than three letters."""
     if len(word) <= 3:
         return word
     return word[:-3] + "y" if word.endswith("ies") else word.removesuffix("s")

@@ -139,6 +139,7 @@ def build_masker(variables: Mapping[str, str]) -> Masker:
 
 
 def warn_of_substitution(substitution: str, console: Console) -> None:
+    """Prints the message about a substituted image as a warning, unless the message is empty."""
     if substitution:
         console.print(Text(f"Warning: {substitution}", style="yellow"), soft_wrap=True)
 

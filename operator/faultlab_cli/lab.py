@@ -132,6 +132,7 @@ def stop(*, purge: bool) -> bool:
 
 
 def _find_pages_port() -> int:
+    """Returns `PAGES_PORT` if it is free on the loopback, and otherwise any free port."""
     for port in (PAGES_PORT, 0):
         with socket.socket() as probe:
             probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

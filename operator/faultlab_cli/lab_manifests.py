@@ -64,6 +64,7 @@ def build_operator_proxy_url(pages_url: str, port: int) -> str:
 
 
 def build_operator_pod(pages_url: str) -> Document:
+    """Returns the manifest of the operator's Pod, configured for the embedded world and one user."""
     spec = {
         "serviceAccountName": OPERATOR,
         "restartPolicy": "Always",
@@ -112,6 +113,7 @@ def build_operator_pod(pages_url: str) -> Document:
 
 
 def build_agent_pod() -> Document:
+    """Returns the manifest of the agent's privileged Pod, which shares the host's network and PIDs."""
     spec = {
         "serviceAccountName": "faultlab-agent",
         "restartPolicy": "Always",
@@ -140,6 +142,7 @@ def build_agent_pod() -> Document:
 
 
 def _build_pod(name: str, spec: Document) -> Document:
+    """Returns the manifest of a Pod in the system namespace, with the lab's labels."""
     labels = {"app.kubernetes.io/name": name, "app.kubernetes.io/part-of": "faultlab"}
     metadata = {"name": name, "namespace": SYSTEM_NAMESPACE, "labels": labels}
     spec = {**spec, "enableServiceLinks": False}
@@ -151,11 +154,13 @@ def _build_namespace(name: str, labels: dict[str, str]) -> Document:
 
 
 def _build_service_account(name: str) -> Document:
+    """Returns the manifest of a ServiceAccount in the system namespace."""
     metadata = {"name": name, "namespace": SYSTEM_NAMESPACE}
     return {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata}
 
 
 def _build_volume_claim(name: str, size: str) -> Document:
+    """Returns the manifest of a ReadWriteOnce PersistentVolumeClaim in the system namespace."""
     metadata = {"name": name, "namespace": SYSTEM_NAMESPACE}
     spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}}
     return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": spec}

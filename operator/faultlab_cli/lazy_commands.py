@@ -54,6 +54,7 @@ class LazyCommands(Mapping[str, Any]):
 
 
 def _load_command(name: str, target: str) -> Any:
+    """Imports the function or Typer app at `MODULE:ATTRIBUTE`, and returns it as the named command."""
     module, _, attribute = target.partition(":")
     app = getattr(import_module(f"{__package__}.{module}"), attribute)
     if not isinstance(app, typer.Typer):

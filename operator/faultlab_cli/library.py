@@ -23,10 +23,12 @@ class ManifestLibrary:
 
     @property
     def folder(self) -> Path:
+        """The manifests' folder in the installed package, or else under `chaos/` in a source checkout."""
         installed = PACKAGE_FOLDER / "manifests" / self.plural
         return installed if installed.is_dir() else PACKAGE_FOLDER.parents[1] / "chaos" / self.plural
 
     def list_names(self) -> list[str]:
+        """Returns the sorted file names of the manifests, without `.yaml`."""
         return sorted(file.stem for file in self.folder.glob("*.yaml"))
 
     def read_text(self, name: str) -> str:
@@ -73,6 +75,7 @@ class ManifestLibrary:
         )
 
     def _suggest_names(self, name: str) -> str:
+        """Returns advice for an unknown name: up to two similar names, and the command that lists all."""
         similar = difflib.get_close_matches(name, self.list_names(), n=2)
         suggestion = f"did you mean {' or '.join(similar)}? " if similar else ""
         return f"{suggestion}`faultlab {self.plural}` lists them"

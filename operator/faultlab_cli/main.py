@@ -128,6 +128,7 @@ def main() -> None:
 
 
 def _print_error(error: CliError) -> None:
+    """Prints the error to stderr after a red "faultlab: ", with control characters escaped."""
     name = typer.style("faultlab: ", fg=typer.colors.RED)
     typer.echo(
         name + escape_controls(str(error)), err=True, color=False if os.environ.get("NO_COLOR") else None

@@ -58,6 +58,10 @@ def read_manifests(path: str) -> Iterator[Document]:
 
 
 def _read_in_file_order(path: str) -> Iterator[Document]:
+    """Yields the manifests at a path as they are written, and unpacks each List into its items.
+
+    Raises CliError for a document that is not a manifest.
+    """
     for file in list_files(path):
         source = str(file or "standard input")
         for document in read_documents(file):
@@ -128,6 +132,7 @@ def is_compose_tag(error: InputError) -> bool:
 
 
 def compose_error(source: str) -> CliError:
+    """Returns the error for a Docker Compose file, which explains how to convert the file."""
     return CliError(
         f"{source} is a Docker Compose file, and Faultlab reads Kubernetes manifests. Convert it with "
         "`kompose convert --out k8s.yaml`, then run `faultlab apply -f k8s.yaml`. "

@@ -124,13 +124,16 @@ class StoreConnection:
 
     @property
     def connected(self) -> bool:
+        """Whether a socket to a member has been opened and not closed since."""
         return self._socket is not None
 
     def close(self) -> None:
+        """Closes the socket and its port-forward."""
         self._resources.close()
         self._socket = None
 
     def _connect(self, pod: str) -> None:
+        """Connects to a pod through a new port-forward, and sends `CLIENT META ON`."""
         self._failure = ""
         self._reader = hiredis.Reader(replyError=hiredis.ReplyError)
         port = self._resources.enter_context(
@@ -143,6 +146,7 @@ class StoreConnection:
         self._exchange((b"CLIENT", b"META", b"ON"))
 
     def _note_failure(self, reason: str) -> None:
+        """Remembers the reason for the port-forward's latest failure."""
         self._failure = reason
 
     def _exchange(self, words: Sequence[bytes]) -> Any:
@@ -175,6 +179,7 @@ def _list_map_entries(reply: Any) -> list[tuple[Any, Any]]:
 
 
 def _format_hint(store: StoreConnection) -> str:
+    """Returns the prompt's short hint, which names the store's own commands if SET is not among them."""
     commands = store.fetch_own_commands()
     if not commands or "SET" in commands:
         return HINT
@@ -182,6 +187,7 @@ def _format_hint(store: StoreConnection) -> str:
 
 
 def _format_help(store: StoreConnection) -> str:
+    """Returns the text for `help`: the store's own commands, or the standard help if it lists none."""
     commands = store.fetch_own_commands()
     if not commands:
         return HELP
@@ -324,6 +330,7 @@ def format_raw_reply(reply: Any) -> Iterator[str]:
 
 
 def _quote(text: str) -> str:
+    """Wraps text in double quotes, and escapes backslashes, quotes and line breaks."""
     return (
         '"' + text.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n").replace("\r", "\\r") + '"'
     )

@@ -66,6 +66,7 @@ class StorePodFinder:
         )
 
     def _make_no_such_member_error(self, member: str, running: Sequence[str]) -> CliError:
+        """Returns the error for a member that is not running, which lists the running members."""
         running_names = ", ".join(running) or "none"
         return CliError(f"{member} is not a running member of {self._name}; running: {running_names}")
 
@@ -114,6 +115,7 @@ class StorePodFinder:
     def _make_port_forward_error(
         self, protocol: str, members: Sequence[str], ports: Sequence[int]
     ) -> CliError:
+        """Returns the error for a third-party system, with the commands to reach it by a port-forward."""
         is_store = protocol not in ("http", "tcp")
         # A service's members include its database and its cache, and its port is that of a Service.
         pod, port = (members[0], ports[0]) if is_store and members and ports else ("POD", "PORT")
@@ -127,15 +129,18 @@ class StorePodFinder:
         return CliError("\n  ".join(lines))
 
     def _format_port_forward_command(self, pod: str, port: int | str) -> str:
+        """Returns the `faultlab port-forward` command from the suggested local port to a pod's port."""
         return f"faultlab port-forward {pod} {_LOCAL_PORT}:{port}{self._cli_options}"
 
     def _find_protocol(self, kind: str) -> str:
+        """Returns the protocol that the system speaks, or "" if the kind is unknown or the object missing."""
         from faultlab_operator.systems import SYSTEMS
 
         manifest = self._find_manifest(kind) if kind in SYSTEMS else None
         return "" if manifest is None else SYSTEMS[kind].clients.speaks(_parse_system(kind, manifest))
 
     def _find_manifest(self, kind: str) -> Document | None:
+        """Fetches the system's object of the given kind, or returns None if there is no such object."""
         from faultlab_operator.resources.base import API_VERSION
         from faultlab_operator.systems import SYSTEMS
 
@@ -144,6 +149,7 @@ class StorePodFinder:
 
 
 def _parse_system(kind: str, manifest: Document) -> object:
+    """Parses a system's manifest into its resource class. Raises CliError if the manifest is invalid."""
     from faultlab_operator.systems import SYSTEMS
 
     try:
@@ -153,10 +159,12 @@ def _parse_system(kind: str, manifest: Document) -> object:
 
 
 def _get_system_kind(pod: Document) -> str:
+    """Returns the kind of the pod's system from its label, or the string "None" without the label."""
     return str((pod["metadata"].get("labels") or {}).get(SYSTEM_KIND))
 
 
 def _serves_clients(pod: Document) -> bool:
+    """Returns whether a pod takes clients' requests, which is assumed for an unknown kind of system."""
     from faultlab_operator.systems import SYSTEMS
 
     system = SYSTEMS.get(_get_system_kind(pod))
@@ -172,4 +180,5 @@ def _find_client_container(pod: Document) -> Document:
 
 
 def _is_running(pod: Document) -> bool:
+    """Returns whether the pod's phase is Running, whether or not the pod is ready."""
     return bool(pod.get("status", {}).get("phase") == "Running")

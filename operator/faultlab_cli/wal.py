@@ -78,6 +78,10 @@ def verify(directory: Directory, as_json: AsJson = False, output: OutputOfWal = 
 
 
 def _read_reports(directory: Path, groups: int) -> "list[WalReport]":
+    """Inspects the log of each member found in `directory`.
+
+    Raises CliError with its own exit code if a log is missing, unreadable or keeps changing.
+    """
     from faultlab.runtime.files import RealFiles
     from faultlab.systems.raft.storage.inspection import (
         LogKeepsChanging,

@@ -59,6 +59,7 @@ def print_report(console: Console, report: WalReport) -> None:
 
 
 def _list_facts(report: WalReport) -> list[tuple[str, str]]:
+    """Returns a label and a text for each fact that the report has, such as hard state and snapshot."""
     facts = []
     if report.member is not None:
         facts.append(("member", f"{report.member} of cluster {report.cluster}, data {report.uuid}"))
@@ -92,10 +93,12 @@ def _create_table(title: str, *columns: str) -> Table:
 
 
 def _format_range(span: Range | None) -> str:
+    """Returns a range as FIRST-LAST, as one number if both are equal, or as "-" for None."""
     if span is None:
         return "-"
     return str(span.first) if span.first == span.last else f"{span.first}-{span.last}"
 
 
 def _format_hard_state(state: HardState) -> str:
+    """Returns Raft's persisted term, vote and commit index as one phrase."""
     return f"term {state.term}, vote {state.vote or 'none'}, commit {state.commit}"

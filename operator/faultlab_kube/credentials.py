@@ -111,6 +111,10 @@ def create_credential_provider(
 
 
 def _build_bearer_header(token: object) -> str | None:
+    """Returns the Authorization value for a token, or None for a blank token.
+
+    Raises CredentialsError unless the token is one line of ASCII.
+    """
     # HTTP clients would reject it too, but they quote the secret in their error.
     if not isinstance(token, str) or not (token.isascii() and token.strip().isprintable()):
         raise CredentialsError("the token must be one line of ASCII text")
@@ -118,6 +122,7 @@ def _build_bearer_header(token: object) -> str | None:
 
 
 def _read_token_file(file: Path) -> str:
+    """Returns a token file's stripped text. Raises CredentialsError if the file cannot be read."""
     try:
         return file.read_text(encoding="utf-8-sig", errors="replace").strip()
     except OSError as error:
@@ -181,12 +186,15 @@ class _ServerNameContext(ssl.SSLContext):
     server_name: str
 
     def wrap_socket(self, *args: Any, **options: Any) -> ssl.SSLSocket:
+        """Wraps a socket in TLS, with `tls-server-name` substituted for the API server's host."""
         return super().wrap_socket(*args, **self._with_server_name(options))
 
     def wrap_bio(self, *args: Any, **options: Any) -> ssl.SSLObject:
+        """Wraps memory buffers in TLS, with `tls-server-name` substituted for the API server's host."""
         return super().wrap_bio(*args, **self._with_server_name(options))
 
     def _with_server_name(self, options: Document) -> Document:
+        """Returns the options with `server_hostname` replaced, but only if it is the API server's host."""
         # aiohttp also uses this context for an HTTPS proxy, which keeps its own name.
         if (options.get("server_hostname") or "").rstrip(".") != self.host.rstrip("."):
             return options
@@ -194,6 +202,10 @@ class _ServerNameContext(ssl.SSLContext):
 
 
 def _create_verifying_context(cluster: Document, default: Callable[[], ssl.SSLContext]) -> ssl.SSLContext:
+    """Returns a TLS context that trusts the cluster's CA and honors `tls-server-name`.
+
+    `insecure-skip-tls-verify` applies only if no CA is given.
+    """
     authority: Document = {}
     if data := cluster.get("certificate-authority-data"):
         authority["cadata"] = _decode_base64(data).decode()
@@ -251,6 +263,10 @@ def _load_client_certificate(context: ssl.SSLContext, certificate: bytes, key: b
 
 
 def _read_data_or_file(user: Document, name: str) -> bytes:
+    """Returns the decoded field NAME-data, or else the content of the file in the field NAME.
+
+    Raises ValueError if the user has neither.
+    """
     if data := user.get(f"{name}-data"):
         return _decode_base64(data)
     if not user.get(name):
@@ -259,4 +275,5 @@ def _read_data_or_file(user: Document, name: str) -> bytes:
 
 
 def _decode_base64(data: str) -> bytes:
+    """Decodes base64, and ignores characters outside its alphabet, such as line breaks."""
     return base64.b64decode(data, validate=False)

@@ -85,6 +85,7 @@ class KubeconfigFiles:
         return KubeContext(selected, namespace, cluster, user, lambda: self._reread_user(selected))
 
     def _reread_user(self, context: str) -> Document:
+        """Reads the files again and returns the context's user entry, or {} if that fails."""
         try:
             return KubeconfigFiles(*self._arguments).select_context(context).user
         except KubeconfigError:
@@ -137,6 +138,10 @@ def _read_and_merge(file: Path | None, environ: Mapping[str, str]) -> tuple[str,
 
 
 def _read_document(file: Path) -> Document:
+    """Returns a kubeconfig file's first document, or {} if it has none.
+
+    Raises KubeconfigError if the file is unreadable or has wrong types.
+    """
     try:
         document: Document = next(iter(read_file(file)), {})
         schema.check_types(document, schema.FILE)
@@ -167,12 +172,14 @@ def _select_new_entries(
 
 
 def _get_entry(entries: Mapping[str, Document], kind: str, name: str) -> Document:
+    """Returns the named entry that a context refers to. Raises ValueError if it is not defined."""
     if name not in entries:
         raise ValueError(f"its {kind} {name!r} is not defined; fix it with `kubectl config set-context`")
     return entries[name]
 
 
 def _check_cluster(cluster: Document) -> None:
+    """Raises ValueError if a cluster entry has a wrong type, an invalid URL or an invalid host name."""
     schema.check_types(cluster, schema.CLUSTER, "cluster")
     server = urlsplit(cluster.get("server") or "")
     if server.scheme not in ("http", "https") or not server.hostname or server.port == 0:
@@ -183,6 +190,7 @@ def _check_cluster(cluster: Document) -> None:
 
 
 def _check_user(user: Document) -> None:
+    """Raises ValueError if a user entry has a wrong type, or an incomplete `exec` plugin."""
     schema.check_types(user, schema.USER, "user")
     if plugin := user.get("exec"):
         if not plugin.get("command"):

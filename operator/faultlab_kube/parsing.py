@@ -130,6 +130,7 @@ class _Loader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):  # type: ignore[mi
 
 
 def _construct_scalar(loader: Any, node: yaml.Node) -> Any:
+    """Converts a YAML scalar by its tag, but keeps a value with a colon, such as 12:30, as text."""
     text = loader.construct_scalar(node)
     if ":" in text:
         return text  # YAML 1.1 reads 12:30 as a number in base 60; kubectl does not.
@@ -148,6 +149,7 @@ class _TagError(yaml.MarkedYAMLError):
 
 
 def _refuse_tag(_loader: Any, _suffix: str, node: yaml.Node) -> None:
+    """Raises an error for a YAML node whose tag the loader does not know."""
     raise _TagError(node)
 
 
@@ -159,6 +161,10 @@ for _tag in ("int", "float", "bool"):
 
 
 def _parse_yaml(text: str, source: str) -> list[Any]:
+    """Returns all documents of a YAML text.
+
+    Raises InputError, naming `source`, if the text is invalid or too deeply nested.
+    """
     if match := yaml.reader.Reader.NON_PRINTABLE.search(text):
         line = text.count("\n", 0, match.start()) + 1
         raise InputError(f"{source} is not YAML: line {line}: character U+{ord(match[0]):04X} is not allowed")
@@ -176,6 +182,7 @@ def _parse_yaml(text: str, source: str) -> list[Any]:
 
 
 def _describe_syntax_error(error: yaml.MarkedYAMLError, text: str) -> str:
+    """Returns a YAML error with its line and column, and hints about likely mistakes nearby."""
     problem = ", ".join(filter(None, (error.context, error.problem)))
     problem = _QUOTED_NAME.sub(r"\1", problem)
     if (mark := error.problem_mark) is None:
@@ -264,11 +271,13 @@ class _JsonConverter:
         return value
 
     def _convert_key(self, key: Any, path: tuple[str | int, ...]) -> str:
+        """Returns a mapping's key as a string, writing a key of another type as JSON."""
         key = self.convert(key, path)
         return key if isinstance(key, str) else json.dumps(key)
 
 
 def _describe_scalar_problem(value: Any) -> str:
+    """Returns why a scalar is not a valid JSON value for Kubernetes, or an empty string if it is."""
     if isinstance(value, str):
         return "is not valid Unicode text" if not value.isascii() and _SURROGATE.search(value) else ""
     if isinstance(value, float):

@@ -53,6 +53,10 @@ def run_plugin(config: Document, cluster: Document) -> bytes:
 
 
 def _is_interactive(config: Document) -> bool:
+    """Returns whether the plugin may use the terminal.
+
+    Raises CredentialsError if the plugin requires a terminal and stdin is not one.
+    """
     mode = config.get("interactiveMode")
     if mode == "Always" and not os.isatty(0):
         raise CredentialsError(
@@ -62,6 +66,7 @@ def _is_interactive(config: Document) -> bool:
 
 
 def _build_cluster_info(cluster: Document) -> Document:
+    """Returns the cluster's details for the plugin, with the CA file's content inlined."""
     info = {field: cluster[field] for field in _CLUSTER_FIELDS if cluster.get(field)}
     if "certificate-authority-data" not in info and (file := cluster.get("certificate-authority")):
         try:

@@ -41,6 +41,9 @@ def redirect_clients(kubeconfig: Path) -> Iterator[None]:
 
 
 def _redirect_environment(patch: pytest.MonkeyPatch, kubeconfig: Path) -> None:
+    """Points KUBECONFIG and kubectl's cache at the test's world, removes overriding variables, and exempts
+    127.0.0.1 from proxies.
+    """
     for name in [name for name in os.environ if name.startswith(_OVERRIDING_VARIABLES)]:
         patch.delenv(name)
     patch.setenv("KUBECONFIG", str(kubeconfig))
@@ -67,6 +70,7 @@ def _find_cached_settings() -> Iterator[tuple[Any, str]]:
 
 
 def _warn_of_earlier_logins() -> None:
+    """Warns for each Kubernetes client library that was already configured for some cluster."""
     for owner, name in _find_cached_settings():
         host = getattr(getattr(owner, name), "host", "http://localhost")
         if host != "http://localhost":  # The libraries' placeholder.

@@ -61,6 +61,7 @@ class Cluster:
 
     @property
     def namespace(self) -> str:
+        """The namespace that methods use when none is given."""
         return self._kube.namespace
 
     @translate_errors
@@ -179,6 +180,10 @@ class Cluster:
             yield local
 
     def _read_documents(self, manifest: Manifest) -> builtins.list[Document]:
+        """Returns the objects in a dict, a YAML text, or the manifests at a path.
+
+        Raises FaultlabError if there are none, or if one is not a mapping.
+        """
         documents: builtins.list[Any]
         if isinstance(manifest, Mapping):
             source, documents = "the manifest", [dict(manifest)]
@@ -204,9 +209,11 @@ class Cluster:
             return function(*arguments)
 
     def _find_resource(self, kind: str) -> Resource:
+        """Resolves a kind's name, and retries with fresh discovery in case its CRD is new."""
         return self._retry_with_discovery(self._kube.find_resource, kind)
 
     def _build_path(self, name: str, namespace: str | None) -> str:
+        """Returns the API path of the object KIND/NAME. Raises FaultlabError for any other form."""
         kind, _, object_name = name.partition("/")
         if not kind or not object_name:
             raise FaultlabError(f"{name!r} is not KIND/NAME: write for example deployment/web")
@@ -262,6 +269,7 @@ class Cluster:
 
 
 def _describe_state(name: str, obj: Document | None) -> str:
+    """Returns an object's finalizers and status as YAML, or a sentence if there is nothing to show."""
     if obj is None:
         return f"{name} does not exist."
     status = dict(obj.get("status") or {})

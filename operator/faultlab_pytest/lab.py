@@ -47,6 +47,7 @@ class RunTarget:
 
     @property
     def is_cluster(self) -> bool:
+        """Whether the target is a real cluster: by `world`, or by a context or kubeconfig alone."""
         return self.world == "kubernetes" or (self.world is None and bool(self.context or self.kubeconfig))
 
 
@@ -131,9 +132,14 @@ class Lab:
         return self._cluster
 
     def close(self) -> None:
+        """Releases what the test has acquired, such as its cluster connection and embedded world."""
         self._resources.close()
 
     def _connect(self, target: RunTarget) -> Cluster:
+        """Connects to the target's cluster after locking it, or to an embedded world for this test.
+
+        Raises FaultlabError for a simulation.
+        """
         if target.world == "simulation":
             raise FaultlabError("a simulation has no cluster: leave --faultlab-world simulation out")
         if target.is_cluster:
@@ -182,6 +188,9 @@ class Lab:
         return [f"--only={only}", "--", str(self._locate_scenario(scenario))]
 
     def _locate_scenario(self, scenario: str | Path) -> Path:
+        """Returns the file in the test's folder if it exists, and otherwise resolves a path or a bundled
+        name.
+        """
         local_file = self._test_folder / scenario
         return local_file if local_file.is_file() else SCENARIOS.resolve_file(Path(scenario))
 
@@ -246,19 +255,23 @@ def _get_name(document: Any) -> str:
 
 
 def _as_file_name(name: str) -> str:
+    """Replaces the characters that are unsafe in a file name with `_`, and keeps the first 100."""
     return re.sub(r"[^\w.-]", "_", name)[:100]
 
 
 def _echo(text: str) -> None:
+    """Writes text to stdout at once, replacing the characters that stdout cannot encode."""
     encoding = getattr(sys.stdout, "encoding", None) or "utf-8"
     print(text.encode(encoding, "replace").decode(encoding), end="", flush=True)
 
 
 def _as_list(paths: str | Path | Sequence[str | Path]) -> list[str]:
+    """Returns one path or several as a list of strings."""
     return [str(paths)] if isinstance(paths, str | Path) else list(map(str, paths))
 
 
 def _format_settings(settings: Mapping[str, Any] | Sequence[str]) -> list[str]:
+    """Returns the settings as FIELD=VALUE strings for `--set`, with a mapping's values in YAML."""
     if isinstance(settings, Mapping):
         return [f"{field}={_as_yaml(value)}" for field, value in settings.items()]
     return [settings] if isinstance(settings, str) else list(settings)

@@ -17,6 +17,7 @@ STOP, KILL = b"s", b"k"
 
 
 def _signal_group(program: "subprocess.Popen[bytes]", *, kill: bool) -> None:
+    """Sends SIGKILL or SIGTERM to the program's process group. On Windows, always kills the program."""
     if sys.platform == "win32":
         program.kill()
         return
@@ -25,6 +26,9 @@ def _signal_group(program: "subprocess.Popen[bytes]", *, kill: bool) -> None:
 
 
 def _watch_stdin(program: "subprocess.Popen[bytes]", grace_s: float) -> None:
+    """Waits for a byte or the end of stdin, then ends the program's group: at once for `KILL`, and otherwise
+    with SIGTERM and a grace period first.
+    """
     if os.read(0, 1) != KILL:
         _signal_group(program, kill=False)
         time.sleep(grace_s)
@@ -32,6 +36,7 @@ def _watch_stdin(program: "subprocess.Popen[bytes]", grace_s: float) -> None:
 
 
 def main() -> None:
+    """Runs the program in its own session, kills the children it leaves, and exits with its code."""
     grace_s, *command = sys.argv[1:]
     try:
         program = subprocess.Popen(command, stdin=subprocess.DEVNULL, start_new_session=True)

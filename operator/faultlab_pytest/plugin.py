@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
+    """Registers the `--faultlab-*` options, which say where scenarios run and where runs are kept."""
     option = parser.getgroup("faultlab", "Faultlab: where the fixture `faultlab` runs scenarios").addoption
     option(
         "--faultlab-world",

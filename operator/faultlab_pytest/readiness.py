@@ -54,6 +54,7 @@ _BUILT_IN_GROUPS = {
 
 
 def _all_counts_equal(status: Document, counts: list[str], expected: int) -> bool:
+    """Returns whether the status has an `observedGeneration`, and each named count equals `expected`."""
     return "observedGeneration" in status and all(status.get(count, 0) == expected for count in counts)
 
 

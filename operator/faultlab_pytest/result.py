@@ -29,10 +29,12 @@ class Result:
 
     @property
     def verdict(self) -> Verdict:
+        """The run's verdict: "Pass", "Fail" or "Inconclusive"."""
         return self.document.verdict
 
     @property
     def passed(self) -> bool:
+        """Whether the verdict is Pass. An inconclusive run has not passed."""
         return self.verdict == "Pass"
 
     @property
@@ -42,10 +44,12 @@ class Result:
 
     @property
     def inconclusive(self) -> bool:
+        """Whether the run proved too little to pass or to fail."""
         return self.verdict == "Inconclusive"
 
     @property
     def report(self) -> Path:
+        """The path of the report in the run's folder."""
         return self.folder / REPORT_FILE
 
     def check(self, name: str) -> CheckRecord:
@@ -71,6 +75,9 @@ class Result:
         return "\n".join(map(escape_controls, self._iter_lines()))
 
     def _iter_lines(self) -> Iterator[str]:
+        """Yields the lines for a failed test's message: verdict, reasons, leads, proofs and the report's
+        path.
+        """
         from faultlab_operator.judge.steady.catalog import AUDIT  # Slow to import.
         from faultlab_operator.runs.lead import format_quotes, read_quotes
 
@@ -115,6 +122,7 @@ def _format_proof(evidence: Any) -> Iterator[str]:
 
 
 def _format_entry(entry: Mapping[str, Any]) -> str:
+    """Returns one entry of a check's evidence as a line: an operation, an event, or else raw JSON."""
     from faultlab_operator.report.evidence import (
         describe_operation,  # Slow to import, and only a failure needs it.
     )
@@ -145,6 +153,7 @@ class FailureExplainer:
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_runtest_call(self) -> Generator[None, Any, None]:
+        """Adds each run's result as a note to the test's AssertionError, unless the message quotes it."""
         outcome = yield
         error = outcome.excinfo[1] if outcome.excinfo else None
         if isinstance(error, AssertionError):

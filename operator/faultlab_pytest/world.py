@@ -50,6 +50,7 @@ class KubernetesWorld(Cluster):
         return self._processes[-1]
 
     def _find_obstacle(self) -> str:
+        """Describes the first of the test's processes that has crashed, or returns "" if none has."""
         for process in self._processes:
             if process.crashed:
                 last = process.output.splitlines()[-_LAST_LINES:]
@@ -81,6 +82,9 @@ def open_world(
 
 @translate_errors
 def _start_world(stack: ExitStack, folder: Path, images: Sequence[str], beside: Path) -> KubernetesWorld:
+    """Starts an embedded world in `folder`, points Kubernetes clients at it, and waits for the default
+    ServiceAccount. The cleanup goes onto `stack`.
+    """
     home = folder / "world"
     patterns = (normalize(name if ":" in name.rpartition("/")[2] else f"{name}:*") for name in images)
     table = embedded.ImageTable(

@@ -82,6 +82,7 @@ def _find_violated_checks(expect: list[Document], anomaly: str) -> list[Document
 
 
 def _find_entries(expect: list[Document], field: str, value: str) -> list[Document]:
+    """Returns the expectations whose `field` equals `value`."""
     return [entry for entry in expect if entry.get(field) == value]
 
 

@@ -70,6 +70,7 @@ class Variant:
 
     @property
     def title(self) -> str:
+        """The alternative's title, or `AS_WRITTEN` for the scenario itself."""
         return self.alternative or AS_WRITTEN
 
 
@@ -127,6 +128,7 @@ def _build_alternative(scenario: Document, alternative: Document, request: RunRe
 
 
 def _get_setting_field(setting: str) -> str:
+    """Returns the FIELD of a setting that is written as FIELD=VALUE."""
     return setting.partition("=")[0]
 
 

@@ -102,6 +102,7 @@ def connect_existing(
 
 
 def _connect_embedded(kubeconfig: str) -> "Kube":
+    """Returns a client for the embedded world that can tell whether the world has ended."""
     from faultlab_cli import lab
     from faultlab_cli.cluster.kube import connect
 

@@ -66,11 +66,13 @@ def _shorten_unsupported(match: re.Match[str]) -> str:
 
 
 def _split_error_list(match: re.Match[str]) -> str:
+    """Rewrites a matched list of errors with one error on each line. A single error stays as it is."""
     errors = _NEXT_ERROR.split(match[1])
     return "\n  ".join([" is invalid:", *errors]) if len(errors) > 1 else match[0]
 
 
 def _describe_expected_type(kind: str, path: str, expected: str) -> str:
+    """Says what to write in a field that has the wrong type, with an example if it is an object."""
     schema = _find_field_schema(kind, _split_path(path))
     field_names = sorted(schema.get("properties", {}))
     if expected != "map" or not field_names:

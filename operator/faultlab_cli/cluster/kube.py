@@ -73,9 +73,14 @@ class Resource:
 
     @property
     def api_version(self) -> str:
+        """The `apiVersion` of a manifest: GROUP/VERSION, or only the version for the core group."""
         return f"{self.group}/{self.version}" if self.group else self.version
 
     def build_path(self, namespace: str | None, name: str | None = None) -> str:
+        """Returns the URL path of the named object, or of the collection without a name.
+
+        The namespace is left out for a cluster-scoped kind.
+        """
         namespace, name = (segment and quote(check_name(segment), safe=":@") for segment in (namespace, name))
         return wire.build_path(self.api_version, self.plural, namespace if self.namespaced else None, name)
 
@@ -201,6 +206,7 @@ class Kube:
                 response.close()
 
     def _build(self, method: str, path: str, options: dict[str, Any]) -> httpx.Request:
+        """Builds a request without sending it. Raises CliError if the URL or its text is invalid."""
         try:
             return self._client.build_request(method, path, **options)
         except (httpx.InvalidURL, UnicodeError) as error:
@@ -214,6 +220,7 @@ class Kube:
             raise CliError(f"the credentials of {self.origin} cannot be used: {error}") from error
 
     def _raise_for_status(self, response: httpx.Response) -> httpx.Response:
+        """Raises ApiError for a 4xx or 5xx response, and returns any other response."""
         if response.is_error:
             response.read()
             raise ApiError(response.status_code, wire.parse_status(response.text), self.origin)
@@ -221,6 +228,7 @@ class Kube:
 
     @contextmanager
     def _translate_errors(self) -> Iterator[None]:
+        """Turns httpx's transport errors into Unreachable, with an explanation for the user."""
         try:
             yield
         except httpx.TransportError as error:
@@ -296,6 +304,7 @@ class Kube:
             yield from self._get_group_resources(group["name"], group["preferredVersion"]["version"])
 
     def _get_group_resources(self, group: str, version: str) -> list[Resource]:
+        """Returns the kinds of an API group version, which are fetched once and then cached."""
         known = self._groups.get((group, version))
         if known is None:
             found = self._fetch_discovery(f"/apis/{group}/{version}" if group else f"/api/{version}")
@@ -356,6 +365,7 @@ def _suggest_resources(name: str, known: set[str]) -> str:
 
 
 def _parse_resources(discovery: Document, group: str, version: str) -> list[Resource]:
+    """Returns the kinds in the discovery document of a group version, without subresources."""
     resources: list[Resource] = []
     for api_resource in discovery.get("resources", []):
         plural = api_resource["name"]

@@ -77,10 +77,12 @@ class _PartialDownload:
         self.discard()
 
     def discard(self) -> None:
+        """Deletes the partial file and forgets its ETag."""
         self._tag = ""
         self.file.unlink(missing_ok=True)
 
     def get_size(self) -> int:
+        """Returns the number of bytes downloaded so far, or 0 if the file does not exist."""
         return self.file.stat().st_size if self.file.exists() else 0
 
     def build_resume_headers(self) -> dict[str, str]:
@@ -298,6 +300,7 @@ class OperatorPod:
         return _Observation(None, problem, f". {INSTALL_ADVICE}", is_permanent=True)
 
     def _list_pods(self, path: str) -> list[Document]:
+        """Returns the pods at an API path that have the operator's labels."""
         return self._kube.list_objects(path, params={"labelSelector": SELECTOR})
 
 
@@ -310,10 +313,12 @@ def _is_transient(error: ApiError) -> bool:
 
 
 def _is_ready(pod: Document) -> bool:
+    """Returns whether the pod is both in the phase Running and ready."""
     return pod.get("status", {}).get("phase") == "Running" and is_pod_ready(pod)
 
 
 def _get_served_namespaces(pod: Document) -> tuple[str, ...]:
+    """Returns the namespaces in the pod's FAULTLAB_NAMESPACES, or none if the variable is not set."""
     for container in pod["spec"].get("containers", []):
         for variable in container.get("env", []):
             if variable["name"] == "FAULTLAB_NAMESPACES":
@@ -352,6 +357,7 @@ def _get_waiting_reason(pod: Document) -> tuple[str, str]:
 
 
 def _count_restarts(pod: Document) -> int:
+    """Returns the total number of restarts of the pod's containers."""
     statuses = pod.get("status", {}).get("containerStatuses", [])
     return sum(int(container.get("restartCount", 0)) for container in statuses)
 

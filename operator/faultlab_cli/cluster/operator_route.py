@@ -41,9 +41,11 @@ class OperatorRoute:
 
     @property
     def is_forwarded(self) -> bool:
+        """Whether requests go through a port-forward instead of the API server's pod proxy."""
         return self.client is not self._kube
 
     def build_path(self, path: str) -> str:
+        """Returns the path to request from `client`, with the pod proxy's prefix unless forwarded."""
         return path if self.is_forwarded else build_pod_proxy_path(self._namespace, self.pod, PORT, path)
 
     def describe_failure(self, error: CliError) -> str:
@@ -103,4 +105,5 @@ class OperatorRoute:
         )
 
     def _note_forward_error(self, reason: str) -> None:
+        """Remembers the reason for the port-forward's latest failure."""
         self._forward_error = reason

@@ -58,5 +58,6 @@ def _ensure_namespace(kube: Kube, namespace: str) -> None:
 
 
 def _build_namespace(name: str) -> Document:
+    """Returns the manifest of a Namespace with the labels in `NAMESPACE_LABELS`."""
     metadata = {"name": name, "labels": NAMESPACE_LABELS}
     return {"apiVersion": "v1", "kind": "Namespace", "metadata": metadata}

@@ -61,6 +61,7 @@ def explain_refusal(http_status: int, status: dict[str, Any], origin: str) -> st
 
 
 def _explain_forbidden(match: re.Match[str], origin: str) -> str:
+    """Rewrites a matched RBAC refusal to say who lacks which permission, and what must be bound."""
     resource = match["resource"] + (f".{match['group']}" if match["group"] else "")
     namespace = match["namespace"]
     where = f"in namespace {namespace}" if namespace else "in the whole cluster"

@@ -27,6 +27,7 @@ class _RefreshingAuth(httpx.Auth):
         self._credential = credential
 
     def auth_flow(self, request: httpx.Request) -> Generator[httpx.Request, httpx.Response, None]:
+        """Sends the request with credentials, and again after a 401 if refreshing yields new ones."""
         credential = self._credential()
         request.headers.update(credential.headers)
         response = yield request

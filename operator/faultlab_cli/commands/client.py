@@ -28,6 +28,7 @@ app = typer.Typer(
 
 
 def _check_workload(workload: str) -> str:
+    """Returns the workload's name, or raises CliError if a client cannot have such a workload."""
     from faultlab.contract.own_client import CLIENT_WORKLOADS
 
     if workload not in CLIENT_WORKLOADS:

@@ -108,6 +108,10 @@ def _get_identity(fault: dict[str, Any]) -> tuple[str, str | None, str]:
 
 
 def _parse_system_reference(text: str | None) -> dict[str, str] | None:
+    """Parses the KIND/NAME of `--system`, ignoring the kind's case.
+
+    Returns None if the option is absent, and raises CliError if it is invalid.
+    """
     from faultlab_operator.systems import SYSTEMS
 
     if text is None:

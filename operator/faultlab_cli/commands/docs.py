@@ -13,6 +13,7 @@ MAX_SEE_ALSO: Final = 4
 
 
 def _complete(incomplete: str) -> list[str]:
+    """Returns the manual's topics that the shell offers for a partly typed argument."""
     return topics.complete_topic(incomplete, pages.read_pages(pages.find_manual_folder()))
 
 

@@ -63,6 +63,7 @@ def status(output: OutputOfWorld = Output.table) -> None:
 
 
 def _build_status_document(info: "WorldInfo | None") -> dict[str, Any]:
+    """Returns whether the embedded world runs and, if so, its addresses, PID and start time."""
     if info is None:
         return {"running": False}
     from faultlab_cli.cluster.page import get_embedded_page_url

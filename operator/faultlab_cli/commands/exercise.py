@@ -12,6 +12,7 @@ from faultlab_cli.errors import CliError
 
 
 def _complete(incomplete: str) -> list[str]:
+    """Returns the exercise names that begin with the typed text, for shell completion."""
     from faultlab.course.exercises import list_exercises
 
     return [exercise.name for exercise in list_exercises() if exercise.name.startswith(incomplete)]

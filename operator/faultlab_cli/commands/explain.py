@@ -54,6 +54,10 @@ def explain(
 
 
 def _format_schema(name: str | None) -> str:
+    """Returns the JSON Schema of one kind, or of all kinds without a name.
+
+    Raises CliError for the name of a field or a check.
+    """
     if name is None:
         return json.dumps(build_json_schema(list(load_kinds().values())), indent=1)
     if paths.find_check_name(name) or (field := paths.resolve(name)).path:
@@ -62,6 +66,7 @@ def _format_schema(name: str | None) -> str:
 
 
 def _wrap(text: str, indent: int, label: str = "") -> str:
+    """Wraps text at an indentation, with `label` in the margin of the first line."""
     first = label.ljust(indent)
     return textwrap.fill(
         text, _WIDTH, initial_indent=first, subsequent_indent=" " * indent, break_on_hyphens=False
@@ -69,6 +74,7 @@ def _wrap(text: str, indent: int, label: str = "") -> str:
 
 
 def _describe_kinds() -> Iterator[str]:
+    """Yields the lines of a table of all kinds, with their short names and descriptions."""
     yield f"{'KIND':20}{'SHORT':10}DESCRIPTION"
     for kind in load_kinds().values():
         yield _wrap(kind.root.description, 30, f"{kind.name:20}{','.join(kind.short_names)} ")
@@ -76,6 +82,7 @@ def _describe_kinds() -> Iterator[str]:
 
 
 def _describe_checks() -> Iterator[str]:
+    """Yields the lines of a list of all checks by group, each with its question and anomaly."""
     from faultlab_cli.reference.checks import GROUPS, explain_checks
 
     width = max(map(len, explain_checks())) + 4
@@ -90,6 +97,7 @@ def _describe_checks() -> Iterator[str]:
 
 
 def _describe_check(name: str) -> Iterator[str]:
+    """Yields the lines that explain one check, given its name or the name of its anomaly."""
     from faultlab_cli.reference.checks import find_check
 
     explanation = find_check(name)
@@ -105,6 +113,10 @@ def _describe_check(name: str) -> Iterator[str]:
 
 
 def _describe_field(field: Field, *, recursive: bool) -> Iterator[str]:
+    """Yields the lines that explain a field, its children and its rules.
+
+    With `recursive`, a tree of names and types replaces the children and rules.
+    """
     yield f"KIND:     {field.kind.name}"
     yield f"VERSION:  {field.kind.api_version}"
     if field.path:
@@ -132,6 +144,7 @@ def _describe_field(field: Field, *, recursive: bool) -> Iterator[str]:
 
 
 def _format_type(field: Field) -> str:
+    """Returns the field's type in angle brackets, followed by `-required-` if the field is."""
     return f"<{field.type}>" + (" -required-" if field.required else "")
 
 

@@ -245,6 +245,7 @@ def _find_built_folder(resolver: "Resolver", name: str) -> "BuiltImage | None":
 
 
 def _print_table(programs: list[dict[str, Any]]) -> None:
+    """Prints a row for each build of each program, and "not pulled" for a program without builds."""
     from faultlab_cli.images import MIB
 
     rows = [("IMAGE", "VERSION", "SOURCE", "SIZE", "DIRECTORY")]

@@ -15,6 +15,7 @@ MAX_SEED: Final = 2**32 - 1
 
 
 def _complete(incomplete: str) -> list[str]:
+    """Returns the lesson names that begin with the typed text, for shell completion."""
     from faultlab.course import catalogue
 
     return [name for name in catalogue.list_lesson_names() if name.startswith(incomplete)]
@@ -71,6 +72,7 @@ def learn(
 
 
 def _parse_settings(settings: list[str]) -> dict[str, str]:
+    """Parses the NAME=VALUE pairs of `--set`. Raises CliError for a pair without `=`."""
     pairs = {}
     for setting in settings:
         name, equals, value = setting.partition("=")
@@ -81,6 +83,7 @@ def _parse_settings(settings: list[str]) -> dict[str, str]:
 
 
 def _reset() -> None:
+    """Forgets which lessons and exercises the student has done, and says so."""
     from faultlab_cli.learn import progress
 
     progress.reset()
@@ -88,6 +91,7 @@ def _reset() -> None:
 
 
 def _list_course(output: Output) -> None:
+    """Prints the chapters and exercises with the student's progress, in the chosen format."""
     from faultlab.course import play
     from faultlab.course.exercises import list_exercises
     from faultlab_cli.learn import listing, progress
@@ -107,6 +111,7 @@ def _list_course(output: Output) -> None:
 
 
 def _is_topic(name: str) -> bool:
+    """Returns whether the argument is neither a lesson's name nor a `.toml` file."""
     from faultlab.course import catalogue
 
     return not name.endswith(".toml") and name not in catalogue.list_lesson_names()
@@ -142,6 +147,10 @@ def _check_scenario(file: str, scenario: str) -> None:
 
 
 def _take_lesson(name: str, overrides: dict[str, str], seed: int | None, *, live: bool) -> None:
+    """Takes the student through a bundled lesson or a `.toml` file.
+
+    After a bundled lesson, marks it as done and suggests the next one.
+    """
     from faultlab.course import catalogue, play
     from faultlab_cli.learn import lesson_flow, listing, progress, runs
     from faultlab_cli.learn.dialogue import Dialogue, StudentQuit

@@ -26,6 +26,7 @@ class _SearchByDefault(TyperGroup):
     """A command group that treats an unknown subcommand as words to search for."""
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
+        """Resolves a known subcommand as usual, and passes any other arguments to `search`."""
         return super().resolve_command(ctx, args if args[0] in self.commands else ["search", *args])
 
 
@@ -80,12 +81,14 @@ def _search(shelf: ManifestLibrary, words: Sequence[str]) -> tuple[list[dict[str
 
 
 def _print_concepts(matching_concepts: Sequence[Concept], *, err: bool) -> None:
+    """Prints each concept's explanation and its section of the manual, to stderr if `err` is set."""
     for concept in matching_concepts:
         typer.echo(textwrap.fill(concept.text, _WIDTH, break_on_hyphens=False), err=err)
         typer.echo(f'  More under "{concept.section}" in {get_concepts_page_path()}\n', err=err)
 
 
 def _print_table(entries: Sequence[dict[str, str]]) -> None:
+    """Prints the name and description of each manifest, grouped by chapter."""
     width = max(len(entry["name"]) for entry in entries)
     sections = []
     for chapter in (None, *CHAPTERS, OTHER):

@@ -17,6 +17,7 @@ from faultlab_cli.terminal.documents import Output
 
 
 def _make_expectation_option(name: str, help_text: str, metavar: str | None = None) -> Any:
+    """Returns a Typer option that the help lists among the expectations for the link."""
     panel = "Expected from the first pod to the second (default: an undisturbed link)"
     return typer.Option(name, help=help_text, metavar=metavar, rich_help_panel=panel)
 

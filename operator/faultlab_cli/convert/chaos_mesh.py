@@ -105,6 +105,9 @@ class Converter:
         return metadata
 
     def _convert_to_faults(self, document: Document, draft: Draft) -> Conversion:
+        """Converts an experiment or a Schedule into one validated fault for each effect, with notes on how
+        the timing differs.
+        """
         converted = convert_experiment(document, self._system, draft)
         if len(converted.effects) > _MAX_FAULTS:
             raise NoEquivalent(f"it has more than {_MAX_FAULTS} faults: name fewer containers or hosts")
@@ -148,6 +151,10 @@ class Converter:
         return Conversion(faults, draft.notes)
 
     def _convert_to_scenario(self, document: Document, draft: Draft) -> Conversion:
+        """Converts a Workflow into one validated Scenario.
+
+        Raises NoEquivalent if no step becomes a fault, or if the lab would refuse the result.
+        """
         full_name = document["metadata"]["name"]
         name = full_name[:_MAX_SCENARIO_NAME].rstrip("-.")
         if name != full_name:
@@ -195,6 +202,10 @@ def _derive_system_name(scenario: str) -> str:
 
 
 def _build_scenario_spec(timeline: Timeline, system: Document, notes: list[str]) -> Document:
+    """Returns a Scenario's spec with the default load and a timeout that fits the timeline.
+
+    Adds to `notes`, and raises NoEquivalent if the run would be too long.
+    """
     spec: Document = {
         "load": {"system": dict(system)},
         "timeline": [entry.to_document() for entry in timeline.entries],
@@ -219,6 +230,7 @@ def _build_scenario_spec(timeline: Timeline, system: Document, notes: list[str])
 
 
 def _build_manifest(kind: str, name: str, namespace: str, source: Document, spec: Document) -> Document:
+    """Returns one of the lab's manifests, with the labels of the Chaos Mesh manifest `source`."""
     fields = {"name": name, "namespace": namespace, "labels": source["metadata"].get("labels")}
     metadata = {key: value for key, value in fields.items() if value}
     # Copy the spec so that no object occurs in it twice, which YAML would write as an alias.

@@ -24,6 +24,9 @@ _CLOCKS: Final = {"CLOCK_REALTIME": "wall", "CLOCK_MONOTONIC": "monotonic"}
 
 
 def _convert_network(spec: Spec, draft: Draft) -> Effects:
+    """Converts a NetworkChaos into NetworkFaults, or into a NetworkPartition if it is a partition without a
+    target outside a Workflow.
+    """
     draft.converted_paths |= {"direction", "target"}
     direction = _DIRECTIONS[spec.direction]
     external_effects: Effects = []
@@ -91,6 +94,7 @@ def _convert_packet_effects(spec: Spec, draft: Draft) -> Document:
 
 
 def _convert_pod(spec: Spec, draft: Draft) -> Effects:
+    """Converts a PodChaos: `pod-kill` into a PodFault, and other actions into ProcessFaults."""
     if spec.action == "pod-kill":
         draft.converted_paths |= {
             "gracePeriod",
@@ -106,6 +110,7 @@ def _convert_pod(spec: Spec, draft: Draft) -> Effects:
 
 
 def _convert_time(spec: Spec, draft: Draft) -> Effects:
+    """Converts a TimeChaos into a ClockFault for each container, which jumps by the offset."""
     draft.converted_paths |= {"timeOffset", "clockIds"}
     clocks = _keep_supported("clocks", spec.clock_ids or ("CLOCK_REALTIME",), tuple(_CLOCKS), draft)
     jump = draft.convert_duration(spec.time_offset, signed=True)
@@ -114,6 +119,10 @@ def _convert_time(spec: Spec, draft: Draft) -> Effects:
 
 
 def _convert_io(spec: Spec, draft: Draft) -> Effects:
+    """Converts an IOChaos into DiskFaults that slow or fail calls.
+
+    Raises NoEquivalent for other actions and for an unsupported errno.
+    """
     draft.converted_paths |= {"volumePath", "path", "methods", "percent", "delay", "errno"}
     if spec.action == "attrOverride":
         raise NoEquivalent("no fault overrides file attributes")
@@ -140,6 +149,7 @@ def _convert_io(spec: Spec, draft: Draft) -> Effects:
 
 
 def _convert_stress(spec: Spec, draft: Draft) -> Effects:
+    """Converts the CPU and memory stressors of a StressChaos into separate StressFaults."""
     draft.converted_paths |= {
         f"stressors.{path}" for path in ("cpu.workers", "cpu.load", "memory.workers", "memory.size")
     }
@@ -161,6 +171,7 @@ def _convert_stress(spec: Spec, draft: Draft) -> Effects:
 
 
 def _convert_memory(size: str, draft: Draft) -> Document:
+    """Converts a stressor's size or percentage into the `memory` field of a StressFault."""
     draft.notes.append("memory is taken only within the container's limit, so it needs one")
     if not size.endswith("%"):
         return {"size": f"{round(parse_size_bytes(size) / 2**20)}Mi"}
@@ -190,6 +201,7 @@ def _repeat_per_container(effects: Effects, spec: Spec, draft: Draft) -> Effects
 
 
 def _convert_dns(spec: Spec, draft: Draft) -> Effects:
+    """Converts a DNSChaos into a NetworkFault that answers lookups with SERVFAIL."""
     draft.converted_paths.add("patterns")
     if spec.action == "random":
         raise NoEquivalent("no fault answers with random addresses; the action error converts")
@@ -201,6 +213,7 @@ def _convert_dns(spec: Spec, draft: Draft) -> Effects:
 
 
 def _convert_http(spec: Spec, draft: Draft) -> Effects:
+    """Converts an HTTPChaos into a single HttpFault."""
     assert spec.http is not None, "an HTTPChaos has been parsed with it"
     return [("HttpFault", convert_http_fault(spec.http, draft))]
 
@@ -221,6 +234,7 @@ def _keep_supported(
 
 
 def _format_decimal(number: float) -> str:
+    """Formats a number with at most five decimals and no trailing zeros."""
     return f"{number:.5f}".rstrip("0").rstrip(".")
 
 

@@ -99,6 +99,10 @@ def _convert_conditions(spec: HttpSpec, draft: Draft) -> Document:
 
 
 def _convert_effects(spec: HttpSpec, draft: Draft) -> Document:
+    """Returns the HttpFault's fields for `abort`, `delay`, `replace` and `patch`.
+
+    An abort becomes a reset, and drops the other effects.
+    """
     draft.converted_paths |= {"abort", "delay"}
     if spec.abort:
         draft.converted_paths |= {"replace", "patch"}
@@ -130,6 +134,7 @@ def _convert_effects(spec: HttpSpec, draft: Draft) -> Document:
 
 
 def _convert_body(replace: Replace, draft: Draft) -> str:
+    """Returns `replace.body` as text, decoded if it is base64. Raises NoEquivalent if not UTF-8."""
     if replace.decoded_body is None:
         draft.notes.append("replace.body is not base64, which Chaos Mesh refuses; it is taken as text")
     try:
@@ -141,6 +146,7 @@ def _convert_body(replace: Replace, draft: Draft) -> str:
 
 
 def _check_json(text: str) -> str:
+    """Returns the text of `patch.body` unchanged, or raises NoEquivalent if it is not JSON."""
     try:
         msgspec.json.decode(text)
     except (ValueError, RecursionError) as error:
@@ -149,6 +155,7 @@ def _check_json(text: str) -> str:
 
 
 def _convert_headers(spec: HttpSpec, draft: Draft) -> dict[str, str]:
+    """Merges the replaced and patched headers, joining repeated ones and dropping reserved ones."""
     draft.converted_paths |= {"replace.headers", "patch.headers"}
     if spec.patch.headers:
         draft.notes.append(
@@ -166,6 +173,7 @@ def _convert_headers(spec: HttpSpec, draft: Draft) -> dict[str, str]:
 
 
 def _explain_no_effect(spec: HttpSpec) -> str:
+    """Returns the reason to give for an HTTPChaos that leaves no effect to convert."""
     replace = spec.replace
     if replace.method or replace.path or replace.queries or spec.patch.queries:
         return "no fault changes a request's method, path or query"

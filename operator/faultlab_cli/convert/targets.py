@@ -81,6 +81,7 @@ def _find_shared_namespaces(
 
 
 def _list_selected_namespaces(selector: Selector, own_namespace: str) -> list[str]:
+    """Returns the namespaces in the selector's `pods` or `namespaces`, or else `own_namespace`."""
     return list(dict.fromkeys(filter(None, selector.pods or selector.namespaces))) or [own_namespace]
 
 

@@ -230,6 +230,7 @@ class Timeline:
                     )
 
     def _note(self, step: str, text: str) -> None:
+        """Adds a note about a step for the user, unless the same note exists already."""
         self._notes[f"step {step}: {text}"] = None
 
 
@@ -288,6 +289,7 @@ def _build_entries(
 
 
 def _parse_period_ms(schedule: str) -> float:
+    """Returns the interval of an `@every` schedule. Raises NoEquivalent for any other schedule."""
     if not schedule.startswith(EVERY):
         raise NoEquivalent(f"a run does not go by the time of day, as {schedule!r} does: write @every 1m")
     return compute_interval_range_ms(schedule)[0]

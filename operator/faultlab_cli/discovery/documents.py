@@ -32,6 +32,7 @@ class Proposal(NamedTuple):
 
 
 def build_fault(kind: str, duration_s: int = 8, /, **spec: Any) -> Document:
+    """Returns a fault's kind and spec, without metadata. The keyword arguments are the spec's fields."""
     return {"kind": kind, "spec": {**spec, "duration": f"{duration_s}s"}}
 
 

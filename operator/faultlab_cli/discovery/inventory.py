@@ -78,6 +78,7 @@ class Inventory:
 
     @property
     def allows_faults(self) -> bool:
+        """Whether the namespace has the label that enables faults."""
         return self.labels.get(CHAOS) == "enabled"
 
     def is_served(self, workload: Workload) -> bool:
@@ -85,6 +86,7 @@ class Inventory:
         return any(workload in workloads for workloads in self.services.values())
 
     def list_callers(self, workload: Workload) -> list[Workload]:
+        """Returns the workloads that call the given workload directly."""
         return [caller for caller, called in self.calls.items() if workload in called]
 
     def compute_distances(self, start: Workload) -> dict[Workload, int]:

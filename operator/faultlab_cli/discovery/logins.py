@@ -55,6 +55,7 @@ def detect_login(speaks: str | None, container: Object, files: str) -> Login:
 
 
 def _find_postgres_login(container: Object, secret: str | None, *, has_password: bool) -> Login:
+    """Infers the user, the database and the need for a login from the container's variables."""
     env = get_variables(container)
     user = env.get("POSTGRES_USER") or env.get("POSTGRESQL_USERNAME") or "postgres"
     database = env.get("POSTGRES_DB") or env.get("POSTGRES_DATABASE") or env.get("POSTGRESQL_DATABASE")

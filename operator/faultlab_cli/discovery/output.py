@@ -19,6 +19,7 @@ class _Dumper(yaml.SafeDumper):
     """Writes no YAML aliases, so that each scenario can be edited or copied by itself."""
 
     def ignore_aliases(self, _data: Any) -> bool:
+        """Makes the dumper write a repeated object in full each time."""
         return True
 
 
@@ -93,6 +94,7 @@ def describe_plan(inventory: Inventory, plan: Plan, file: Path, cluster_options:
 
 
 def _describe_port(port: ServicePort) -> str:
+    """Returns a port's address, and the route or type of Service that exposes the port, if any."""
     address = f"{'http://' if port.takes_http else ''}{port.service}:{port.port}"
     if port.route:
         return f"{address}, behind your {port.route.kind}"
@@ -100,6 +102,7 @@ def _describe_port(port: ServicePort) -> str:
 
 
 def _describe_expectation(expect: Document) -> str:
+    """Returns an expectation as a short phrase, such as "no failed request"."""
     if (expect["check"], expect.get("atMost")) == ("errorRate", "0"):
         return "no failed request"
     if (expect["check"], expect.get("atMost")) == ("restarts", "0"):

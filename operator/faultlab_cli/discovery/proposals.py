@@ -150,6 +150,10 @@ def _choose_best_port(inventory: Inventory) -> ServicePort | None:
 
 
 def _find_named_port(inventory: Inventory, name: str) -> ServicePort:
+    """Returns the port that `--service` names as SERVICE or SERVICE:PORT, preferring an HTTP port.
+
+    Raises CliError if none matches.
+    """
     ranked = sorted(
         inventory.service_ports, key=lambda port: (port.protocol != "HTTP", port.protocol == "metrics")
     )
@@ -193,6 +197,7 @@ def _add_stores(
 
 
 def _explain_not_loaded(workload: Workload, inventory: Inventory) -> str:
+    """Returns why no load reaches a workload, as a phrase that follows the workload's name."""
     if workload.purpose in _NOT_UNDER_TEST:
         return _NOT_UNDER_TEST[workload.purpose]
     if workload.purpose == "pooler":

@@ -58,6 +58,7 @@ def find_external_primary(group: Sequence[Workload], inventory: Inventory) -> st
 
 
 def _has_prefix(name: str, prefix: str) -> bool:
+    """Returns whether the name equals the prefix, or begins with the prefix and a hyphen."""
     return f"{name}-".startswith(f"{prefix}-")
 
 
@@ -67,6 +68,9 @@ def _belongs_to_group(workload: Workload, group: Sequence[Workload], inventory: 
 
 
 def _are_same_store(first: Workload, second: Workload, inventory: Inventory) -> bool:
+    """Guesses whether two workloads form one store, from their cluster labels, then from the peers in their
+    settings, then from their other labels.
+    """
     assert first.server is not None
     assert second.server is not None
     first_store, second_store = first.server.store, second.server.store
@@ -96,6 +100,7 @@ def _find_peers(workload: Workload, inventory: Inventory) -> list[Workload]:
 
 
 def _resolve_host(host: str, inventory: Inventory) -> list[Workload]:
+    """Returns the workloads that a host name leads to, as the name of a pod or of a Service."""
     name, *domain = host.split(".")
     workloads = [
         workload for workload in inventory.workloads if re.fullmatch(rf"{workload.name}-\d+", name) and domain
@@ -106,6 +111,7 @@ def _resolve_host(host: str, inventory: Inventory) -> list[Workload]:
 
 
 def _split_words(value: str) -> list[str]:
+    """Splits a value into lowercase words at hyphens, underscores and dots."""
     return re.split("[-_.]", value.lower())
 
 

@@ -67,6 +67,7 @@ def build_target(group: Sequence[Workload], members: Sequence[Workload]) -> Docu
 
 
 def _find_shared_label_keys(workloads: Sequence[Workload]) -> list[str]:
+    """Returns the label keys that every workload has, whatever their values."""
     keys = list(workloads[0].labels)
     for workload in workloads:
         keys = [key for key in keys if key in workload.labels]
@@ -74,6 +75,7 @@ def _find_shared_label_keys(workloads: Sequence[Workload]) -> list[str]:
 
 
 def _label_values(workloads: Sequence[Workload], keys: Sequence[str]) -> Values:
+    """Returns, for each label key, the sorted distinct values that the workloads have."""
     values: dict[str, list[str]] = {}
     for key in keys:
         values[key] = sorted({workload.labels[key] for workload in workloads})
@@ -96,6 +98,7 @@ def _choose_simplest_selector(
 
 
 def _count_exceptions(selector: Document) -> int:
+    """Counts the selector's `matchExpressions` whose operator is not `In`."""
     return sum(expression["operator"] != "In" for expression in selector.get("matchExpressions", ()))
 
 
@@ -150,6 +153,10 @@ def _any_has_label(pods_labels: Sequence[Labels], key: str, value: str) -> bool:
 
 
 def _build_expressions(values: Values, absent: Sequence[str], excluded: Values) -> Iterator[Document]:
+    """Yields `matchExpressions` for the allowed values, the absent keys and the excluded values.
+
+    A key with too many allowed values only has to exist.
+    """
     for key, allowed in values.items():
         if len(allowed) <= _MAX_VALUES:
             yield {"key": key, "operator": "In", "values": list(allowed)}

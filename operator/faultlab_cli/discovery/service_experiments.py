@@ -45,10 +45,12 @@ class Component(NamedTuple):
 
     @property
     def first(self) -> Workload:
+        """The component's only workload, or the primary of a store."""
         return self.workloads[0]
 
     @property
     def pods(self) -> int:
+        """The total number of replicas of the component's workloads."""
         return sum(workload.replicas for workload in self.workloads)
 
     def build_limited_target(self, limit: int) -> tuple[Document, str]:
@@ -135,6 +137,9 @@ class ServiceExperiments:
     def _choose_to_slow(
         self, core: Sequence[Component], engines: Sequence[Sequence[Component]]
     ) -> list[Component]:
+        """Returns the components to delay: the front if it is a store, the first database of each engine, and
+        the core services that have callers.
+        """
         components = [self._front] if self._front.first.store else []
         components += [databases[0] for databases in engines]
         return components + [service for service in core if self._list_callers(service)]
@@ -145,12 +150,16 @@ class ServiceExperiments:
         stateful_caches: Sequence[Component],
         engines: Sequence[Sequence[Component]],
     ) -> list[Component]:
+        """Returns the components in which to kill a pod: the front, the core services, one pooler, some
+        stateful caches and one database of each engine.
+        """
         poolers = [other for other in self._others if other.first.purpose == "pooler"]
         # The first database of an engine is slowed. Killing the second one covers two of them.
         databases = [of_engine[1] if len(of_engine) > 1 else of_engine[0] for of_engine in engines]
         return [self._front, *core, *poolers[:1], *stateful_caches[:_MAX_PER_CATEGORY], *databases]
 
     def _find_components(self) -> Iterator[Component]:
+        """Yields the system's stores and its workloads behind a Service, if a fault can target them."""
         stores: list[list[Workload]] = []
         for store in group_stores(self._inventory):
             store_members = [workload for workload in store if workload in self._members]
@@ -165,6 +174,7 @@ class ServiceExperiments:
                 yield Component(group[0].name, group[:1], target)
 
     def _list_callers(self, component: Component) -> list[Workload]:
+        """Returns the system's workloads that call any workload of the component, each once."""
         callers: list[Workload] = []
         for workload in component.workloads:
             callers += self._inventory.list_callers(workload)
@@ -187,6 +197,7 @@ class ServiceExperiments:
         )
 
     def _list_stores(self, use: str) -> list[Component]:
+        """Returns the components, other than the front, that are stores with the given use."""
         return [other for other in self._others if other.first.store and other.first.store.use == use]
 
     @staticmethod
@@ -239,11 +250,15 @@ class ServiceExperiments:
         )
 
     def _describe_callers(self, component: Component) -> str:
+        """Returns a sentence that names or counts the component's callers, or "" if there are none."""
         callers = [caller.name for caller in self._list_callers(component)]
         subject = join_names(callers) if 0 < len(callers) <= 3 else f"{len(callers)} workloads"
         return f"It is called by {subject}. " if callers else ""
 
     def _propose_slowdown(self, component: Component) -> Proposal:
+        """Returns an experiment that delays the component's network by 50 ms each way, and expects few errors
+        and fast responses.
+        """
         peers = (
             {"peers": "clients"} if component is self._front else {}
         )  # Its links to other members may be idle.
@@ -309,6 +324,10 @@ class ServiceExperiments:
         return ""
 
     def _propose_starvation(self, services: Sequence[Component]) -> Proposal:
+        """Returns an experiment that takes 70 % of one pod's CPU time.
+
+        The pod belongs to the front, unless another service requests more than twice as much CPU.
+        """
         component, why = self._front, "Every request passes through it"
         largest = max(services, key=lambda service: service.first.cores, default=component)
         if largest.first.cores > 2 * component.first.cores:
@@ -331,6 +350,9 @@ class ServiceExperiments:
         )
 
     def _propose_cut(self, component: Component, why: str, *expect: Document) -> Proposal:
+        """Returns an experiment that isolates the component with a NetworkPartition, adding expectations on
+        readiness and restarts to `expect`.
+        """
         fault_manifest = build_fault(
             "NetworkPartition", topology={"type": "isolate", "with": component.target}
         )
@@ -343,6 +365,9 @@ class ServiceExperiments:
         return self._propose("cut", component, f"Cut {component.name} off", why, fault_manifest, *expect)
 
     def _propose_cut_of_optional(self, component: Component) -> Proposal:
+        """Returns an experiment that isolates an optional component, and expects few errors and fast
+        responses.
+        """
         reason = (
             "A cache should be optional" if component.first.store else "By its name, users can do without it"
         )
@@ -350,6 +375,7 @@ class ServiceExperiments:
         return self._propose_cut(component, why, _FEW_ERRORS, _STAYS_FAST)
 
     def _propose_cut_of_needed(self, component: Component) -> Proposal:
+        """Returns an experiment that isolates a required component. Requests may fail, but must not hang."""
         why = (
             f"{self._describe_callers(component)}Requests that need it may fail, "
             f"but must not hang or take the rest along."
@@ -424,6 +450,10 @@ class ServiceExperiments:
     def _propose_replacement(
         self, action: str, target: Document, title: str, why: str, steps: int
     ) -> Proposal:
+        """Returns an experiment whose PodFault replaces pods of the front with `action`.
+
+        The run gets extra time for `steps` successive replacements.
+        """
         front = self._front.first
         ready_s = front.ready_after_s or 0
         fault_manifest = build_fault(
@@ -449,6 +479,10 @@ class ServiceExperiments:
         return proposal._replace(extra_s=extra_s, users=users, reconnects=False)
 
     def _propose_kill(self, component: Component) -> Iterator[Proposal]:
+        """Yields an experiment that kills the process in one pod, preferably a store's primary.
+
+        Adds a remark instead if the container would not restart.
+        """
         first = component.first
         if not first.restarts_containers:
             self.remarks.append(f"killing {first.title}: its restartPolicy would not start it again")

@@ -58,6 +58,7 @@ def parse_routes(obj: Object) -> Iterator[Route]:
 
 
 def _iter_ingress_routes(ingress: Object) -> Iterator[Route]:
+    """Yields a route for each path of an Ingress, and its default backend, that leads to a Service."""
     spec = ingress.get("spec") or {}
     paths: list[Object] = []
     for rule in spec.get("rules") or ():
@@ -188,6 +189,7 @@ def _find_named_protocol(port: Object, target: Object) -> Protocol | None:
 
 
 def _match_protocol_name(name: str) -> Protocol | None:
+    """Returns the first protocol whose pattern matches the start of the name, or None."""
     return next(
         (protocol for protocol, pattern in _PROTOCOL_PATTERNS.items() if re.match(pattern, name)), None
     )

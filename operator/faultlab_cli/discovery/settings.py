@@ -31,15 +31,18 @@ def get_image_base_name(container: Object) -> str:
 
 
 def list_declared_ports(container: Object) -> list[int]:
+    """Returns the `containerPort` numbers in the container's spec."""
     return [port["containerPort"] for port in container.get("ports") or ()]
 
 
 def get_probes(container: Object) -> list[Object]:
+    """Returns the readiness, liveness and startup probes that the container defines."""
     kinds = ("readinessProbe", "livenessProbe", "startupProbe")
     return [container[kind] for kind in kinds if container.get(kind)]
 
 
 def format_command_line(container: Object) -> str:
+    """Joins the container's `command` and `args` into one string, without line continuations."""
     words = [*(container.get("command") or ()), *(container.get("args") or ())]
     return " ".join(map(str, words)).replace("\\\n", " ")
 
@@ -61,6 +64,7 @@ def resolve_config_maps(pod: Object, config_maps: ConfigMaps) -> Object:
 
 
 def _resolve_variables(container: Object, config_maps: ConfigMaps) -> Iterator[Object]:
+    """Yields the container's `envFrom` and `env` variables, with values from ConfigMaps filled in."""
     for source in container.get("envFrom") or ():
         data = config_maps.get((source.get("configMapRef") or {}).get("name", ""), {})
         yield from ({"name": source.get("prefix", "") + key, "value": value} for key, value in data.items())

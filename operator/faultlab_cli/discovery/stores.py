@@ -172,6 +172,10 @@ def _identify_store(container: Object, ports: Sequence[int]) -> Store | None:
 
 
 def _match_store_by_settings_and_ports(container: Object, ports: Sequence[int]) -> Store | None:
+    """Guesses a container's store from the names of its variables and from its ports.
+
+    Returns None without ports, or if the container looks like a web application.
+    """
     if not ports:
         return None
     # An application may be given its database's settings, or declare its port by mistake. It then has a port
@@ -185,10 +189,12 @@ def _match_store_by_settings_and_ports(container: Object, ports: Sequence[int]) 
 
 
 def _match_store_by_port(ports: Sequence[int]) -> Store | None:
+    """Returns the first known store whose default port is among `ports`, or None."""
     return next((store for store in _STORES if store.port in ports), None)
 
 
 def _match_store(attribute: Literal["image", "program", "settings"], names: Sequence[str]) -> Store | None:
+    """Returns the first known store whose pattern for `attribute` matches one of the names, or None."""
     for store, patterns in _STORES.items():
         if any(name and re.fullmatch(getattr(patterns, attribute), name) for name in names):
             return store
@@ -210,6 +216,9 @@ def _is_helper(container: Object) -> bool:
 def _build_server(
     container: Object, store: Store, template: Object, ports: Sequence[int], files: str
 ) -> Server:
+    """Describes a store's container: its client port, the peers that its settings and files name, and whether
+    it is sharded.
+    """
     own_settings = "\n".join(_list_settings(container))
     # A replica's first copy is often made by an init container.
     init_settings: list[str] = []
@@ -239,6 +248,10 @@ def _list_settings(container: Object) -> Iterator[str]:
 
 
 def _find_client_port(container: Object, store: Store, settings: str, ports: Sequence[int]) -> int:
+    """Returns the store's default port if the container declares it.
+
+    Otherwise tries the configured, declared and served ports, before falling back to the default.
+    """
     declared = list_declared_ports(container)
     if store.port in declared:
         return store.port

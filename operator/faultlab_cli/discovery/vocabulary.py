@@ -46,6 +46,7 @@ def matches_name(pattern: re.Pattern[str], container: Mapping[str, Any]) -> bool
 
 
 def is_pooler(container: Mapping[str, Any]) -> bool:
+    """Returns whether the container looks like a connection pooler, by its name or its pool mode."""
     has_a_pool = any(name in ("POOL_MODE", "PGBOUNCER_POOL_MODE") for name in get_variables(container))
     return matches_name(_POOLER, container) or (
         has_a_pool and WEB_PORTS.isdisjoint(list_declared_ports(container))

@@ -79,14 +79,17 @@ class Workload:
 
     @property
     def store(self) -> Store | None:
+        """The store that the pods run, or None if they run no recognized store."""
         return self.server.store if self.server else None
 
     @property
     def title(self) -> str:
+        """The controller's kind and name, such as "Deployment web"."""
         return f"{self.kind} {self.name}"
 
     @property
     def restarts_containers(self) -> bool:
+        """Whether the pods' `restartPolicy` is Always, so that a killed container starts again."""
         return bool(self.pods[0]["spec"].get("restartPolicy", "Always") == "Always")
 
 
@@ -157,6 +160,7 @@ def find_controllers(built_in: Sequence[Object], pods: Sequence[Object]) -> Iter
 
 
 def build_workload(controller: Controller, related: RelatedObjects) -> Workload:
+    """Describes a controller's pods, inferring their purpose, store, login and the hosts they name."""
     pod, services = resolve_config_maps(controller.template, related.config_maps), related.services
     files = read_mounted_text(pod, related.config_maps)
     server = find_server(pod, services, files)
@@ -196,6 +200,7 @@ def build_workload(controller: Controller, related: RelatedObjects) -> Workload:
 def _detect_login(
     controller: Controller, related: RelatedObjects, server: Server | None, container: Object, files: str
 ) -> Login:
+    """Returns how clients log in to the workload's store, or the default Login if there is no store."""
     if server is None:
         return Login()
     if cluster := controller.labels.get(CNPG_CLUSTER):
@@ -204,6 +209,7 @@ def _detect_login(
 
 
 def _get_requested_cores(container: Object) -> float:
+    """Returns the container's CPU request in cores, or else its CPU limit, or else 0."""
     resources = container.get("resources") or {}
     # A container with a limit and no request asks for its limit.
     requests = {**(resources.get("limits") or {}), **(resources.get("requests") or {})}
@@ -211,11 +217,13 @@ def _get_requested_cores(container: Object) -> float:
 
 
 def _find_zones(pods: Sequence[Object], related: RelatedObjects) -> frozenset[str]:
+    """Returns the zones of the nodes that the pods run on, as far as they are known."""
     zones = (related.zones.get(pod["spec"].get("nodeName")) for pod in pods)
     return frozenset(filter(None, zones))
 
 
 def _has_volume(controller_spec: Object, pods: Sequence[Object]) -> bool:
+    """Returns whether the pods have persistent storage: a claim template, a claim or a host path."""
     if controller_spec.get("volumeClaimTemplates"):
         return True
     for pod in pods:
@@ -226,6 +234,7 @@ def _has_volume(controller_spec: Object, pods: Sequence[Object]) -> bool:
 
 
 def _guess_purpose(name: str, container: Object) -> Purpose:
+    """Classifies a workload that is not a store as a load generator, tool, pooler or service."""
     if vocabulary.LOAD_GENERATOR.search(name) or vocabulary.matches_name(
         vocabulary.LOAD_GENERATOR, container
     ):
@@ -269,6 +278,10 @@ def _estimate_readiness_delay_s(container: Object) -> int | None:
 
 
 def _supports_rolling_restart(spec: Object) -> bool:
+    """Returns whether a restart would replace every pod.
+
+    It would not with an empty or paused spec, `OnDelete` or a partition.
+    """
     strategy = spec.get("updateStrategy") or {}
     is_held_back = strategy.get("type") == "OnDelete" or (strategy.get("rollingUpdate") or {}).get(
         "partition"

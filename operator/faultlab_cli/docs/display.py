@@ -67,6 +67,7 @@ class _QuietHandler(SimpleHTTPRequestHandler):
     }  # fmt: skip
 
     def log_message(self, *_: Any, **__: Any) -> None:
+        """Discards the message, so that requests are not logged to the terminal."""
         pass
 
 

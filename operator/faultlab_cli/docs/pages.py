@@ -73,9 +73,11 @@ class Page:
 
     @cached_property
     def _marks(self) -> list[Mark]:
+        """The page's headings and explicit anchors, found once and cached."""
         return list(self._find_marks())
 
     def _find_marks(self) -> Iterator[Mark]:
+        """Yields the page's headings and explicit anchors in order, skipping code blocks."""
         anchors, in_code = AnchorGenerator(), False
         for number, line in enumerate(self.text.splitlines()):
             if line.lstrip().startswith("```"):
@@ -90,6 +92,7 @@ class Page:
 
 
 def read_pages(manual: Path) -> list[Page]:
+    """Reads every Markdown file below the manual's folder, in order of path."""
     return [
         Page(PurePosixPath(file.relative_to(manual).as_posix()), file.read_text(encoding="utf-8"))
         for file in sorted(manual.rglob("*.md"))

@@ -67,6 +67,7 @@ class Anchor:
 
 
 def find_home(pages: Sequence[Page]) -> Anchor:
+    """Returns the anchor of the manual's index page."""
     return next(Anchor(page) for page in pages if str(page.path) == INDEX)
 
 
@@ -98,6 +99,7 @@ def find(topic: str, pages: Sequence[Page]) -> list[Anchor]:
 
 
 def suggest_topics(topic: str, pages: Sequence[Page]) -> list[str]:
+    """Returns up to three page names or headings that are spelled like the topic."""
     names = {name.lower(): name for name in _list_topics(pages)}
     return [names[similar] for similar in difflib.get_close_matches(topic.lower(), names, n=3, cutoff=0.7)]
 
@@ -109,6 +111,7 @@ def complete_topic(prefix: str, pages: Sequence[Page]) -> list[str]:
 
 
 def _list_topics(pages: Sequence[Page]) -> Iterator[str]:
+    """Yields the names of each page, and the titles of its headings and anchors."""
     for page in pages:
         yield page.name
         yield from _list_other_names(page)
@@ -128,6 +131,9 @@ def _list_earlier_names(page: Page) -> list[str]:
 
 
 def _find_pages_by_name(topic: str, pages: Sequence[Page]) -> list[Anchor]:
+    """Returns the pages that the topic names: first by path, then by another or earlier name, then by the
+    topic's plural.
+    """
     key = _normalize(topic)
     by_path = [page for page in pages if key == _normalize(page.name)]
     by_name = [
@@ -151,6 +157,7 @@ def _find_sections_by_identifier(topic: str, pages: Sequence[Page]) -> Iterator[
 
 
 def _find_sections_by_title(topic: str, pages: Sequence[Page]) -> Iterator[Anchor]:
+    """Yields the sections whose title equals the topic, or has the same word stems."""
     key, stems = _normalize(topic), _stem_words(topic)
     for page in pages:
         for mark in page.get_marks():
@@ -206,6 +213,7 @@ def _find_mentions(topic: str, pages: Sequence[Page]) -> list[Anchor]:
 
 
 def _find_heading_above(page: Page, offset: int) -> Mark | None:
+    """Returns the last heading at or before a character offset in the page, or None."""
     line = page.text.count("\n", 0, offset)
     return next((mark for mark in reversed(page.get_marks()) if mark.level and mark.line <= line), None)
 

@@ -105,6 +105,7 @@ class Machine:
         return CommandResult(process.returncode, process.stdout.strip(), process.stderr.strip())
 
     def count_cores(self) -> int:
+        """Returns the number of cores that this process may use, or all cores if that is unknown."""
         if hasattr(os, "sched_getaffinity"):
             return len(os.sched_getaffinity(0))
         return os.cpu_count() or 1

@@ -96,6 +96,7 @@ def _run_probe(machine: Machine) -> tuple[Mapping[str, str] | None, str]:
 
 
 def _check_namespaces(machine: Machine, error: str) -> Check:
+    """Turns the result of an attempt to create namespaces into a check. An empty `error` is success."""
     name = "namespaces" if machine.is_root() else "user namespaces"
     if not error:
         finding = "tried as root, work" if machine.is_root() else "tried as this user, work"

@@ -79,6 +79,7 @@ def print_support(cluster: ClusterSupport, console: Console, output: Output) -> 
 
 
 def _format_heading(nodes: Sequence[NodeSupport]) -> Text:
+    """Returns a heading that names a group of nodes, with the first one's kernel and agent version."""
     names = ", ".join(node.node for node in nodes[:_MAX_NAMED_NODES])
     if len(nodes) > _MAX_NAMED_NODES:
         names += f" and {len(nodes) - _MAX_NAMED_NODES} more (-o json names all)"

@@ -36,6 +36,7 @@ def _attempt(work: Callable[[], None]) -> str:
 
 
 def _create_bridge() -> None:
+    """Creates a network bridge, to test whether the kernel allows that in this namespace."""
     with IPRoute() as route:
         route.link("add", ifname="doctor", kind="bridge")
 

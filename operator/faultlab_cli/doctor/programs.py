@@ -29,6 +29,7 @@ _ETCD_STALE_READS_FIXED: Final = ((3, 4, 42), (3, 5, 28), (3, 6, 9))
 
 
 def check_programs(machine: Machine) -> list[Check]:
+    """Checks for Docker, kind, kubectl and Helm, and on Linux also for Redis, etcd and Kafka."""
     checks = []
     if machine.get_system() == "Linux":
         checks += [
@@ -58,6 +59,7 @@ def _check_image(machine: Machine, name: str, image: str) -> Check:
 
 
 def _check_kafka(machine: Machine) -> Check:
+    """Checks for Kafka's image, and notes when a pull will also bring Java."""
     check = _check_image(machine, "kafka", KAFKA_IMAGE)
     if (
         check.status == "ok"
@@ -69,6 +71,7 @@ def _check_kafka(machine: Machine) -> Check:
 
 
 def _check_etcd(machine: Machine) -> Check:
+    """Checks for etcd, and reports a version that can return stale reads as limited."""
     check = _check_image(machine, "etcd", IMAGES["etcd"])
     what_for, description, version = check.what_for, check.found, _parse_version(check.found)
     if check.status != "ok":
@@ -99,6 +102,7 @@ def _build_etcd_download_command(machine: Machine) -> str:
 
 
 def _check_docker(machine: Machine) -> list[Check]:
+    """Returns two checks: whether the Docker client is installed, and whether the engine answers."""
     if machine.find_program("docker") is None:
         fix = {
             "Darwin": "brew install --cask docker",
@@ -128,6 +132,7 @@ def _check_docker(machine: Machine) -> list[Check]:
 
 
 def _check_kind(machine: Machine) -> Check:
+    """Checks that the program `kind` is on the PATH, and reports an old version as limited."""
     url = f"https://kind.sigs.k8s.io/dl/{_KIND_VERSION}/kind-{_format_platform(machine)}"
     if machine.find_program("kind") is None:
         return Check(
@@ -146,6 +151,7 @@ def _check_kind(machine: Machine) -> Check:
 
 
 def _check_kubectl(machine: Machine) -> Check:
+    """Checks that kubectl is on the PATH, and reports an old or unknown version as limited."""
     what_for = "optional: `faultlab get` and `apply` work without it"
     platform_path = _format_platform(machine).replace("-", "/")
     url = f"https://dl.k8s.io/release/{_KUBECTL_VERSION}/bin/{platform_path}/kubectl"
@@ -164,6 +170,7 @@ def _check_kubectl(machine: Machine) -> Check:
 
 
 def _check_helm(machine: Machine) -> Check:
+    """Checks that Helm is on the PATH, in any version, and says how to install it if not."""
     if machine.find_program("helm"):
         return Check(
             "helm", "ok", _KIND_PURPOSE, machine.run(["helm", "version", "--short"]).output or "found"
@@ -183,6 +190,7 @@ def _format_platform(machine: Machine) -> str:
 
 
 def _install_command(machine: Machine, name: str, url: str) -> str:
+    """Returns the shell command that installs a tool: with brew, with winget, or else from `url`."""
     if machine.get_system() == "Darwin":
         return f"brew install {name}"
     if machine.get_system() == "Windows":

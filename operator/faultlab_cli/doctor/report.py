@@ -35,6 +35,7 @@ def run_checks(machine: Machine | None = None) -> list[Check]:
 
 
 def can_run_embedded_world(results: Sequence[Check]) -> bool:
+    """Returns whether no required check has the status "missing"."""
     return not any(check.required and check.status == "missing" for check in results)
 
 
@@ -74,11 +75,13 @@ def run_doctor(console: Console, as_json: bool, output: Output = Output.table) -
 
 
 def _as_json(check: Check) -> dict[str, object]:
+    """Returns the check's fields as a dictionary, with `what_for` renamed to `whatFor`."""
     document = asdict(check)
     return {"name": document.pop("name"), "whatFor": document.pop("what_for"), **document}
 
 
 def _format_conclusion(results: Sequence[Check]) -> str:
+    """Returns the closing line, in Rich markup, that says whether the embedded world can run here."""
     if can_run_embedded_world(results):
         return "[green]The embedded world can run here:[/] faultlab run raft-leader-partition"
     if any(check.name == "operating system" and check.status == "missing" for check in results):
@@ -90,6 +93,7 @@ def _format_conclusion(results: Sequence[Check]) -> str:
 
 
 def _check_system(machine: Machine) -> Check:
+    """Checks that the operating system is Linux, which the embedded world requires."""
     what_for = "the embedded world"
     name = machine.get_system()
     if name == "Linux":
@@ -106,6 +110,7 @@ def _check_system(machine: Machine) -> Check:
 
 
 def _check_python(machine: Machine) -> Check:
+    """Checks Python's version: too old counts as missing, and newer than tested as limited."""
     version = machine.get_python_version()
     version_text = ".".join(map(str, version))
     what_for = "everything"
@@ -123,6 +128,7 @@ def _check_python(machine: Machine) -> Check:
 
 
 def _check_resources(machine: Machine) -> list[Check]:
+    """Compares the available memory, free disk space and cores with the recommended amounts."""
     results = []
     memory = _read_available_memory_bytes(machine)
     if memory is not None:
@@ -157,6 +163,7 @@ def _check_amount(name: str, amount: float, recommended: float, unit: str, what_
 
 
 def _read_available_memory_bytes(machine: Machine) -> int | None:
+    """Returns MemAvailable from /proc/meminfo, or None if it cannot be read."""
     for line in (machine.read("/proc/meminfo") or "").splitlines():
         if line.startswith("MemAvailable:"):
             return int(line.split()[1]) * 1024

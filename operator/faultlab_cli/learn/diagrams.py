@@ -50,6 +50,7 @@ def draw_bars(series: Series, width: int, *, top: float, ascii_only: bool) -> st
 
 
 def _render_member_lines(member: Member) -> list[Text]:
+    """Returns the lines that show a member: its name, role and caption, and its state unless it is up."""
     lines = [Text(member.name, style="bold")]
     lines += [Text(text) for text in (member.role, member.caption) if text and text != member.name]
     if member.state != "up":
@@ -58,6 +59,7 @@ def _render_member_lines(member: Member) -> list[Text]:
 
 
 def _format_message(message: Message) -> Text:
+    """Returns a message as an arrow from sender to receiver, crossed out and red if it was lost."""
     text = f"  {message.source} {'--x' if message.lost else '-->'} {message.target}  {message.label}".rstrip()
     return Text(f"{text} (lost)", style="red") if message.lost else Text(text)
 

@@ -43,6 +43,7 @@ class Dialogue:
         self.console.print(Text(text, style="bold cyan"), end="\n\n")
 
     def print_paragraphs(self, *paragraphs: str, style: str = "") -> None:
+        """Prints each paragraph as plain text, followed by a blank line."""
         for paragraph in paragraphs:
             self.console.print(Text(paragraph, style=style), end="\n\n")
 
@@ -108,6 +109,10 @@ class Dialogue:
         return pressed
 
     def _read_line(self) -> str:
+        """Reads a line of bounded length from stdin, or returns "" at the end of the input.
+
+        Raises CliError if the input is not text.
+        """
         if sys.stdin is None:
             return ""
         try:

@@ -62,12 +62,14 @@ class ExerciseSession:
         self._hints_shown += 1
 
     def print_solution(self) -> None:
+        """Prints the lab's own code for the exercise, with its source and the afterword."""
         self._dialogue.print_paragraphs(f"The lab's own code, from {self._exercise.source}:")
         self._dialogue.console.print(Text(self._exercise.solution), soft_wrap=True)
         self._dialogue.print_paragraphs(self._exercise.afterword)
 
     @property
     def _has_passed(self) -> bool:
+        """Whether the latest check of the student's file has passed."""
         return self._result is not None and self._result.outcome == "passed"
 
     def _create_file(self) -> bool:
@@ -143,6 +145,7 @@ class ExerciseSession:
             self._print_error(result, code)
 
     def _print_error(self, result: Result, code: str) -> None:
+        """Prints the result's message with its location, and the offending line of the student's code."""
         location = f"{self._path}, line {result.line}" if result.line else str(self._path)
         self._dialogue.print_paragraphs(f"{location}: {result.message}", style="bold yellow")
         lines = code.split("\n")
@@ -150,6 +153,7 @@ class ExerciseSession:
             self._dialogue.print_paragraphs(f"    {escape_controls(lines[result.line - 1].strip()[:200])}")
 
     def _congratulate(self, result: Result) -> None:
+        """Marks the exercise as done, prints the success, and suggests the solution and the next exercise."""
         name = self._exercise.name
         progress.mark_done("exercises", name)
         self._dialogue.print_paragraphs(f"Passed. {result.message}", style="bold green")

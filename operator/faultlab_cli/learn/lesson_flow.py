@@ -88,6 +88,7 @@ def offer_variations(lesson: Lesson, dialogue: Dialogue) -> None:
 
 
 def _print_suggestion(dialogue: Dialogue, suggestion: Suggestion) -> None:
+    """Prints a suggestion's heading and text, with its command or sandbox address if it has one."""
     dialogue.console.print(Text(suggestion.heading, style="bold"))
     if suggestion.kind == "sandbox":
         dialogue.suggest_command(
@@ -112,6 +113,7 @@ def _wants_the_answer(dialogue: Dialogue) -> bool:
 
 
 def _show_situation(dialogue: Dialogue, opening: Opening) -> None:
+    """Prints the lesson's title, opening situation and diagram, and waits for the student."""
     dialogue.console.print(Text(opening.title, style="bold"))
     dialogue.print_paragraphs(
         f"{opening.chapter}, about {opening.minutes} minutes. Type q to leave.", style="dim"
@@ -124,6 +126,7 @@ def _show_situation(dialogue: Dialogue, opening: Opening) -> None:
 
 
 def _describe_origin(dialogue: Dialogue, opening: Opening, run: Run) -> None:
+    """Tells the student whether the run was simulated, recorded or just run on real processes."""
     programs = f" ({', '.join(dict.fromkeys(run.programs.values()))})" if run.programs else ""
     if run.origin == "simulated":
         dialogue.print_paragraphs(
@@ -141,6 +144,7 @@ def _describe_origin(dialogue: Dialogue, opening: Opening, run: Run) -> None:
 
 
 def _ask_what_happened(dialogue: Dialogue, outcome: LessonOutcome, run: Run) -> None:
+    """Lets the student choose an observation, prints the reply, and offers a replay if it was wrong."""
     dialogue.print_heading("4. What happened?")
     if outcome.question != "What happened?":
         dialogue.print_paragraphs(outcome.question)
@@ -153,6 +157,10 @@ def _ask_what_happened(dialogue: Dialogue, outcome: LessonOutcome, run: Run) -> 
 
 
 def _choose_other_settings(dialogue: Dialogue, opening: Opening) -> dict[str, Value]:
+    """Returns the settings for the second run, with another value for the first control.
+
+    The student chooses the value if there are several and the session is interactive.
+    """
     control = opening.controls[0]
     current = next(option for option in control.options if option.value == opening.settings[control.name])
     others = [option for option in control.options if option is not current]
@@ -168,6 +176,7 @@ def _choose_other_settings(dialogue: Dialogue, opening: Opening) -> dict[str, Va
 
 
 def _compare_runs(dialogue: Dialogue, comparison: SideBySide, run: Run, other_run: Run) -> None:
+    """Shows the steps, series and facts of two runs side by side, and offers to step through the second."""
     runs = (other_run, run) if comparison.swapped else (run, other_run)
     labels = (comparison.heading.first, comparison.heading.second)
     if dialogue.console.width >= _MIN_TWO_COLUMN_WIDTH:
@@ -191,6 +200,7 @@ def _compare_runs(dialogue: Dialogue, comparison: SideBySide, run: Run, other_ru
 
 
 def _build_steps_table(labels: Sequence[str], runs: Sequence[Run]) -> Table:
+    """Returns a table with one labeled column of steps for each run."""
     table = _create_table(labels, ratio=1)
     for steps in zip_longest(*(run.steps for run in runs)):
         table.add_row(*map(_format_step, steps))
@@ -198,6 +208,7 @@ def _build_steps_table(labels: Sequence[str], runs: Sequence[Run]) -> Table:
 
 
 def _format_step(step: Step | None) -> Text:
+    """Returns a step's time and text as a table cell, which is empty for None."""
     return Text.assemble((f"{texts.format_duration(step.at_ms)}: ", "dim"), step.text) if step else Text()
 
 
@@ -223,6 +234,7 @@ def _print_series(dialogue: Dialogue, labels: Sequence[str], runs: Sequence[Run]
 
 
 def _create_table(headings: Sequence[str], ratio: int | None = None) -> Table:
+    """Returns an empty table with the headings. With `ratio`, equal columns fill the whole width."""
     table = Table(box=box.SIMPLE_HEAD, show_edge=False, pad_edge=False, expand=ratio is not None)
     for heading in headings:
         table.add_column(heading, overflow="fold", ratio=ratio)

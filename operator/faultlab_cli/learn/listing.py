@@ -49,6 +49,7 @@ def print_course(
 
 
 def print_exercises(exercises: Sequence[ListEntry], solved: Collection[str]) -> None:
+    """Prints the list of exercises, with a mark on each solved one."""
     column = max(len(exercise.name) for exercise in exercises)
     _print_section("Exercises: faultlab exercise NAME", exercises, solved, column)
 
@@ -83,6 +84,7 @@ def find_next_lesson(contents: Contents, done: Collection[str], after: str = "")
 
 
 def _print_section(title: str, entries: Iterable[ListEntry], done: Collection[str], name_width: int) -> None:
+    """Prints a title, and then each entry's name and title behind a box that is ticked if it is done."""
     _print_wrapped(title, bold=True)
     for entry in entries:
         prefix = f"  [{'x' if entry.name in done else ' '}] {entry.name:{name_width}}  "
@@ -98,8 +100,10 @@ def _print_section(title: str, entries: Iterable[ListEntry], done: Collection[st
 
 
 def _print_wrapped(text: str, *, bold: bool = False) -> None:
+    """Prints text wrapped to the terminal's width."""
     typer.secho(textwrap.fill(text, _get_terminal_width()), bold=bold or None)
 
 
 def _get_terminal_width() -> int:
+    """Returns the terminal's number of columns, at least 20, or 110 if it is unknown."""
     return max(20, shutil.get_terminal_size((110, 24)).columns)

@@ -98,6 +98,7 @@ def _refold_logs(before: Panel, state: Sequence[Panel]) -> Panel:
 
 
 def _list_index_ranges(entries: Sequence[Entry]) -> list[tuple[int, int]]:
+    """Returns the first and last log index of each entry."""
     return [(entry.first, entry.last) for entry in entries]
 
 
@@ -111,6 +112,7 @@ def _unfold_entries(entries: Sequence[Entry]) -> dict[int, tuple[int | None, boo
 
 
 def _build_logs_table(panel: Logs) -> Table:
+    """Converts a panel of logs into a table with a row for each log's position and entries."""
     rows = (
         make_row(log.name, log.position, " ".join(map(_format_entry, log.entries)) or "empty")
         for log in panel.logs
@@ -130,6 +132,7 @@ def _format_entry(entry: Entry) -> str:
 
 
 def _build_quorum_row(quorum: Quorum) -> Row:
+    """Returns a row with the votes that a quorum has and needs, and each member's answer."""
     answers = []
     for vote in quorum.votes:
         if vote.answer != "none" or vote.text:
@@ -143,6 +146,7 @@ def _build_quorum_row(quorum: Quorum) -> Row:
 
 
 def _build_ring_table(panel: Ring) -> Table:
+    """Returns a table of each owner's share of the ring, and the share taken over from others."""
     rows = []
     for owner in panel.owners:
         arcs = [arc for arc in panel.arcs if arc.owner == owner]
@@ -177,6 +181,7 @@ def _schedule_table(panel: Schedule) -> Table:
 
 
 def _build_cycle_table(panel: Cycle) -> Table:
+    """Returns a table with a row for each edge of a dependency cycle, and the reason for the edge."""
     successors = (*panel.dependencies[1:], *panel.dependencies[:1])
     pairs = zip(panel.dependencies, successors, strict=True)
     rows = tuple(
@@ -186,6 +191,8 @@ def _build_cycle_table(panel: Cycle) -> Table:
 
 
 def _build_lane_row(lane: Lane, panel: Timeline) -> Row:
+    """Returns a row that draws a lane's spans as a bar of characters, up to the current time."""
+
     def to_column(second: float) -> int:
         return min(int(second / panel.seconds * _AXIS_CHARACTERS), _AXIS_CHARACTERS - 1)
 
@@ -209,6 +216,7 @@ def _collect_stable_cells(table: Table) -> dict[tuple[str, int], tuple[str, str]
 
 
 def _render_table(table: Table, before: Table | None) -> rich.table.Table:
+    """Converts a table into a rich table, and marks the cells that differ from `before`."""
     rendered = rich.table.Table(box=None, pad_edge=False, header_style="dim", show_header=any(table.columns))
     for column in table.columns:
         rendered.add_column(Text(column), overflow="fold")
@@ -219,6 +227,7 @@ def _render_table(table: Table, before: Table | None) -> rich.table.Table:
 
 
 def _render_cells(table_row: Row, old: dict[tuple[str, int], tuple[str, str]] | None) -> Iterator[Text]:
+    """Yields a row's styled cells, with a marker on those that differ from `old` and are not `ticking`."""
     for column, cell in enumerate(table_row.cells):
         text = Text(f"{cell.text} ({cell.detail})" if cell.detail else cell.text, style=STYLES[cell.tone])
         is_changed = old is not None and old.get((table_row.name, column), ("", "")) != (

@@ -24,6 +24,7 @@ def find_lessons(topic: str) -> list[ListEntry]:
 
 
 def find_exercises(topic: str) -> list[ListEntry]:
+    """Returns the exercises whose name or title mentions the topic."""
     return [
         exercise
         for exercise in exercises.list_exercises()

@@ -74,6 +74,7 @@ def find_folded_steps(steps: Sequence[Step]) -> set[int]:
 
 
 def _stop_before(stops: Sequence[int], index: int) -> int | None:
+    """Returns the last stop that comes before the step `index`, or None if there is none."""
     return max((stop for stop in stops if stop < index), default=None)
 
 
@@ -103,6 +104,7 @@ def _ask_where_to(dialogue: Dialogue, index: int, stops: Sequence[int]) -> tuple
 
 
 def _format_position(run: Run, index: int) -> str:
+    """Returns a step's prefix: its number, the number of steps, and its time if the run has times."""
     time = (
         f" at {format_duration(run.steps[index].at_ms)}" if run.steps[-1].at_ms else ""
     )  # an exercise has none
@@ -110,6 +112,7 @@ def _format_position(run: Run, index: int) -> str:
 
 
 def _print_folded(console: Console, run: Run, index: int) -> None:
+    """Prints only a step's position and text, without its diagram."""
     console.print(Text.assemble((_format_position(run, index), "dim"), run.steps[index].text))
 
 

@@ -52,6 +52,10 @@ def check_in_subprocess(name: str, code: str, timeout_s: float = TIMEOUT_S) -> R
 
 
 def _main() -> None:
+    """Checks the code on stdin against the exercise in `argv[1]`, and writes the result to stdout as JSON.
+
+    Runs in the child process, with limited memory on Linux.
+    """
     if sys.platform == "linux":
         import resource
 

@@ -24,5 +24,6 @@ def print_welcome(commands: Iterable[str]) -> None:
 
 
 def _fill(text: str, indent: str = "") -> str:
+    """Wraps text to the terminal's width, and indents every line."""
     width = max(20, shutil.get_terminal_size((100, 24)).columns)
     return textwrap.fill(text, width, initial_indent=indent, subsequent_indent=indent, break_on_hyphens=False)

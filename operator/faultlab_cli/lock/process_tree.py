@@ -71,6 +71,7 @@ class ProcessTree:
 
 
 def _is_running(process: psutil.Process) -> bool:
+    """Returns whether a process is alive and not a zombie. Assumes so if access is denied."""
     try:
         # A process whose main thread has exited looks like a zombie while its other threads work.
         zombie = process.status() == psutil.STATUS_ZOMBIE and process.num_threads() <= 1

@@ -121,6 +121,7 @@ def _is_in_foreground() -> bool:
 
 
 def _parse_seconds(option: str, text: str) -> float:
+    """Converts a duration such as `1m30s` to seconds. Raises CliError, naming the option, if invalid."""
     # Imported late, because this module imports pydantic.
     from faultlab_operator.resources.duration import Duration
 

@@ -206,6 +206,10 @@ class _Supervisor:
         return signals
 
     def _abort(self, reason: str) -> None:
+        """Tells the job's processes to terminate, and sets the time to kill them.
+
+        Only the first call has an effect.
+        """
         if not self._abort_reason:
             self._abort_reason = reason
             self._kill_at = min(time.monotonic(), self._abort_at) + self._grace_s * KILL_AFTER_FRACTION
@@ -221,5 +225,6 @@ def _prepare_child() -> None:
 
 
 def _warn(text: str) -> None:
+    """Writes a line to stderr without buffering, and ignores a failure to write."""
     with suppress(OSError):
         os.write(2, f"{text}\n".encode())

@@ -105,6 +105,10 @@ def convert_options_to_settings(options: Options) -> dict[str, Any]:
 
 
 def _parse_options(given_options: Mapping[str, Any]) -> dict[str, Any]:
+    """Converts the given options from text to their values, and `node_count` to node names.
+
+    Raises OptionError for an unknown workload or consistency model.
+    """
     changes = dict(given_options)
     if "node_count" in given_options and "nodes" in given_options:
         del changes["nodes"]  # As in Maelstrom, the count overrides the names.
@@ -154,8 +158,10 @@ def _build_challenge_runs(
 
 
 def _to_flag(name: str) -> str:
+    """Returns the command-line spelling of an option, such as `--node-count` for `node_count`."""
     return "--" + name.replace("_", "-")
 
 
 def _format_value(value: object) -> str:
+    """Formats an option's value for a command line, with floats in their short form."""
     return f"{value:g}" if isinstance(value, float) else str(value)

@@ -88,6 +88,7 @@ class Campaign:
         return EXIT_CODES[verdict]
 
     def _announce(self, options: Options, seed: int, position: str) -> None:
+        """Prints the heading of a run: the job's title, the number of nodes, the seed and the faults."""
         faults = f", with {format_list(options.nemesis)}" if options.nemesis else ""
         nodes = format_count(len(options.nodes), "node")
         self._console.print(f"\n{position}{self._job.title}. {nodes}, seed {seed}{faults}.", style="bold")
@@ -129,6 +130,9 @@ class Campaign:
         return write_list(RESULTS)
 
     def _print_result(self, result: JudgedRun, folder: Path, past_page: Path | None) -> None:
+        """Prints a run's verdict with its evidence and file paths, and the command to repeat the run unless
+        it passed.
+        """
         console, tables = self._console, result.tables
         lines = [Text(escape_to_one_line(line)) for line in result.drawing]
         if tables.messages:
@@ -188,6 +192,7 @@ def _create_unique_folder(name: str) -> Path:
 
 
 def _describe_faults(faults: Sequence[Fault]) -> str:
+    """Returns a phrase that identifies a single fault, or counts several and lists their kinds."""
     if len(faults) == 1:
         kind, _, _, nth_last = faults[0]
         return f"the last {kind}" + (f" but {nth_last}" if nth_last else "")
@@ -201,11 +206,13 @@ def _make_unwrapped_line(text: str, style: str = "") -> Text:
 
 
 def _note_omitted_rows(table: TableRecord, shown_rows: int) -> list[Text]:
+    """Returns a line that counts the table's rows beyond `shown_rows`, or no line if there are none."""
     more = len(table.rows) - shown_rows
     return [Text(f"... and {more} more in the report", style="dim")] if more > 0 else []
 
 
 def _render_messages(table: TableRecord) -> list[Text]:
+    """Returns the title and first rows of the table of messages, with undelivered messages in red."""
     lines = [Text(table.title, style="italic")]
     for sent, origin, dest, fate, body in table.rows[:MAX_MESSAGES_SHOWN]:
         text = f"{sent:>9}  {origin} → {dest}  {'' if fate == ARRIVED else f'({fate})  '}{body}"
@@ -214,6 +221,7 @@ def _render_messages(table: TableRecord) -> list[Text]:
 
 
 def _render_lost_values(table: TableRecord) -> list[Text]:
+    """Returns the table's title and, for the first few nodes, a line with the values that each lacks."""
     lines = [
         _make_unwrapped_line(f"  {node} lacks {count}: {values}")
         for node, count, values in table.rows[:MAX_NODES_SHOWN]
@@ -222,6 +230,8 @@ def _render_lost_values(table: TableRecord) -> list[Text]:
 
 
 def _render_totals(table: TableRecord) -> list[Text]:
+    """Returns the table of messages sent and received as lines with aligned columns."""
+
     def format_row(name: str, sent: str, received: str, per_operation: str) -> str:
         return f"{name:<17}{sent:>11}{received:>11}{per_operation:>20}"
 
@@ -230,11 +240,13 @@ def _render_totals(table: TableRecord) -> list[Text]:
 
 
 def _show_log(node: str, line: bytes) -> None:
+    """Prints a line of a node's log to stderr, prefixed with the node's name."""
     text = line.removesuffix(b"\r").decode(errors="replace")
     typer.echo(f"{node}: {escape_controls(text)}", err=True)
 
 
 def _show_message(direction: str, at_ns: int, message: Message) -> None:
+    """Prints a message's time, direction, endpoints and shortened body to stderr, on one line."""
     body = escape_to_one_line(excerpt(message.body, 1000))
     typer.echo(
         f"{format_seconds(at_ns, 3):>9} {direction} {message.origin} -> {message.dest} {body}", err=True

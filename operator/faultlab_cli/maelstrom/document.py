@@ -27,6 +27,7 @@ _MAX_FAULTS_IN_STORY: Final = 8
 def build_verdict(
     job: Job, record: Record, judgement: Judgement, scene: Scene, tables: Tables, started: datetime
 ) -> VerdictDocument:
+    """Assembles the content of verdict.json from a test's record, judgement and tables."""
     outcomes = Counter(operation.outcome for operation in record.operations)
     return VerdictDocument(
         verdict=judgement.verdict,
@@ -60,6 +61,7 @@ def _to_sentence(clause: str, nodes: Sequence[str]) -> str:
 
 
 def _build_summary(job: Job, record: Record, judgement: Judgement, scene: Scene) -> Summary:
+    """Returns the verdict's summary: the decisive finding and its cause, or that every check held."""
     decisive = judgement.decisive
     remarks = list(record.remarks)
     for finding in judgement.findings:
@@ -91,6 +93,7 @@ def _build_summary(job: Job, record: Record, judgement: Judgement, scene: Scene)
 
 
 def _build_story(record: Record) -> Sequence[str]:
+    """Returns sentences about the run's load, its last faults, and the journal if it became full."""
     options = record.options
     sentences = [
         f"{format_count(len(options.nodes), 'node')} got "
@@ -109,6 +112,7 @@ def _build_story(record: Record) -> Sequence[str]:
 
 
 def _build_check_record(finding: Finding, record: Record) -> CheckRecord:
+    """Converts a finding into a verdict's check, with history lines and lost values as evidence."""
     evidence: dict[str, Any] = {}
     if finding.operations:
         evidence["historyLines"] = [operation.index for operation in finding.operations]
@@ -122,6 +126,7 @@ def _build_check_record(finding: Finding, record: Record) -> CheckRecord:
 
 
 def _build_traffic_figures(traffic: Traffic) -> tuple[Figure, ...]:
+    """Returns four figures: the messages sent and received with clients, and between servers."""
     return (
         Figure("clientMessagesSent", "Messages sent to and from clients", traffic.clients_sent),
         Figure("clientMessagesReceived", "Messages received by and from clients", traffic.clients_received),
@@ -131,6 +136,7 @@ def _build_traffic_figures(traffic: Traffic) -> tuple[Figure, ...]:
 
 
 def _build_fault_record(injection: Injection, started: datetime) -> FaultRecord:
+    """Converts an injection into a verdict's fault, which is observed if it hit a message or a node."""
     began, ended = (
         _format_wall_time(started, injection.start_ns),
         _format_wall_time(started, injection.end_ns),

@@ -36,6 +36,7 @@ class JudgedRun(NamedTuple):
 
     @property
     def drawing(self) -> list[str]:
+        """The lines that draw the decisive finding, or an empty list if no finding is decisive."""
         return list(self.judgement.decisive.drawing) if self.judgement.decisive else []
 
     @property
@@ -45,11 +46,13 @@ class JudgedRun(NamedTuple):
 
 
 def _format_log_line(line: LogLine) -> str:
+    """Returns a log line's time and shortened text, with tabs expanded."""
     # rich measures a tab as less than it draws, and would then wrap the line.
     return f"{format_seconds(line.at_ns, 3):>9}  {excerpt(line.text.rstrip(), 400).expandtabs(4)}"
 
 
 def write_files(result: JudgedRun, folder: Path) -> None:
+    """Writes a run's verdict, history, messages, logs, diagram and report, creating the folder."""
     record, verdict = result.record, result.verdict
     (folder / LOGS_FOLDER).mkdir(parents=True, exist_ok=True)
     (folder / VERDICT_FILE).write_bytes(msgspec.json.format(msgspec.json.encode(verdict), indent=2) + b"\n")
@@ -79,6 +82,7 @@ def write_files(result: JudgedRun, folder: Path) -> None:
 
 
 def _render_diagram(result: JudgedRun) -> str:
+    """Draws the messages that show a failure, or otherwise the first messages of the load."""
     summary, shows_failure = result.verdict.lesson, result.verdict.verdict == "Fail" and result.scene.messages
     assert summary
     scene = result.scene if shows_failure else build_overview(result.record)
@@ -91,6 +95,7 @@ def _render_diagram(result: JudgedRun) -> str:
 
 
 def _encode_message(message: Message) -> bytes:
+    """Returns a message and its fate as one line of JSON for the file of messages."""
     document = {
         "id": message.id,
         "sent": message.sent_ns,

@@ -67,6 +67,7 @@ class PastTest(msgspec.Struct, rename="camel"):
 
     @property
     def local_time(self) -> str:
+        """The run's start time in the local time zone, formatted to the second."""
         return f"{self.started_at.astimezone():%Y-%m-%d %H:%M:%S}"
 
 
@@ -148,6 +149,7 @@ def write_list(results_folder: Path) -> Path | None:
 
 
 def print_list(results_folder: Path, output: Output) -> None:
+    """Prints the tests in a folder of results, as a table or as a JSON or YAML document."""
     tests = find_past_tests(results_folder)
     if output is not Output.table:
         print_document({"tests": tests}, output)

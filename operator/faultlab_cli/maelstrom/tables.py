@@ -26,6 +26,7 @@ class Tables(NamedTuple):
 
 
 def build_tables(record: Record, judgement: Judgement, scene: Scene) -> Tables:
+    """Returns the tables of messages, lost values and totals. The first two are None if not needed."""
     rows = tuple(map(_build_message_row, scene.messages))
     messages = TableRecord("The messages that show it", ("sent", "from", "to", "fate", "body"), rows)
     return Tables(
@@ -34,6 +35,7 @@ def build_tables(record: Record, judgement: Judgement, scene: Scene) -> Tables:
 
 
 def _build_message_row(message: Message) -> tuple[str, ...]:
+    """Returns a message's time, sender, receiver, fate and shortened body as table cells."""
     fate = f"dropped: {message.fate}" if message.dropped else message.fate
     return (
         format_seconds(message.sent_ns, 3),
@@ -45,6 +47,7 @@ def _build_message_row(message: Message) -> tuple[str, ...]:
 
 
 def _build_lost_values_table(judgement: Judgement) -> TableRecord | None:
+    """Returns a table of the values that each node lacked in the end, or None if none were lost."""
     lost = next((finding.lost for finding in judgement.findings if finding.lost), None)
     if lost is None:
         return None

@@ -141,6 +141,7 @@ def _forward_log(notify: Callable[[str], object]) -> Iterator[None]:
 
     class Handler(logging.Handler):
         def emit(self, record: logging.LogRecord) -> None:
+            """Passes the record's message, indented, to `notify`."""
             notify(f"  {record.getMessage()}")
 
     logger, handler = logging.getLogger("faultlab"), Handler()

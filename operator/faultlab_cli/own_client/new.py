@@ -13,6 +13,7 @@ SCENARIO_FILE: Final = "scenario.yaml"
 
 
 def _read_template(name: str) -> str:
+    """Returns the text of a starter file from the package's `starters` folder."""
     # The suffix keeps linters from taking the package's copies for source.
     return files(__package__).joinpath("starters", f"{name}.txt").read_text(encoding="utf-8")
 

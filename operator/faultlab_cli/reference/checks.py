@@ -176,6 +176,9 @@ def find_check(name: str) -> CheckReference:
 
 
 def _build_check_reference(check: Check[Any]) -> CheckReference:
+    """Collects a check's documentation: its group, systems, fields, an example, and the bundled scenarios
+    that use the check.
+    """
     name = check.name
     systems: list[str] = []
     for kind, system in SYSTEMS.items():
@@ -242,4 +245,5 @@ def _find_expectations(field: str, value: str) -> dict[str, list[dict[str, str]]
 
 
 def _format_as_code(names: tuple[str, ...]) -> str:
+    """Returns the names in Markdown backticks, separated by commas."""
     return ", ".join(f"`{name}`" for name in names)

@@ -46,10 +46,12 @@ class Field:
 
     @property
     def name(self) -> str:
+        """The last step of the field's path, or the kind's name for the root."""
         return self.path[-1] if self.path else self.kind.name
 
     @property
     def full_name(self) -> str:
+        """The kind and the path joined with dots, such as `Scenario.spec.load`."""
         return ".".join((self.kind.name, *self.path))
 
     @property
@@ -62,6 +64,7 @@ class Field:
 
     @property
     def children(self) -> dict[str, "Field"]:
+        """The fields inside this field by name. For a list or a map, the fields of its elements."""
         innermost = self.layers[-1]
         return {
             name: Field(self.kind, (*self.path, name), schema, name in innermost.get("required", ()))
@@ -145,15 +148,18 @@ class Kind:
 
     @cached_property
     def _version(self) -> Schema:
+        """The first entry of the CRD's `spec.versions`, read from the file on first use."""
         version: Schema = parse_documents(self.file.read_text(encoding="utf-8"))[0]["spec"]["versions"][0]
         return version
 
     @property
     def api_version(self) -> str:
+        """The `apiVersion` of the kind's manifests, as GROUP/VERSION."""
         return f"{self.group}/{self._version['name']}"
 
     @cached_property
     def root(self) -> Field:
+        """The field for a whole manifest, with the fields common to all kinds described and required."""
         schema = self._version["schema"]["openAPIV3Schema"]
         properties = dict(schema["properties"])
         for name, text in _COMMON_FIELD_DESCRIPTIONS.items():

@@ -58,10 +58,12 @@ def build_json_schema(kinds: Sequence[Kind]) -> Schema:
 
 
 def _build_kind_condition(kind: Kind) -> Schema:
+    """Returns a schema that matches only the manifests whose `kind` is the given kind."""
     return {"properties": {"kind": {"const": kind.name}}, "required": ["kind"]}
 
 
 def _build_manifest_schema(kind: Kind, definitions: dict[str, Schema]) -> Schema:
+    """Returns the schema of a kind's whole manifest, whose `spec` refers to `definitions`."""
     fields = kind.root.children
     properties: dict[str, Schema] = {
         name: {"description": field.description} for name, field in fields.items()
@@ -85,6 +87,10 @@ def _build_spec_reference(kind: Kind, definitions: dict[str, Schema], *, patch: 
 
 
 def _convert_field(field: Field, definitions: dict[str, Schema], *, patch: bool) -> Schema:
+    """Converts a field and its children from a CRD's schema to JSON Schema that rejects unknown fields.
+
+    With `patch`, no field is required.
+    """
     layers = [_strip_extensions(layer) for layer in field.layers]
     innermost = layers[-1]
     if children := field.children:

@@ -43,6 +43,7 @@ def resolve_named_refs(kube: Kube, words: Sequence[str]) -> list[tuple[Resource,
 
 
 def _parse_kind_and_name(kube: Kube, word: str) -> ResourceRef:
+    """Resolves a KIND/NAME argument with the cluster's kinds. Raises CliError for any other form."""
     kind, slash, name = word.partition("/")
     if not kind or not slash or not name or "/" in name or "," in kind:
         raise CliError(f"{word!r} is not KIND/NAME; use that form throughout, or one KIND followed by names")

@@ -64,6 +64,7 @@ def get(
 
 
 def _merge_into_list(documents: Sequence[Document]) -> Document:
+    """Returns one Kubernetes List of the given objects and the items of the given lists."""
     items: list[Document] = []
     for document in documents:
         items += document.get("items", [document])
@@ -157,6 +158,7 @@ def describe(
 def _print_object_details(
     kube: Kube, console: Printer, resource: Resource, name: str, namespace: str
 ) -> None:
+    """Fetches an object and prints its YAML, conditions, events and warnings, for `describe`."""
     response = kube.request("GET", resource.build_path(namespace, name), headers=DESCRIBE_HEADERS)
     document = response.json()
     document["metadata"].pop("managedFields", None)
@@ -218,6 +220,7 @@ def _fetch_events(kube: Kube, resource: Resource, document: Document, namespace:
 def _print_events(
     kube: Kube, console: Printer, resource: Resource, document: Document, namespace: str
 ) -> None:
+    """Fetches an object's Events and prints them as a table, or prints nothing if there are none."""
     events = _fetch_events(kube, resource, document, namespace)
     if not events:
         return
@@ -230,4 +233,5 @@ def _print_events(
 
 
 def _get_event_time(event: Document) -> str:
+    """Returns an Event's `lastTimestamp`, or else its `eventTime`, or else an empty string."""
     return str(event.get("lastTimestamp") or event.get("eventTime") or "")

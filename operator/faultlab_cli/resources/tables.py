@@ -52,6 +52,7 @@ class TablePrinter:
         print_lines(self._console, lines, self._widths)
 
     def _format_row(self, row: Document, column_indexes: Sequence[int]) -> list[str]:
+        """Returns a row's chosen cells, with the prefix on the first, after the namespace if shown."""
         cells = [format_cell(row["cells"][index]) for index in column_indexes]
         if cells:
             cells[0] = self._prefix + cells[0]
@@ -131,6 +132,7 @@ class _Watch:
         """The last row that was printed for each object that exists."""
 
     def run(self) -> None:
+        """Lists the objects and follows their changes forever. Lists again after a 410 Gone."""
         self._list()
         while True:
             try:
@@ -189,12 +191,14 @@ class _Watch:
 
 
 def _fetch_table(kube: Kube, ref: ResourceRef, namespace: str | None, selector: str | None) -> Document:
+    """Fetches one object or a list from the API server, in the server's Table format."""
     path = ref.resource.build_path(namespace, ref.name)
     table: Document = kube.get(path, params=_build_selector_params(selector), headers={"Accept": TABLE})
     return table
 
 
 def _build_selector_params(selector: str | None) -> dict[str, str]:
+    """Returns the query parameters for a label selector, which are empty without a selector."""
     return {"labelSelector": selector} if selector else {}
 
 
@@ -203,11 +207,13 @@ def _get_resource_version(document: Document) -> str:
 
 
 def _get_identity(row: Document) -> Identity:
+    """Returns the namespace, name and UID of a table row's object."""
     metadata = row["object"]["metadata"]
     return metadata.get("namespace", ""), metadata.get("name", ""), metadata.get("uid", "")
 
 
 def compute_column_widths(lines: Sequence[Sequence[str]]) -> list[int]:
+    """Returns the length of the longest cell in each column."""
     result: list[int] = []
     for column in range(len(lines[0])):
         cells = [line[column] for line in lines]
@@ -231,4 +237,5 @@ def print_lines(console: Printer, lines: Sequence[Sequence[str]], cell_widths: S
 
 
 def format_cell(value: Any) -> str:
+    """Returns a value as one line of escaped text, or an empty string for None."""
     return "" if value is None else escape_to_one_line(str(value))

@@ -108,11 +108,13 @@ class SeriesCiReports(CiReports):
     _results: dict[str, _ScenarioResult] = field(default_factory=dict)
 
     def write(self, verdict: VerdictDocument, folder: Path, page: str | None = None) -> None:
+        """Records the verdict of the next scenario in the series, and rewrites the JUnit file."""
         current_scenario = self.scenarios[len(self._results)]
         self._results[current_scenario] = _ScenarioResult(verdict, folder, page)
         self._write_junit()
 
     def write_failure(self, scenario: str, reason: str) -> None:
+        """Records why a scenario has no verdict, and rewrites the JUnit file."""
         self._results[scenario] = _ScenarioResult(error=reason)
         self._write_junit()
 
@@ -139,11 +141,13 @@ class SeriesCiReports(CiReports):
         """Does nothing, because `report_series` has already replaced the JUnit file."""
 
     def _collect_results(self) -> dict[str, _ScenarioResult]:
+        """Returns every scenario's result in order, with an error for those that have not run."""
         return {
             name: self._results.get(name, _ScenarioResult(error=NOT_RUN_REASON)) for name in self.scenarios
         }
 
     def _write_junit(self) -> None:
+        """Writes one JUnit file for all scenarios, if `--junit` was given."""
         if not self.junit:
             return
         from faultlab_cli.runs import junit
@@ -157,6 +161,7 @@ class SeriesCiReports(CiReports):
         _write(self.junit, junit.merge_reports(documents))
 
     def _write_summary(self) -> None:
+        """Writes a Markdown overview and a section for each scenario, if `--summary` was given."""
         if not self.summary:
             return
         from faultlab_cli.runs import job_summary
@@ -172,15 +177,18 @@ class SeriesCiReports(CiReports):
 
 
 def _to_document_entry(name: str, result: _ScenarioResult) -> dict[str, object]:
+    """Returns one scenario's name, verdict, folder and error for the document of `--output`."""
     folder = None if result.verdict is None else str(result.folder)
     return {"name": name, "verdict": result.verdict, "folder": folder, "error": result.error}
 
 
 def _is_appended_to(path: Path) -> bool:
+    """Returns whether the path is the CI job's own summary file, which must not be overwritten."""
     return str(path) == os.environ.get(JOB_SUMMARY_VARIABLE)
 
 
 def _write(path: Path, content: bytes) -> None:
+    """Writes a report file, or appends if the file is the CI job's summary. Raises CliError on failure."""
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         with path.open("ab" if _is_appended_to(path) else "wb") as file:

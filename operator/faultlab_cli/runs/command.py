@@ -59,6 +59,7 @@ class RunCommand:
         return self._run_single(variant)
 
     def _choose_destination(self) -> Destination:
+        """Returns the destination against which the manifests are validated, according to the options."""
         target = self.target
         if target.is_simulation:
             return Destination()
@@ -67,6 +68,7 @@ class RunCommand:
         )
 
     def _run_single(self, variant: Variant) -> int:
+        """Runs one scenario, compares it with an earlier run if asked, and returns the exit code."""
         name, out = variant.document["metadata"]["name"], self.out
         self._announce(variant)
         if self.keep:
@@ -87,10 +89,15 @@ class RunCommand:
         return outcome.exit_code
 
     def _run_in_world(self, name: str, variant: Variant, out: Path | None) -> Outcome:
+        """Opens the world and runs the variant. An error is also written to the CI reports."""
         with self.ci_reports.report_errors(name), self._open_world([variant]) as run:
             return run(variant.document, out, self.ci_reports)
 
     def _run_with_alternatives(self, manifest: Manifest, requested: Variant, destination: Destination) -> int:
+        """Runs a scenario and its alternatives in one world, compares them, and returns the exit code.
+
+        Raises CliError for options that apply to a single run.
+        """
         from faultlab_cli.alternatives.series import build_variants, compare_variants, run_variants
 
         single_run_options = {
@@ -117,6 +124,10 @@ class RunCommand:
         )
 
     def _run_several(self, variants: Sequence[Variant]) -> int:
+        """Runs a file's scenarios in turn with combined CI reports, and returns the exit code.
+
+        Raises CliError for options that apply to a single scenario.
+        """
         by_name = {variant.document["metadata"]["name"]: variant for variant in variants}
         single_scenario_options = {
             "--compare": self.compare_with,
@@ -151,9 +162,11 @@ class RunCommand:
         return outcome.exit_code
 
     def _announce(self, variant: Variant) -> None:
+        """Prints the title of the variant's alternative, and nothing for the scenario as written."""
         if variant.alternative is not None:
             self.console.print(f"Alternative: {variant.alternative}", markup=False, highlight=False)
 
     def _open_world(self, variants: Sequence[Variant]) -> AbstractContextManager[ScenarioRunner]:
+        """Returns a context manager that opens the chosen world and yields a function to run scenarios."""
         scenarios = [variant.document for variant in variants]
         return open_world(scenarios, self.target, self.console, open_page=self.open_page, keep=self.keep)

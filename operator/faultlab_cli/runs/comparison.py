@@ -144,6 +144,10 @@ def compare_summaries(
 
 
 def _load_runs(runs: Sequence[tuple[str, Path]], page: Path) -> "list[JudgedRun]":
+    """Loads each labeled folder's run and verdict, with a link from `page` to its report.
+
+    Raises CliError for a folder without a finished, readable run.
+    """
     # Imported late: these modules load slowly, and are only needed after a run has ended.
     from faultlab_operator.judge.loaded_run import load_run
     from faultlab_operator.replay.playback import build_replay
@@ -169,6 +173,7 @@ def _load_runs(runs: Sequence[tuple[str, Path]], page: Path) -> "list[JudgedRun]
 
 
 def _write(page: Path, text: str) -> None:
+    """Writes the comparison page, creating its folder. Raises CliError if the write fails."""
     try:
         page.parent.mkdir(parents=True, exist_ok=True)
         page.write_text(text, encoding="utf-8", errors="replace")
@@ -177,6 +182,7 @@ def _write(page: Path, text: str) -> None:
 
 
 def _describe_runs(runs: "Sequence[JudgedRun]", folders: Sequence[Path]) -> list[dict[str, object]]:
+    """Returns each run's label, folder, verdict and summary, for JSON or YAML output."""
     return [
         {"label": run.label, "folder": str(folder), "verdict": run.verdict.verdict, "lesson": run.lesson}
         for run, folder in zip(runs, folders, strict=True)
@@ -184,6 +190,7 @@ def _describe_runs(runs: "Sequence[JudgedRun]", folders: Sequence[Path]) -> list
 
 
 def _print_summaries(console: Console, runs: "Sequence[JudgedRun]") -> None:
+    """Prints a table with a column for each run: its verdict, figures and differing settings."""
     from faultlab_operator.report import side_by_side
 
     has_room = console.width // (len(runs) + 1) >= MIN_COLUMN_WIDTH
@@ -210,10 +217,12 @@ def _print_summaries(console: Console, runs: "Sequence[JudgedRun]") -> None:
 
 
 def _build_header_cells(title: str, runs: "Sequence[JudgedRun]") -> Cells:
+    """Returns a header row of the title, followed by each run's label."""
     return [Text(title), *(Text(run.label) for run in runs)]
 
 
 def _to_cells(rows: "Sequence[Row]", style: str = "") -> list[Cells]:
+    """Converts comparison rows into terminal cells, styled by their harm or else with `style`."""
     table_rows: list[Cells] = []
     for row in rows:
         values = [Text(cell.text, HARM_STYLES[cell.harm] or style) for cell in row.cells]

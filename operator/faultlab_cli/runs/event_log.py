@@ -62,11 +62,13 @@ class EventLog:
         self._print_due(inf)
 
     def _print_due(self, now_s: float) -> None:
+        """Rewrites and prints the pending events that have waited long enough to be in order."""
         for event in self._pending.pop_due(now_s):
             for edited in self._rewriter.rewrite(event):
                 self._print_event(edited)
 
     def _print_event(self, event: RunEvent) -> None:
+        """Prints an event with its local time. A late event gets a note with its time instead."""
         time_ns, text = parse_wall_ns(event.wall_time), escape_to_one_line(event.message)
         clock = datetime.fromisoformat(event.wall_time).astimezone().strftime("%H:%M:%S.%f")[:-3]
         if time_ns < self._latest_ns:  # It came too late to be sorted in, and times must not run backwards.
@@ -185,6 +187,7 @@ class _EventRewriter:
 
 
 def _format_members(members: Sequence[str]) -> str:
+    """Names all the members or, beyond `MAX_NAMED`, names the first and counts the others."""
     return join_names(members) if len(members) <= MAX_NAMED else f"{members[0]} and {len(members) - 1} others"
 
 

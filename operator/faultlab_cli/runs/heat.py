@@ -62,9 +62,11 @@ def _draw_blocks(values: Sequence[float | None], boundaries: Sequence[int], top:
 
 
 def _draw_marks(heat: HeatMap, boundaries: Sequence[int]) -> Iterator[str]:
+    """Yields a character for each range of columns: `MARK` if a mark falls in the range, else a space."""
     for begin, end in pairwise(boundaries):
         yield MARK if any(begin <= _compute_mark_column(heat, mark) < end for mark in heat.marks) else " "
 
 
 def _compute_mark_column(heat: HeatMap, mark: HeatMark) -> int:
+    """Returns the index of the heat map's column that contains the mark's time."""
     return (mark.time_ns - heat.start_ns) // heat.column_ns

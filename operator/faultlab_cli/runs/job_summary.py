@@ -85,6 +85,7 @@ def render_overview(verdicts: Mapping[str, VerdictDocument | None]) -> str:
 
 
 def _iter_verdict_lines(verdict: VerdictDocument, folder: Path) -> Iterator[str]:
+    """Yields the Markdown lines of a verdict: its summary, leads, remedies, figures and checks."""
     summary = get_summary(verdict)
     yield f"## {MARKS[summary.tone]} {verdict.verdict}: {_escape(summary.title)}"
     yield from ("", f"**{_escape(summary.happened)}**")
@@ -111,6 +112,7 @@ def _iter_verdict_lines(verdict: VerdictDocument, folder: Path) -> Iterator[str]
 
 
 def _iter_remedy_lines(summary: Summary) -> Iterator[str]:
+    """Yields the Markdown section with each remedy and its command, or the reason why there is none."""
     if summary.remedies or summary.no_remedy:
         yield from ("", f"### {REMEDIES_HEADING}")
     for remedy in summary.remedies:
@@ -121,6 +123,7 @@ def _iter_remedy_lines(summary: Summary) -> Iterator[str]:
 
 
 def _iter_figure_lines(summary: Summary) -> Iterator[str]:
+    """Yields a Markdown table of the summary's first figures, with the harmful values highlighted."""
     figures = summary.figures[:MAX_TILES]
     if not figures:
         return
@@ -136,6 +139,7 @@ def _iter_figure_lines(summary: Summary) -> Iterator[str]:
 
 
 def _shorten(text: str) -> str:
+    """Truncates text to `MAX_CELL_LENGTH` characters, and appends an ellipsis if any were cut."""
     return text if len(text) <= MAX_CELL_LENGTH else f"{text[:MAX_CELL_LENGTH]} …"
 
 

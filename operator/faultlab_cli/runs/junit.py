@@ -98,6 +98,7 @@ def find_validity_reasons(verdict: VerdictDocument) -> list[str]:
 
 
 def _iter_summary_lines(verdict: VerdictDocument, summary: Summary) -> Iterator[str]:
+    """Yields the verdict, its explanation, the remedies and the figures as lines of plain text."""
     yield f"{verdict.verdict}: {summary.title}"
     yield summary.happened
     yield from verdict.reasons
@@ -135,6 +136,7 @@ def _build_cases(verdict: VerdictDocument, summary_text: str) -> Iterator[_TestC
 
 
 def _format_evidence(check: CheckRecord) -> str:
+    """Returns a check's evidence as text tables or truncated JSON, or "" if there is no evidence."""
     if check.evidence is None:
         return ""
     if tables := build_evidence_tables(check.evidence, MAX_REQUESTS_SHOWN):
@@ -157,6 +159,7 @@ def _render_document(
     facts: dict[str, str] | None = None,
     system_out: str = "",
 ) -> bytes:
+    """Returns a JUnit XML file with one test suite for the scenario, and `facts` as its properties."""
     counts = {
         "tests": str(len(cases)),
         "failures": str(sum(case.outcome == "failure" for case in cases)),
@@ -191,10 +194,12 @@ def _render_document(
 
 
 def _serialize(root: ElementTree.Element) -> bytes:
+    """Indents the tree in place, and returns it as UTF-8 XML with a declaration."""
     ElementTree.indent(root)
     text: bytes = ElementTree.tostring(root, encoding="utf-8", xml_declaration=True)
     return text + b"\n"
 
 
 def _sanitize(text: str) -> str:
+    """Escapes control characters, and replaces the characters that XML forbids with U+FFFD."""
     return _FORBIDDEN.sub("\ufffd", escape_controls(text))

@@ -123,6 +123,7 @@ def _lay_out(sections: Sequence[Sequence[Paragraph]], console: Console, width: i
 
 
 def _describe_left_out(kinds: Counter[str], width: int) -> Text:
+    """Returns a line that counts what the screen omits, in shorter wording if `width` requires it."""
     listed = join_names([format_count(count, kind) for kind, count in kinds.items()])
     line = f"  Not shown: {listed}. See the report, or add --verbose."
     if len(line) > width:
@@ -133,6 +134,7 @@ def _describe_left_out(kinds: Counter[str], width: int) -> Text:
 
 
 def _iter_story_paragraphs(verdict: VerdictDocument, summary: Summary) -> Iterator[Paragraph]:
+    """Yields the summary's title, cause and remarks, and then the verdict's warnings."""
     indent = Text("  ")
     yield Paragraph(Text(), summary.title, _Priority.TITLE, first_share=0, style="bold")
     if summary.cause:
@@ -179,12 +181,14 @@ def _shorten(check_name: str, width: int) -> Text:
 
 
 def _check_priority(check: CheckRecord, position: int) -> _Priority:
+    """Returns a check's priority for room on the screen, from its result and its position."""
     if get_check_state(check) != "pass":
         return _Priority.LEADING_CHECK if position < MAX_LEADING_CHECKS else _Priority.FURTHER_PROBLEM
     return _Priority.INVARIANT if get_declaration(check.check).invariant else _Priority.PASSED_CHECK
 
 
 def _format_lead(quotes: Sequence[Quote]) -> Iterator[Paragraph]:
+    """Yields a paragraph for each quote and each detail. The first quote has the priority of a lead."""
     for position, quote in enumerate(quotes):
         # With one line each, the details of a further quote cannot appear without the quote itself.
         priority, share = (_Priority.FURTHER_LEAD, 1) if position else (_Priority.LEAD, 2)
@@ -281,6 +285,7 @@ def _suggest_next_steps(outcome: Outcome, summary: Summary) -> Iterator[NextStep
 
 
 def _step_paragraphs(caller_steps: Sequence[NextStep], advice: Sequence[NextStep] = ()) -> list[Paragraph]:
+    """Returns a "Next" paragraph for each step. Advice after the first has a lower priority."""
     paragraphs = []
     for position, step in enumerate((*caller_steps, *advice)):
         priority = _Priority.FIRST_STEP if position <= len(caller_steps) else _Priority.FURTHER_STEP
@@ -289,4 +294,5 @@ def _step_paragraphs(caller_steps: Sequence[NextStep], advice: Sequence[NextStep
 
 
 def _label(word: str) -> Text:
+    """Returns a word as a paragraph's bold label, indented and padded to `LABEL_WIDTH`."""
     return Text(f"  {word}".ljust(LABEL_WIDTH), "bold")

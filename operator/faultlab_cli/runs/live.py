@@ -51,6 +51,7 @@ class LiveScreen:
         self._second = -1
 
     def render(self, view: LiveView) -> RenderableType:
+        """Returns the panel of phases, members and load, after recording the view's throughput."""
         self._record_throughput(view)
         body = Group(
             _render_phases(view),
@@ -62,6 +63,7 @@ class LiveScreen:
         return Panel(body, title=Text(self._title, style="bold"), title_align="left", border_style="dim")
 
     def _record_throughput(self, view: LiveView) -> None:
+        """Adds the rate of successful operations to the sparkline's data, once for each second of the run."""
         second = view.elapsed_ms // 1000
         if view.load and second != self._second:
             self._second = second
@@ -74,6 +76,7 @@ def print_title(console: Console, title: str) -> None:
 
 
 def _render_phases(view: LiveView) -> RenderableType:
+    """Returns the run's phases with the current phase highlighted, above a progress bar."""
     line = Text()
     phases = list(PHASES)
     if view.phase == "Setup" or any(phase.name == "Setup" for phase in view.phases):  # Few runs have it.
@@ -116,6 +119,7 @@ def _render_pods(view: LiveView) -> RenderableType:
 
 
 def _render_members(view: LiveView) -> RenderableType:
+    """Returns a table of the members' roles, terms and applied indexes, or of a service's pods."""
     if view.of_requests:
         return _render_pods(view)
     statuses = [member.status for member in view.members if member.status is not None]
@@ -146,6 +150,7 @@ def _render_members(view: LiveView) -> RenderableType:
 
 
 def _render_role(status: MemberStatus) -> Text:
+    """Returns a member's colored role, with "(no leader)" or "(not ready)" if the member is not ready."""
     if status.leads:
         style = "bold green"
     elif status.ready:
@@ -160,6 +165,7 @@ def _render_role(status: MemberStatus) -> Text:
 
 
 def _render_side_panel(view: LiveView, throughput: list[float]) -> RenderableType:
+    """Returns the load's statistics above the list of cut links."""
     status = view.load
     load = (
         _render_service_load(status, throughput)
@@ -170,6 +176,7 @@ def _render_side_panel(view: LiveView, throughput: list[float]) -> RenderableTyp
 
 
 def _render_service_load(load: LoadStatus, throughput: list[float]) -> RenderableType:
+    """Returns a service's request rates, latency, sparkline and totals, and a warning if a request hangs."""
     window = load.window
     failed = window.fail + window.info
     line = Text(f"{window.ok:5d} ok/s", style="green")
@@ -182,6 +189,7 @@ def _render_service_load(load: LoadStatus, throughput: list[float]) -> Renderabl
 
 
 def _render_store_load(load: LoadStatus | None, throughput: list[float]) -> RenderableType:
+    """Returns a store's operation rates, latency, sparkline and totals, or "no load yet"."""
     if load is None:
         return Text("no load yet", style="dim")
     window = load.window
@@ -196,6 +204,7 @@ def _render_store_load(load: LoadStatus | None, throughput: list[float]) -> Rend
 
 
 def _render_cuts(edges: tuple[CutEdge, ...]) -> RenderableType:
+    """Returns the number of cut edges and up to 12 of the links, or "network intact"."""
     if not edges:
         return Text("network intact", style="dim")
     cut = {(edge.source, edge.target) for edge in edges}
@@ -211,9 +220,11 @@ def _render_cuts(edges: tuple[CutEdge, ...]) -> RenderableType:
 
 
 def _format_ms(value: float | None) -> str:
+    """Formats a latency in milliseconds, or returns "-" for None."""
     return "-" if value is None else format_milliseconds(value)
 
 
 def _draw_sparkline(values: list[float]) -> str:
+    """Returns one bar character for each value, scaled to the largest value."""
     top = max(values, default=0) or 1
     return "".join(SPARKS[round(value / top * (len(SPARKS) - 1))] for value in values)

@@ -228,5 +228,6 @@ def _describe_bundle(
 
 
 def _format_list(names: Sequence[str]) -> str:
+    """Joins the first `MAX_LISTED` names with commas, and counts the rest."""
     more = f" and {len(names) - MAX_LISTED:,} more" if len(names) > MAX_LISTED else ""
     return ", ".join(names[:MAX_LISTED]) + more

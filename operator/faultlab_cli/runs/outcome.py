@@ -26,4 +26,5 @@ class Outcome:
 
     @property
     def exit_code(self) -> int:
+        """The command's exit code for the run's verdict."""
         return EXIT_CODES[self.verdict.verdict]

@@ -119,6 +119,7 @@ def _skip_refused(runs: Sequence[RunSummary], latest: RunSummary, console: Conso
 
 
 def _choose_default_folder(run: RunSummary) -> Path:
+    """Returns the local folder for a run's files, derived from the run's name and start time."""
     return artifacts.choose_default_folder(run.name, datetime.fromisoformat(run.started_at))
 
 
@@ -157,11 +158,16 @@ def find_report_url(kube: Kube, namespace: str, name: str, uid: str) -> str | No
 
 
 def _open(page: Path, console: Console) -> None:
+    """Opens a page in the browser, or prints the page's path if no browser starts."""
     if not webbrowser.open(page.absolute().as_uri()):
         console.print(f"No browser could be started; open {page} in one.", soft_wrap=True)
 
 
 def _fetch_runs(operator: OperatorPod, **filters: str | None) -> Sequence[RunSummary]:
+    """Fetches the operator's runs that match the non-empty filters.
+
+    Raises CliError for an answer that cannot be decoded.
+    """
     query = urlencode({key: value for key, value in filters.items() if value})
     response = operator.get("/v1/runs" + (f"?{query}" if query else ""))
     try:
@@ -204,6 +210,7 @@ def _choose_run(
 
 
 def _format_row(run: RunSummary) -> list[str]:
+    """Returns a run's cells: namespace, name, UID, phase, verdict, start, failover time and size."""
     failover = run.headline.failover_ms if run.headline else None
     started = datetime.fromisoformat(run.started_at).astimezone()
     return [

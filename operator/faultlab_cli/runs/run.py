@@ -127,6 +127,9 @@ class RunningScenario:
         self._uid = created["metadata"]["uid"]
 
     def _should_open_page(self) -> bool:
+        """Returns the user's choice if given, and otherwise whether the world is temporary and a browser is
+        available.
+        """
         if self._open_page is not None:
             return self._open_page
         return self._kube.is_temporary() and can_open_browser()
@@ -182,6 +185,7 @@ class RunningScenario:
         raise CliError(f"scenario {self.name} did not end within its timeout; {self._describe_leftover()}")
 
     def _poll(self, after: int) -> LiveView:
+        """Fetches the scenario's live view from the operator, with the events after the cursor `after`."""
         path = f"/v1/namespaces/{self._namespace}/scenarios/{self.name}/live?after={after}"
         response = self._operator.get(path)
         try:
@@ -208,6 +212,7 @@ class RunningScenario:
             raise CliError(f"scenario {self._namespace}/{self.name} was deleted while it ran")
 
     def _describe_leftover(self) -> str:
+        """Returns a message that the scenario still exists, with the commands to show, fetch and end it."""
         arguments = self._command_arguments
         return (
             f"the scenario is still there: `faultlab get scenario {arguments}` shows it, "
@@ -253,6 +258,7 @@ class RunningScenario:
             self._notify(f"Scenario {full_name} is deleted.")
 
     def _notify(self, text: str) -> None:
+        """Prints a notice to the user in yellow."""
         self._console.print(Text(text, style="yellow"), soft_wrap=not self._console.is_terminal)
 
     def _await_children_gone(self, uid: str) -> None:
@@ -299,6 +305,7 @@ def _was_refused_in_dry_run(view: LiveView) -> bool:
 
 
 def _is_owned(obj: Document | None, uid: str) -> bool:
+    """Returns whether the object exists and has an owner reference with the given UID."""
     owners = (obj or {}).get("metadata", {}).get("ownerReferences") or ()
     return any(owner.get("uid") == uid for owner in owners)
 
@@ -320,6 +327,7 @@ class _OutageTracker:
         return silent_s > OPERATOR_SILENCE_LIMIT_S
 
     def record_contact(self) -> None:
+        """Notes that the operator has answered, and announces the end of an outage that was reported."""
         if self._reported_cause:
             self._notify("The operator is responding again.")
         self._reported_cause = ""

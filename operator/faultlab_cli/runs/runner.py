@@ -41,6 +41,7 @@ class RunTarget:
 
     @property
     def is_embedded(self) -> bool:
+        """Whether the options select the embedded world, explicitly or by default."""
         if self.is_simulation:
             return False
         return (

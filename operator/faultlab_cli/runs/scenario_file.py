@@ -37,6 +37,7 @@ def load_scenario(path: Path) -> Document:
 
 
 def _make_scenario_count_error(path: Path, kinds: Sequence[str]) -> CliError:
+    """Returns the error for a file without exactly one Scenario, listing the kinds that it contains."""
     return CliError(f"{path} must contain exactly one Scenario; it contains {', '.join(kinds) or 'nothing'}")
 
 
@@ -51,6 +52,7 @@ def _check_scenario(scenario: Document, path: Path) -> Document:
 
 
 def _describe_kind(document: Any) -> str:
+    """Returns a document's kind for a message, or a phrase for a document that has no kind."""
     if not isinstance(document, dict):
         return "no object"
     return str(document.get("kind") or "an object without kind")

@@ -32,6 +32,10 @@ def with_secrets(scenario: Document, options: Sequence[str], *, gets_locustfile:
 
 
 def _parse_secret_option(option: str) -> Document:
+    """Parses `[VARIABLE=]SECRET[/KEY]` into a SecretSource document.
+
+    Raises CliError without quoting the option, which may contain a secret.
+    """
     variable, has_variable, reference = option.rpartition("=")
     name, has_key, key = reference.partition("/")
     source = {"name": name}

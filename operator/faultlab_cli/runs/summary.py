@@ -118,6 +118,7 @@ def render_badge(verdict: VerdictDocument, summary: Summary) -> Text:
 
 
 def _print_summary(console: Console, verdict: VerdictDocument, summary: Summary) -> None:
+    """Prints the verdict and its explanation in a panel, followed by the remedies and figures."""
     colour = COLOURS[summary.tone]
     lines = Text.assemble(render_badge(verdict, summary), "  ", (summary.title, "bold"))
     lines.append(f"\n\n{summary.happened}", style=f"bold {colour}")
@@ -158,11 +159,13 @@ def _build_comparison_table(parts: Sequence[PartRecord], width: int) -> Table:
 
 
 def _build_table(heads: Sequence[str], rows: Sequence[Sequence[str]], width: int) -> Table:
+    """Returns a table of the rows that is fitted to `width`, with the first column in bold."""
     body = [[Text(name, style="bold"), *map(Text, cells)] for name, *cells in rows]
     return build_fitted_table([Text(head) for head in heads], [body], width)
 
 
 def _build_statistics_table(verdict: VerdictDocument, summary: Summary) -> Table:
+    """Returns a two-column table of each system's programs and the run's statistics."""
     table = Table(box=None, show_header=False, padding=(0, 2))
     table.add_column(style="dim")
     table.add_column()

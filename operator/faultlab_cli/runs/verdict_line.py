@@ -58,6 +58,7 @@ def _explain_verdict(verdict: VerdictDocument, summary: Summary) -> tuple[str, l
 
 
 def _describe_failure(failed: CheckRecord) -> str:
+    """Returns a clause that says what a failed check found, or that an expected anomaly did not occur."""
     if failed.anomaly:
         return "the expected anomaly did not occur"
     if failed.check == AUDIT.name and failed.damage is not None:

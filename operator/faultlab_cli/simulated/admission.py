@@ -17,6 +17,7 @@ _DRY_RUN = WriteOptions(dry_run=True, strict=True)
 
 @cache
 def _load_lab_resources() -> tuple[Resource, ...]:
+    """Returns the API server's definition of each of the lab's kinds, built once from the CRDs."""
     # The CRDs are not created as objects: that would validate them, which takes a second and is covered by
     # tests.
     return tuple(build_custom_resource(crd) for crd in load_crds())

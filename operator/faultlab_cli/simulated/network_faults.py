@@ -54,6 +54,7 @@ class DegradedLinks:
             channel.faults.append(link)
 
     def _create_link(self, applied: Mapping[str, Any], rng: random.Random) -> _Link:
+        """Returns a link with a new stage for each effect. All links share the fault's counters."""
         return _Link(
             STAGES[type(effect)](effect, self._counters[name], rng) for name, effect in applied.items()
         )

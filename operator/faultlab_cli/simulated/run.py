@@ -61,6 +61,7 @@ class PrintingRecorder(Recorder):
         return event
 
     def close(self) -> None:
+        """Prints the events that the live log still holds, and closes the recorder."""
         self._log.flush()
         super().close()
 
@@ -152,6 +153,7 @@ def _admit_scenario(document: Document, namespace: str) -> Scenario:
 
 
 def _copy_artifacts(directory: Path, target: Path) -> None:
+    """Copies the run's existing `ARTIFACTS` into `target`. Raises CliError if the copy fails."""
     try:
         target.mkdir(parents=True, exist_ok=True)
         for name in ARTIFACTS:

@@ -136,16 +136,19 @@ class SimulatedLoad:
         return self._hub.switch()
 
     def _run_user(self, client: LoadClient) -> None:
+        """Runs one client's operations back to back until the worker stops, then closes the client."""
         while self._worker.run_one(client) is not None:
             # A closed loop offers the next operation at once; time passes with each request.
             pass
         client.close()
 
     def _end(self) -> None:
+        """Drains the load's worker, and then finishes it."""
         self._worker.drain()
         self._worker.finish()
 
     def _connect(self, member: PeerAddress, timeout_s: float) -> "SimConnection":
+        """Opens and returns a simulated connection to a member, within the timeout."""
         connection = SimConnection(self, member.name)
         connection.open(timeout_s)
         return connection
@@ -172,6 +175,7 @@ class _PendingReply:
         return self._users.suspend()
 
     def _wake(self, reply: Any) -> None:
+        """Resumes the waiting greenlet with the reply. Only the first call has an effect."""
         if not self._is_done:
             self._is_done = True
             self._greenlet.switch(reply)
@@ -225,6 +229,7 @@ class SimConnection:
             self._users.simulation.submit(self._member, spec.kind, prepared, pending)
 
     def _can_reach_member(self) -> bool:
+        """Returns whether the simulated network lets the member receive from the load's pod."""
         return self._users.simulation.network.can_hear(self._member, self._users.pod)
 
 

@@ -158,11 +158,13 @@ class SimulatedEnvironment:
 
     @property
     def _system(self) -> Key:
+        """The key of the system that the scenario's load runs against."""
         system = get_loaded_system(self.scenario)
         assert system is not None, "only a scenario with a load is simulated"
         return system
 
     def _observe_system(self) -> ObservedSystem:
+        """Reports whether the cluster is deployed, and counts it as ready once all members know a leader."""
         if not self._deployed:
             return ObservedSystem()
         leaderless = [name for name in self.sim.machines if not self._knows_leader(name)]
@@ -170,10 +172,12 @@ class SimulatedEnvironment:
         return ObservedSystem(exists=True, ready=not leaderless, message=waiting_message)
 
     def _knows_leader(self, name: str) -> bool:
+        """Returns whether the named member is running and knows of a leader."""
         process = self.sim.machines[name].process
         return process is not None and process.node.core.leader is not None
 
     def _start_load(self) -> None:
+        """Creates the simulated load with one worker, and records the load's start time."""
         manifest = build_load_manifest(self.scenario, self.seed)
         # The prefix of keys comes from the LoadTest's uid, which only an API server gives.
         manifest["metadata"]["uid"] = f"{self.seed:08x}"
@@ -193,6 +197,7 @@ class SimulatedEnvironment:
         self._write_record(progress)
 
     def _judge(self, progress: Progress) -> None:
+        """Completes the run's files, judges them, and stores the verdict or the judge's error."""
         self.recorder.rewrite_in_time_order()
         self._write_record(progress)
         try:
@@ -201,6 +206,7 @@ class SimulatedEnvironment:
             self._judge_error = str(error)
 
     def _write_record(self, progress: Progress) -> None:
+        """Writes the run's record, with its faults, load and versions, into the run's folder."""
         missed = 0 if self._users is None else self._users.get_status().missed
         record = build_run_record(
             self.scenario,
@@ -223,6 +229,7 @@ class SimulatedEnvironment:
         write_record(self.directory, record)
 
     def _record_events(self) -> None:
+        """Passes each running member's new events to the recorder."""
         for process in self.sim.list_processes():
             key = f"{process.machine.name}/{process.life}"
             for number, event in process.watch.events.after(self._event_cursors.get(key, 0), 10_000):
@@ -288,6 +295,7 @@ def _build_raft_config(scenario: Scenario) -> RaftConfig:
 
 
 def _build_options(scenario: Scenario) -> Options:
+    """Returns the simulator's options for the scenario's Raft cluster, with a fixed network and disk."""
     config = _build_raft_config(scenario)
     tick_ns = config.heartbeat_interval_ms * 1_000_000 // _TICKS_PER_HEARTBEAT
     election_ns = config.election_timeout_ms * 1_000_000
@@ -317,4 +325,5 @@ def _build_options(scenario: Scenario) -> Options:
 
 
 def _get_broken_rule(scenario: Scenario) -> Rule | None:
+    """Returns the Raft rule that the scenario's cluster breaks on purpose, or None."""
     return parse_rule(_build_raft_config(scenario).break_rule)

@@ -23,9 +23,11 @@ class PipedConsole(Console):
         super().__init__(markup=markup, emoji=False, **options)
 
     def render_str(self, text: str, **options: Any) -> Text:
+        """Converts a string into rich text, after escaping its control characters."""
         return super().render_str(escape_controls(text), **options)
 
     def render(self, renderable: RenderableType, options: ConsoleOptions | None = None) -> Iterable[Segment]:
+        """Renders as rich does, but first escapes the control characters in a Text."""
         if isinstance(renderable, Text) and CONTROL.search(renderable.plain):
             renderable = _escape_text(renderable)
         return super().render(renderable, options)

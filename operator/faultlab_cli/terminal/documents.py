@@ -28,6 +28,7 @@ def print_document(document: Any, output: Output) -> None:
 
 
 def to_yaml(document: Any) -> str:
+    """Returns the document as YAML, keeping the order of keys and any non-ASCII characters."""
     import yaml
 
     return yaml.safe_dump(document, sort_keys=False, allow_unicode=True)

@@ -64,10 +64,13 @@ def _allocate_widths(columns: Sequence[Sequence[str]], room: int) -> list[int]:
 
 
 def _list_unbreakable_words(text: str) -> list[str]:
+    """Returns the words of the text that are short enough to be kept on one line."""
     return [word for word in text.split() if cell_len(word) <= MAX_UNBROKEN_LENGTH]
 
 
 def _break_words(cell: Text, width: int) -> Text:
+    """Returns a copy of the cell in which words wider than `width` are broken between their pieces."""
+
     def break_word(word: re.Match[str]) -> str:
         first, *rest = _WORD_PIECE.findall(word[0])
         lines = [first]

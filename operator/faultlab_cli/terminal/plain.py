@@ -17,9 +17,11 @@ class Printer(Protocol):
         soft_wrap: bool | None = None,
         highlight: bool | None = None,
         markup: bool | None = None,
-    ) -> None: ...
+    ) -> None:
+        """Prints the objects on one line. An implementation may ignore the formatting options."""
 
-    def print_json(self, *, data: Any = None) -> None: ...
+    def print_json(self, *, data: Any = None) -> None:
+        """Prints `data` as indented JSON."""
 
 
 class PlainPrinter:
@@ -29,7 +31,9 @@ class PlainPrinter:
         self._stderr = stderr
 
     def print(self, *objects: Any, **_: bool | None) -> None:
+        """Prints the objects with control characters escaped, and ignores rich's formatting options."""
         typer.echo(escape_controls(" ".join(map(str, objects))), err=self._stderr)
 
     def print_json(self, *, data: Any = None) -> None:
+        """Prints `data` as indented JSON without color, escaped for a terminal."""
         typer.echo(escape_json(json.dumps(data, indent=2, ensure_ascii=False)), err=self._stderr)

@@ -20,6 +20,7 @@ class ReorderBuffer(Generic[_Event]):
         self._sequence = count()
 
     def add(self, events: Iterable[_Event], now_s: float) -> None:
+        """Buffers the events, with `now_s` as the time at which their wait begins."""
         for event in events:
             heapq.heappush(self._events, (self._get_time(event), next(self._sequence), now_s, event))
 

@@ -77,6 +77,7 @@ def _diagnose(manifests: Sequence[Manifest], destination: Destination) -> list[D
 
 
 def _get_kind_and_name(document: object) -> tuple[str, str]:
+    """Returns the kind and name of a possibly malformed manifest, or empty strings if it is no object."""
     if not isinstance(document, dict):
         return "", ""
     metadata = document.get("metadata")

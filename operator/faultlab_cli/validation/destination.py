@@ -104,6 +104,7 @@ class Destination:
         return [system["metadata"]["name"] for system in systems]
 
     def _choose_namespace(self, document: Document, kube: Kube) -> str:
+        """Returns the manifest's own namespace, or else the destination's, or else the client's default."""
         metadata = document.get("metadata")
         manifest_namespace = metadata.get("namespace") if isinstance(metadata, dict) else None
         return str(manifest_namespace or self.namespace or kube.namespace)

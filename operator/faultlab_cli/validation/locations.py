@@ -54,6 +54,7 @@ def iter_changed_paths(before: Any, after: Any, path: FieldPath = ()) -> Iterato
 
 
 def _find_responsible_options(mistake: Mistake, options: Mapping[FieldPath, str]) -> list[str]:
+    """Returns the command-line options that set the mistake's field or one of its inputs."""
     fields = (mistake.path, *mistake.inputs)
     causes = []
     for path, option in options.items():

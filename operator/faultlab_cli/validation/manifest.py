@@ -67,6 +67,7 @@ class _ManifestCheck:
         return [*reported, *find_broken_rules(self._structure.valid_nodes, unreliable)]
 
     def _report(self, path: FieldPath, message: str, cause: Cause = Cause.WRONG_VALUE) -> None:
+        """Adds a mistake at the given path to the manifest's mistakes."""
         self._structure.add(Mistake(path, message, cause))
 
     def _check_identity(self, document: Document) -> str | None:
@@ -97,6 +98,9 @@ class _ManifestCheck:
         return intended_kind
 
     def _check_metadata(self, metadata: Document, *, is_ours: bool) -> None:
+        """Reports a missing name, a name or namespace that is not text, and an invalid name for one of the
+        lab's kinds.
+        """
         name = metadata.get("name")
         if name in (None, ""):
             self._report(("metadata", "name"), "required field is missing", Cause.MISSING_FIELD)
@@ -111,12 +115,14 @@ class _ManifestCheck:
             )
 
     def _find_builtin_schema(self, document: Document) -> Schema | None:
+        """Returns the schema of the document's kind if it is a known Kubernetes kind, or else None."""
         api_version, kind = document.get("apiVersion"), document.get("kind")
         if isinstance(api_version, str) and isinstance(kind, str):
             return self._schemas.get_builtin_schema(api_version, kind)
         return None
 
     def _visit_lab_kind(self, kind: str, document: Document, path: FieldPath) -> None:
+        """Fills in the defaults of a manifest's spec, and checks the manifest against its CRD's schema."""
         schema = self._schemas.get_schema(kind)
         own_fields = {"apiVersion": _ANYTHING, "kind": _ANYTHING, "metadata": get_object_meta_schema()}
         required = [field for field in schema.get("required", ()) if field not in own_fields]
@@ -127,6 +133,7 @@ class _ManifestCheck:
         self._structure.visit(Node(document, schema, path, kind))
 
     def _check_scenario(self, scenario: Document) -> None:
+        """Checks a Scenario's schema, its references to systems, and its systems, faults and changes."""
         self._visit_lab_kind(SCENARIO, scenario, ())
         for index, system in _list_entries(scenario, "systems"):
             self._check_system(system, ("spec", "systems", index))
@@ -145,6 +152,7 @@ class _ManifestCheck:
                 self._structure.visit(Node(change["spec"], schema, path, f"{kind}.spec", is_patch=True))
 
     def _check_system(self, system: Document, path: FieldPath) -> None:
+        """Checks the spec of an entry of `systems`, if its kind is built into Kubernetes or the lab's own."""
         spec = system.get("spec")
         if not isinstance(spec, dict):
             return
@@ -156,6 +164,9 @@ class _ManifestCheck:
             self._check_nested(system, spec, path, _get(system, "metadata", "name"))
 
     def _check_fault(self, fault: Any, path: FieldPath, default_target: Document | None) -> None:
+        """Checks a timeline's fault as the operator would create it, with `default_target` as its system if
+        it has no selector.
+        """
         if not isinstance(spec := _get(fault, "spec"), dict):
             return
         # The operator completes a fault in the same way before it creates it.
@@ -243,6 +254,7 @@ def _advise_on_reference(kind: str, name: str, systems: list[tuple[str, str]]) -
 
 
 def _get(value: Any, *fields: str) -> Any:
+    """Follows nested keys, and returns None if a key is missing or a value on the way is no mapping."""
     for field in fields:
         value = value.get(field) if isinstance(value, dict) else None
     return value

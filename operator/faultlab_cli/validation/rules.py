@@ -37,6 +37,7 @@ def find_broken_rules(nodes: Sequence[Node], unreliable: Sequence[FieldPath]) ->
 
 
 def _is_broken(rule: Schema, node: Node) -> bool:
+    """Returns whether the node violates a CEL rule. A rule that cannot be evaluated counts as kept."""
     if pattern := find_pattern({VALIDATIONS: [rule]}):  # Many rules are of this form, and CEL is slow.
         return bool(validate(node.value, {"pattern": pattern[0]}))
     try:

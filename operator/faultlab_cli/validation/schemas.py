@@ -24,6 +24,9 @@ class Schemas:
     """False for a real cluster, whose version of Kubernetes may have fields that we do not know."""
 
     def get_builtin_schema(self, api_version: str, kind: str) -> Schema | None:
+        """Returns the schema of one of Kubernetes' own kinds, or None for a custom kind, for a CRD, or if
+        built-in kinds are not checked.
+        """
         if not self.knows_builtin_kinds or kind == "CustomResourceDefinition":
             return None
         group, _, version = api_version.rpartition("/")

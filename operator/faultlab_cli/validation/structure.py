@@ -60,6 +60,7 @@ class Node:
         return GO_TYPE in self.schema or (self.parent is not None and self.parent.is_builtin)
 
     def make_child(self, step: str | int, schema: Schema) -> "Node":
+        """Returns the node for one field or list item of this node's value, with the given schema."""
         topic = self.topic if isinstance(step, int) else f"{self.topic}.{step}"
         path = (*self.path, step)
         return replace(self, value=self.value[step], schema=schema, path=path, topic=topic, parent=self)
@@ -96,6 +97,10 @@ class StructureCheck:
                 self.visit(node.make_child(index, node.schema["items"]))
 
     def _visit_fields(self, node: Node) -> None:
+        """Visits an object's known fields, and reports the unknown fields and the missing required ones.
+
+        Patches and built-in kinds may omit any field.
+        """
         properties = node.schema.get("properties", {})
         additional = node.schema.get("additionalProperties")
         is_closed = bool(properties) and not additional and not node.schema.get(PRESERVE_UNKNOWN_FIELDS)
@@ -126,10 +131,12 @@ def quote(value: Any, *, is_recognized: bool) -> str:
 
 
 def advise_on_indentation(intended_path: FieldPath) -> str:
+    """Returns the advice for a misplaced field: its likely path, and to check the indentation."""
     return f"did you mean {format_path(intended_path)}? Check the indentation"
 
 
 def _get_expected_type(schema: Schema) -> str:
+    """Returns the name of the type that a schema demands, or "" if the schema allows any type."""
     return get_type_name(schema) if "type" in schema or schema.get(INT_OR_STRING) else ""
 
 
@@ -161,6 +168,7 @@ def _describe_value_problem(node: Node) -> str:
 
 
 def _describe_duration_problem(value: Any, schema: Schema) -> str:
+    """Returns why a value is not a valid duration, with a suggestion, or "" if the value is valid."""
     pattern = find_pattern(schema)
     assert pattern is not None, "a duration is recognised by its pattern"
     if isinstance(value, str) and not validate(value, {**schema, "pattern": pattern[0]}):
@@ -171,6 +179,7 @@ def _describe_duration_problem(value: Any, schema: Schema) -> str:
 
 
 def _describe_choice_problem(node: Node) -> str:
+    """Returns the message for a value outside its enum, suggesting a choice, quotes or a sibling field."""
     choices = [str(choice) for choice in node.schema["enum"]]
     if isinstance(node.value, bool):
         # YAML reads a bare off or on as a boolean.
@@ -213,6 +222,7 @@ def _describe_type_problem(node: Node) -> str:
 
 
 def _advise_on_missing_field(schema: Schema) -> str:
+    """Returns a suffix for the message about a missing field that says what to write, or ""."""
     if _get_expected_type(schema) == "duration":
         return "; write for example 10s"
     choices = [str(choice) for choice in schema.get("enum", ())]
@@ -222,12 +232,16 @@ def _advise_on_missing_field(schema: Schema) -> str:
 
 
 def _advise_on_valid_fields(fields: Sequence[str], node: Node) -> str:
+    """Lists the valid fields or, if there are too many, names the `explain` command that lists them."""
     if len(fields) <= MAX_LISTED:
         return f"the fields here are {', '.join(fields)}"
     return f"`{'kubectl' if node.is_builtin else 'faultlab'} explain {node.topic}` lists the fields"
 
 
 def _build_unknown_field_mistake(node: Node, key: str) -> Mistake:
+    """Returns the mistake for an unknown key, with a guess at its cause: a missing space after the colon,
+    wrong indentation or a misspelling.
+    """
     fields = list(node.schema["properties"])
     # In `{name:value}` or `NAME=value` the value is part of the key, and must not be repeated.
     name, *rest = re.split(r"[:=]", key, maxsplit=1)

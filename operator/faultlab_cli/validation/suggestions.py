@@ -55,4 +55,5 @@ def guess_duration(value: object) -> str | None:
 
 
 def _normalize(word: str) -> str:
+    """Returns a word for comparison: truncated, lowercase, and without hyphens, underscores or spaces."""
     return re.sub(r"[-_ ]", "", word[:MAX_COMPARED_LENGTH].lower())

@@ -149,10 +149,12 @@ def create_document_printer(output: Output) -> MarkPrinter:
 
 
 def _choose_style(mark: Mark) -> str:
+    """Returns the rich style of an event: by its weight for alarms and details, otherwise by its type."""
     if mark.weight == "alarm":
         return ALARM_STYLE
     return "dim" if mark.weight == "detail" else EVENT_STYLES.get(mark.event, "yellow")
 
 
 def _format_time(at_ms: int) -> str:
+    """Formats a Unix time in milliseconds as the local time of day, HH:MM:SS.mmm."""
     return datetime.fromtimestamp(at_ms / 1000).astimezone().strftime("%H:%M:%S.%f")[:-3]

@@ -57,6 +57,7 @@ class _Window(NamedTuple):
 
     @property
     def begin_ms(self) -> int:
+        """The time at which the window's first slot begins."""
         return self.end_ms - self.slots * SLOT_MS
 
     def to_slot(self, at_ms: int) -> int:
@@ -98,6 +99,7 @@ def draw(state: LabState, now_ms: int, width: int) -> list[Text]:
 
 
 def _render_headline(state: LabState, now_ms: int) -> Text:
+    """Returns the top line: the time, the world, and the numbers of systems and active faults."""
     active = sum(fault.phase == "standing" for fault in state.faults.values())
     clock = datetime.fromtimestamp(now_ms / 1000).astimezone().strftime("%H:%M:%S")
     line = Text.assemble(("Faultlab", "bold"), f"  {clock}  {state.world}")
@@ -106,6 +108,7 @@ def _render_headline(state: LabState, now_ms: int) -> Text:
 
 
 def _render_run(run: Run, now_ms: int) -> Text:
+    """Returns a run's line: its verdict and reasons once it has ended, otherwise its phase and progress."""
     line = Text.assemble(("run ", "dim"), (run.name, "bold"), f" ({run.namespace})  ")
     if run.verdict is not None:
         ago = max(now_ms - (run.ended_ms or now_ms), 0) // 1000
@@ -118,6 +121,7 @@ def _render_run(run: Run, now_ms: int) -> Text:
 
 
 def _render_system_title(system: System) -> Text:
+    """Returns a system's heading with its leader or, if it elects none, whether the system is ready."""
     line = Text.assemble((f"{system.kind} ", "dim"), (system.name, "bold"), f" ({system.namespace})  ")
     if system.kind == SHARDED_KIND and system.leader is not None:
         return line.append(f"{system.leader} leads the directory; each shard has its own leader", "green")
@@ -148,9 +152,11 @@ class _MemberColumns:
         self.width = max(len(self.format_header()), len("9999/s  p50 100 p99 1000 ms"))
 
     def format_header(self) -> str:
+        """Returns the headings of the columns in use, aligned like the members' rows."""
         return self._join("ROLE", "TERM", "LEADER").plain
 
     def render_member(self, member: Member) -> Text:
+        """Returns a member's role, term and leader. The role is green for a leader and red if unreachable."""
         leader = member.leader or ("none" if member.term is not None else "")
         if not member.reachable:
             style = "red"
@@ -162,6 +168,7 @@ class _MemberColumns:
         return self._join(_describe_role(member), term, leader, style)
 
     def _join(self, role: str, term: str, leader: str, style: str = "") -> Text:
+        """Pads the role, term and leader to their columns' widths, and omits unused columns."""
         line = Text(role.ljust(self._role), style)
         if self._term:
             line.append(f"  {term:>{self._term}}")
@@ -171,12 +178,14 @@ class _MemberColumns:
 
 
 def _describe_role(member: Member) -> str:
+    """Returns a member's role for display, or "unreachable" if the member cannot be reached."""
     return (member.role or member.place or "member") if member.reachable else "unreachable"
 
 
 def _iter_system_rows(
     state: LabState, system: System, columns: _MemberColumns, window: _Window
 ) -> Iterator[_Row]:
+    """Yields the rows of a system's members, then of its loads, then of its faults."""
     for member in system.members:
         lane = _render_member_lane(state.lanes.get((system.id, member.name), ()), window)
         yield _Row(member.name, columns.render_member(member), lane)
@@ -199,6 +208,7 @@ def _render_other_faults(state: LabState, window: _Window, name_width: int, fact
 
 
 def _render_row(row: _Row, name_width: int, facts_width: int) -> Text:
+    """Returns a row as one indented line of name, facts and lane, truncating a long name."""
     name = row.name if len(row.name) <= name_width else f"{row.name[: name_width - 1]}…"
     facts = row.facts.copy()
     facts.pad_right(max(facts_width - facts.cell_len, 0))
@@ -264,12 +274,16 @@ def _render_throughput_lane(ok: Sequence[int]) -> Text:
 
 
 def _format_failures(second: Sequence[Slice]) -> Text:
+    """Returns the numbers of failed and unknown operations in one second, in red if any are unknown."""
     failed = sum(counts.fail for counts in second)
     unknown = sum(counts.info for counts in second)
     return Text(f"{failed} failed/s  {unknown} unknown/s", "red" if unknown else "")
 
 
 def _choose_failure_symbol(ok: int, failed: int, unknown: int) -> tuple[str, str] | str:
+    """Returns a slot's symbol: for unknown results first, then for mostly or partly failed operations, and a
+    space if none failed.
+    """
     if unknown:
         return UNKNOWN
     if not failed:
@@ -278,6 +292,7 @@ def _choose_failure_symbol(ok: int, failed: int, unknown: int) -> tuple[str, str
 
 
 def _sum_by_slot(counts: Iterable[tuple[int, int]], window: _Window) -> list[int]:
+    """Adds up pairs of end time and count into the window's slots, ignoring times outside the window."""
     sums = [0] * window.slots
     for end_ms, count in counts:
         slot = window.to_slot(end_ms - 1)
@@ -294,6 +309,7 @@ def _is_shown(fault: Fault, window: _Window) -> bool:
 
 
 def _iter_fault_rows(fault: Fault, window: _Window) -> Iterator[_Row]:
+    """Yields a row with a fault's phase and a bar for its duration, and its description while active."""
     caption: str = "active" if fault.phase == "standing" else fault.phase
     if fault.phase == "standing" and fault.ends_ms is not None:
         caption = f"active, {max(fault.ends_ms - window.end_ms, 0) / 1000:.0f} s left"
@@ -309,6 +325,7 @@ def _iter_fault_rows(fault: Fault, window: _Window) -> Iterator[_Row]:
 
 
 def _format_ms(value: float | None) -> str:
+    """Formats milliseconds without a unit, with one decimal below 10. Returns "-" for None."""
     if value is None:
         return "-"
     return f"{value:.1f}" if value < 10 else f"{value:.0f}"

@@ -96,10 +96,12 @@ class OperatorClock:
         self._ahead_ms: float | None = None
 
     def synchronize(self, at_ms: int) -> None:
+        """Updates the clock's offset from an event's time. The clock is never set back."""
         ahead_ms = at_ms - time.monotonic() * 1000
         self._ahead_ms = ahead_ms + self._back_ms if self._ahead_ms is None else max(self._ahead_ms, ahead_ms)
 
     def now_ms(self) -> int:
+        """Returns the operator's estimated time: the monotonic clock plus the offset learned from events."""
         return int(time.monotonic() * 1000 + (self._ahead_ms or 0))
 
 
@@ -132,6 +134,7 @@ def capture_keyboard() -> Iterator[Callable[[], list[str]]]:
 
 
 def _read_keys(terminal: int) -> list[str]:
+    """Returns the keys typed so far, without blocking. An escape sequence counts as one key."""
     if not select.select([terminal], [], [], 0)[0]:
         return []
     text = os.read(terminal, 64).decode(errors="replace")

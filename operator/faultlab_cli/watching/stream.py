@@ -118,6 +118,7 @@ class Feed:
             return received
 
     def _run(self, events: Iterator[StreamEvent]) -> None:
+        """Puts each event on the queue, and finally the exception if the stream raises one."""
         try:
             for event in events:
                 self._queue.put(event)

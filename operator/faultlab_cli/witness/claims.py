@@ -37,6 +37,7 @@ def parse_bit_rate(text: str) -> float:
 
 
 def parse_size_bytes(text: str) -> float:
+    """Converts a size such as 256MB (decimal) or 1GiB (binary) to bytes. Raises CliError if invalid."""
     match = re.fullmatch(f"{_NUMBER} ?([kmgt]?)(i?)b?", text.lower())
     if match is None:
         raise CliError(f"{text!r} is not a size: write for example 256MB or 1GiB")
@@ -68,6 +69,10 @@ class LinkClaim(NamedTuple):
         *,
         partition: bool,
     ) -> Self:
+        """Builds a claim from the command's options, with `partition` as total loss.
+
+        Raises CliError if `partition` is combined with another option.
+        """
         if partition and any((delay, loss, duplicate, corrupt, rate)):
             raise CliError("--partition means that nothing arrives: leave the other expectations out")
         return cls(

@@ -68,10 +68,12 @@ class WitnessCluster(ExitStack):
         self._failures: list[str] = []
 
     def find_experiment(self, kind: str, namespace: str, name: str) -> Document | None:
+        """Fetches a Chaos Mesh object from the cluster, or returns None if the object does not exist."""
         namespace, name = (quote(segment, safe="") for segment in (namespace, name))
         return self._kube.find(f"/apis/{API_VERSION}/namespaces/{namespace}/{kind.lower()}/{name}")
 
     def find_pod(self, namespace: str, name: str) -> Document | None:
+        """Fetches a pod, or returns None. Raises CliError if the namespace does not allow faults."""
         self._check_namespace(namespace)
         return self._kube.find(self._kube.find_resource("pods").build_path(namespace, name))
 
@@ -157,6 +159,7 @@ class WitnessCluster(ExitStack):
 
     @cached_property
     def _client(self) -> httpx.Client:
+        """An HTTP client with the key from the agents' Secret. Raises CliError if the Secret is missing."""
         secret = self._kube.find(self._kube.find_resource("secrets").build_path(self._lab_namespace, SECRET))
         if secret is None:
             raise CliError(
@@ -167,6 +170,7 @@ class WitnessCluster(ExitStack):
 
     @cached_property
     def _forwarder(self) -> Forwarder:
+        """The port forwarder to the cluster, which is started on first use and closed on exit."""
         return self.enter_context(Forwarder(build_api_server(self._kube)))
 
     def _forward_to_agent(self, node: str) -> int:
@@ -189,6 +193,7 @@ class WitnessCluster(ExitStack):
         return self._ports[node]
 
     def _check_namespace(self, namespace: str) -> None:
+        """Raises CliError unless the namespace exists and has the label that enables faults."""
         namespace_object = self._kube.find(self._kube.find_resource("namespaces").build_path(None, namespace))
         if namespace_object is None:
             raise CliError(f"there is no namespace {namespace}")
@@ -201,6 +206,7 @@ class WitnessCluster(ExitStack):
     def _list(
         self, plural: str, namespace: str | None, labels: dict[str, str], fields: dict[str, str] | None = None
     ) -> list[Document]:
+        """Returns the objects of a resource that match the labels and fields, in all namespaces for None."""
         selectors = {"labelSelector": labels, "fieldSelector": fields}
         params = {name: ",".join(map("=".join, terms.items())) for name, terms in selectors.items() if terms}
         return self._kube.list_objects(self._kube.find_resource(plural).build_path(namespace), params=params)

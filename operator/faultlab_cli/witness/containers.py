@@ -44,6 +44,7 @@ class Target:
     lookups: Sequence[str] = ()
 
     async def observe(self, aspect: Aspect, path: str = "/") -> Observation:
+        """Asks the node's agent to observe one aspect of the container for `_WINDOW_MS`."""
         location = locate(self.pod, self.container)
         request = Observe(location.ref, aspect, _WINDOW_MS, path)
         return await self.cluster.post(location.node, "/v1/observe", request, Observation, _WINDOW_MS)
@@ -70,11 +71,13 @@ class Target:
 
 
 def _combine(results: Sequence[Result], figures: dict[str, float] | None = None) -> Result:
+    """Merges results into one, with their combined verdict and their texts joined by semicolons."""
     verdict = combine_verdicts(result.verdict for result in results)
     return Result(verdict, "; ".join(result.measured for result in results), figures)
 
 
 async def _measure_pod_chaos(experiment: Experiment, target: Target) -> Result:
+    """Judges whether the container was killed or, for other actions, whether its program is down."""
     status = get_container_status(target.pod, target.container)
     if not status:
         return Result("inconclusive", f"the pod has no started container {target.container}")
@@ -93,6 +96,7 @@ async def _measure_pod_chaos(experiment: Experiment, target: Target) -> Result:
 
 
 async def _measure_time_chaos(experiment: Experiment, target: Target) -> Result:
+    """Measures each claimed clock's offset in the container, and compares it with `timeOffset`."""
     claimed = parse_seconds(experiment.spec.time_offset, signed=True)
     tolerance = max(abs(claimed) * 0.01, TOLERANCE_MS / 1000)
     figures, results = await target.measure("clocks"), []
@@ -108,6 +112,9 @@ async def _measure_time_chaos(experiment: Experiment, target: Target) -> Result:
 
 
 async def _measure_io_chaos(experiment: Experiment, target: Target) -> Result:
+    """Measures the container's reads, writes and fsyncs, and compares them with the claimed latency or
+    errors.
+    """
     spec = experiment.spec
     methods = [name for name in _FILE_CALLS if not spec.methods or name in map(str.lower, spec.methods)]
     if spec.action not in ("latency", "fault") or not methods:
@@ -121,6 +128,7 @@ async def _measure_io_chaos(experiment: Experiment, target: Target) -> Result:
 
 
 def _judge_file_calls(spec: Spec, method: str, figures: dict[str, float]) -> Result:
+    """Compares one file method's share of errors, or its mean duration, with the IOChaos's claim."""
     calls, chance = int(figures[f"{method}.calls"]), spec.percent / 100
     if spec.action == "fault":
         error = errno.errorcode.get(spec.errno, str(spec.errno))
@@ -137,10 +145,12 @@ def _judge_file_calls(spec: Spec, method: str, figures: dict[str, float]) -> Res
 
 
 def _get_io_delay(spec: Spec) -> str:
+    """Returns an IOChaos's `delay`, or an empty string if the field is not text."""
     return spec.delay if isinstance(spec.delay, str) else ""
 
 
 async def _measure_stress_chaos(experiment: Experiment, target: Target) -> Result:
+    """Measures the CPU and memory that stressors take in the container, and compares both with the claim."""
     cpu, memory = experiment.spec.stressors.cpu, experiment.spec.stressors.memory
     if cpu is None and memory is None:
         return Result("inconclusive", "stressngStressors are not interpreted")
@@ -150,6 +160,9 @@ async def _measure_stress_chaos(experiment: Experiment, target: Target) -> Resul
 
 
 def _judge_cpu(stressor: Stressor, figures: dict[str, float], limit: float) -> Result:
+    """Compares the claimed CPU load with the cores that added processes use or, without that figure, with the
+    time for which the program was stopped.
+    """
     claimed, stopped = stressor.workers * stressor.load / 100, figures["stoppedShare"]
     if "foreignCores" not in figures:
         lost = claimed / (claimed + 1)
@@ -165,6 +178,7 @@ def _judge_cpu(stressor: Stressor, figures: dict[str, float], limit: float) -> R
 
 
 def _judge_memory(stressor: Stressor, figures: dict[str, float], target: Target) -> Result:
+    """Compares the memory that added processes hold with the claimed size, in total or per worker."""
     if "foreignBytes" not in figures:
         return Result("inconclusive", "its container has no memory cgroup")
     used_bytes = figures["foreignBytes"]
@@ -226,6 +240,7 @@ async def _measure_dns_chaos(experiment: Experiment, target: Target) -> Result:
 
 
 def _format_answers(observed: traffic.Outcomes) -> str:
+    """Returns the distinct results of DNS lookups: each address, or the outcome if there was none."""
     return ", ".join(
         sorted(
             {
@@ -237,6 +252,7 @@ def _format_answers(observed: traffic.Outcomes) -> str:
 
 
 def _describe_io_claim(spec: Spec) -> str:
+    """Returns a phrase with an IOChaos's effect, its percentage of calls, and its path."""
     effect = {"latency": f"delay {_get_io_delay(spec)}", "fault": f"errno {spec.errno}"}.get(
         spec.action, spec.action
     )
@@ -244,6 +260,7 @@ def _describe_io_claim(spec: Spec) -> str:
 
 
 def _describe_stress_claim(spec: Spec) -> str:
+    """Returns a phrase with a StressChaos's CPU load and memory, or "stress" if it states neither."""
     cpu, memory = spec.stressors.cpu, spec.stressors.memory
     parts = (
         f"a load of {cpu.workers * cpu.load} % of a core" if cpu else "",
@@ -253,6 +270,7 @@ def _describe_stress_claim(spec: Spec) -> str:
 
 
 def _describe_memory_claim(size: str) -> str:
+    """Returns a phrase for a memory stressor's size, where a percentage refers to the node's memory."""
     return f"{size} of the node's memory" if size.endswith("%") else f"{size or 'no stated amount'} of memory"
 
 

@@ -136,12 +136,17 @@ class Witness:
         return [self._record(Finding(name, result.verdict, result.measured)) for _, name in named - present]
 
     def _judge_pod_kill(self, pod: Document, start: ExperimentStart) -> Verdict:
+        """Judges whether the experiment killed the pod, records the finding, and returns its verdict."""
         result = judge_pod_kill(pod, self._cluster.find_controller(pod), start)
         return self._record(
             Finding(pod["metadata"]["name"], result.verdict, result.measured, result.figures or {})
         )
 
     async def _measure_containers(self, pod: Document, start: ExperimentStart) -> Verdict:
+        """Measures a pod's affected containers concurrently, and returns one verdict.
+
+        If the experiment does not say which are hit, one confirmed container is enough.
+        """
         metadata, present = pod["metadata"], list_container_names(pod)
         named = self._experiment.list_chosen_containers(metadata["namespace"], metadata["name"])
         named = () if self._spec.hits_all_containers else named or self._spec.containers
@@ -154,6 +159,7 @@ class Witness:
         return "confirmed" if "confirmed" in verdicts else verdicts[0]
 
     async def _measure_container(self, pod: Document, container: str, start: ExperimentStart) -> Verdict:
+        """Runs the measurement for the experiment's kind on one container, and returns the verdict."""
         subject = pod["metadata"]["name"]
         if self._spec.containers or len(list_container_names(pod)) > 1:
             subject += f"/{container}"
@@ -184,6 +190,7 @@ class Witness:
         return await self._run_measurement(pod["metadata"]["name"], measure())
 
     async def _measure_traffic(self, pod: Document) -> Verdict:
+        """Measures a pod's traffic to external targets and to other pods, and combines the verdicts."""
         spec, location = self._spec, locate_network(pod)
         if location is None:
             return self._record(Finding(pod["metadata"]["name"], "inconclusive", "the pod is not running"))
@@ -207,6 +214,10 @@ class Witness:
         return self._record(Finding(subject, result.verdict, result.measured, result.figures or {}))
 
     async def _measure_links(self, pod: Document, location: PodLocation) -> Verdict:
+        """Measures a pod's links to the target's pods, or to a sample of its namespace without a target.
+
+        Judges whether the number of affected peers fits the mode.
+        """
         spec = self._spec
         anybody = Selection(Selector(namespaces=(location.ref.namespace,)), "all")
         selection = self._narrow_selection(spec.target, ".Target") if spec.target else anybody
@@ -255,5 +266,6 @@ class Witness:
         return self._links[source, target]
 
     def _record(self, finding: Finding) -> Verdict:
+        """Adds a finding to those that will be reported, and returns the finding's verdict."""
         self._findings.append(finding)
         return finding.verdict

@@ -54,6 +54,7 @@ async def witness_external(agents: AgentClient, pod: PodLocation, spec: Spec, in
 async def _resolve_hosts(
     agents: AgentClient, pod: PodLocation, hosts: Sequence[str]
 ) -> dict[str, AddressSet]:
+    """Maps each host to its addresses, looking up the first `_MAX_NAMES` names from inside the pod."""
     resolved = dict.fromkeys(hosts, AddressSet())
     for host in hosts:
         with suppress(ValueError):  # A name.
@@ -68,10 +69,12 @@ async def _resolve_hosts(
 
 
 def _make_no_traffic_result() -> Result:
+    """Returns the inconclusive result for a pod that sent no TCP traffic to the hosts."""
     return Result("inconclusive", f"it sent nothing to these hosts over TCP for {_WINDOW_MS / 1000:g} s")
 
 
 def _judge_cut(connections: Sequence[SeenConnection]) -> Result:
+    """Confirms a partition if some connections went unanswered and none was answered."""
     if answered := sum(connection.answered for connection in connections):
         return Result("mismatch", f"the hosts answered on {format_count(answered, 'connection')}")
     if stuck := sum(connection.unanswered for connection in connections):
@@ -80,6 +83,7 @@ def _judge_cut(connections: Sequence[SeenConnection]) -> Result:
 
 
 def _judge_delay(connections: Sequence[SeenConnection], claim: LinkClaim, directions: int) -> Result:
+    """Compares the connections' median round trip with the claimed delay, preferring new connections."""
     answered = [connection for connection in connections if connection.answered]
     if not answered:
         return _make_no_traffic_result()

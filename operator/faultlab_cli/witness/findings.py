@@ -41,6 +41,7 @@ class Report(msgspec.Struct, frozen=True):
 
 
 def confirm_if(condition: bool) -> Verdict:
+    """Returns "confirmed" if the condition holds, and "mismatch" otherwise."""
     return "confirmed" if condition else "mismatch"
 
 

@@ -46,6 +46,7 @@ async def witness_http(
 
 
 def _explain_unmeasurable(spec: HttpSpec) -> str:
+    """Returns why an HTTPChaos cannot be measured, or an empty string if it can."""
     if not spec.port:
         return "it names no port"
     if spec.tls:
@@ -87,6 +88,7 @@ def judge_responses(responses: Sequence[Fetched], spec: HttpSpec) -> Result:
 
 
 def _judge_delay(responses: Sequence[Fetched], spec: HttpSpec) -> Iterator[Result]:
+    """Yields a result that compares the fastest response with the claimed delay, if a delay is claimed."""
     claimed_ms, took_ms = (
         parse_seconds(spec.delay or "0") * 1000,
         min(response.took_ms for response in responses),
@@ -103,6 +105,10 @@ def _judge_delay(responses: Sequence[Fetched], spec: HttpSpec) -> Iterator[Resul
 
 
 def _judge_changes(responses: Sequence[Fetched], spec: HttpSpec) -> Iterator[Result]:
+    """Yields a result for each claimed change to the responses' status, headers and body.
+
+    A change to the request is inconclusive.
+    """
     replace, patch = spec.replace, spec.patch
     if not spec.on_response:
         if replace != Replace() or patch != Patch():
@@ -119,6 +125,7 @@ def _judge_changes(responses: Sequence[Fetched], spec: HttpSpec) -> Iterator[Res
 
 
 def _judge_body(responses: Sequence[Fetched], spec: HttpSpec) -> Result:
+    """Judges whether every response's body is the claimed replacement, or has the claimed JSON patch."""
     if spec.method == "HEAD" or any(
         len(response.body) >= traffic.MAX_FETCHED_BYTES for response in responses
     ):
@@ -158,6 +165,7 @@ def _list_header_values(response: Fetched, name: str) -> list[str]:
 
 
 def _is_selected(response: Fetched, spec: HttpSpec) -> bool:
+    """Returns whether a response has the status code and headers by which the HTTPChaos selects."""
     has_headers = all(
         str(value) in _list_header_values(response, name) for name, value in spec.response_headers.items()
     )

@@ -32,6 +32,7 @@ class Replace(_SpecStruct, frozen=True):
 
     @property
     def body_bytes(self) -> bytes:
+        """The replacement body, decoded if it is base64 and otherwise encoded as UTF-8."""
         decoded = self.decoded_body
         return self.body.encode(errors="replace") if decoded is None else decoded
 
@@ -72,10 +73,12 @@ class HttpSpec(_SpecStruct, frozen=True):
 
     @property
     def on_response(self) -> bool:
+        """Whether the experiment acts on responses instead of requests."""
         return self.target == "Response"
 
     @property
     def selects_responses(self) -> bool:
+        """Whether the experiment affects only responses with a certain status code or certain headers."""
         return self.on_response and bool(self.code or self.response_headers)
 
     def __str__(self) -> str:

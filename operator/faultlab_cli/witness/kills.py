@@ -33,6 +33,7 @@ class ExperimentStart(NamedTuple):
 
 
 def judge_container_kill(status: Mapping[str, Any], start: ExperimentStart) -> Result:
+    """Judges from a container's status whether the container has ended since the experiment started."""
     ended = status.get("state", {}).get("terminated") or status.get("lastState", {}).get("terminated") or {}
     if ended.get("finishedAt") and (finished_at := datetime.fromisoformat(ended["finishedAt"])) >= start.at:
         return start.confirm(f"its container ended with code {ended.get('exitCode')}", finished_at)

@@ -238,6 +238,10 @@ def judge_effects(figures: dict[str, float], claim: LinkClaim, *, same_clock: bo
 
 
 def _judge_delay(figures: dict[str, float], claim: LinkClaim, *, same_clock: bool) -> Verdict:
+    """Compares the measured one-way delay with the claim.
+
+    Without `same_clock`, uses the reverse delay to rule out an offset between the nodes' clocks.
+    """
     if "delayMs" not in figures:
         return "inconclusive"
     sampling_ms = Z_SCORE * figures["jitterMs"] / math.sqrt(figures["received"])
@@ -257,6 +261,7 @@ def _judge_delay(figures: dict[str, float], claim: LinkClaim, *, same_clock: boo
 
 
 def _judge_rate(figures: dict[str, float], claimed: float) -> Verdict:
+    """Compares the measured bit rate with the claimed limit. Inconclusive if the sender was too slow."""
     if "bitsPerSecond" not in figures:
         return "inconclusive"
     measured, offered = figures["bitsPerSecond"], figures["offeredBitsPerSecond"]
@@ -268,6 +273,7 @@ def _judge_rate(figures: dict[str, float], claimed: float) -> Verdict:
 
 
 def _describe_figures(figures: dict[str, float]) -> str:
+    """Returns a link's measured delay, loss, other damage and bit rate as one phrase."""
     sent, received = figures["sent"], figures["received"]
     if not received:
         return f"none of {sent:,.0f} datagrams arrived"

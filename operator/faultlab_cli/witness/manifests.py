@@ -61,6 +61,7 @@ class Expression(_ManifestStruct, frozen=True):
     values: tuple[str, ...] = ()
 
     def matches(self, labels: dict[str, str]) -> bool:
+        """Returns whether the labels satisfy this In, NotIn, Exists or DoesNotExist requirement."""
         is_present = (
             labels.get(self.key) in self.values if self.operator.endswith("In") else self.key in labels
         )
@@ -184,6 +185,7 @@ class Spec(Selection, frozen=True):
 
     @property
     def containers(self) -> tuple[str, ...]:
+        """The names in `containerNames`, or else the single `containerName`, or else none."""
         return self.container_names or ((self.container_name,) if self.container_name else ())
 
     @property
@@ -268,6 +270,7 @@ class Experiment(_ManifestStruct, frozen=True):
 
     @property
     def name(self) -> str:
+        """The manifest's name, or its `generateName` if it has no name."""
         return self.metadata.name or self.metadata.generate_name
 
     @property
@@ -350,6 +353,7 @@ def parse(document: Document) -> Experiment:
 
 
 def _decode(document: Document) -> Experiment:
+    """Converts a manifest into an Experiment, and puts an HTTPChaos's own fields into `spec.http`."""
     spec = document.get("spec")
     if document.get("kind") != "HTTPChaos" or not isinstance(spec, dict):
         return msgspec.convert(document, Experiment)

@@ -184,6 +184,7 @@ def _resolve_experiments(
 
 
 def _find_running_pod(cluster: WitnessCluster, default_namespace: str, argument: str) -> PodLocation:
+    """Locates the pod given as NAME, NAMESPACE/NAME or pod/NAME. Raises CliError if it is not running."""
     namespace, _, name = argument.rpartition("/")
     namespace = default_namespace if namespace in ("", "pod", "pods") else namespace
     pod = cluster.find_pod(namespace, name) if name else None

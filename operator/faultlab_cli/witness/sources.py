@@ -86,6 +86,7 @@ def _walk(top: Path) -> Iterator[Path | SkippedFile]:
 
 
 def _read_content(file: Path) -> bytes:
+    """Reads a file up to one byte beyond the parser's limit. Raises CliError if the read fails."""
     try:
         with file.open("rb") as stream:
             return stream.read(parsing.MAX_BYTES + 1)
@@ -117,6 +118,10 @@ def _read_unnamed_file(file: Path) -> Iterator[FoundManifest | SkippedFile]:
 
 
 def _parse_manifests(content: bytes, source: str) -> Iterator[FoundManifest]:
+    """Yields the manifests in a file's content, with lists unpacked.
+
+    Raises CliError for invalid YAML, a Compose file, or a document that is not a manifest.
+    """
     try:
         documents = parsing.read_stream(io.BytesIO(content), source)
     except InputError as error:

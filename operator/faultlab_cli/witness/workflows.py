@@ -27,6 +27,7 @@ class Template(msgspec.Struct, frozen=True, rename="camel"):
     abort_with_status_check: bool = False
 
     def parse_deadline_ms(self) -> int | None:
+        """Returns the step's deadline in milliseconds, or None without one. Raises CliError if invalid."""
         try:
             return round(parse_seconds(self.deadline) * 1000) if self.deadline else None
         except CliError as error:
@@ -55,6 +56,7 @@ class Workflow:
             self._templates[template.name] = template, source
 
     def step(self, name: str) -> Template:
+        """Returns the template with the given name, or raises CliError with the known names."""
         if name not in self._templates:
             known = ", ".join(list(self._templates)[:_MAX_NAMED]) or "none"
             raise CliError(f"there is no template {name}; the Workflow has {known}")
@@ -92,6 +94,7 @@ def get_spec_field_name(kind: str) -> str:
 
 
 def get_nested_spec(kind: str, parent: Document) -> Document:
+    """Returns the spec that `parent` embeds for an experiment's kind. Raises CliError if it is missing."""
     spec = parent.get(get_spec_field_name(kind))
     if not isinstance(spec, dict):
         raise CliError(f"the type {kind} needs the field {get_spec_field_name(kind)}")

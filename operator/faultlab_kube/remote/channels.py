@@ -71,6 +71,7 @@ class WebSocketConnection:
         self._has_plain_errors = socket.ws_protocol not in (V5, V4)
 
     async def receive(self) -> Chunk | None:
+        """Returns the next chunk, or None once the socket closes or a message is not binary."""
         while True:
             message = await self._socket.receive()
             if message.type is not aiohttp.WSMsgType.BINARY:
@@ -80,10 +81,15 @@ class WebSocketConnection:
                 return chunk
 
     async def send(self, channel: Channel, data: bytes) -> None:
+        """Sends data behind the channel's byte, or drops the data if the channel is not in use."""
         if channel in self._channels:
             await self._socket.send_bytes(bytes((channel,)) + data)
 
     async def finish(self, status: dict[str, Any]) -> None:
+        """Sends the final status on the error channel, and closes the socket.
+
+        A protocol with plain errors gets only a failure's message.
+        """
         if not self._has_plain_errors:
             await self.send(Channel.ERROR, json.dumps(status).encode())
         elif status["status"] != "Success":
@@ -91,6 +97,7 @@ class WebSocketConnection:
         await self._socket.close()
 
     async def keep_alive(self) -> None:
+        """Sends an unsolicited pong, so that the client does not time out."""
         # An unsolicited pong also shows kubectl, which gives up after 31 s without one, that the server is
         # alive while it waits for a program to take its input.
         await self._socket.pong()

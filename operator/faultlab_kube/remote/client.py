@@ -133,6 +133,7 @@ class PodName:
     container: str | None = None
 
     def build_path(self, subresource: str) -> str:
+        """Returns the API path of one of the pod's subresources, such as `exec`."""
         return f"/api/v1/namespaces/{self.namespace}/pods/{self.name}/{subresource}"
 
 
@@ -202,6 +203,9 @@ async def _run_session(
 
 
 async def _send_input(socket: aiohttp.ClientWebSocketResponse, stdin: AsyncIterator[bytes] | None) -> None:
+    """Forwards the input to the stdin channel, closes the channel if the protocol can, and then waits until
+    cancelled.
+    """
     if stdin is not None:
         with contextlib.suppress(ConnectionError):  # the program has exited; its status is still to come
             async for data in stdin:
@@ -212,6 +216,7 @@ async def _send_input(socket: aiohttp.ClientWebSocketResponse, stdin: AsyncItera
 
 
 async def _send_sizes(socket: aiohttp.ClientWebSocketResponse, sizes: TerminalSizes | None) -> None:
+    """Sends each terminal size on the resize channel, and then waits until cancelled."""
     if sizes is not None:
         with contextlib.suppress(ConnectionError):
             async for columns, rows in sizes:

@@ -79,6 +79,8 @@ async def _read_input(fd: int) -> AsyncIterator[bytes]:
 
 
 def _read_in_thread(loop: asyncio.AbstractEventLoop, fd: int, data: asyncio.Future[bytes]) -> None:
+    """Starts a thread that reads once from `fd` and resolves `data`, with no bytes if the read fails."""
+
     def settle(piece: bytes) -> None:
         if not data.done():
             data.set_result(piece)
@@ -95,6 +97,7 @@ def _read_in_thread(loop: asyncio.AbstractEventLoop, fd: int, data: asyncio.Futu
 
 
 async def _watch_terminal_size(fd: int) -> AsyncIterator[tuple[int, int]]:
+    """Yields the terminal's columns and lines at once, and again after every resize."""
     changed = asyncio.Event()
     changed.set()
     loop = asyncio.get_running_loop()

@@ -98,6 +98,7 @@ class Bundle:
         return False
 
     def may_send(self, path: Path, request: Explicitness) -> bool:
+        """Reads a file, and returns whether it is neither excluded nor to be withheld."""
         return not self.is_excluded(path) and not self._find_withholding_reason(
             path, request, _read_content(path)
         )
@@ -113,6 +114,7 @@ class Bundle:
         )
 
     def _find_withholding_reason(self, path: Path, request: Explicitness, content: bytes) -> Reason | None:
+        """Returns why a file must not be sent, or None. The Locust file itself counts as included."""
         below = self.included.get(path, self._file.parent)
         request = Explicitness.INCLUDED if path in (self._file, below) else request
         return self._gate.find_reason_to_withhold(path, request, below, content)
@@ -165,6 +167,7 @@ class Bundle:
         self.withheld = {path: reason for path, reason in self.withheld.items() if path not in self.contents}
 
     def _withhold(self, path: Path, reason: Reason) -> None:
+        """Records why a file is not sent, unless the user has excluded the file."""
         if not self.is_excluded(path):
             self.not_sent[path] = self.withheld[path] = reason
 
@@ -205,6 +208,7 @@ class Bundle:
         return True
 
     def _describe_too_large(self, paths: list[Path]) -> str:
+        """Returns the error message for files that exceed the limits, naming the largest."""
         largest = sorted(paths, key=_get_file_size, reverse=True)[:MAX_NAMED_FILES]
         sizes = [f"{self.format_path(path)} ({format_bytes(_get_file_size(path))})" for path in largest]
         return (
@@ -253,6 +257,7 @@ def _read_content(path: Path) -> bytes:
 
 
 def _get_file_size(path: Path) -> int:
+    """Returns a file's size in bytes, or 0 if the size cannot be read."""
     try:
         return path.stat().st_size
     except OSError:

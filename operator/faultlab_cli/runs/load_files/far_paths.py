@@ -82,10 +82,15 @@ def _note_climb(far: FarPaths, climbing_path: Path, code_folder: Path) -> None:
 
 
 def _is_system_path(path: Path) -> bool:
+    """Returns whether a path is in one of `_SYSTEM_FOLDERS`, or is `/.dockerenv`."""
     return any(map(path.is_relative_to, _SYSTEM_FOLDERS)) or path == Path("/.dockerenv")
 
 
 def _has_match(path: Path) -> bool:
+    """Returns whether a path exists or, as a glob pattern, matches a file.
+
+    The home folder, its parents and overly broad patterns do not count.
+    """
     if os.path.exists(path):
         return not is_home_or_above(path)
     folder = find_fixed_prefix(path)

@@ -42,6 +42,7 @@ def normalize_path(path: str | Path) -> Path:
 
 
 def is_pattern(text: str) -> bool:
+    """Returns whether the text contains a glob wildcard: `*`, `?` or `[`."""
     return any(sign in text for sign in "*?[")
 
 
@@ -81,6 +82,7 @@ def match_files(folder: Path, pattern: Sequence[str]) -> list[Path]:
 
 
 def _list_entries(folder: Path) -> Iterator[Path]:
+    """Yields the paths directly inside a folder, or nothing if the folder cannot be read."""
     try:
         with os.scandir(folder) as entries:
             yield from (Path(entry.path) for entry in entries)

@@ -107,6 +107,7 @@ class _Listing:
         """The folders whose files are not all in `files`, with the reason."""
 
     def run(self) -> None:
+        """Lists the queued folders, including the subfolders queued meanwhile, until none is left."""
         while self._queue:
             self._list(self._queue.popleft())
 
@@ -126,6 +127,7 @@ class _Listing:
                 self._add_subfolder(path, folder)
 
     def _is_accounted_for(self, path: Path) -> bool:
+        """Returns whether a path has already been listed, or is sent, withheld or excluded."""
         bundle = self._bundle
         return (
             path in self._seen
@@ -135,6 +137,7 @@ class _Listing:
         )
 
     def _add_subfolder(self, path: Path, parent: Path) -> None:
+        """Queues a subfolder for listing, or records why the subfolder is left out as a whole."""
         self._seen.add(path)
         if parent in self._flat and path in self._ancestors:
             return
@@ -153,6 +156,7 @@ def _may_list(bundle: Bundle, folder: Path, file: Path) -> bool:
 
 
 def _list_entries(folder: Path) -> list[Path]:
+    """Returns up to `MAX_ENTRIES_PER_FOLDER` + 1 sorted entries of a folder, or none if unreadable."""
     try:
         with os.scandir(folder) as entries:
             return sorted(Path(entry.path) for entry in itertools.islice(entries, MAX_ENTRIES_PER_FOLDER + 1))

@@ -137,6 +137,7 @@ class _MentionReader:
             self._inputs.update(map(self._evaluate_bounded, paths))
 
     def _evaluate_bounded(self, node: ast.expr) -> str:
+        """Returns the text that an expression evaluates to, or `UNKNOWN` if the text is too long."""
         text = self._evaluate(node)
         return text if len(text) <= MAX_TEXT_LENGTH else UNKNOWN
 
@@ -179,12 +180,16 @@ class _MentionReader:
         return UNKNOWN
 
     def _evaluate_variable(self, name: str) -> str:
+        """Returns the text assigned to a variable, or `UNKNOWN`. The result is cached."""
         if name not in self._values and name in self._assigned:
             self._values[name] = UNKNOWN  # Ends the recursion if it is defined in terms of itself.
             self._values[name] = self._evaluate_bounded(self._assigned[name])
         return self._values.get(name, UNKNOWN)
 
     def _evaluate_call(self, call: ast.Call) -> str:
+        """Returns the text that a call of a path function, `format` or an environment lookup would produce,
+        or `UNKNOWN` for any other call.
+        """
         name, owner = _get_last_name(call.func), _get_receiver(call)
         if _get_environment_variable_name(call):
             variable, default, *_ = [*map(self._evaluate_fragment, call.args), UNKNOWN, UNKNOWN]
@@ -242,6 +247,7 @@ def _list_keys_and_tags(node: ast.AST) -> Iterable[ast.expr | None]:
 
 
 def _is_word(node: ast.expr | None) -> TypeGuard[ast.Constant]:
+    """Returns whether the node is a constant made only of letters, digits, underscores and hyphens."""
     return isinstance(node, ast.Constant) and re.fullmatch(r"[\w-]+", str(node.value)) is not None
 
 
@@ -261,6 +267,7 @@ def _get_environment_variable_name(node: ast.AST) -> ast.expr | None:
 
 
 def _opens_for_writing(call: ast.Call) -> bool:
+    """Returns whether a call has a literal file mode that writes, appends or creates."""
     modes = [*call.args[:2], *(keyword.value for keyword in call.keywords if keyword.arg == "mode")]
     return any(
         isinstance(mode, ast.Constant) and re.fullmatch(r"[wax][bt+]*", str(mode.value)) for mode in modes

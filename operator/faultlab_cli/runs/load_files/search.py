@@ -145,10 +145,12 @@ class FileSearch:
         return found
 
     def _count_found(self) -> int:
+        """Returns the total number of files, folders and packages found so far."""
         return sum(map(len, (self._found.named, self._found.matched, self._folders, self._packages)))
 
     @property
     def _is_below_cwd(self) -> bool:
+        """Whether the Locust file is below the working directory, and that is not home or above home."""
         return self._file.is_relative_to(self._cwd) and not is_home_or_above(self._cwd)
 
     def _uses(self, identifiers: Iterable[str]) -> bool:
@@ -156,6 +158,7 @@ class FileSearch:
         return any(not mentions.identifiers.isdisjoint(identifiers) for mentions in self._modules.values())
 
     def _read_new_modules(self) -> None:
+        """Parses the newly found Python files and stores their mentions. An invalid file gets none."""
         for file in sorted((self._found.named | self._found.matched) - self._modules.keys()):
             if file.suffix != ".py" and file != self._file:
                 continue
@@ -168,6 +171,7 @@ class FileSearch:
                 self._modules[file] = Mentions()  # If it is ever imported, the load names the line.
 
     def _read_content(self, file: Path) -> bytes:
+        """Returns a file's bytes, or no bytes if the file is too large, unreadable or may not be read."""
         request = Explicitness.NAMED if file in self._found.named else Explicitness.BROUGHT
         try:
             is_searched = file.stat().st_size <= MAX_SEARCHED_BYTES and self._may_read(file, request)
@@ -176,6 +180,10 @@ class FileSearch:
             return b""  # Packing it reports the error.
 
     def _find_modules(self, texts: list[str]) -> None:
+        """Resolves the imports of all parsed modules.
+
+        If a module imports by name, `texts` are tried as module names too.
+        """
         for module, mentions in self._modules.items():
             names = list(mentions.imports)
             if mentions.identifiers & _IMPORTS_BY_NAME:
@@ -276,6 +284,9 @@ class FileSearch:
                 return
 
     def _find_far_paths(self, given_texts: list[str], included: Collection[Path]) -> None:
+        """Records the far paths in the given texts and the code, and the folders through which such paths
+        climb to included files outside the project.
+        """
         own_paths = set(map(str, self._modules))  # The values of `__file__`, which are right in the pod too.
         texts: list[str] = []
         for mentions in self._modules.values():
@@ -295,6 +306,7 @@ class FileSearch:
                 )
 
     def _list_packages_with_data(self) -> list[Path]:
+        """Returns the packages found if the code reads package data, and otherwise none."""
         return sorted(self._packages) if self._uses(_READS_PACKAGES) else []
 
     def _note_folders(self, name: str, text: str, module_folder: Path) -> None:
@@ -316,6 +328,7 @@ class FileSearch:
                     self._only_at[start].add(name)
 
     def _find_folders(self, name: str, starts: Iterable[Path]) -> list[Path]:
+        """Returns the existing folders inside the project that `name` leads to from any of `starts`."""
         folders = dict.fromkeys(normalize_path(start / name) for start in starts)
         return [folder for folder in folders if folder.is_relative_to(self._root) and os.path.isdir(folder)]
 
@@ -338,6 +351,7 @@ class FileSearch:
         return bool(hits)
 
     def _find_dotenv(self, module: Path) -> None:
+        """Adds the first `.env` file in the project that is above the module or in a start folder."""
         for folder in (*module.parents, *self._starts):
             if folder.is_relative_to(self._root) and os.path.isfile(folder / ".env"):
                 self._found.named.add(folder / ".env")
@@ -398,6 +412,10 @@ class FileSearch:
         return [folder for folder in named if folder not in packages]
 
     def _add_whole_folder(self, folder: Path) -> None:
+        """Records all data files below a folder, or None if there are too many entries.
+
+        Skips a folder that contains code or is never listed.
+        """
         if self._contains_code(folder) or find_reason_by_name(folder, self._file.parent) in UNLISTED_REASONS:
             return
         try:
@@ -454,6 +472,7 @@ class FileSearch:
 
 
 def _may_be_a_path(text: str) -> bool:
+    """Returns whether a string is a single line that is neither blank nor a URL."""
     return bool(text.strip()) and "\n" not in text and "://" not in text
 
 

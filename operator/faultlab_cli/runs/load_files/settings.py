@@ -74,6 +74,7 @@ def collect_settings(file: Path, cwd: Path, is_excluded: Callable[[Path], bool])
 
 
 def _read(source: Path) -> dict[str, str]:
+    """Returns the settings in a Locust configuration file. Raises CliError if unreadable or invalid."""
     try:
         with source.open("rb") as stream:
             return read_settings(str(source), stream.read(MAX_CONFIG_BYTES + 1))
