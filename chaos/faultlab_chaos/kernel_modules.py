@@ -33,16 +33,19 @@ def find_unbuilt(modules: Iterable[str], root: Path = Path("/"), release: str = 
 
 
 def describe_unbuilt(module: str) -> str:
+    """Returns the message that the kernel was built without the module."""
     return f"the kernel is built without {module}, so that module cannot be loaded or installed"
 
 
 def advise_on_unbuilt(module: str) -> str:
+    """Returns advice to use a kernel that is built with the module's configuration option."""
     return (
         f"use a kernel that is built with {_get_config_option(module)}, such as Ubuntu's, on a VM or a node"
     )
 
 
 def _get_config_option(module: str) -> str:
+    """Returns the kernel build option that enables the module, such as `CONFIG_VETH`."""
     return _IRREGULAR_OPTIONS.get(module, f"CONFIG_{module.upper()}")
 
 

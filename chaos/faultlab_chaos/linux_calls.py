@@ -67,6 +67,7 @@ def unshare(kind: int) -> None:
 
 
 def _check(result: int) -> int:
+    """Returns the result of a C call, or raises OSError from errno if the result is negative."""
     if result < 0:
         code = ctypes.get_errno()
         raise OSError(code, os.strerror(code))

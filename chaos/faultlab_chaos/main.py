@@ -161,6 +161,7 @@ async def _serve(
 
 
 def _build_parser() -> argparse.ArgumentParser:
+    """Returns the parser of `faultlab-agent`'s options, some of whose defaults come from the environment."""
     parser = argparse.ArgumentParser(
         prog="faultlab-agent",
         description="The node agent: injects faults into pods for as long as their leases are renewed.",
@@ -221,6 +222,7 @@ def split_listen(listen: str) -> tuple[str, int]:
 
 
 def _get_version() -> str:
+    """Returns the installed version of the `faultlab` package, or `unknown` if it is not installed."""
     try:
         return version("faultlab")
     except PackageNotFoundError:

@@ -112,6 +112,7 @@ class Netlink:
         self._socket.close()
 
     def _send(self, messages: Sequence[Message]) -> None:
+        """Sends the messages as numbered requests in one datagram, without waiting for replies."""
         self._socket.send(
             b"".join(
                 _HEADER.pack(_HEADER.size + len(body), kind, _REQUEST | flags, next(self._numbers), 0) + body

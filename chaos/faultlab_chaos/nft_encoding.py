@@ -63,10 +63,12 @@ def look_up(set_name: str) -> bytes:
 
 
 def accept() -> bytes:
+    """Returns the nftables expression that accepts the packet."""
     return _verdict(ACCEPT)
 
 
 def drop() -> bytes:
+    """Returns the nftables expression that drops the packet."""
     return _verdict(DROP)
 
 

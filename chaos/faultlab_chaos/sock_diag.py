@@ -45,13 +45,16 @@ class TcpSocket(NamedTuple):
 
     @property
     def peer(self) -> IPv4Address | IPv6Address:
+        """The remote IP address; an IPv4-mapped address is given as IPv4."""
         return self._decode(self.peer_address)
 
     @property
     def own(self) -> IPv4Address | IPv6Address:
+        """The local IP address; an IPv4-mapped address is given as IPv4."""
         return self._decode(self.own_address)
 
     def _decode(self, packed: bytes) -> IPv4Address | IPv6Address:
+        """Converts a packed address of this socket's family, turning an IPv4-mapped address into IPv4."""
         address = ip_address(packed[:4] if self.family == socket.AF_INET else packed)
         mapped = address.ipv4_mapped if isinstance(address, IPv6Address) else None
         return mapped or address
@@ -75,6 +78,7 @@ def refresh_socket(netlink: Netlink, earlier: TcpSocket) -> TcpSocket | None:
 
 
 def _encode_request(family: int, socket_id: bytes, states: int = 0) -> bytes:
+    """Encodes a sock_diag request for TCP sockets that also asks for their `tcp_info`."""
     return _REQUEST.pack(family, socket.IPPROTO_TCP, 1 << (_TCP_INFO - 1), states, socket_id)
 
 

@@ -287,12 +287,14 @@ class ContainerFinder:
                 yield pid, start_ticks, member
 
     def _is_in_node_network(self, pid: int) -> bool:
+        """Returns whether the process shares the network namespace of PID 1; False if unreadable."""
         try:
             return os.path.samefile(self._proc / str(pid) / "ns" / "net", self._proc / "1" / "ns" / "net")
         except OSError:
             return False
 
     def _iter_pids(self) -> Iterator[int]:
+        """Yields the ID of every process that is listed in /proc."""
         for path in self._proc.iterdir():
             if path.name.isdecimal():
                 yield int(path.name)
@@ -309,6 +311,7 @@ class ContainerFinder:
         return None if fields[STAT_STATE] in "ZX" else int(fields[STAT_START_TICKS])
 
     def _make_not_found_error(self, container_id: str) -> ContainerNotFound:
+        """Returns the error for a missing container, which names the searched roots and likely causes."""
         roots = ", ".join(str(root) for root in self._roots) or "none"
         return ContainerNotFound(
             f"container {container_id} is not running on this node (looked under {roots} and in cgroups): "

@@ -49,6 +49,7 @@ def read_cpu(finder: ContainerFinder, request: ReadCpu, proc: Path = Path("/proc
 
 
 def _read_netns_inode(proc: Path, pid: int) -> int:
+    """Returns the inode number that identifies the process's network namespace. Raises OSError."""
     return os.stat(f"{proc}/{pid}/ns/net").st_ino
 
 

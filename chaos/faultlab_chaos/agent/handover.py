@@ -151,6 +151,7 @@ def _open_session(api: ApiServer) -> aiohttp.ClientSession:
 
 
 def _read_text_or_empty(path: Path) -> str:
+    """Returns the file's text without surrounding whitespace, or an empty string if unreadable."""
     try:
         return path.read_text().strip()
     except OSError:

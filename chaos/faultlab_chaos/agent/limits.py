@@ -75,6 +75,7 @@ def check_collect(request: CollectProbes) -> None:
 
 
 def _check_nonces(nonces: Iterable[str]) -> None:
+    """Raises RequestRefused if a nonce is empty or longer than `MAX_NONCE_LENGTH` bytes."""
     for nonce in nonces:
         if not 0 < len(nonce.encode()) <= MAX_NONCE_LENGTH:
             raise RequestRefused(f"nonce {nonce[:20]!r}: expected 1 to {MAX_NONCE_LENGTH} bytes")
@@ -88,6 +89,7 @@ def check_pod(pod: PodRef) -> None:
 
 
 def _check_name_length(what: str, value: str) -> None:
+    """Raises RequestRefused, naming `what`, if `value` is empty or longer than `MAX_NAME_LENGTH`."""
     if not 0 < len(value) <= MAX_NAME_LENGTH:
         raise RequestRefused(f"{what} has {len(value)} characters: expected 1 to {MAX_NAME_LENGTH}")
 

@@ -143,6 +143,7 @@ class Probes:
         return ProbeSocket(pod, result.getsockname()[1], socket_id, ipv6=result.family == socket.AF_INET6)
 
     def _read_nonces(self, receiver: _Receiver) -> None:
+        """Stores the nonces of the probes that wait on the receiver's socket, and signals an arrival."""
         for _ in range(MAX_NONCES_PER_SOCKET):
             try:
                 datagram = receiver.socket.recv(_MAX_DATAGRAM_BYTES + 1)
@@ -162,6 +163,7 @@ class Probes:
         return [self._open_socket(found[pod]) for pod in pods]
 
     def _open_socket(self, container: Container | ContainerNotFound) -> socket.socket | ChaosError:
+        """Opens a receiving socket in the container's network. Returns a ChaosError instead of raising."""
         if isinstance(container, ContainerNotFound):
             return container
         try:

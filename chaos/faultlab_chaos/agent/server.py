@@ -173,6 +173,7 @@ class Agent:
 
     @web.middleware
     async def _count_responses(self, request: web.Request, handler: Handler) -> web.StreamResponse:
+        """Runs the handler, and counts the response's status code in the metrics."""
         response = await handler(request)
         self._collector.record_response(response.status)
         return response
@@ -201,20 +202,27 @@ class Agent:
             return _make_problem_response(500, f"{type(error).__name__}: {error}")
 
     def _is_authorized(self, request: web.Request) -> bool:
+        """Returns whether the Authorization header carries the agent's key as a bearer token."""
         scheme, _, key = request.headers.get("Authorization", "").partition(" ")
         presented_key = key.strip().encode(errors="surrogateescape")
         return hmac.compare_digest(presented_key, self._key()) and scheme.lower() == "bearer"
 
     async def _get_health(self, _request: web.Request) -> web.Response:
+        """Answers a health check with `ok`, unconditionally."""
         return web.Response(text="ok\n")
 
     async def _get_metrics(self, _request: web.Request) -> web.Response:
+        """Responds with the agent's metrics in the Prometheus text format."""
         return web.Response(
             body=await asyncio.to_thread(self._collector.render),
             headers={"Content-Type": "text/plain; version=0.0.4; charset=utf-8"},
         )
 
     async def _put_injections(self, request: web.Request) -> web.Response:
+        """Applies the injections that an owner wants, and responds with their status.
+
+        Also records metrics and starts the capability checks.
+        """
         desired = await _decode_body(request, WantedInjections)
         began_s = time.monotonic()
         status = await self._run_in_injection_thread(lambda: self._manager.put(desired))
@@ -223,6 +231,7 @@ class Agent:
         return _make_json_response(status)
 
     async def _get_injections(self, _request: web.Request) -> web.Response:
+        """Responds with the current status of the injections. Requests share a read that is still queued."""
         # Every fault polls this route. With one read for each request, a slow node's queue would grow until
         # no renewal is served in time. A read that has begun cannot be shared, as it may be out of date.
         read = self._latest_read
@@ -231,37 +240,48 @@ class Agent:
         return _make_json_response(await asyncio.shield(asyncio.wrap_future(read)))
 
     async def _get_leftovers(self, _request: web.Request) -> web.Response:
+        """Responds with what the injectors find left behind on this node."""
         return _make_json_response(await self._run_in_injection_thread(self._manager.leftovers))
 
     async def _open_probes(self, request: web.Request) -> web.Response:
+        """Opens a probe socket in each requested pod, and responds with the result."""
         return _make_json_response(await self._probes.open(await _decode_body(request, OpenProbes)))
 
     async def _send_probes(self, request: web.Request) -> web.Response:
+        """Sends the requested probe datagrams from their source pods, and responds with the result."""
         return _make_json_response(await self._probes.send(await _decode_body(request, SendProbes)))
 
     async def _collect_probes(self, request: web.Request) -> web.Response:
+        """Responds with the nonces that the requested probe sockets have received."""
         return _make_json_response(await self._probes.collect(await _decode_body(request, CollectProbes)))
 
     async def _observe(self, request: Observe) -> msgspec.Struct:
+        """Measures the requested containers in a worker thread, independently of the injectors."""
         return await asyncio.to_thread(observe, self._finder, request)
 
     async def _read_cpu(self, request: ReadCpu) -> msgspec.Struct:
+        """Returns the machine's CPU counters and the requested pods' CPU time, read in a worker thread."""
         return await asyncio.to_thread(read_cpu, self._finder, request)
 
     async def _read_usage(self, request: ReadUsage) -> msgspec.Struct:
+        """Returns the resource usage of the requested containers, read in a dedicated thread."""
         # Reading a container that leaks threads is slow, and must not use up the shared thread pool.
         return await asyncio.wrap_future(self._usage_thread.submit(read_usage, self._finder, request))
 
     async def _read_meters(self, request: ReadMeters) -> msgspec.Struct:
+        """Returns the traffic readings of the requested pods' meters, read in a worker thread."""
         return await asyncio.to_thread(self._meters.read, request)
 
     async def _read_counters(self, request: ReadCounters) -> msgspec.Struct:
+        """Returns the packet counters of the requested injection, read in the injection thread."""
         return await self._run_in_injection_thread(lambda: self._manager.counters(request.id))
 
     async def _get_capabilities(self, _request: web.Request) -> web.Response:
+        """Responds with the results of the node's capability checks, starting the checks if necessary."""
         return _make_json_response(await asyncio.shield(self._start_capability_checks()))
 
     async def _run_in_injection_thread(self, work: Callable[[], T]) -> T:
+        """Returns the result of `work`, run in the single thread that calls all injectors."""
         return await asyncio.get_running_loop().run_in_executor(self._injection_thread, work)
 
 
@@ -275,6 +295,7 @@ def _make_handler(kind: type[T], serve: Callable[[T], Awaitable[msgspec.Struct]]
 
 
 async def _decode_body(request: web.Request, kind: type[T]) -> T:
+    """Decodes the request's JSON body as `kind`. Raises msgspec.DecodeError if the body is invalid."""
     return msgspec.json.decode(await request.read(), type=kind)
 
 
@@ -283,5 +304,6 @@ def _make_json_response(value: Any) -> web.Response:
 
 
 def _make_problem_response(status: int, message: str) -> web.Response:
+    """Returns an error response whose JSON body is a `Problem` with the message."""
     body = msgspec.json.encode(Problem(error=message))
     return web.Response(status=status, body=body, content_type="application/json")

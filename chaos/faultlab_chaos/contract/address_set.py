@@ -13,6 +13,7 @@ def _to_number(packed: bytes) -> int:
 
 
 def _to_packed(number: int) -> bytes:
+    """Converts an integer from `_to_number` back to a packed IPv4 or IPv6 address."""
     return number.to_bytes(5 if number < 2**33 else 17)[1:]
 
 

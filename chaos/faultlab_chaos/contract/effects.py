@@ -16,6 +16,7 @@ Port: TypeAlias = Annotated[int, msgspec.Meta(ge=1, le=65_535)]
 class _Effect(msgspec.Struct, frozen=True, rename="camel", tag_field="effect", tag=str.lower):
     @property
     def name(self) -> str:
+        """The effect's class name in lower case, such as `delay`."""
         return type(self).__name__.lower()
 
 

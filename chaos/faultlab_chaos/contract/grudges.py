@@ -271,8 +271,10 @@ def _fill_side(nodes: Sequence[str], chosen: Sequence[str], size: int, context: 
 
 
 def _nodes_outside(nodes: Sequence[str], side: Sequence[str]) -> list[str]:
+    """Returns the nodes that are not in `side`, in their original order."""
     return [node for node in nodes if node not in side]
 
 
 def _format_names(nodes: Iterable[str]) -> str:
+    """Returns the names sorted and separated by commas, or `none` if there are no names."""
     return ", ".join(sorted(nodes)) or "none"

@@ -55,6 +55,7 @@ _Marking: TypeAlias = Annotated[bytes, Meta(max_length=MARKING_BYTES)]
 
 
 def is_probe_port(port: int) -> bool:
+    """Returns whether the port is a source port of the agent's or a load's TCP probes."""
     return port in PROBE_PORTS or port in LOAD_PROBE_PORTS
 
 

@@ -149,6 +149,7 @@ def open_kernel() -> Iterator[Kernel]:
 
 
 def add_table(table: Table) -> Message:
+    """Returns the netlink message that creates the table."""
     return _make_message(table, nft.NEW_TABLE, CREATE)
 
 
@@ -216,6 +217,7 @@ def flush_set(table: Table, name: str) -> Message:
 
 
 def add_addresses(table: Table, name: str, addresses: Sequence[str], timeout_ms: int) -> Message:
+    """Returns the netlink message that adds the addresses to the set `name` for `timeout_ms`."""
     family = table.family.address_family
     elements = nested(_ELEMENTS, *(_encode_element(family, address, timeout_ms) for address in addresses))
     return _make_message(table, nft.NEW_ELEMENTS, CREATE, attribute(_SET_NAME, name), elements)
@@ -223,29 +225,35 @@ def add_addresses(table: Table, name: str, addresses: Sequence[str], timeout_ms:
 
 @lru_cache(maxsize=_CACHED_ADDRESSES)
 def _encode_element(family: socket.AddressFamily, address: str, timeout_ms: int) -> bytes:
+    """Encodes an address and its timeout as one element of an nftables set."""
     key = nft.value(_ELEMENT_KEY, socket.inet_pton(family, address))
     return nested(_LIST_ITEM, key, attribute(_ELEMENT_TIMEOUT, timeout_ms.to_bytes(8)))
 
 
 @lru_cache(maxsize=_CACHED_ADDRESSES)
 def _decode_address(family: socket.AddressFamily, key: bytes) -> str:
+    """Returns the IP address in a set element's key attribute, as text."""
     return socket.inet_ntop(family, dict(parse_attributes(key))[_DATA_VALUE])
 
 
 def _make_rule_message(table: Table, chain: str, expressions: Sequence[bytes]) -> Message:
+    """Returns the netlink message that appends a rule with these expressions to the chain."""
     body = attribute(_RULE_CHAIN, chain), nested(_RULE_EXPRESSIONS, *expressions)
     return _make_message(table, nft.NEW_RULE, CREATE | APPEND, *body)
 
 
 def _decode_text(value: bytes) -> str:
+    """Decodes a NUL-terminated netlink string, replacing invalid bytes."""
     return value.rstrip(b"\0").decode(errors="replace")
 
 
 def _make_message(table: Table, kind: int, flags: int, *attributes: bytes) -> Message:
+    """Returns an nftables message of type `kind` that addresses the table."""
     return nft.message(table.family.protocol, kind, table.name, *attributes, flags=flags)
 
 
 def _make_refusal_error(error: OSError) -> KernelRefused:
+    """Converts an OSError from nftables to KernelRefused, with advice that depends on the errno."""
     code = error.errno or 0
     advice = {
         errno.EPERM: "the agent needs CAP_NET_ADMIN in the pod's network (a privileged container)",

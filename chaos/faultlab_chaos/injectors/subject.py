@@ -51,9 +51,11 @@ class Subject(ContainerFinder):
         self.container = Container("trial", process.pid, read_start_ticks(process.pid))
 
     def find(self, pods: Collection[PodRef]) -> dict[PodRef, Container | ContainerNotFound]:
+        """Maps every pod to the test process."""
         return dict.fromkeys(pods, self.container)
 
     def iter_running(self) -> Iterator[Container]:
+        """Yields the test process as the only running container."""
         yield self.container
 
     def read_clock_offset_s(self) -> float:
@@ -65,6 +67,7 @@ class Subject(ContainerFinder):
         return int(self._call(b"read\n"))
 
     def _call(self, line: bytes) -> bytes:
+        """Sends a line to the test process and returns its reply. Raises KernelRefused if none comes."""
         assert self.process.stdin is not None
         assert self.process.stdout is not None
         self.process.stdin.write(line)
@@ -124,6 +127,7 @@ def inject_and_measure(injector: Injector[_InjectionT], injection: _InjectionT) 
 
 
 def _require_applied(states: list[InjectionState]) -> None:
+    """Raises KernelRefused unless there is at least one state and every state is applied."""
     if not states:
         raise KernelRefused("the fault was accepted but has no effect")
     for state in states:

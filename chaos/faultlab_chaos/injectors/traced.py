@@ -82,6 +82,7 @@ class _Target:
         )
 
     def release(self) -> None:
+        """Ends the tracer's effect, if there is one, and keeps the effect's results in `earlier`."""
         if self.attachment is not None:
             self.attachment.end()
             self.earlier, self.attachment = self.total, None
@@ -121,6 +122,7 @@ class TracedInjector(Generic[InjectionT]):
         ]
 
     def check(self, injection: InjectionT) -> None:
+        """Raises RequestRefused for too many pods, an invalid pod or an invalid trigger."""
         check_count(f"pods of {injection.id}", len(injection.pods), MAX_PODS)
         check_trigger(injection.trigger)
         for pod in injection.pods:
@@ -168,6 +170,7 @@ class TracedInjector(Generic[InjectionT]):
         return states
 
     def ended(self) -> list[InjectionState]:
+        """Releases the targets whose leases have expired, and returns the states of all ended targets."""
         self._release_expired()
         return [
             _make_state(key, target, describe_stray_tracer(target.container) if target.container else "", 0)
@@ -176,20 +179,24 @@ class TracedInjector(Generic[InjectionT]):
         ]
 
     def tidy(self) -> None:
+        """Releases expired targets, forgets old results, and starts a spare worker."""
         self._release_expired()
         oldest = time.monotonic() - KEEP_RESULTS_S
         self._targets = {key: target for key, target in self._targets.items() if target.until > oldest}
         self._attacher.prestart()
 
     def undo(self) -> None:
+        """Ends the injections of every owner."""
         for owner in {key[0] for key in self._targets}:
             self.apply(owner, [])
 
     def close(self) -> None:
+        """Ends all injections, and closes the tracing workers."""
         self.undo()
         self._attacher.close()
 
     def _release_expired(self) -> None:
+        """Ends the effect of each target whose lease has expired, and marks the target as ended."""
         for target in self._targets.values():
             if target.until <= time.monotonic():
                 target.release()
@@ -227,6 +234,7 @@ class TracedInjector(Generic[InjectionT]):
 
 
 def _make_state(key: tuple[str, str, str], target: _Target, problem: str, lease_ms: int) -> InjectionState:
+    """Builds a target's state with its totals across restarts; applied if `problem` is empty."""
     owner, injection, _ = key
     total = target.total
     return InjectionState(

@@ -79,6 +79,10 @@ class MessageCounter:
         return flows
 
     def _add_packet(self, packet: Packet) -> None:
+        """Counts a packet as one message or, for TCP, as a segment of one.
+
+        Ignores DNS lookups, TCP probes and later IPv4 fragments.
+        """
         head = packet.head
         if head[0] >> 4 == 6:
             protocol, start, address = head[6], 40, head[24:40] if packet.sent else head[8:24]
@@ -139,6 +143,7 @@ class MessageCounter:
         return connection
 
     def _finish_message(self, connection: _Connection) -> None:
+        """Counts the bytes that the connection has accumulated as one message, and resets its size."""
         if connection.size:
             size = connection.size if connection.scraper is None else SCRAPE
             self._count_message(connection.flow, connection.sent, size)
@@ -146,6 +151,7 @@ class MessageCounter:
             connection.size = 0
 
     def _count_message(self, flow: FlowKey, sent: bool, size: int) -> None:
+        """Counts one message of a flow by direction and size, or as `OTHER_SIZE` past `MAX_SIZES` sizes."""
         sizes = self._flows[flow].sizes
         has_room = size <= 0 or (sent, size) in sizes or len(sizes) < MAX_SIZES
         sizes[sent, size if has_room else OTHER_SIZE] += 1

@@ -73,6 +73,10 @@ class Meters:
                         _close(meter)
 
     def _start(self, pod: PodRef) -> _Meter:
+        """Starts capturing packets in the pod's network, and returns the new meter.
+
+        Raises ChaosError if there are too many meters or the container is not found.
+        """
         if sum(len(reader.meters) for reader in self._readers.values()) >= MAX_METERS:
             raise ChaosError(f"the agent already measures {MAX_METERS} pods")
         container = self._finder.find([pod])[pod]
@@ -88,6 +92,7 @@ def _close(meter: _Meter) -> None:
 
 
 def _take_reading(meter: _Meter) -> MeterReading:
+    """Returns the messages captured since the last reading, by flow, scaled up for missed packets."""
     packets, missed = meter.tap.read()
     # Scale the counts up for the packets that did not fit into the ring.
     scale = 1 + missed / max(len(packets), 1)

@@ -42,6 +42,7 @@ class _Instruction(NamedTuple):
 
 
 def _read_word(text: bytes, offset: int) -> int:
+    """Returns the four bytes at `offset` as a big-endian integer."""
     return int.from_bytes(text[offset : offset + 4])
 
 

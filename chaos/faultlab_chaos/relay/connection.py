@@ -48,12 +48,15 @@ class Connection(Link):
         shared.open.add(self)
 
     def now(self) -> float:
+        """Returns the event loop's monotonic time in seconds."""
         return self._loop.time()
 
     def call_at(self, when: float, callback: Callable[[], None]) -> Timer:
+        """Schedules `callback` for the loop time `when`, followed by a step of the connection."""
         return self._loop.call_at(when, self._on_timer, callback)
 
     def reconnect(self) -> None:
+        """Replaces the socket to the server and drops its unread bytes. Raises Reset if that fails."""
         try:
             replacement = self._connect()
         except OSError:
@@ -93,9 +96,14 @@ class Connection(Link):
         return self._session is None or self._session.is_idle()
 
     def abort(self) -> None:
+        """Closes both sockets at once, and sends the caller a TCP reset."""
         self._release(with_reset=True)
 
     def _connect(self) -> Endpoint:
+        """Begins a non-blocking connection to the server, marked by the relay's hop limit.
+
+        A refusal is stored in the endpoint; other failures raise OSError.
+        """
         server_socket = socket.socket(self._caller_end.socket.family)
         endpoint = Endpoint(self._loop, server_socket, self.server, self.step)
         server_socket.setsockopt(socket.IPPROTO_IP, socket.IP_TTL, RELAY_HOP_LIMIT)
@@ -110,6 +118,7 @@ class Connection(Link):
         return endpoint
 
     def _on_timer(self, callback: Callable[[], None]) -> None:
+        """Runs a timer's callback, and then steps the connection."""
         callback()
         self.step()
 
@@ -172,6 +181,7 @@ class Connection(Link):
             self._reset_by = self.now() + MAX_HOLDBACK_S
 
     def _end_session(self) -> None:
+        """Closes and forgets the current session, if there is one. The sockets stay open."""
         session, self._session = self._session, None
         if session is not None:
             session.close()

@@ -21,6 +21,7 @@ _NO_LINGER: Final = struct.pack("ii", 1, 0)
 
 
 def close_with_reset(connected: socket.socket) -> None:
+    """Closes the socket without lingering, so that the peer gets a TCP reset."""
     with suppress(OSError):
         connected.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _NO_LINGER)
     connected.close()
@@ -97,6 +98,7 @@ class Endpoint:
         return bool(self._peer.outbox) or int.from_bytes(in_kernel, sys.byteorder) > 0
 
     def pause(self) -> None:
+        """Stops watching the socket for reading and writing, but leaves it open."""
         if self._reading:
             self._loop.remove_reader(self._descriptor)
         if self._writing:
@@ -104,6 +106,7 @@ class Endpoint:
         self._reading = self._writing = False
 
     def close(self, *, with_reset: bool = False) -> None:
+        """Removes the socket from the event loop and closes it, with a TCP reset if `with_reset`."""
         self.pause()
         if with_reset:
             close_with_reset(self.socket)

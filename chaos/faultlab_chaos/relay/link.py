@@ -44,9 +44,11 @@ class Peer:
 
     @property
     def full(self) -> bool:
+        """Whether the outbox holds at least `BUFFER_BYTES`."""
         return len(self.outbox) >= BUFFER_BYTES
 
     def take(self, count: int) -> bytes:
+        """Removes and returns up to `count` bytes from the start of the inbox."""
         taken, self.inbox = self.inbox[:count], self.inbox[count:]
         return taken
 
@@ -142,6 +144,7 @@ class Alarm:
             self._timer = None
 
     def _on_timer(self) -> None:
+        """Marks the alarm as no longer set, and runs its callback if there is one."""
         self._timer = None
         if self._callback is not None:
             self._callback()
@@ -163,10 +166,12 @@ class RequestDelay:
         self._cancelled_at: float | None = None
 
     def wait(self) -> Steps:
+        """Yields until the plan's delay has passed, and records when the request was released."""
         yield from self._alarm.wait_for_delay(self._plan)
         self._released_at = self._link.now()
 
     def record_cancellation(self) -> None:
+        """Records the time of the caller's first cancellation; later calls change nothing."""
         if self._cancelled_at is None:
             self._cancelled_at = self._link.now()
 

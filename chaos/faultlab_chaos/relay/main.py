@@ -50,6 +50,7 @@ async def _serve(listeners: list[socket.socket]) -> None:
 
 
 def main() -> None:
+    """Runs the relay on the inherited listening sockets, at a raised priority and ignoring SIGINT."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the agent, which then closes the socket.
     with suppress(PermissionError):
         os.nice(-10)  # Each request waits for the relay twice.

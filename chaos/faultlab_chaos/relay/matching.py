@@ -12,6 +12,7 @@ Fields: TypeAlias = dict[bytes, bytes]
 
 
 def to_fields(headers: Headers) -> Fields:
+    """Returns the headers as a dict with lower-case names, joining repeated headers with commas."""
     fields = {name.lower(): value.strip() for name, value in headers}
     if len(fields) < len(headers):
         values: dict[bytes, list[bytes]] = {}
@@ -35,6 +36,7 @@ class Glob:
         self._literals = pattern.encode().split(b"*")
 
     def matches(self, text: bytes) -> bool:
+        """Returns whether the pattern matches the whole of `text`."""
         if len(self._literals) == 1:
             return text == self._literals[0]
         first, *middle, last = self._literals
@@ -62,6 +64,7 @@ class Matcher:
         self._known_callers: dict[str, bool] = {}
 
     def matches(self, address: str, method: bytes, target: bytes, fields: Fields) -> bool:
+        """Returns whether a request's method, path, headers and caller address meet all conditions."""
         if self._method is not None and method != self._method:
             return False
         if self._path is not None:
@@ -76,6 +79,7 @@ class Matcher:
         return self.includes_caller(address)
 
     def includes_caller(self, address: str) -> bool:
+        """Returns whether the IP address is among the rule's callers; always True if all callers match."""
         if self._matches_all_callers:
             return True
         if address not in self._known_callers:

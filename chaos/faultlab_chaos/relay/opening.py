@@ -44,7 +44,9 @@ class ProtocolDetector(Session):
         return None
 
     def is_idle(self) -> bool:
+        """Returns whether no bytes from the caller are waiting."""
         return not self._link.caller.inbox
 
     def close(self) -> None:
+        """Cancels the detector's timer."""
         self._alarm.cancel()

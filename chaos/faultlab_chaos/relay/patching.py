@@ -48,10 +48,15 @@ def _merge(target: bytes, patch: bytes) -> bytes:
 
 
 def _is_object(text: bytes) -> bool:
+    """Returns whether the JSON text begins like an object, without parsing it."""
     return text.lstrip().startswith(b"{")
 
 
 def _decompress(body: bytes, encoding: bytes) -> bytes:
+    """Returns the body without its gzip or deflate encoding.
+
+    Raises CannotPatch for another encoding, corrupt data or more than `MAX_PATCHED_BODY` bytes.
+    """
     if encoding in (b"gzip", b"x-gzip", b"deflate"):
         try:
             body = zlib.decompressobj(_GZIP_OR_ZLIB).decompress(body, MAX_PATCHED_BODY + 1)

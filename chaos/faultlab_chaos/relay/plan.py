@@ -26,6 +26,7 @@ _MAX_GRPC_MESSAGE: Final = 1024
 
 
 def may_have_body(method: bytes, status: int) -> bool:
+    """Returns whether HTTP allows a body in a response with this status to this method."""
     return method != b"HEAD" and status >= 200 and status not in (204, 304)
 
 
@@ -41,6 +42,7 @@ class Rule:
         self.until = 0.0
 
     def renew(self, lease: Lease) -> None:
+        """Adopts the lease's rule and deadline and marks the rule as active, keeping its counters."""
         if lease.rule.match != self.spec.match:
             self.matcher = Matcher(lease.rule.match)
         self.spec = lease.rule
@@ -72,9 +74,11 @@ class Choice:
             self.counts.affected += 1
 
     def record_skipped(self, reason: str) -> None:
+        """Counts, under `reason`, that the rule could not apply its effect to the request."""
         self.counts.skipped[reason] = self.counts.skipped.get(reason, 0) + 1
 
     def encode_headers(self) -> Headers:
+        """Returns the headers that the rule sets, as pairs of bytes."""
         return [(name.encode(), value.strip().encode()) for name, value in self.effects.headers.items()]
 
 
@@ -88,6 +92,7 @@ class Plan:
         self._choices: list[Choice] = []
 
     def add(self, rule: Rule) -> None:
+        """Records that the rule has chosen this request, so that its effects join the plan."""
         self._choices.append(Choice(rule))
 
     def begin_delay(self) -> None:
@@ -116,6 +121,7 @@ class Plan:
         return None
 
     def make_response(self, choice: Choice) -> InjectedResponse:
+        """Returns the HTTP response or gRPC status that the relay sends in place of the server's."""
         effects = choice.effects
         if effects.status_code is None or (self.is_grpc and effects.grpc_status is not None):
             return InjectedResponse(
@@ -135,6 +141,10 @@ class Plan:
         return InjectedResponse(effects.status_code, _overlay(headers, choice.encode_headers()), body)
 
     def make_grpc_trailers(self, choice: Choice) -> Headers:
+        """Returns trailers with the rule's gRPC status, its body as the message, and its headers.
+
+        Without a gRPC status, one is derived from the HTTP status.
+        """
         status = choice.effects.grpc_status
         if status is None:
             status = _GRPC_STATUS_BY_HTTP_STATUS.get(choice.effects.status_code or 0, 2)
@@ -145,6 +155,7 @@ class Plan:
         return _overlay(trailers, choice.encode_headers())
 
     def changes_body(self) -> bool:
+        """Returns whether an active rule replaces or patches the body of the original message."""
         return bool(self._get_body_choices())
 
     def decide_body_change(self, possible: bool) -> Literal["replace", "patch"] | None:
@@ -198,6 +209,7 @@ class Plan:
         return headers
 
     def _get_active_choices(self) -> list[Choice]:
+        """Returns the choices whose rules have not ended since they chose the request."""
         return [choice for choice in self._choices if choice.counts.active]
 
     def _get_changing_choices(self) -> list[Choice]:
@@ -211,6 +223,7 @@ class Plan:
         ]
 
     def _get_body_choices(self) -> list[Choice]:
+        """Returns the active choices that replace or patch the body of the original message."""
         return [
             choice
             for choice in self._get_changing_choices()

@@ -56,11 +56,13 @@ def drop_privileges() -> None:
 
 
 def _prctl(option: int, value: int) -> int:
+    """Calls prctl(2) with one argument, and returns its result unchecked."""
     zero = ctypes.c_ulong(0)
     return int(_libc.prctl(option, ctypes.c_ulong(value), zero, zero, zero))
 
 
 def _check(result: int) -> None:
+    """Raises OSError from errno if the result of a C call is not 0."""
     if result != 0:
         number = ctypes.get_errno()
         raise OSError(number, os.strerror(number))

@@ -37,6 +37,7 @@ class Rules:
             self._end(rule)
 
     def expire(self, now: float) -> None:
+        """Ends the active rules whose leases have run out by `now`."""
         for rule in [rule for rule in self.active if rule.until <= now]:
             self.active.remove(rule)
             self._end(rule)
@@ -65,9 +66,11 @@ class Rules:
         return plans.get("request"), plans.get("response")
 
     def rule_counts(self) -> tuple[RuleCounts, ...]:
+        """Returns the counters of the recently ended rules, followed by those of the active rules."""
         return tuple(rule.counts for rule in (*self._ended.values(), *self.active))
 
     def _end(self, rule: Rule) -> None:
+        """Marks a rule as inactive, and keeps it among the latest `_MAX_ENDED_RULES` ended rules."""
         self.generation += 1
         rule.counts.active = False
         self._ended[rule.counts.id] = rule
@@ -75,11 +78,13 @@ class Rules:
             del self._ended[next(iter(self._ended))]
 
     def _is_probe(self, target: bytes, user_agent: bytes) -> bool:
+        """Returns whether a request is a health probe: the kubelet's, or a configured path and user agent."""
         if user_agent.startswith(b"kube-probe/"):
             return True
         return bool(self._probes) and (to_origin_form(target), user_agent) in self._probes
 
     def _count_arrival(self, address: str, is_probe: bool) -> None:
+        """Counts an arriving request as a probe, or else in the total and for its caller's address."""
         totals = self.counts
         if is_probe:
             totals.probes += 1
@@ -100,6 +105,7 @@ class UnreadableCounter:
         self._generation = -1
 
     def record_traffic(self) -> None:
+        """Counts the connection as TLS or other, in the totals and the rules that have not yet counted it."""
         if self._generation == self._rules.generation:
             return
         counters: list[RelayCounts | RuleCounts] = [self._rules.counts] if self._generation < 0 else []

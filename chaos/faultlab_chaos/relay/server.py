@@ -91,6 +91,10 @@ class Relay:
                 close_with_reset(accepted)
 
     def _drain(self, until: float) -> None:
+        """Stops listening, and begins to close the connections by `until`.
+
+        A repeat only moves the deadline.
+        """
         was_draining, self._drain_until = self._drain_until is not None, until
         if was_draining:
             return
@@ -104,6 +108,10 @@ class Relay:
         self._continue_draining()
 
     def _continue_draining(self) -> None:
+        """Closes idle connections, and resets busy ones after the deadline.
+
+        Repeats until none is open, and then resolves `drained`.
+        """
         assert self._drain_until is not None
         overdue = self._loop.time() >= self._drain_until
         for connection in list(self._connections.open):

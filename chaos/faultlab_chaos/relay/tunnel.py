@@ -14,6 +14,7 @@ class Tunnel(Session):
         self._unreadable = UnreadableCounter(link.rules, link.address, kind)
 
     def step(self) -> None:
+        """Passes waiting bytes on in both directions, and counts the connection as unreadable."""
         caller, server = self._link.caller, self._link.server
         if caller.inbox or server.inbox:
             self._unreadable.record_traffic()
@@ -21,7 +22,9 @@ class Tunnel(Session):
         pass_on(server, caller)
 
     def is_idle(self) -> bool:
+        """Returns whether the relay has stopped sending to the caller."""
         return self._link.caller.finished
 
     def close(self) -> None:
+        """Does nothing, because a tunnel has no timers or other resources."""
         pass

@@ -68,6 +68,10 @@ class Detour:
         self._nftables.request(ruleset.fill(self.name, timeouts_ms, ranges, ranges_ms))
 
     def _prepare_pod(self) -> None:
+        """Configures the pod's end of the veth pair, and creates the table that diverts packets to it.
+
+        Raises OSError if the pod has no Ethernet interface.
+        """
         index = socket.if_nametoindex(self.name)
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as control:
             _disable_offloads(control, self.name)
@@ -90,11 +94,13 @@ class Detour:
         )
 
     def _delete_pair(self) -> None:
+        """Deletes the veth pair, and ignores a failure because the pair may be gone already."""
         with suppress(OSError):  # Somebody else has deleted it.
             _send_route_messages(Message(_RTM_DELLINK, _encode_link(self.name)))
 
 
 def _make_add_pair_message(name: str, pod_descriptor: int) -> Message:
+    """Returns the netlink message that creates a veth pair with one end in the pod's network."""
     # Without a number of queues the kernel makes one per core, then waits for a grace period to remove them.
     end = _encode_link(name) + _encode_number(_IFLA_MTU, _MAX_MTU)
     end += _encode_number(_IFLA_NUM_TX_QUEUES, 1) + _encode_number(_IFLA_NUM_RX_QUEUES, 1)
@@ -104,6 +110,7 @@ def _make_add_pair_message(name: str, pod_descriptor: int) -> Message:
 
 
 def _bring_up(name: str) -> None:
+    """Sets the interface up, without letting the kernel generate an IPv6 address for it."""
     no_address = nested(socket.AF_INET6, attribute(_IFLA_INET6_ADDR_GEN_MODE, _GENERATE_NONE))
     with suppress(OSError):  # A kernel without IPv6.
         _send_route_messages(Message(_RTM_NEWLINK, _encode_link(name) + nested(_IFLA_AF_SPEC, no_address)))
@@ -126,13 +133,16 @@ def _read_ethernet_address(control: socket.socket, name: str) -> bytes:
 
 
 def _encode_link(name: str, *, up: bool = False) -> bytes:
+    """Encodes the start of a netlink link message that names the interface and, if `up`, enables it."""
     return struct.pack("=8xII", up, up) + attribute(_IFLA_IFNAME, name)
 
 
 def _encode_number(kind: int, value: int) -> bytes:
+    """Encodes a netlink attribute that holds a 32-bit integer in native byte order."""
     return attribute(kind, struct.pack("=I", value))
 
 
 def _send_route_messages(*messages: Message) -> None:
+    """Sends the messages over a new rtnetlink socket in the current network. Raises OSError."""
     with closing(Netlink(netlink.ROUTE)) as route:
         route.request(messages)

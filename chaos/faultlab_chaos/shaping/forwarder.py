@@ -73,6 +73,7 @@ class Forwarder:
         os.eventfd_write(self._wake, 1)
 
     def detach(self, index: int) -> None:
+        """Stops forwarding the packets of the interface with this index."""
         self._destinations = {
             other_index: destination
             for other_index, destination in self._destinations.items()
@@ -86,10 +87,12 @@ class Forwarder:
         return int(dropped + ring_full)
 
     def stop(self) -> None:
+        """Asks `run` to return, and wakes its thread. Does not wait."""
         self._stopping = True
         os.eventfd_write(self._wake, 1)
 
     def run(self) -> None:
+        """Reads packets and releases those that are due until `stop`, and then empties the receive ring."""
         pipeline, watched = self._pipeline, [self._socket.fileno(), self._wake]
         while not self._stopping:
             due = pipeline.next_due
@@ -131,6 +134,7 @@ class Forwarder:
             self._pipeline.admit(frame[_HEADER_BYTES:], time.monotonic() - age, destination.filters, deliver)
 
     def _send(self, interface: str, header: bytes, packet: bytes) -> None:
+        """Sends an Ethernet frame out of the interface, and counts it as dropped if that fails."""
         try:
             self._socket.sendto(header + packet, (interface, int.from_bytes(header[-2:])))
         except OSError:

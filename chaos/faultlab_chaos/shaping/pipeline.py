@@ -122,6 +122,7 @@ class Filter:
         return ()
 
     def heal(self) -> None:
+        """Marks the filter and all its stages as healed."""
         self._healed = True
         for edge in list(self._edges.values()):
             for stage in itertools.chain(edge.route, edge.uncounted, *edge.tests.values()):
@@ -141,6 +142,7 @@ class Filter:
 
 @lru_cache(maxsize=4096)
 def _pack_address(address: str) -> bytes:
+    """Returns an IP address as its 4 or 16 bytes."""
     return ip_address(address).packed
 
 
@@ -167,6 +169,7 @@ class Pipeline:
 
     @property
     def next_due(self) -> float | None:
+        """The time at which the first held packet is due, or None if no packet is held."""
         return self._held[0][0] if self._held else None
 
     def admit(self, packet: bytes, at: float, filters: Sequence[Filter], deliver: Deliver) -> None:

@@ -109,6 +109,7 @@ def fill(table: str, timeouts_ms: Mapping[bytes, int], ranges: AddressSet, range
 
 
 def _replace_elements(table: str, name: str, elements: list[bytes]) -> list[Message]:
+    """Returns the netlink messages that empty the set `name` and add the elements in batches."""
     messages = [_build_message(nft.DELETE_ELEMENTS, table, attribute(2, name), flags=0)]
     for start in range(0, len(elements), _ELEMENTS_PER_MESSAGE):
         batch = nested(3, *elements[start : start + _ELEMENTS_PER_MESSAGE])
@@ -148,6 +149,7 @@ def _build_chain(table: str, device: str, hook: int, rules: Iterable[bytes]) -> 
 
 
 def _build_ingress_rules(detour: Device) -> list[bytes]:
+    """Returns the rules that forward arriving packets to the detour by source address or source port."""
     forward, ipv4, ipv6 = _forward(detour), _match_ethertype(0x0800), _match_ethertype(0x86DD)
     tcp, udp = _match_protocol(socket.IPPROTO_TCP), _match_protocol(socket.IPPROTO_UDP)
     return [
@@ -167,6 +169,10 @@ def _build_ingress_rules(detour: Device) -> list[bytes]:
 
 
 def _build_egress_rules(detour: Device) -> list[bytes]:
+    """Returns the rules that forward leaving packets to the detour by destination address.
+
+    Packets that return from the shaper pass.
+    """
     return [
         nft.meta(_META_MARK) + nft.compare(_RETURNED) + _set_mark(bytes(4)) + nft.accept(),
         _match_neighbour_discovery() + nft.accept(),
@@ -176,14 +182,17 @@ def _build_egress_rules(detour: Device) -> list[bytes]:
 
 
 def _match_ethertype(number: int) -> bytes:
+    """Returns nftables expressions that match frames with this EtherType."""
     return nft.meta(_META_PROTOCOL) + nft.compare(number.to_bytes(2))
 
 
 def _match_protocol(number: int) -> bytes:
+    """Returns nftables expressions that match packets with this transport protocol number."""
     return nft.meta(_META_L4PROTO) + nft.compare(bytes([number]))
 
 
 def _match_neighbour_discovery() -> bytes:
+    """Returns nftables expressions that match link-local ICMPv6 types, such as neighbour discovery."""
     link_local = nft.load(nft.TRANSPORT_HEADER, 0, 1) + nft.compare(
         bytes([_FIRST_LINK_LOCAL_ICMPV6_TYPE]), nft.AT_LEAST
     )
@@ -191,20 +200,24 @@ def _match_neighbour_discovery() -> bytes:
 
 
 def _forward(device: Device) -> bytes:
+    """Returns nftables expressions that send the packet out through the device."""
     return nft.immediate(struct.pack("=I", device.number)) + nft.expression(
         "fwd", nft.number(1, nft.REGISTER)
     )
 
 
 def _set_mark(mark: bytes) -> bytes:
+    """Returns nftables expressions that set the packet's mark."""
     return nft.immediate(mark) + nft.expression(
         "meta", nft.number(2, _META_MARK), nft.number(3, nft.REGISTER)
     )
 
 
 def _match_set(header: int, offset: int, length: int, sets: Mapping[int, tuple[str, int]]) -> bytes:
+    """Returns nftables expressions that look up a header field in the set for fields of that length."""
     return nft.load(header, offset, length) + nft.look_up(sets[length][0])
 
 
 def _build_message(kind: int, table: str, *attributes: bytes, flags: int = CREATE) -> Message:
+    """Returns an nftables message of type `kind` that addresses a table of the netdev family."""
     return nft.message(_NETDEV, kind, table, *attributes, flags=flags)

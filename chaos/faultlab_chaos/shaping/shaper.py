@@ -54,6 +54,7 @@ class _DetourKey(NamedTuple):
 
     @classmethod
     def of(cls, lease: Lease) -> "_DetourKey":
+        """Returns the key of the detour that the lease needs."""
         return cls(lease.inode, lease.rule.outgoing)
 
 
@@ -79,6 +80,7 @@ class Shaper:
 
     @property
     def is_idle(self) -> bool:
+        """Whether no pod has a detour."""
         return not self._pods
 
     def handle_request(self, request: Request) -> Reply:
@@ -99,6 +101,7 @@ class Shaper:
         return Reply(request.number, (*active, *failures), interfaces=interfaces)
 
     def expire(self, now: float) -> None:
+        """Removes the leases that have run out by `now`, and updates the detours of their pods."""
         for pod in self._pods.values():
             live = {key: lease for key, lease in pod.leases.items() if lease.until > now}
             if len(live) < len(pod.leases):
@@ -187,6 +190,10 @@ class Shaper:
         pod.detour.divert(timeouts_ms, ranges, ranges_ms)
 
     def _get_counters(self, lease: Lease) -> dict[str, Counter]:
+        """Returns the counter of each effect of the lease's fault by name, creating missing counters.
+
+        Only the most recently used faults keep their counters.
+        """
         rule = lease.rule
         counters = self._counters.pop(rule.id, None) or Counters(secrets.token_hex(4), {})
         self._counters[rule.id] = counters
@@ -206,10 +213,12 @@ class Shaper:
 
 
 def _make_failed_states(owner: str, leases: list[Lease], message: str) -> list[InjectionState]:
+    """Returns a state for each lease that reports it as not applied, with the message."""
     return [InjectionState(lease.rule.id, owner, lease.rule.pod, False, message) for lease in leases]
 
 
 def _describe_error(error: Exception) -> str:
+    """Returns the error's text, adding the kernel requirements of a detour for an OSError."""
     if not isinstance(error, OSError):
         return str(error)
     return (
@@ -219,6 +228,7 @@ def _describe_error(error: Exception) -> str:
 
 
 def _serve(agent: socket.socket, shaper: Shaper) -> None:
+    """Answers the agent's JSON requests and expires leases, until the agent closes the socket."""
     pending = b""
     while True:
         if select.select([agent], [], [], None if shaper.is_idle else _TICK_S)[0]:

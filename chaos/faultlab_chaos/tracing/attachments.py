@@ -65,6 +65,7 @@ class _Worker:
         self.send(pid=container.pid, started=container.start_ticks)
 
     def send(self, **request: object) -> None:
+        """Writes a request to the worker as a line of JSON. Does nothing if the worker is gone."""
         with self.lock, suppress(BrokenPipeError):
             if not self.gone:
                 self._input.write(json.dumps(request).encode() + b"\n")
@@ -81,6 +82,7 @@ class _Worker:
         return f"the container's tracer {failure}"
 
     def read_reports(self) -> None:
+        """Processes all messages that the worker has sent so far, without waiting for more."""
         with self.lock:
             while self._receive(0.0):
                 pass
@@ -129,6 +131,7 @@ class Attachment:
 
     @property
     def report(self) -> Report:
+        """The effect's latest report from the worker, or its final report once it has ended."""
         with self._worker.lock:
             self._worker.read_reports()
             return self._final or self._worker.reports[self._id]
@@ -253,6 +256,7 @@ class Attacher:
         return self._begin(worker, container, request)
 
     def _begin(self, worker: _Worker, container: Container, request: Mapping[str, object]) -> Attachment:
+        """Starts the requested effect in the worker, and returns its attachment. Raises KernelRefused."""
         attachment = Attachment(worker, container, self._timeout_s)
         attachment.begin(request)
         return attachment
@@ -296,10 +300,12 @@ def describe_stray_tracer(container: Container) -> str:
 
 
 def _get_brief_lease_ms(timeout_s: float) -> int:
+    """Returns the lease for a short-lived effect: the timeout, but at least `BRIEF_LEASE_MS`."""
     return max(BRIEF_LEASE_MS, int(timeout_s * 1000))
 
 
 def _start_worker() -> "subprocess.Popen[bytes]":
+    """Starts a tracing worker in an isolated Python process, with pipes to its stdin and stdout."""
     command = [sys.executable, "-ISc", _WORKER_PROGRAM, str(Path(__file__).parents[2])]
     return subprocess.Popen(command, bufsize=0, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
 

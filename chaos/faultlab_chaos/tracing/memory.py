@@ -32,6 +32,7 @@ def read_regions(process: int) -> list[Region]:
 
 
 def read(process: int, address: int, length: int) -> bytes:
+    """Returns exactly `length` bytes at `address` in the process's memory, or raises KernelRefused."""
     with _convert_os_errors(process), open(f"/proc/{process}/mem", "rb", buffering=0) as memory:
         content = os.pread(memory.fileno(), length, address)
     if len(content) < length:
@@ -50,6 +51,7 @@ def write(process: int, address: int, content: bytes) -> None:
 
 @contextmanager
 def _convert_os_errors(process: int) -> Iterator[None]:
+    """Turns an OSError in the block into KernelRefused, with a message that names the process."""
     try:
         yield
     except OSError as error:

@@ -116,6 +116,7 @@ class Call(OpenFile):
 
     @property
     def write_flags(self) -> int:
+        """The `RWF_*` flags of a pwritev2 call, or 0 for any other call."""
         return self.arguments[5] if self.number == PWRITEV2 else 0
 
     @property

@@ -50,6 +50,7 @@ class Tracee:
         self.status = status
 
     def read(self, address: int, length: int) -> bytes:
+        """Returns `length` bytes at `address` in the thread's memory, read word by word with ptrace."""
         words = range(address, address + length, _WORD)
         return b"".join(
             struct.pack("<q", ptrace(PEEK, self.thread, address=word_address)) for word_address in words
@@ -96,9 +97,11 @@ class Tracee:
         self.set_registers(registers)  # A seccomp filter may have overwritten one with an error.
 
     def registers(self) -> list[int]:
+        """Reads the thread's general-purpose registers."""
         return list(_REGISTERS.unpack(self.read_set(_GENERAL, _REGISTERS.size)))
 
     def set_registers(self, values: Sequence[int]) -> None:
+        """Overwrites all of the thread's general-purpose registers."""
         self.write_set(_GENERAL, _REGISTERS.pack(*values))
 
     def read_set(self, kind: int, size: int) -> bytes:
@@ -106,9 +109,11 @@ class Tracee:
         return self._transfer(GET_SET, kind, bytes(size))
 
     def write_set(self, kind: int, content: bytes) -> None:
+        """Overwrites the thread's register set of type `kind` with `content`."""
         self._transfer(SET_SET, kind, content)
 
     def _transfer(self, request: int, kind: int, content: bytes) -> bytes:
+        """Makes a ptrace request on the register set `kind`, and returns the buffer as the kernel left it."""
         buffer = ctypes.create_string_buffer(content, len(content))
         vector = _Vector(ctypes.addressof(buffer), len(content))
         ptrace(request, self.thread, ctypes.addressof(vector), address=kind)
@@ -142,6 +147,7 @@ class Tracee:
         self._resume(CONT)
 
     def _run_to_syscall_stop(self) -> None:
+        """Resumes the thread until it enters or leaves a system call. Raises OSError after too many stops."""
         for _ in range(_MAX_STOPS):
             self._resume(SYSCALL)
             if self.status >> 8 == SYSCALL_STOP:
@@ -157,5 +163,6 @@ class Tracee:
             raise OSError(errno.ESRCH, "the process has ended")
 
     def _set_mask(self, blocked: int) -> None:
+        """Sets the thread's mask of blocked signals."""
         mask = ctypes.c_long(blocked)
         ptrace(SET_MASK, self.thread, ctypes.addressof(mask), address=_WORD)

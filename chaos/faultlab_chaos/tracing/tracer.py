@@ -62,6 +62,7 @@ class Tracer:
 
     @property
     def all_stopped(self) -> bool:
+        """Whether every traced thread is stopped."""
         return len(self._stopped) == len(self._threads)
 
     def configure(self, effects: list[Effect]) -> None:
@@ -174,17 +175,20 @@ class Tracer:
             return
 
     def _record(self, thread: int, status: int) -> None:
+        """Stores the wait status of a stopped thread, or forgets a thread that has ended."""
         if os.WIFSTOPPED(status):
             self._stopped[thread] = status
         else:
             self._forget(thread)
 
     def _forget(self, thread: int) -> None:
+        """Removes a thread from the traced threads, together with its stop and its call in progress."""
         self._threads.discard(thread)
         for table in (self._stopped, self._entering, self._executing):
             table.pop(thread, None)
 
     def _on_system_call(self, thread: int) -> None:
+        """Notes which effects select a call at its entry, and passes them the result at its exit."""
         entering, value, arguments = read_stop(thread)
         if entering and value in self._intercepted:
             call = Call(thread, value, arguments)

@@ -51,6 +51,7 @@ class _Lease:
 
     @property
     def problem(self) -> str:
+        """The effect's problem or, while the effect is armed, how often the failpoint has been reached."""
         if self.active:
             return self.effect.problem
         return f"it has reached the failpoint {self.failpoint} {self.reached} of {self.nth} times"
@@ -67,6 +68,7 @@ class _Watchdog:
             raise EffectRefused("the tracer cannot create the timer that limits its life")
 
     def set(self, deadline: float) -> None:
+        """Sets the timer to kill this process at the absolute time `deadline`, in seconds."""
         absolute = 1
         expiry = struct.pack("16xqq", *divmod(int(deadline * 1e9), 10**9))
         self._library.timer_settime(self._timer, absolute, expiry, None)
@@ -159,6 +161,7 @@ class Worker:
         return lease.effect
 
     def _end(self, name: int) -> None:
+        """Removes a lease, ends its effect if active, and sends the agent the final report."""
         lease = self._leases.pop(name)
         if lease.active:
             lease.effect.end()
@@ -172,6 +175,7 @@ class Worker:
         self._flags.write([failpoints.to_code(lease.failpoint) for lease in leases if not lease.active])
 
     def _on_failpoint(self, code: int) -> None:
+        """Counts a hit for the effects armed at this failpoint, and begins those that reach their `nth`."""
         for name, lease in self._leases.items():
             if lease.active or failpoints.to_code(lease.failpoint) != code:
                 continue
@@ -186,6 +190,7 @@ class Worker:
         self._configure()
 
     def _on_exit(self, exit_code: int) -> None:
+        """Tells the active effects that the container has exited, and ends all that do not hide the exit."""
         self._exit_seen = True
         # Newest first, so that effects that undo writes do it in the reverse order of recording.
         for name, lease in reversed(list(self._leases.items())):
@@ -195,6 +200,7 @@ class Worker:
                 self._end(name)
 
     def _run_timers(self) -> None:
+        """Ends expired leases, wakes due effects, sends periodic reports, and sets the next due time."""
         now = time.monotonic()
         for name, lease in list(self._leases.items()):
             if now >= lease.until:
@@ -212,6 +218,7 @@ class Worker:
         self._due_at = min([self._report_at, *deadlines])
 
     def _report(self, name: int, lease: _Lease, *, ended: bool = False) -> None:
+        """Sends the agent an effect's problem, counters and new damage, if anything has changed."""
         effect = lease.effect
         report: dict[str, object] = {
             "problem": lease.problem,
@@ -236,6 +243,7 @@ class _Input:
         self._poll.register(0, select.POLLIN)
 
     def is_readable(self) -> bool:
+        """Returns whether stdin can be read without blocking."""
         return bool(self._poll.poll(0))
 
     def wait_for_target(self) -> dict[str, int] | None:
@@ -246,27 +254,32 @@ class _Input:
         return None if self.closed else dict(json.loads(line))
 
     def read(self) -> list[dict[str, Any]]:
+        """Returns the complete requests that have arrived, without blocking."""
         if self.is_readable():
             self._fill()
         *lines, self._unread = self._unread.split(b"\n")
         return [json.loads(line) for line in lines]
 
     def _fill(self) -> None:
+        """Reads once from stdin into the buffer, and sets `closed` at the end of the input."""
         received = os.read(0, 65536)
         self.closed = not received
         self._unread += received
 
 
 def _describe(error: EffectRefused | OSError) -> str:
+    """Returns the error's `strerror` if it has one, and otherwise its text."""
     return str(getattr(error, "strerror", None) or error)
 
 
 def _send(**message: object) -> None:
+    """Writes a message to the agent as a line of JSON on stdout, ignoring a broken pipe."""
     with suppress(BrokenPipeError):
         os.write(1, json.dumps(message).encode() + b"\n")
 
 
 def main() -> None:
+    """Reports readiness, waits for the agent to name a container, traces it, and exits the process."""
     signal.pthread_sigmask(signal.SIG_BLOCK, _WAKERS)
     requests = _Input()
     _send(ready=True)

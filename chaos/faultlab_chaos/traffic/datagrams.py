@@ -27,6 +27,7 @@ _BUFFER_BYTES: Final = 4 << 20
 
 
 def encode(train: Train, sequence: int, sent_ns: int) -> bytes:
+    """Returns one datagram of a train: its marking, two copies of its record, padding and a CRC-32."""
     record = _append_crc(_RECORD.pack(train.number, sequence, sent_ns))
     body = (train.marking.ljust(MARKING_BYTES) + record * 2).ljust(train.size_bytes - 4)
     return body + zlib.crc32(body).to_bytes(4)
@@ -44,6 +45,7 @@ def decode(datagram: bytes, received_ns: int) -> tuple[int, Arrival] | None:
 
 
 def _append_crc(record: bytes) -> bytes:
+    """Returns the record followed by the first two bytes of its CRC-32."""
     return record + zlib.crc32(record).to_bytes(4)[:2]
 
 
@@ -89,6 +91,7 @@ class Inbox:
         self._count = 0
 
     def read(self) -> None:
+        """Adds the waiting datagrams to `trains` with their arrival times, up to `MAX_ARRIVALS` in total."""
         for _ in range(MAX_ARRIVALS):
             try:
                 datagram, stamps, _, _ = self.socket.recvmsg(MAX_DATAGRAM_BYTES, 64)

@@ -72,12 +72,14 @@ def read_resolver(pid: int | str) -> Resolver:
 
 
 def is_valid_name(name: str) -> bool:
+    """Returns whether the name and each of its labels have a length that DNS allows."""
     encoded = name.removesuffix(".").encode(errors="replace")
     labels = encoded.split(b".")
     return len(encoded) <= _MAX_NAME_BYTES and all(0 < len(label) <= _MAX_LABEL_BYTES for label in labels)
 
 
 def encode_query(identifier: bytes, name: str, record_type: int) -> bytes:
+    """Returns a recursive DNS query with one question, for the name and the record type."""
     labels = b"".join(bytes([len(label)]) + label for label in name.strip(".").encode().split(b"."))
     header = _HEADER.pack(int.from_bytes(identifier), _RECURSION_DESIRED, 1, 0, 0, 0)
     return header + labels + struct.pack("!BHH", 0, record_type, 1)

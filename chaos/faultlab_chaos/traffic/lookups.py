@@ -72,6 +72,10 @@ def _list_candidates(name: str, resolver: dns.Resolver) -> Iterator[str]:
 
 
 async def _query(name: str, record_type: int, server: str, exchange: Exchange) -> Found:
+    """Sends one DNS query to the server, and returns the outcome and the addresses.
+
+    An invalid or mismatched reply counts as `refused`.
+    """
     identifier = secrets.token_bytes(2)
     outcome, reply = await exchange(server, dns.add_edns(dns.encode_query(identifier, name, record_type)))
     if outcome != "ok":
@@ -83,6 +87,7 @@ async def _query(name: str, record_type: int, server: str, exchange: Exchange) -
 
 
 def _is_address(text: str) -> bool:
+    """Returns whether the text is an IPv4 or IPv6 address without a zone."""
     with suppress(ValueError):
         return "%" not in str(ip_address(text))
     return False

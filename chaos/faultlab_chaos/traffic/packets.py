@@ -30,14 +30,20 @@ def is_ipv4(packet: bytes) -> bool:
 
 
 def get_source(packet: bytes) -> bytes:
+    """Returns the packet's source IP address as 4 or 16 bytes."""
     return packet[12:16] if is_ipv4(packet) else packet[8:24]
 
 
 def get_destination(packet: bytes) -> bytes:
+    """Returns the packet's destination IP address as 4 or 16 bytes."""
     return packet[16:20] if is_ipv4(packet) else packet[24:40]
 
 
 def parse_layout(packet: bytes) -> Layout:
+    """Returns the packet's protocol and the offsets of its transport header, payload and end.
+
+    The protocol is 0 unless a TCP or UDP header is present.
+    """
     if len(packet) < _IPV4_HEADER_BYTES:
         return Layout(0, len(packet), len(packet), len(packet))
     if is_ipv4(packet):
@@ -71,6 +77,7 @@ def make_reset(segment: bytes, layout: Layout) -> bytes:
 
 
 def with_udp_payload(datagram: bytes, layout: Layout, payload: bytes) -> bytes:
+    """Returns a copy of a UDP packet with another payload, and with lengths and checksums to match."""
     header = struct.pack("!4H", *get_ports(datagram, layout), _UDP_HEADER_BYTES + len(payload), 0)
     return _with_transport(datagram, layout, header + payload, checksum_at=6)
 

@@ -113,6 +113,7 @@ async def _receive_first_bytes(client: socket.socket, wait_s: float) -> bytes | 
 
 
 def _read_table(process: int | Literal["thread-self"], table: str) -> list[list[str]]:
+    """Returns the rows of /proc/PID/net/TABLE split into fields, or an empty list if unreadable."""
     try:
         lines = Path(f"/proc/{process}/net/{table}").read_text(errors="replace").split("\n")
     except OSError:

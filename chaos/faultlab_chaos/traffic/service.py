@@ -59,19 +59,23 @@ class _Receiver:
         self._open = {self.inbox.socket, self.listener}
 
     def start(self) -> None:
+        """Has the event loop read the arriving datagrams and accept connections."""
         loop = asyncio.get_running_loop()
         loop.add_reader(self.inbox.socket, self._read)
         loop.add_reader(self.listener, self._accept)
 
     def close(self) -> None:
+        """Closes all of the receiver's sockets, including the accepted connections."""
         for open_socket in list(self._open):
             self._close(open_socket)
 
     def _read(self) -> None:
+        """Moves the waiting datagrams into the inbox, and sets the `arrived` event."""
         self.inbox.read()
         self.arrived.set()
 
     def _accept(self) -> None:
+        """Accepts a connection, to be closed when it becomes readable, or at once if too many are open."""
         with suppress(OSError):
             connection, _ = self.listener.accept()
             if len(self._open) > _MAX_CONNECTIONS:
@@ -81,6 +85,7 @@ class _Receiver:
             asyncio.get_running_loop().add_reader(connection, self._close, connection)
 
     def _close(self, open_socket: socket.socket) -> None:
+        """Removes one socket from the event loop and closes it, reading first to avoid a reset."""
         asyncio.get_running_loop().remove_reader(open_socket)
         with suppress(OSError):
             open_socket.recv(1024, socket.MSG_DONTWAIT)  # Closing with unread data would send a reset.
@@ -120,6 +125,7 @@ class TrafficService:
         return traffic.Receivers(tuple(opened))
 
     async def send(self, request: traffic.SendTrains) -> traffic.Done:
+        """Sends the trains of datagrams from their source pods. Raises RequestRefused beyond the limits."""
         trains = request.trains
         check_count("datagrams", sum(train.count for train in trains), MAX_DATAGRAMS)
         check_count("ms of gaps", sum(train.count * train.gap_us for train in trains) // 1000, MAX_SENDING_MS)
@@ -157,6 +163,7 @@ class TrafficService:
         return traffic.Arrivals(merge_arrivals())
 
     async def connect(self, request: traffic.Connect) -> traffic.Outcomes:
+        """Opens the requested TCP probe connections concurrently, and returns the outcome of each."""
         attempts = (self._connect(connection, request.wait_ms) for connection in request.connections)
         return traffic.Outcomes(tuple(await asyncio.gather(*attempts)))
 
@@ -204,11 +211,13 @@ class TrafficService:
         return traffic.Answered({port: owners[port] for port in answered})
 
     async def resolve(self, request: traffic.Resolve) -> traffic.Outcomes:
+        """Sends the requested DNS queries concurrently, and returns the outcome and address of each."""
         results = await asyncio.gather(*(self._resolve(query, request.wait_ms) for query in request.queries))
         outcomes = tuple(outcome for outcome, _ in results)
         return traffic.Outcomes(outcomes, tuple(address for _, address in results))
 
     async def look_up(self, request: traffic.LookUp) -> traffic.LookedUp:
+        """Resolves names as the pod would, by its /etc/hosts and name servers, and returns each result."""
         pid = (await asyncio.to_thread(self._find_container, request.pod)).pid
         hosts, resolver = await asyncio.to_thread(lambda: (lookups.read_hosts(pid), dns.read_resolver(pid)))
 
@@ -236,6 +245,10 @@ class TrafficService:
         return traffic.Detours(tuple(found))
 
     async def fetch(self, request: traffic.Fetch) -> traffic.Fetched:
+        """Makes an HTTP request from the source pod's network.
+
+        Raises RequestRefused unless the address is an IP address.
+        """
         try:
             ip_address(request.address)  # A name would be resolved in the node's network.
         except ValueError as error:
@@ -245,6 +258,7 @@ class TrafficService:
             return await fetch.fetch(client, request)
 
     async def watch(self, request: traffic.WatchConnections) -> traffic.SeenConnections:
+        """Returns the TCP connections seen in the pod during the window. Raises RequestRefused on failure."""
         with closing(await self._run_in_pod(request.pod, lambda: Netlink(SOCK_DIAG))) as diagnostics:
             try:
                 observed = await connections.watch(diagnostics, request.window_ms / 1000)
@@ -253,15 +267,18 @@ class TrafficService:
         return traffic.SeenConnections(tuple(observed))
 
     def close(self) -> None:
+        """Closes all receivers, and shuts the thread pool down without waiting."""
         for name in list(self._receivers):
             self._discard(name)
         self._threads.shutdown(wait=False, cancel_futures=True)
 
     def _discard(self, name: str) -> None:
+        """Closes and forgets the receiver with this name, if there is one."""
         if receiver := self._receivers.pop(name, None):
             receiver.close()
 
     async def _connect(self, connection: traffic.Connection, wait_ms: int) -> ProbeOutcome:
+        """Opens one TCP probe connection, sends its marking, and returns the outcome."""
         destination = (connection.address, connection.port)
         message = connection.marking.ljust(traffic.MARKING_BYTES)
         sent = self._exchange(
@@ -342,6 +359,7 @@ class TrafficService:
         return owners, bool(listeners.keys() - container_by_socket.keys())
 
     def _find_container(self, pod: PodRef) -> Container:
+        """Returns the pod's container on this node, or raises RequestRefused if it is not found."""
         container = self._finder.find([pod])[pod]
         if isinstance(container, ChaosError):
             raise RequestRefused(str(container))

@@ -50,6 +50,7 @@ class LossStage(Stage[effects.Loss]):
     _in_burst = False
 
     def admit(self, packet: bytes, at: float) -> Output:
+        """Drops the packet at random, with a separate chance during a burst, or else passes it on."""
         loss = self.effect
         if self._rng.random() < (loss.leave_burst if self._in_burst else loss.enter_burst):
             self._in_burst = not self._in_burst
@@ -58,6 +59,7 @@ class LossStage(Stage[effects.Loss]):
 
 class CorruptStage(Stage[effects.Corrupt]):
     def admit(self, packet: bytes, at: float) -> Output:
+        """Passes the packet on, at random with one bit flipped in its payload or transport header."""
         _, transport, payload, end = packets.parse_layout(packet)
         if transport >= end or not self._draw_hit(self.effect.chance):
             return ((at, packet),)
@@ -69,11 +71,13 @@ class CorruptStage(Stage[effects.Corrupt]):
 
 class DuplicateStage(Stage[effects.Duplicate]):
     def admit(self, packet: bytes, at: float) -> Output:
+        """Passes the packet on once or, with the effect's chance, twice."""
         return ((at, packet),) * (2 if self._draw_hit(self.effect.chance) else 1)
 
 
 class ResetStage(Stage[effects.Reset]):
     def admit(self, packet: bytes, at: float) -> Output:
+        """Passes the packet on and, at random for a TCP segment with data, puts a forged reset before it."""
         layout = packets.parse_layout(packet)
         if (
             layout.protocol == packets.TCP
@@ -118,6 +122,7 @@ class RateStage(Stage[effects.Rate]):
     _last_release = 0.0
 
     def admit(self, packet: bytes, at: float) -> Output:
+        """Schedules the packet for when the link will have sent it, or drops it if the queue is full."""
         byte_s = 8 / self.effect.bits_per_s
         self.counter.seen += 1
         if self._free_at - at > max(self.effect.queue_ms / 1000, _MIN_QUEUE_BYTES * byte_s):
@@ -127,6 +132,7 @@ class RateStage(Stage[effects.Rate]):
         return ((self._free_at, packet),)
 
     def on_release(self, packet: bytes, entered: float, due: float, now: float) -> None:
+        """Counts the bits and the time of a packet that had to queue, to measure the achieved rate."""
         if entered < self._last_due:  # Only a packet that queued behind another shows the link's rate.
             self.counter.amount += len(packet) * 8
             self.counter.seconds += now - self._last_release
@@ -135,6 +141,7 @@ class RateStage(Stage[effects.Rate]):
 
 class DelayStage(Stage[effects.Delay]):
     def admit(self, packet: bytes, at: float) -> Output:
+        """Schedules the packet after the delay plus random jitter, with the effect's chance; else at once."""
         delay = self.effect
         if not self._draw_hit(delay.chance):
             return ((at, packet),)
@@ -142,12 +149,14 @@ class DelayStage(Stage[effects.Delay]):
         return ((at + max(0.0, delay.time_ms + jitter_ms) / 1000, packet),)
 
     def on_release(self, _packet: bytes, entered: float, _due: float, now: float) -> None:
+        """Counts the packet and the time for which it was held, to measure the mean delay."""
         self.counter.amount += 1
         self.counter.seconds += now - entered
 
 
 class ReorderStage(Stage[effects.Reorder]):
     def admit(self, packet: bytes, at: float) -> Output:
+        """Holds the packet back for `by_ms` with the effect's chance, so that later packets overtake it."""
         return ((at + self.effect.by_ms / 1000 if self._draw_hit(self.effect.chance) else at, packet),)
 
 

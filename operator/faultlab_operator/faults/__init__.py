@@ -30,6 +30,7 @@ FAULTS: Final[dict[str, FaultKind[Any]]] = {
 
 
 def _iter_checks() -> Iterator[Check[Comparison]]:
+    """Yields the verdict checks that the kinds of fault contribute."""
     for kind in FAULTS.values():
         yield from kind.verdict_hooks.checks
 

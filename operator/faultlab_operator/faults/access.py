@@ -116,6 +116,7 @@ class NamespaceAccess:
         return parse_time(metadata.creation_timestamp) >= since
 
     def _get_metadata(self, namespace: str) -> Object:
+        """Returns the cached metadata of the Namespace object, or an empty dict if it is unknown."""
         return (self._services.cache.get("Namespace", "", namespace) or {}).get("metadata") or {}
 
     def _get_allowed_sources(self, namespace: str) -> set[str]:
@@ -124,6 +125,7 @@ class NamespaceAccess:
         return set(annotations.get(CONSENT, "").replace(",", " ").split())
 
     def _refuse_without_label(self, namespace: str, policy: str, label: str) -> Refusal:
+        """Returns the refusal for a fault that `policy` did not check, with advice to label the namespace."""
         why, remedy = f"the admission policy {policy} is not in force", ""
         if self._enforced_since.get(policy) is not None:
             why, remedy = (
@@ -137,6 +139,7 @@ class NamespaceAccess:
         )
 
     def _refuse_without_consent(self, own: str, namespace: str, allowed: set[str]) -> Refusal:
+        """Returns the refusal for an unchecked fault on another namespace, with advice on giving consent."""
         why, remedy = f"the admission policy {POLICY} is not in force", f"create the fault in {namespace}"
         if self._enforced_since.get(POLICY) is not None:
             why, remedy = f"it is older than the admission policy {POLICY}", "delete it and apply it again"
@@ -149,6 +152,7 @@ class NamespaceAccess:
 
 
 def _list_named_namespaces(fault: FaultResource) -> list[str]:
+    """Returns the namespaces in the fault's selector, or else the fault's own namespace."""
     selector = fault.spec.selector
     return list((selector.namespaces if selector else None) or [fault.metadata.namespace])
 

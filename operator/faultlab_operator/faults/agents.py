@@ -109,9 +109,11 @@ class Agents:
         )
 
     async def fetch_leftovers(self, node: str) -> Leftovers:
+        """Returns what the node's agent finds left behind by injections."""
         return await self._request("GET", node, "/v1/leftovers", None, Leftovers, SEARCH_TIMEOUT_S)
 
     async def put(self, node: str, wanted: WantedInjections) -> InjectionsStatus:
+        """Sends the node's agent all injections that the owner wants, and returns their status."""
         return await self._request_injections("PUT", node, wanted)
 
     async def fetch_active_injections(self, node: str) -> InjectionsStatus:
@@ -130,9 +132,11 @@ class Agents:
         return states
 
     async def fetch_capabilities(self, node: str, timeout_s: float = REQUEST_TIMEOUT_S) -> Capabilities:
+        """Returns the results of the agent's capability checks, which show what the node can inject."""
         return await self._request("GET", node, "/v1/capabilities", None, Capabilities, timeout_s)
 
     async def open_probes(self, node: str, pods: tuple[PodRef, ...]) -> OpenedProbes:
+        """Has the node's agent open a probe socket in each pod, and returns the sockets."""
         return await self.post(
             node, "/v1/probes/open", OpenProbes(pods), OpenedProbes, len(pods) * PER_POD_MS
         )
@@ -150,6 +154,7 @@ class Agents:
             raise AgentError(f"node {node} could not send a probe from pod {source}: {why}")
 
     async def collect_probes(self, node: str, wanted: CollectProbes) -> CollectedProbes:
+        """Returns the nonces that the node's probe sockets received, waiting up to `wanted.wait_ms`."""
         timeout = REQUEST_TIMEOUT_S + wanted.wait_ms / 1000
         return await self._request("POST", node, "/v1/probes/collect", wanted, CollectedProbes, timeout)
 
@@ -162,6 +167,7 @@ class Agents:
     async def _request_injections(
         self, method: str, node: str, wanted: WantedInjections | None
     ) -> InjectionsStatus:
+        """Calls /v1/injections, with a longer timeout for a slow node, and records which nodes are slow."""
         timeout_s = SLOW_AGENT_TIMEOUT_S if node in self._slow_nodes else REQUEST_TIMEOUT_S
         started_at = time.monotonic()
         try:

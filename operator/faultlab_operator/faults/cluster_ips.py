@@ -124,6 +124,7 @@ async def describe_proxies(agents: AgentClient, status: FaultStatus, pods: Mappi
 
 
 def _format_proxies(routes: Sequence[_Route], answers: Sequence[traffic.Opened]) -> str:
+    """Returns a note on the routes that a local proxy answers, or an empty string if there are none."""
     proxied = [route for route, answer in zip(routes, answers, strict=True) if answer.is_local]
     if not proxied:
         return ""
@@ -136,10 +137,12 @@ def _format_proxies(routes: Sequence[_Route], answers: Sequence[traffic.Opened])
 
 
 def _get_affected_edges(status: FaultStatus) -> SourcesByTarget:
+    """Returns the fault's severed and degraded edges, as the sources for each target."""
     return group_sources_by_target((*status.severed, *status.degraded))
 
 
 def _get_cluster_ips(spec: Mapping[str, Any]) -> list[str]:
+    """Returns the cluster IPs in a Service's spec; empty for a headless Service."""
     return [
         address
         for address in spec.get("clusterIPs") or [spec.get("clusterIP")]

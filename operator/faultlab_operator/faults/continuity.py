@@ -219,6 +219,7 @@ class ContinuityTracker:
             await write.save("Interrupted", message, warning=True)
 
     async def _record_lapse(self, write: FaultStatusWriter, consequence: str) -> None:
+        """Sets the Interrupted condition and posts a warning, because the fault's lease ran out."""
         message = (
             f"the lease of {LEASE_MS / 1000:.0f} s ran out before it was renewed (the operator or an "
             f"agent was away): {consequence}"

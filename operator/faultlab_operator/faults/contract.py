@@ -248,6 +248,7 @@ class RunHook(Protocol):
 
 
 async def _skip_probes(_agents: "Agents", _fault: FaultResource, _scope: Scope, _active: bool) -> Proof:
+    """Returns a proof that does not hold, for a kind of fault that has no probes."""
     return Proof(False, "this kind of fault has no probes")
 
 

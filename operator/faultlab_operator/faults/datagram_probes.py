@@ -37,6 +37,7 @@ class ProbeRound:
 
     @property
     def is_as_expected(self) -> bool:
+        """Whether no cut edge delivered a datagram and no uncut edge stayed silent."""
         return not self.leaking and not self.silent
 
     def describe(self) -> str:
@@ -146,6 +147,7 @@ async def _send(
     sockets: Mapping[str, ProbeSocket],
     nonces: Mapping[str, ProbePath],
 ) -> None:
+    """Has each source's agent send one datagram for each nonce to the target's probe socket."""
     by_node: dict[str, list[ProbeDatagram]] = {}
     for nonce, (edge, address) in nonces.items():
         source = pods[edge.source]

@@ -26,13 +26,16 @@ class EdgeMatrix(Model):
 
     @classmethod
     def of(cls, sources: edges.SourcesByTarget) -> "EdgeMatrix":
+        """Packs edges, given as the sources for each target, into a matrix."""
         pods, rows = edges.to_matrix(sources)
         return cls(pods=pods, rows=rows)
 
     @property
     def sources(self) -> edges.SourcesByTarget:
+        """The edges of the matrix, as the sources for each target."""
         return edges.from_matrix(tuple(self.pods), tuple(self.rows))
 
     @property
     def listed(self) -> tuple[CutEdge, ...]:
+        """The edges of the matrix, as one `CutEdge` each."""
         return edges.list_matrix_edges(tuple(self.pods), tuple(self.rows))

@@ -230,6 +230,7 @@ class NodeLease:
         return max(sent_at, self._clock.monotonic() - REQUEST_TIMEOUT_S)
 
     def _note_lapses(self, wanted: tuple[AnyInjection, ...]) -> None:
+        """Adds to `lapsed` each wanted fault that was confirmed before and whose lease has since expired."""
         before = {injection.id for injection in self.confirmed or ()}
         self.lapsed |= {
             injection.id for injection in wanted if injection.id in before and self.is_overdue(injection.id)
@@ -376,10 +377,12 @@ class Leases:
 
 
 def _filter_by_fault(injections: tuple[AnyInjection, ...], fault: str) -> list[AnyInjection]:
+    """Returns the injections that belong to the fault with this ID."""
     return [injection for injection in injections if injection.id == fault]
 
 
 def _find_changed_faults(old: tuple[AnyInjection, ...], new: tuple[AnyInjection, ...]) -> set[str]:
+    """Returns the IDs of the faults whose injections were added, removed or changed."""
     if old == new:
         return set()
     faults = {injection.id for injection in (*old, *new)}

@@ -22,6 +22,7 @@ NOT_READY: Final = Explanation("the node is not ready", "`kubectl describe node 
 
 
 def is_not_ready(node: _Object) -> bool:
+    """Returns whether the node has a Ready condition that is not True; False without that condition."""
     conditions = (node.get("status") or {}).get("conditions") or ()
     return any(condition["type"] == "Ready" and condition["status"] != "True" for condition in conditions)
 
@@ -98,6 +99,7 @@ def _explain_missing_pod(node: _Object, agents: Sequence[_Object], namespace: st
 
 
 def _tolerates(toleration: _Object, taint: _Object) -> bool:
+    """Returns whether a pod's toleration covers a node's taint, by effect, key and value."""
     if toleration.get("effect") and toleration["effect"] != taint["effect"]:
         return False
     if toleration.get("key") and toleration["key"] != taint["key"]:

@@ -53,6 +53,7 @@ class ContainerChoice:
 
 
 def get_family(address: str) -> str:
+    """Returns `IPv4` or `IPv6` for an address or a range."""
     return "IPv6" if ":" in address else "IPv4"
 
 
@@ -117,6 +118,7 @@ def locate_network(pod: Mapping[str, Any]) -> PodLocation | None:
 
 
 def _list_own_volumes(pod: Mapping[str, Any], container: Mapping[str, Any]) -> tuple[str, ...]:
+    """Returns the paths at which the container mounts writable emptyDir, PVC or ephemeral volumes."""
     kinds = {"emptyDir", "persistentVolumeClaim", "ephemeral"}
     own = {volume["name"] for volume in pod["spec"].get("volumes") or () if kinds & volume.keys()}
     mounts = container.get("volumeMounts") or ()

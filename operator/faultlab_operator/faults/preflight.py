@@ -79,6 +79,7 @@ async def check_network(
 
 
 def _filter_probeable(scope: Scope, faulted: Collection[str]) -> dict[str, PodLocation]:
+    """Returns the scope's pods that are running and are not in `faulted`."""
     return {name: pod for name, pod in scope.pods.items() if pod.is_running and name not in faulted}
 
 
@@ -138,6 +139,7 @@ async def _select_paths_without_injections(
 
 
 async def _find_proxies(agents: Agents, status: FaultStatus, pods: Mapping[str, PodLocation]) -> str:
+    """Returns a note on the handshakes that local proxies answer; empty if none do, or on a timeout."""
     with suppress(TimeoutError):
         async with asyncio.timeout(MAX_DELAY_S):
             return await describe_proxies(agents, status, pods)

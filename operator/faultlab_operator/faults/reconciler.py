@@ -172,6 +172,10 @@ class FaultReconciler:
         return await self._maintain(fault, write)
 
     async def _await_round(self, fault: FaultResource, write: FaultStatusWriter) -> float | None:
+        """Plans or begins a recurring fault's next round, and returns the seconds until the next pass.
+
+        Returns None if the fault is paused or its schedule is refused.
+        """
         try:
             wait_s = advance(fault, self._services.clock.now())
         except Refusal as error:
@@ -197,6 +201,7 @@ class FaultReconciler:
         return not self._access.loaded and any(map(needs_check, self._faults.all()))
 
     def _forget_gone(self) -> None:
+        """Drops all state that is kept in memory for faults that no longer exist."""
         known = {fault.id for fault in self._faults.all()}
         self._continuity.forget(known)
         self._announced = {fault_and_pod for fault_and_pod in self._announced if fault_and_pod[0] in known}
@@ -212,10 +217,12 @@ class FaultReconciler:
         self._proven = {fault: pods for fault, pods in self._proven.items() if fault in known}
 
     def _is_any_wanted(self) -> bool:
+        """Returns whether any fault should be active now."""
         now = self._services.clock.now()
         return any(is_wanted(fault, now) for fault in self._faults.all())
 
     def _compute_wanted(self) -> InjectionsByNode:
+        """Returns the injections that each node should have now, leaving out unauthorized faults."""
         permitted = [fault for fault in self._faults.all() if self._access.find_refusal(fault) is None]
         return compute_wanted(permitted, self._locate_pods, self._services.clock.now())
 
@@ -296,11 +303,16 @@ class FaultReconciler:
         )
 
     def _find_faulted_pods(self, scope: Scope) -> set[str]:
+        """Returns the pod names in the scope's namespace that an active or healing fault affects."""
         return find_faulted_pods(self._faults.all(), scope.system.namespace, self._services.clock.now())
 
     async def _wait_to_choose(
         self, fault: FaultResource, write: FaultStatusWriter, error: NotYet
     ) -> float | None:
+        """Reports that targets cannot be chosen yet, and returns the seconds until the next attempt.
+
+        Refuses the fault once it has waited for `SELECT_WINDOW_S`.
+        """
         created = fault.status.round_started_at or fault.metadata.creation_timestamp
         if created is not None:
             age = self._services.clock.now() - parse_time(created)
@@ -440,6 +452,10 @@ class FaultReconciler:
                 write.post(pod, "FaultInjected", message, warning=True)
 
     def _watches_restarts(self, fault: FaultResource) -> bool:
+        """Returns whether container restarts are still recorded: from injection until after the heal.
+
+        False for a kind of fault that replaces pods.
+        """
         status = fault.status
         if FAULTS[fault.kind_name].replaces is not None:
             return False
@@ -449,6 +465,7 @@ class FaultReconciler:
         return since_heal.total_seconds() < FAULTS[fault.kind_name].aftermath_s
 
     async def _report_restarts(self, fault: FaultResource, write: FaultStatusWriter) -> None:
+        """Records new container restarts and, if there are any, sets Restarted and posts a warning."""
         if record_restarts(fault, self._faults.all(), self._services.cache):
             message = describe_restarts(fault.status.restarts, fault.spec.restart_cause)
             write.condition("Restarted", True, "ContainerRestarted", message)
@@ -465,6 +482,7 @@ class FaultReconciler:
             await self._leases.settle(fault.id, self._leases.list_nodes(fault.id), AGENT_WAIT_S)
 
     def _get_container_ids(self, fault: FaultResource) -> frozenset[str]:
+        """Returns the IDs of the current containers of the pods that the fault involves."""
         return frozenset(pod.ref.container_id for pod in self._locate_pods(fault).values())
 
     async def _follow(self, fault: FaultResource, write: FaultStatusWriter) -> bool:
@@ -552,6 +570,10 @@ class FaultReconciler:
         return await self._verify_heal(fault, write)
 
     async def _verify_heal(self, fault: FaultResource, write: FaultStatusWriter) -> float | None:
+        """Probes that the effect is gone, and sets HealVerified, giving up after `VERIFY_WINDOW_S`.
+
+        Returns the seconds until the next pass, or None if none is needed.
+        """
         status = fault.status
         assert status.healed_at is not None
         proof = await self._probe(fault, active=False)

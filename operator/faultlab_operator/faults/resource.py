@@ -196,10 +196,12 @@ class TargetedSpec(FaultSpec):
 
     @property
     def all_sides(self) -> tuple[Side, ...]:
+        """The `target` as the only side, or no sides if the spec has no target."""
         return () if self.target is None else (self.target,)
 
     @property
     def follows(self) -> bool:
+        """Whether the `target` moves with the role that it was aimed at."""
         return self.target is not None and self.target.follow
 
 
@@ -402,9 +404,11 @@ class FaultStatus(_OrderedModel, Status):
         return found or Condition(type=name, status="Unknown", reason="")
 
     def is_true(self, name: str) -> bool:
+        """Returns whether the condition `name` exists and has the status True."""
         return any(condition.type == name and condition.status == "True" for condition in self.conditions)
 
     def is_false(self, name: str) -> bool:
+        """Returns whether the condition `name` has the status False, as opposed to Unknown or missing."""
         return any(condition.type == name and condition.status == "False" for condition in self.conditions)
 
 
@@ -417,6 +421,7 @@ class TargetedStatus(FaultStatus):
 
     @property
     def shown(self) -> str:
+        """The targets' abbreviated names, separated by commas."""
         return ", ".join(abbreviate_names(self.targets))
 
 
@@ -432,16 +437,19 @@ class ContainerStatus(TargetedStatus):
 
     @property
     def container_names(self) -> dict[str, str]:
+        """The name of the targeted container, by pod."""
         return {container.pod: container.name for container in self.target_containers}
 
     @property
     def spared_containers(self) -> dict[str, tuple[str, ...]]:
+        """The containers that the fault leaves alone, by pod, for the targets that have ports."""
         return {
             container.pod: tuple(container.others) for container in self.target_containers if container.ports
         }
 
     @property
     def shown(self) -> str:
+        """The targets' names, labelled with their containers and separated by commas."""
         return ", ".join(label_with_containers(self.targets, self.container_names))
 
     def shared_with(self, other: "ContainerStatus") -> list[str]:

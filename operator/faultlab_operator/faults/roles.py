@@ -62,6 +62,7 @@ def choose_containers(spec: ContainerSpec, status: ContainerStatus, scope: Scope
 
 
 def _refuse_unknown_container(pod: str, choice: ContainerChoice) -> Refusal:
+    """Returns the refusal for a missing or init container, which lists the containers to choose from."""
     problem = f"pod {pod} has no container {choice.name}"
     if choice.name in choice.init_containers:
         problem = f"{choice.name} is an init container of pod {pod}, which ends before the others start"
@@ -153,6 +154,7 @@ def _list_candidates(side: Side, members: Members) -> list[str]:
 
 
 def _match_labels(selector: Mapping[str, str], members: Members) -> list[str]:
+    """Returns the members that have all the selector's labels. Raises Refusal if there are none."""
     found = [name for name in members.names if selector.items() <= members.labels.get(name, {}).items()]
     if found:
         return found

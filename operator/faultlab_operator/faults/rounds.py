@@ -76,6 +76,7 @@ def advance(fault: FaultResource, now: datetime) -> float | None:
 
 
 def _compute_due_time(fault: FaultResource, now: datetime) -> datetime:
+    """Returns when the next round begins: as planned unless missed, else by the gap and the schedule."""
     spec, status = fault.spec, fault.status
     if status.next_at and now - parse_time(status.next_at) <= STARTING_DEADLINE:
         return parse_time(status.next_at)

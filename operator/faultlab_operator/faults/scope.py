@@ -113,6 +113,7 @@ def format_selector(labels: Mapping[str, str]) -> str:
 
 
 def _build_scope(fault: FaultResource, system: Key, members: tuple[str, ...], cache: Cache) -> Scope:
+    """Returns the scope of a system's members and load, with pods, roles and labels from the cache."""
     load_pods = _list_load_pods(system, cache)
     pods = locate_pods(fault, (*members, *load_pods), system.namespace, cache)
     manifest = cache.get(*system)
@@ -138,6 +139,7 @@ def check_namespace(namespace: str, cache: Cache) -> None:
 
 
 def _list_system_members(system: Key, cache: Cache) -> tuple[str, ...]:
+    """Returns the names of the system's members. Raises NotYet if it is missing or has no members."""
     found = cache.get(*system)
     if found is None:
         raise NotYet("NoSystem", f"there is no {system.kind} {system.name} in namespace {system.namespace}")
@@ -181,6 +183,7 @@ def _find_external_members(
 
 
 def _require_single_system(systems: Collection[Key], labels: dict[str, str]) -> Key:
+    """Returns the only system that the labels matched. Raises NotYet for none, Refusal for several."""
     if not systems:
         raise NotYet("NothingSelected", f"no pod has the labels {format_selector(labels)}")
     first, *others = sorted(systems)
@@ -200,6 +203,7 @@ def _require_single_system(systems: Collection[Key], labels: dict[str, str]) -> 
 
 
 def _get_system_key(pod: Mapping[str, Any]) -> Key:
+    """Returns the kind, namespace and name of the pod's system, going by the pod's labels."""
     labels = pod["metadata"]["labels"]
     return Key(labels.get(SYSTEM_KIND, ""), pod["metadata"]["namespace"], labels.get(SYSTEM_NAME, ""))
 
@@ -215,5 +219,6 @@ def _list_load_pods(system: Key, cache: Cache) -> tuple[str, ...]:
 
 
 def _ordinal_sort_key(name: str) -> tuple[str, int]:
+    """Returns a key that sorts names by their numeric suffix, so that `db-2` precedes `db-10`."""
     stem, _, ordinal = name.rpartition("-")
     return (stem, int(ordinal)) if ordinal.isdigit() else (name, -1)

@@ -24,6 +24,7 @@ LEADERSHIP_ROLES: Final = ("leader", "follower", "followers")
 
 
 def _list_roles() -> tuple[str, ...]:
+    """Returns all roles that a fault can target: the leadership roles, `any`, and each system's own."""
     system_roles = chain.from_iterable(system.topology.roles for system in SYSTEMS.values())
     return (*LEADERSHIP_ROLES, "any", *dict.fromkeys(system_roles))
 

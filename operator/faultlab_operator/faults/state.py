@@ -58,6 +58,7 @@ class FaultIndex:
         self._parsed: dict[int, tuple[Object, FaultResource | None]] = {}
 
     def all(self) -> list[FaultResource]:
+        """Returns the valid faults of every kind in the cache, parsing only those that have changed."""
         # The cache never changes an object in place, and holding the object keeps its id unique.
         current: dict[int, tuple[Object, FaultResource | None]] = {}
         for kind in FAULTS:
@@ -76,6 +77,7 @@ def seconds_until_begin(fault: FaultResource, now: datetime) -> float:
 
 
 def is_heal_requested(fault: FaultResource) -> bool:
+    """Returns whether the fault is annotated to heal now, or is being deleted."""
     return fault.metadata.annotations.get(HEAL_NOW) == "now" or bool(fault.metadata.deletion_timestamp)
 
 

@@ -129,6 +129,7 @@ class FaultStatusWriter:
         return "Active" if status.injected_at else "Injecting", self._find_problem_reason()
 
     def _find_problem_reason(self) -> str | None:
+        """Returns the reason of the first condition that shows a problem, or None if none does."""
         status = self.fault.status
         problems = [
             *filter(status.is_false, ("Injected", "HealVerified", "EffectObserved", "Renewed")),

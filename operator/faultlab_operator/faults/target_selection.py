@@ -184,12 +184,14 @@ def hand_over(
 
 
 def _record_description(fault: FaultResource) -> None:
+    """Stores in `status.does` what the fault does, or would do in a dry run."""
     kind = FAULTS[fault.kind_name]
     does = f"would {kind.describe(fault, 'do')}" if fault.spec.dry_run else kind.describe(fault)
     fault.status.does = does[:1024]
 
 
 async def _read_node_labels(services: Services, node: str) -> Mapping[str, str]:
+    """Returns the node's labels from the API server. Raises NotYet if the node cannot be read."""
     try:
         return (await services.kube.get("Node", "", node))["metadata"].get("labels") or {}
     except KubeError as error:
@@ -276,4 +278,5 @@ def find_missing_capability(reported: Capabilities, name: str) -> Capability | N
 
 
 def _uses_own_client(views: Mapping[str, MemberView]) -> bool:
+    """Returns whether any member's status shows that a user-supplied client speaks to the system."""
     return any(view.status is not None and view.status.system == SPEAKS for view in views.values())

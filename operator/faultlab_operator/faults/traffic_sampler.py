@@ -94,11 +94,15 @@ class TrafficSampler:
         return len(pods)
 
     async def _sample_forever(self) -> None:
+        """Samples until cancelled, at an interval that grows with the number of pods."""
         while True:
             count = await self.sample()
             await asyncio.sleep(min(max(INTERVAL_S, count * PER_POD_S), MAX_INTERVAL_S))
 
     async def _read(self, node: str, pods: list[PodRef]) -> dict[str, MeterReading]:
+        """Returns the meter readings of one node's pods by name, with the observers' traffic attributed to
+        the node. Returns an empty dict if the agent fails.
+        """
         assert self._agents is not None
         request = ReadMeters(self._reader, tuple(pods))
         try:

@@ -16,6 +16,7 @@ _HOUR_S: Final = 3600
 
 
 def _try_clock_shift(create: _Factory) -> None:
+    """Shifts a test process's clock by an hour and back. Raises KernelRefused if either step fails."""
     with running_subject() as subject, closing(create(subject, TIMEOUT_S)) as injector:
         with injected(injector, ClockInjection(NAME, LEASE_MS, (POD,), jump_ms=_HOUR_S * 1000)):
             _expect_offset(subject.read_clock_offset_s(), _HOUR_S)
@@ -23,6 +24,7 @@ def _try_clock_shift(create: _Factory) -> None:
 
 
 def _expect_offset(offset_s: float, expected_s: int) -> None:
+    """Raises KernelRefused if the measured clock offset is more than `TIMEOUT_S` from `expected_s`."""
     if abs(offset_s - expected_s) > TIMEOUT_S:
         raise KernelRefused(f"the test process's clock was {offset_s:.0f} s ahead: expected {expected_s} s")
 

@@ -82,6 +82,9 @@ class ClockInjector:
         """Guards this object against the threads that wait for failpoints."""
 
     def check(self, injection: ClockInjection) -> None:
+        """Raises RequestRefused for invalid pods or an invalid trigger, too large a jump or drift, or a
+        backward jump of a monotonic clock.
+        """
         check_count(f"pods of {injection.id}", len(injection.pods), MAX_PODS)
         check_trigger(injection.trigger)
         for pod in injection.pods:
@@ -163,12 +166,14 @@ class ClockInjector:
                 self._probe.prestart()
 
     def undo(self) -> None:
+        """Ends all clock shifts, and stops waiting for failpoints."""
         with self._lock:
             self._disarm()
             for key in list(self._shifts):
                 self._end(key)
 
     def close(self) -> None:
+        """Stops waiting for failpoints and closes the helper processes, without ending the shifts."""
         with self._lock:
             self._disarm()
             self._attacher.close()
@@ -335,10 +340,12 @@ def _compare_with_true_time(_note: Note, clocks: Clocks) -> str:
 
 
 def _format_seconds(ns: int) -> str:
+    """Formats nanoseconds as seconds with three decimals, such as `1.500 s`."""
     return f"{ns / 1e9:.3f} s"
 
 
 def _is_running(container: Container) -> bool:
+    """Returns whether the container's PID still belongs to the same process, going by its start time."""
     try:
         return read_start_ticks(container.pid) == container.start_ticks
     except OSError:

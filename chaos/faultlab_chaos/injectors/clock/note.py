@@ -29,6 +29,7 @@ class Note(NamedTuple):
 
     @classmethod
     def of(cls, owner: str, injection: ClockInjection, pod: PodRef, began: int = 0) -> "Note":
+        """Builds the note for one pod's shift, hashing the names of the owner and the target."""
         target = hash_names(injection.id, pod.namespace, pod.name, pod.container_id)
         return cls(
             hash_names(owner),
@@ -47,10 +48,12 @@ class Note(NamedTuple):
         return cls(*fields) if magic == _MAGIC else None
 
     def encode(self) -> bytes:
+        """Returns the note as fixed-size bytes that begin with a magic marker."""
         return _FORMAT.pack(_MAGIC, *self)
 
     @property
     def key(self) -> tuple[bytes, bytes]:
+        """The digests of the owner and the target, which together identify the shift."""
         return self.owner, self.target
 
 

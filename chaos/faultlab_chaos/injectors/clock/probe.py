@@ -87,6 +87,7 @@ class ClockProbe:
         }
 
     def close(self) -> None:
+        """Kills the reader process, if there is one, and waits for its exit."""
         if self._process is not None:
             self._process.kill()
             self._process.communicate()

@@ -47,6 +47,7 @@ class Settings(NamedTuple):
 
     @property
     def until(self) -> int:
+        """The shift's deadline on the true monotonic clock, in nanoseconds."""
         return self.began + self.span
 
     def get_monotonic_offset(self, now: int) -> int:
@@ -131,6 +132,7 @@ class Trampoline:
 
 
 def decode_patch(patch: bytes) -> tuple[Settings, Note | None]:
+    """Returns the settings and the note that a patch contains; None for a note in another format."""
     values = _SETTINGS.unpack_from(patch)
     return Settings(values[:CLOCK_COUNT], *values[CLOCK_COUNT:]), Note.decode(patch[len(CODE) :])
 

@@ -28,6 +28,7 @@ MAX_PATH_LENGTH: Final = 255
 
 
 def _check_capability() -> None:
+    """Injects a read error into a test process, and raises KernelRefused unless the process gets EIO."""
     with running_subject() as subject, closing(DiskInjector(subject, TIMEOUT_S)) as injector:
         unreadable = DiskInjection(NAME, LEASE_MS, (POD,), action="error", calls=("read",))
         with inject_and_measure(injector, unreadable):
@@ -47,6 +48,7 @@ class DiskInjector(TracedInjector[DiskInjection]):
     }
 
     def check(self, injection: DiskInjection) -> None:
+        """Raises RequestRefused for an unsafe path, an unknown errno, no calls or a number out of range."""
         super().check(injection)
         volumes = list(chain.from_iterable(injection.volumes.values()))
         expectations = {
@@ -66,6 +68,7 @@ class DiskInjector(TracedInjector[DiskInjection]):
     def effect(
         self, injection: DiskInjection, pod: PodRef, _container: Container, earlier: Report
     ) -> EffectRequest:
+        """Returns the name and arguments of the tracer effect that performs the action on one pod."""
         seed = injection.seed + zlib.crc32(pod.name.encode())
         if injection.action == "loseUnsynced":
             return "loseUnsynced", {"path": injection.path}

@@ -20,12 +20,14 @@ from faultlab_chaos.kernel_modules import HTTP_MODULES
 
 
 def _listen_on_loopback() -> socket.socket:
+    """Brings the loopback interface up, and returns a TCP server socket on a free port of 127.0.0.1."""
     with IPRoute() as route:
         route.link("set", index=socket.if_nametoindex("lo"), state="up")
     return socket.create_server(("127.0.0.1", 0))
 
 
 def _try_diversion() -> None:
+    """Diverts a test server's port, and raises KernelRefused unless a new connection is diverted."""
     with (
         _listen_on_loopback() as server,
         closing(Diversion(server.getsockname()[1], with_loopback=True)) as diversion,
@@ -46,6 +48,7 @@ def _try_diversion() -> None:
 
 
 def _try_ending_connection() -> None:
+    """Ends a test connection that another process holds. Raises KernelRefused if none was ended."""
     with (
         _listen_on_loopback() as server,
         socket.create_connection(server.getsockname(), TIMEOUT_S),

@@ -67,6 +67,7 @@ class DirectConnections:
 
     @property
     def open_count(self) -> int:
+        """The number of tracked connections that still bypass the relay."""
         return len(self._known)
 
     def find_listeners(self) -> set[IPv4Address | IPv6Address]:
@@ -112,6 +113,7 @@ class DirectConnections:
         self._netlink.close()
 
     def _count_new_bytes(self, connection: _Connection, known: _TrackedConnection) -> None:
+        """Adds to `bypassed_bytes` what the connection has received since the last count."""
         self.bypassed_bytes += connection.received_bytes - known.received_bytes
         known.received_bytes = connection.received_bytes
 
@@ -160,6 +162,7 @@ def _is_due(connection: _Connection, known: _TrackedConnection, now_s: float) ->
 
 
 def _parse_connection(tcp_socket: TcpSocket) -> _Connection:
+    """Derives from a socket's TCP statistics whether its connection is local and whether it is idle."""
     sent_ms, received_ms, sent_bytes, received_bytes = _TCP_INFO.unpack_from(tcp_socket.tcp_info)
     has_work = tcp_socket.unread_bytes or tcp_socket.unsent_bytes or (received_bytes and not sent_bytes)
     is_idle = not has_work and _has_answered(sent_ms, received_ms)

@@ -151,6 +151,7 @@ class Diversion:
         return int(listener.getsockname()[1])
 
     def _build_table(self, ports: Mapping[_Family, int], with_loopback: bool) -> Iterator[Message]:
+        """Yields the netlink messages that create the table, its sets and its divert and refuse chains."""
         yield self._build_message(nft.NEW_TABLE, nft.number(2, nft.TABLE_OWNER))
         sets = [(_LEASED, _PORT_TYPE, 2), (_CLOSED, _PORT_TYPE, 2)]
         for family in (_IPV4, _IPV6):
@@ -169,6 +170,7 @@ class Diversion:
         yield from self._build_chain("refuse", _INPUT, refuse)
 
     def _build_chain(self, name: str, hook: int, rules: list[bytes]) -> Iterator[Message]:
+        """Yields the netlink messages that create a filter chain on `hook` and append the rules."""
         attached = nested(4, nft.number(1, hook), nft.number(2, 0))
         yield self._build_message(nft.NEW_CHAIN, attribute(3, name), attached, attribute(7, "filter"))
         for rule in rules:
@@ -177,6 +179,7 @@ class Diversion:
             )
 
     def _build_message(self, kind: int, *attributes: bytes, flags: int = CREATE) -> Message:
+        """Returns an nftables message of type `kind` that addresses this diversion's table."""
         return nft.message(_INET, kind, self.name, *attributes, flags=flags)
 
 
@@ -225,10 +228,12 @@ def _build_diversions(family: _Family, relay_port: int) -> list[bytes]:
 
 
 def _build_refusal(family: _Family) -> bytes:
+    """Returns the rule that answers a new connection to a port in the `closed` set with a TCP reset."""
     return _match_syn(family, _CLOSED) + nft.expression("reject", nft.number(1, _REJECT_WITH_TCP_RESET))
 
 
 def _match_tcp(family: _Family) -> bytes:
+    """Returns nftables expressions that match TCP packets of the address family."""
     match = nft.meta(_META_NFPROTO) + nft.compare(bytes([family.number]))
     return match + nft.meta(_META_L4PROTO) + nft.compare(bytes([socket.IPPROTO_TCP]))
 
@@ -240,12 +245,14 @@ def _match_syn(family: _Family, ports_set: str) -> bytes:
 
 
 def _mask(bits: bytes) -> bytes:
+    """Returns an nftables expression that ANDs the register with `bits`."""
     registers = nft.number(1, nft.REGISTER), nft.number(2, nft.REGISTER)
     operands = nft.number(3, len(bits)), nft.value(4, bits), nft.value(5, bytes(len(bits)))
     return nft.expression("bitwise", *registers, *operands)
 
 
 def _make_refusal_error(error: OSError) -> KernelRefused:
+    """Converts an OSError to KernelRefused, with advice on the missing privilege or kernel modules."""
     advice = "the node needs Linux 5.12 or later with the modules nf_tables, nft_tproxy and nft_reject_inet"
     if error.errno == errno.EPERM:
         advice = "the agent needs CAP_NET_ADMIN in the pod's network (a privileged container)"

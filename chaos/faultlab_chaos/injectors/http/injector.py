@@ -59,6 +59,7 @@ class HttpInjector:
         self._ended: deque[InjectionState] = deque(maxlen=_MAX_KEPT_RESULTS)
 
     def check(self, injection: HttpInjection) -> None:
+        """Raises RequestRefused for an invalid pod or address, or too many pods, addresses or probes."""
         callers = injection.rule.match.callers or ()
         check_count(f"pods of {injection.id}", len(injection.pods), MAX_RELAYS)
         check_count(
@@ -108,11 +109,13 @@ class HttpInjector:
         ]
 
     def active(self) -> list[InjectionState]:
+        """Asks every interceptor for fresh counters, and returns the states of the injections."""
         for interceptor in self._interceptors:
             interceptor.refresh()
         return self._collect_states()
 
     def ended(self) -> list[InjectionState]:
+        """Returns the final states of the most recently ended leases."""
         return list(self._ended.copy())
 
     def leftovers(self) -> list[Leftover]:
@@ -133,6 +136,7 @@ class HttpInjector:
         return [Leftover(container_id, description) for description, container_id in found.items()]
 
     def tidy(self) -> None:
+        """Forgets the interceptors whose threads have ended."""
         self._interceptors = [interceptor for interceptor in self._interceptors if not interceptor.is_over]
         self._current = {
             pod_port: interceptor
@@ -141,6 +145,7 @@ class HttpInjector:
         }
 
     def undo(self) -> None:
+        """Stops all interceptors, and waits up to `_STOP_S` seconds for their threads to end."""
         for interceptor in self._interceptors:
             interceptor.stop()
         deadline_s = time.monotonic() + _STOP_S

@@ -98,11 +98,13 @@ class Interceptor:
 
     @property
     def leases(self) -> dict[LeaseKey, Lease]:
+        """A copy of the current leases, taken under the lock."""
         with self._changed:
             return dict(self._leases)
 
     @property
     def is_over(self) -> bool:
+        """Whether the interceptor's thread is not running."""
         return not self._thread.is_alive()
 
     def set_leases(self, leases: Mapping[LeaseKey, Lease]) -> bool:
@@ -151,13 +153,16 @@ class Interceptor:
         self.set_leases({})
 
     def join(self, timeout_s: float) -> None:
+        """Waits up to `timeout_s` for the interceptor's thread to end."""
         self._thread.join(timeout_s)
 
     @property
     def _is_done(self) -> bool:
+        """Whether the interceptor has retired and tracks no lease's statistics any more."""
         return self._is_retired and not self._stats
 
     def _make_state(self, key: LeaseKey) -> InjectionState:
+        """Returns a lease's state, which counts as applied once the relay serves it and has not failed."""
         lease, stats = self._leases.get(key), self._stats.get(key)
         problem = self.failure or ("" if stats else STARTING_MESSAGE)
         remaining_ms = 0 if lease is None else max(0, int((lease.until_s - time.monotonic()) * 1000))
@@ -167,6 +172,7 @@ class Interceptor:
         return state if stats is None else replace(state, series=stats.series, relay=stats.report)
 
     def _run(self) -> None:
+        """Starts, serves and drains the relay in the interceptor's thread. Any error fails the leases."""
         try:
             with ExitStack() as stack:
                 with self._namespace:
@@ -181,6 +187,7 @@ class Interceptor:
             self._fail(f"{type(error).__name__}: {error}")
 
     def _start(self, stack: ExitStack) -> _Components:
+        """Creates the connection tracker, the diversion and the relay, and has `stack` close them."""
         port, with_loopback = self._target.port, self._target.with_loopback
         direct = stack.enter_context(closing(DirectConnections(port, with_loopback=with_loopback)))
         diversion = stack.enter_context(closing(Diversion(port, with_loopback=with_loopback)))
@@ -258,6 +265,7 @@ class Interceptor:
             self._next_watch_s = now_s + _WATCH_EVERY_S
 
     def _start_stats(self, direct: DirectConnections) -> _LeaseStats:
+        """Returns the statistics for a new lease, with the current totals as their baseline."""
         baseline, report = _compute_totals(self._counts, direct), RelayReport(self._target.port)
         return _LeaseStats(secrets.randbits(48), time.monotonic(), baseline, self._counts.cpu_seconds, report)
 
@@ -329,6 +337,7 @@ def _compute_totals(counts: RelayCounts, direct: DirectConnections) -> dict[str,
 
 
 def _make_report(stats: _LeaseStats, counts: RelayCounts, direct: DirectConnections) -> RelayReport:
+    """Returns a lease's report, updated with what was counted since the lease began."""
     own_counts = next(
         (rule_counts for rule_counts in counts.rules if rule_counts.id == str(stats.series)), RuleCounts("")
     )

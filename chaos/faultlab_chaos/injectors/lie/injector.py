@@ -25,6 +25,7 @@ _REPORT_ENDED_MS: Final = 30_000
 
 
 def _check_capability() -> None:
+    """Orders a test process to lie, and raises KernelRefused if its shared page shows no lease."""
     with open(memfd_create(pages.NAME), "r+b", buffering=0) as page:
         os.pwrite(page.fileno(), b"trial", pages.OFFERED)
         command = [sys.executable, "-ISc", "import sys; sys.stdin.read()"]
@@ -52,14 +53,17 @@ class _Order:
 
     @property
     def is_in_force(self) -> bool:
+        """Whether the order has not been ended and its lease has time left."""
         return self.ended_ms is None and self.page.remaining_ms > 0
 
     def end(self) -> None:
+        """Revokes the order on the member's page and records the time, unless already ended."""
         if self.ended_ms is None:
             self.page.revoke()
             self.ended_ms = now_ms()
 
     def make_state(self, message: str = "") -> InjectionState:
+        """Returns the order's state, with the number of lies told under the order as the counter `told`."""
         counters = {"told": float(self.page.lie_count - self.lies_before)}
         return InjectionState(
             self.id,
@@ -85,6 +89,7 @@ class LieInjector:
         """The latest order of each container."""
 
     def check(self, injection: LieInjection) -> None:
+        """Raises RequestRefused if there are too many liars, or the order does not fit the shared page."""
         if max(len(injection.pods), len(injection.liars)) > MAX_LIARS or len(_encode_order(injection)) >= (
             pages.PAGE_BYTES - pages.ORDER
         ):
@@ -135,6 +140,7 @@ class LieInjector:
         return order
 
     def active(self) -> list[InjectionState]:
+        """Returns the states of the orders that are still in force."""
         return [order.make_state() for order in self._orders.values() if order.is_in_force]
 
     def ended(self) -> list[InjectionState]:
@@ -150,6 +156,7 @@ class LieInjector:
         ]
 
     def tidy(self) -> None:
+        """Ends the orders whose leases have expired, and forgets those that ended long enough ago."""
         for container, order in list(self._orders.items()):
             if order.ended_ms is None and not order.is_in_force:
                 order.end()
@@ -157,6 +164,7 @@ class LieInjector:
                 self._orders.pop(container).page.close()
 
     def undo(self) -> None:
+        """Revokes the orders of all containers on this node, including those of an earlier agent."""
         for order in self._orders.values():
             order.end()
         for container in self._finder.iter_running():  # An earlier agent may have given orders.
@@ -165,13 +173,16 @@ class LieInjector:
                     page.revoke()
 
     def close(self) -> None:
+        """Closes the shared pages and forgets the orders, without revoking them."""
         while self._orders:
             self._orders.popitem()[1].page.close()
 
 
 def _encode_order(injection: LieInjection) -> bytes:
+    """Returns the lie and the liars' names as the JSON that a member reads from its shared page."""
     return msgspec.json.encode({"lie": injection.lie, "liars": injection.liars})
 
 
 def _is_running(order: _Order) -> bool:
+    """Returns whether the process of the container that got the order still exists."""
     return os.path.exists(f"/proc/{order.container.pid}")

@@ -47,6 +47,7 @@ class Page:
 
     @property
     def remaining_ms(self) -> int:
+        """The time left on the lease of the order to lie, or 0 if no order is in force."""
         return max(0, self._read_number(UNTIL_MS) - now_ms())
 
     @property
@@ -73,9 +74,11 @@ class Page:
         os.close(self._descriptor)
 
     def _read_number(self, offset: int) -> int:
+        """Returns the integer that is stored at `offset` in the page."""
         return int(_NUMBER.unpack(self._read(offset, _NUMBER.size))[0])
 
     def _read(self, offset: int, size: int) -> bytes:
+        """Returns `size` bytes of the page from `offset`, padded with zeros past the end."""
         return os.pread(self._descriptor, size, offset).ljust(size, b"\0")
 
 

@@ -119,6 +119,7 @@ def _try_ruleset(*, outgoing: bool) -> None:
 
 
 def _require_name_server() -> None:
+    """Raises KernelRefused if the agent's resolv.conf names no server, as DNS faults need one."""
     if not dns.read_resolver("self").servers:
         raise KernelRefused(
             "pods here have no name server (the embedded world keeps names in /etc/hosts), so no lookup can "

@@ -55,6 +55,7 @@ class NetworkInjector:
         self._sweeps = 0
 
     def check(self, injection: NetworkInjection) -> None:
+        """Raises RequestRefused for missing or repeated effects, invalid targets or an exceeded limit."""
         names = [effect.name for effect in injection.effects]
         if not names or len(set(names)) < len(names):
             raise RequestRefused(f"{injection.id} has the effects {names}: expected one or more, each once")
@@ -72,6 +73,10 @@ class NetworkInjector:
             )
 
     def apply(self, owner: str, injections: Sequence[NetworkInjection]) -> list[InjectionState]:
+        """Replaces the owner's leases in the shaper, which is started if needed, and returns their states.
+
+        A failure is reported in the states.
+        """
         if not injections and owner not in self._owners:
             return []
         leases, refused = self._make_leases(owner, injections)
@@ -86,11 +91,13 @@ class NetworkInjector:
         return [*refused, *reply.states]
 
     def active(self) -> list[InjectionState]:
+        """Returns the states that the shaper reports; empty if there is no owner or the shaper fails."""
         with suppress(KernelRefused):
             return list(self._call_shaper(Request()).states) if self._owners else []
         return []
 
     def counters(self, injection_id: str) -> Counters | None:
+        """Returns the injection's packet counters, or None if the shaper has none or cannot be asked."""
         with suppress(KernelRefused):
             return self._call_shaper(Request(counters_of=injection_id)).counters
         return None
@@ -121,6 +128,7 @@ class NetworkInjector:
         self._get_shaper(start=self._sweeps == 2)
 
     def undo(self) -> None:
+        """Ends all network injections by closing the shaper process, and forgets their owners."""
         if self._shaper is not None:
             self._shaper.close()
         self._shaper = None
@@ -227,10 +235,12 @@ def _make_rules(
 
 
 def _get_peers(shaped: ShapedPod) -> tuple[tuple[str, ...], ...]:
+    """Returns the addresses of the pod's peers and Services, as one tuple for each."""
     return (*shaped.peers, *shaped.services)
 
 
 def _list_peer_addresses(shaped: ShapedPod) -> list[str]:
+    """Returns the addresses of all the pod's peers and Services in one flat list."""
     return list(chain.from_iterable(_get_peers(shaped)))
 
 

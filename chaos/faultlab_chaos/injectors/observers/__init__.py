@@ -87,6 +87,7 @@ def _measure_clocks(container: Container, _request: Observe) -> dict[str, float]
 
 
 def _measure_file_calls(container: Container, request: Observe) -> dict[str, float]:
+    """Traces the container's calls on the requested path for a time window, and returns the counters."""
     lease_ms = request.window_ms + int(_TIMEOUT_S * 1000)
     with closing(Attacher(_TIMEOUT_S)) as attacher:
         attachment = attacher.attach(container, lease_ms, "watchCalls", {"path": request.path})

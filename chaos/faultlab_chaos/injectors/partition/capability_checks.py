@@ -26,6 +26,7 @@ _IFA_F_NODAD: Final = 2
 
 
 def _try_setns() -> None:
+    """Enters the thread's own network namespace, to test that the agent may call setns(2)."""
     with NetworkNamespace("/proc/thread-self/ns/net") as here:
         here.run(lambda: None)
 

@@ -426,6 +426,7 @@ class _ApplyOperation:
     def _make_failed_state(
         self, injection: PartitionInjection, pod: PodRef, error: ChaosError
     ) -> InjectionState:
+        """Returns a state that reports the injection as not applied to the pod, with the error's text."""
         return InjectionState(injection.id, self._owner, pod, applied=False, message=str(error))
 
 

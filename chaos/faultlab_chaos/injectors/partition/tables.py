@@ -60,6 +60,7 @@ class InstalledPartition(NamedTuple):
 
 
 def make_table_name(owner: str, injection: str) -> str:
+    """Returns the name of an injection's nftables table, made of digests of its owner and its ID."""
     return f"{_make_owner_prefix(owner)}{_digest(injection, 16)}"
 
 
@@ -168,6 +169,7 @@ def make_pod_ref(label: Label | None, container_id: str) -> PodRef:
 
 
 def _parse_label(comment: bytes) -> Label | None:
+    """Decodes a comment as a JSON `Label`, or returns None if the comment is something else."""
     try:
         return msgspec.json.decode(comment, type=Label)
     except (msgspec.DecodeError, UnicodeDecodeError):
@@ -175,8 +177,10 @@ def _parse_label(comment: bytes) -> Label | None:
 
 
 def _make_owner_prefix(owner: str) -> str:
+    """Returns the prefix that the names of all the owner's nftables tables share."""
     return f"{TABLE_PREFIX}{_digest(owner, 8)}-"
 
 
 def _digest(text: str, length: int) -> str:
+    """Returns the first `length` hexadecimal digits of the text's SHA-256 hash."""
     return hashlib.sha256(text.encode()).hexdigest()[:length]

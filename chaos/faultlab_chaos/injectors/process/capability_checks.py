@@ -12,6 +12,7 @@ _Factory = Callable[[ContainerFinder, float], Injector[ProcessInjection]]
 
 
 def _try_pause_and_kill(create: _Factory) -> None:
+    """Pauses, resumes and then kills a test process. Raises KernelRefused if a step fails."""
     with running_subject() as subject, closing(create(subject, TIMEOUT_S)) as injector:
         pause = ProcessInjection(NAME, LEASE_MS, held=(POD,))
         kill = ProcessInjection(NAME, LEASE_MS, killed=(POD,), unseen=True)

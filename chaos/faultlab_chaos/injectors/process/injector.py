@@ -51,6 +51,7 @@ class _Target:
 
     @property
     def reached_unix_ns(self) -> int:
+        """The wall time at which the container reached the trigger's failpoint, or 0 until then."""
         return self.attachment.report.reached_unix_ns if self.attachment else 0
 
     @property
@@ -70,6 +71,7 @@ class _Target:
         return f"process {self.pid} is still {'alive' if self.kill else 'running'}"
 
     def release(self) -> None:
+        """Ends the tracer's effect on the container, if there is one."""
         if self.attachment is not None:
             self.attachment.end()
 
@@ -95,6 +97,7 @@ class ProcessInjector:
         """
 
     def check(self, injection: ProcessInjection) -> None:
+        """Raises RequestRefused for too many pods, or an invalid pod, trigger or signal number."""
         check_count(f"pods of {injection.id}", len(injection.held) + len(injection.killed), MAX_PODS)
         check_trigger(injection.trigger)
         for pod in (*injection.held, *injection.killed):
@@ -130,6 +133,7 @@ class ProcessInjector:
         return states
 
     def active(self) -> list[InjectionState]:
+        """Returns the states of the kills, and of the pauses not yet ended, whose leases have time left."""
         now = time.monotonic()
         return [
             _make_state(key, target, target.problem, int((target.until - now) * 1000))
@@ -146,6 +150,7 @@ class ProcessInjector:
         return [Leftover(container, description) for container, description in found if description]
 
     def tidy(self) -> None:
+        """Releases the targets and successor watches whose leases have expired, and starts a spare worker."""
         for key in [key for key, target in self._targets.items() if target.until < time.monotonic()]:
             self._targets.pop(key).release()
         for member in [member for member, watch in self._watches.items() if watch.until < time.monotonic()]:
@@ -153,6 +158,7 @@ class ProcessInjector:
         self._attacher.prestart()
 
     def undo(self) -> None:
+        """Releases all containers, and stops watching for the successors of killed containers."""
         while self._targets:
             self._targets.popitem()[1].release()
         while self._watches:
@@ -250,5 +256,6 @@ class ProcessInjector:
 
 
 def _make_state(key: _Key, target: _Target, problem: str, lease_ms: int) -> InjectionState:
+    """Builds a target's injection state, which counts as applied if `problem` is empty."""
     owner, injection, pod = key
     return InjectionState(injection, owner, pod, not problem, problem, lease_ms, target.reached_unix_ns)

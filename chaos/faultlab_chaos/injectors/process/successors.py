@@ -78,6 +78,7 @@ class SuccessorWatcher:
         return watch
 
     def renew(self, watch: Watch, lease_ms: int, *, exit_hidden: bool) -> None:
+        """Extends the lease of a watch and of its paused successor, and wakes the search if it is vacant."""
         with self._lock:
             watch.until, watch.exit_hidden = time.monotonic() + lease_ms / 1000, exit_hidden
             if watch.attachment is not None:
@@ -94,6 +95,7 @@ class SuccessorWatcher:
         watch.attacher.close()
 
     def _run(self) -> None:
+        """Polls for successors in the watcher's thread until no watch is left. Logs errors and continues."""
         while True:
             with self._lock:
                 if not self._watches:

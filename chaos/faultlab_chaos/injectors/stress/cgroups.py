@@ -107,6 +107,7 @@ class Cgroups:
         return found
 
     def _read_limit(self, container: Container) -> MemoryLimit:
+        """Returns the container's memory limit. Raises KernelRefused without a limit or its own cgroup."""
         cgroup = self.find_own(container, "memory")
         if cgroup is None:
             raise KernelRefused(
@@ -126,6 +127,7 @@ class Cgroups:
         raise KernelRefused("its container has no memory limit: set resources.limits.memory")
 
     def _read_available_bytes(self) -> int:
+        """Returns the node's available memory, from `MemAvailable` in /proc/meminfo."""
         return int((self._proc / "meminfo").read_text().partition("MemAvailable:")[2].split()[0]) * 1024
 
 

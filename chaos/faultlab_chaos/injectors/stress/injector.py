@@ -28,6 +28,7 @@ _LISTENING: Final = "0A"
 
 
 def _check_capability() -> None:
+    """Throttles a test process by half, and raises KernelRefused if that fails or the process dies."""
     with (
         running_subject() as subject,
         closing(StressInjector(subject, TIMEOUT_S)) as injector,
@@ -58,6 +59,7 @@ class StressInjector(TracedInjector[StressInjection]):
         self._cgroups = cgroups or Cgroups()
 
     def check(self, injection: StressInjection) -> None:
+        """Raises RequestRefused unless exactly one kind of stress is requested, within its limits."""
         super().check(injection)
         amounts = (
             injection.cores,
@@ -78,6 +80,10 @@ class StressInjector(TracedInjector[StressInjection]):
     def effect(
         self, injection: StressInjection, _pod: PodRef, container: Container, _earlier: Report
     ) -> EffectRequest:
+        """Returns the name and arguments of the tracer effect that causes the requested shortage.
+
+        Raises KernelRefused if the memory cannot be taken within the container's limit.
+        """
         if injection.descriptors:
             return "noDescriptors", {}
         if injection.held_percent:

@@ -37,18 +37,22 @@ class Head:
         self.complete = False
 
     def on_header(self, name: bytes, value: bytes) -> None:
+        """Appends a header to `headers`; called by the HTTP parser."""
         self.headers.append((name, value))
 
     def on_headers_complete(self) -> None:
+        """Marks the head as complete; called by the HTTP parser after the last header."""
         self.complete = True
 
     @property
     def keeps_alive(self) -> bool:
+        """Whether the connection stays open after this message, by its version and Connection header."""
         options = self.fields.get(b"connection", b"").lower()
         return b"keep-alive" in options if self.is_http_10 else b"close" not in options
 
     @property
     def expects_continue(self) -> bool:
+        """Whether this HTTP/1.1 request has the header `Expect: 100-continue`."""
         return not self.is_http_10 and self.fields.get(b"expect", b"").lower() == b"100-continue"
 
     def with_headers(self, headers: Headers) -> bytearray:
@@ -57,10 +61,12 @@ class Head:
 
 
 def format_response_head(status: int, headers: Headers) -> bytes:
+    """Returns an HTTP/1.1 status line and the headers, including the final empty line."""
     return b"HTTP/1.1 %d %s\r\n%s" % (status, _REASONS.get(status, b"Unknown"), _format_headers(headers))
 
 
 def _format_headers(headers: Headers) -> bytes:
+    """Returns the headers as CRLF-terminated lines, followed by the empty line that ends a head."""
     return b"".join(b"%s: %s\r\n" % header for header in headers) + b"\r\n"
 
 
@@ -150,6 +156,10 @@ class ChunkedBody(Body):
         self._in_trailers = False
 
     def feed(self, data: bytes, content: bytearray | None = None) -> int:
+        """Consumes bytes up to the end of the body and returns their count, adding chunk data to `content`.
+
+        Raises NotHttp for invalid chunk framing.
+        """
         position = 0
         while position < len(data) and not self.done:
             if self._left:
@@ -168,6 +178,7 @@ class ChunkedBody(Body):
         return position
 
     def _end_line(self) -> None:
+        """Interprets a complete line as a chunk's size, a chunk's end or a trailer. Raises NotHttp."""
         line = bytes(self._line)
         self._line.clear()
         if self._in_trailers:

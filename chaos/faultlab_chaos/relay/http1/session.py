@@ -70,6 +70,7 @@ class Http1(Session):
         self._responses = self._carry_responses()
 
     def step(self) -> Session | None:
+        """Advances requests and responses as far as possible. Returns the next session after an upgrade."""
         caller = self._link.caller
         if caller.ended and self._delay is not None:
             self._delay.record_cancellation()
@@ -83,16 +84,19 @@ class Http1(Session):
                 return self._successor
 
     def is_idle(self) -> bool:
+        """Returns whether no request is in progress or, once reading has stopped, all output has ended."""
         if not self._reading:
             return self._link.caller.finished
         return not (self._exchanges or self._in_request or self._up.held or self._link.caller.inbox)
 
     def has_delayed_request(self) -> bool:
+        """Returns whether a delayed request is in progress and no cancellation of it is due yet."""
         if self._delay is None or not self._reading or not (self._withholding or self._exchanges):
             return False
         return not self._delay.is_cancellation_due()
 
     def close(self) -> None:
+        """Cancels the session's timers, and closes its request and response generators."""
         self._delay_alarm.cancel()
         self._up.alarm.cancel()
         self._down.alarm.cancel()
@@ -166,6 +170,7 @@ class Http1(Session):
             raise Close
 
     def _change_request(self, exchange: _Exchange, plan: Plan) -> Steps:
+        """Forwards a request to the server with the headers and body that the plan prescribes."""
         up, head, body = self._up, exchange.request, exchange.body
         new_body = None
         if change := plan.decide_body_change(possible=head.method != b"CONNECT"):
@@ -183,6 +188,10 @@ class Http1(Session):
                 raise Close
 
     def _send_to_server(self, exchange: _Exchange) -> None:
+        """Queues the exchange for its response, first reconnecting if the server's close must be hidden.
+
+        The request's bytes are forwarded separately.
+        """
         server = self._link.server
         if (server.ended or server.inbox) and self._should_hide_close() and self._has_no_request_at_server():
             self._link.reconnect()
@@ -191,6 +200,7 @@ class Http1(Session):
         self._exchanges.append(exchange)
 
     def _has_no_request_at_server(self) -> bool:
+        """Returns whether the relay itself will answer or reset every pending request."""
         return all(exchange.ending for exchange in self._exchanges)
 
     def _should_hide_close(self) -> bool:
@@ -229,6 +239,10 @@ class Http1(Session):
             yield
 
     def _carry_response(self, exchange: _Exchange) -> Steps:
+        """Passes one response to the caller, delayed, changed or replaced as the exchange's plan demands.
+
+        Raises Close if the connection cannot be used afterwards.
+        """
         link, down, request, plan = self._link, self._down, exchange.request, exchange.plan
         if plan is not None and exchange.ending is not None:
             while link.caller.full:
@@ -305,6 +319,7 @@ class Http1(Session):
             raise Close
 
     def _switch_protocol(self, response: Head) -> Steps:
+        """Hands over to an HTTP/2 session after an h2c upgrade, or else marks the connection as upgraded."""
         if response.fields.get(b"upgrade", b"").lower() == b"h2c":
             while self._in_request:
                 yield
@@ -327,5 +342,6 @@ def _is_reusable(request: Head) -> bool:
 
 
 def _add_connection_close(headers: Headers) -> Headers:
+    """Returns the headers with `Connection: close` in place of any Connection and Keep-Alive headers."""
     kept = [(name, value) for name, value in headers if name.lower() not in (b"connection", b"keep-alive")]
     return [*kept, (b"Connection", b"close")]

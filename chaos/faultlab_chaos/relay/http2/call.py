@@ -82,6 +82,7 @@ class Call:
             self.server.close()
 
     def _carry_request(self) -> Steps:
+        """Applies the matching rules to the request, and then forwards, answers or resets it."""
         link, caller = self._link, self.caller
         head, new_body = caller.head or [], None
         fields = to_fields(head)
@@ -132,6 +133,7 @@ class Call:
             yield
 
     def _apply_response_fault(self, server: Stream, plan: Plan) -> Steps:
+        """Delays the server's response as planned, and then changes, replaces or resets it."""
         yield from self._new_alarm().wait_for_delay(plan)
         if ending := plan.find_ending():
             if not ending.effects.reset:
@@ -174,6 +176,10 @@ class Call:
             yield from self._forward(server, self.caller, head)
 
     def _answer_or_reset(self, plan: Plan, ending: Choice, *, head_sent: bool = False) -> Steps:
+        """Resets the call, or cancels the server's stream and sends the caller the injected response.
+
+        With `head_sent`, only gRPC trailers are sent.
+        """
         ending.record_affected()
         self.answers_itself = True
         if ending.effects.reset:
@@ -216,6 +222,7 @@ class Call:
         self._cancel_server()
 
     def _cancel_server(self) -> None:
+        """Resets the stream to the server with CANCEL, if there is one, and wakes the call."""
         if self.server is not None:
             self.server.reset(Code.CANCEL)
             self._wake(self)  # The request's task may be waiting for the server's window.
@@ -237,6 +244,7 @@ class Call:
                 yield
 
     def _send(self, sink: Stream, head: Headers, body: bytes) -> Steps:
+        """Sends a complete message on `sink`, yielding while flow control blocks the body."""
         sink.send_headers(head, end=not body)
         unsent = bytearray(body)
         while unsent and sink.reset_code is None:
@@ -246,11 +254,13 @@ class Call:
                 yield
 
     def _new_alarm(self) -> Alarm:
+        """Returns a new alarm that wakes this call, and adds the alarm to the call's list."""
         self._alarms.append(Alarm(self._link, lambda: self._wake(self)))
         return self._alarms[-1]
 
 
 def _discard(stream: Stream) -> Steps:
+    """Drops the stream's body, and yields until the peer has ended the stream."""
     stream.discard()
     while not stream.ended:
         yield

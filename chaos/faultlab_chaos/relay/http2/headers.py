@@ -31,6 +31,7 @@ def encode(headers: Headers) -> bytes:
 
 
 def _encode_length(text: bytes) -> bytes:
+    """Returns the length of `text` as an HPACK integer with a 7-bit prefix."""
     return _SHORT_LENGTHS[len(text)] if len(text) < 127 else bytes(encode_integer(len(text), 7))
 
 

@@ -94,6 +94,7 @@ class Stream:
 
     @property
     def closed(self) -> bool:
+        """Whether the stream has been reset, or both sides have ended it."""
         return self.reset_code is not None or (self.ended and self.finished)
 
     @property
@@ -102,6 +103,7 @@ class Stream:
         return not self.ended and self.reset_code is None and not self.abandoned
 
     def receive_headers(self, headers: Headers, *, end: bool) -> None:
+        """Stores a header block as the head or the trailers. Raises ProtocolViolation for any other block."""
         if self.head is None:
             self.head = headers
         elif end:
@@ -114,6 +116,7 @@ class Stream:
         self.leg.buffered += size
 
     def receive(self, data: bytes, padding: int) -> None:
+        """Buffers the payload of a DATA frame, or drops it if the body is being discarded."""
         self.data += data
         self.leg.buffered += len(data)
         self._unreturned_credit += padding
@@ -130,6 +133,7 @@ class Stream:
             self._unreturned_credit = 0
 
     def widen_window(self, count: int) -> None:
+        """Sends a WINDOW_UPDATE for `count` more bytes, unless the peer can send no more on this stream."""
         if self.receiving:
             self.leg.send(WindowUpdateFrame(self.number, count))
 
@@ -139,6 +143,7 @@ class Stream:
         self.consume(len(self.data))
 
     def close(self) -> None:
+        """Discards the stream's body, and subtracts its headers from the leg's buffered bytes."""
         self.discard()
         self.leg.buffered -= self._header_bytes
 
@@ -149,6 +154,7 @@ class Stream:
             self.leg.send_reset(self.number, code)
 
     def send_headers(self, headers: Headers, *, end: bool) -> None:
+        """Sends a header block unless the peer has abandoned the stream; `end` finishes the stream."""
         if not self.abandoned:
             self.leg.send_headers(self.number, headers, end=end)
         self.finished = end
@@ -240,6 +246,10 @@ class Leg:
         self.peer.take(position)
 
     def receive_data(self, frame: DataFrame, stream: Stream | None) -> None:
+        """Charges a DATA frame to the connection's window, and passes it to `stream` or drops it if None.
+
+        Raises ProtocolViolation if the window is exceeded.
+        """
         self.received_data = True
         self._receive_window -= frame.body_len
         if self._receive_window < 0:
@@ -270,15 +280,19 @@ class Leg:
         return self.initial_window - before
 
     def send(self, frame: Frame) -> None:
+        """Serializes the frame, and appends it to the leg's output."""
         self.output += frame.serialize()
 
     def acknowledge_ping(self, payload: bytes) -> None:
+        """Sends a PING frame with the ACK flag that echoes `payload`."""
         self.send(PingFrame(0, payload, flags=["ACK"]))
 
     def send_reset(self, number: int, code: int) -> None:
+        """Sends RST_STREAM with the error code for the stream `number`."""
         self.write_frame(RstStreamFrame.type, 0, number, code.to_bytes(4, "big"))
 
     def send_headers(self, number: int, headers: Headers, *, end: bool) -> None:
+        """Sends headers on the stream `number`, as a HEADERS frame and any CONTINUATION frames needed."""
         block = self._block_prefix + encode(headers)
         self._block_prefix = b""
         kind, flags = HeadersFrame.type, _END_STREAM if end else 0

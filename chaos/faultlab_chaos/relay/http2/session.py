@@ -92,6 +92,10 @@ class Http2(Session):
             call.adopt(self._new_server_stream(call))
 
     def step(self) -> Session | None:
+        """Reads both legs' frames and advances the calls.
+
+        Returns a tunnel if the server does not speak HTTP/2, and raises Close after a protocol violation.
+        """
         link = self._link
         if self._awaits_server and link.server.inbox:
             if not starts_with_settings(link.server.inbox) and not self._caller.greeted:
@@ -120,18 +124,25 @@ class Http2(Session):
         return None
 
     def is_idle(self) -> bool:
+        """Returns whether the caller has no call in progress."""
         return not self._calls[self._caller]
 
     def has_delayed_request(self) -> bool:
+        """Returns whether the request of any call in progress has been given a delay."""
         return any(call.delay is not None for call in self._calls[self._caller].values())
 
     def close(self) -> None:
+        """Removes all calls, after sending the final GOAWAY if the connection is draining."""
         if self._link.draining and self._announced_last == MAX_STREAM_ID:
             self._send_goaway(self._latest_number)
         for call in list(self._calls[self._caller].values()):
             self._remove(call)
 
     def _has_preface(self) -> bool:
+        """Consumes the caller's connection preface once complete, and returns whether it has arrived.
+
+        Raises ProtocolViolation for a wrong preface.
+        """
         caller = self._link.caller
         if self._awaits_preface and len(caller.inbox) >= len(PREFACE):
             if caller.take(len(PREFACE)) != PREFACE:
@@ -140,10 +151,14 @@ class Http2(Session):
         return not self._awaits_preface
 
     def _greet_server(self) -> None:
+        """Sends the server the connection preface, and settings that disable server push."""
         self._link.server.outbox += PREFACE
         self._server.greet({SettingsFrame.ENABLE_PUSH: 0})
 
     def _handle_disconnects(self) -> None:
+        """Reconnects if a fault made the server close, and cancels all calls if the caller has left during a
+        delayed request.
+        """
         if self._link.server.ended and self._server_takes_more:
             if self._reconnecting:
                 self._on_server_going_away(GoAwayFrame(0))
@@ -163,6 +178,7 @@ class Http2(Session):
         return any(call.has_fault for call in self._calls[self._caller].values())
 
     def _should_reconnect(self) -> bool:
+        """Returns whether to replace the server's connection now, which only a fault has kept idle."""
         server = self._link.server
         if server.broken or server.finished or not self._server_takes_more or not self._caller.greeted:
             return False
@@ -222,6 +238,7 @@ class Http2(Session):
                 self._on_request(frame, headers)
 
     def _on_request(self, frame: HeadersFrame, headers: Headers) -> None:
+        """Begins a call for the caller's new stream, or refuses the stream beyond `MAX_STREAMS`."""
         number = frame.stream_id
         if number % 2 == 0:
             raise ProtocolViolation(Code.PROTOCOL_ERROR)
@@ -239,6 +256,7 @@ class Http2(Session):
         call.begin()
 
     def _on_stream_frame(self, leg: Leg, call: Call, frame: Frame, headers: Headers) -> None:
+        """Applies a DATA, HEADERS, WINDOW_UPDATE or RST_STREAM frame to its stream, and wakes the call."""
         stream = self._get_stream(call, leg)
         self._ready[call] = None
         is_open = stream.receiving
@@ -275,6 +293,7 @@ class Http2(Session):
         self._wake(call)
 
     def _on_ping(self, leg: Leg, other: Leg, frame: PingFrame) -> None:
+        """Forwards a PING or its ACK, but answers a PING itself if a fault caused it or too many wait."""
         payload = frame.opaque_data
         if "ACK" in frame.flags:
             if payload in other.pending_pings:
@@ -296,6 +315,7 @@ class Http2(Session):
             other.send(frame)
 
     def _on_connection_frame(self, leg: Leg, frame: Frame) -> None:
+        """Handles a WINDOW_UPDATE, PING, SETTINGS or GOAWAY frame that concerns the whole connection."""
         other = self._server if leg is self._caller else self._caller
         if isinstance(frame, WindowUpdateFrame):
             leg.window += frame.window_increment
@@ -320,6 +340,7 @@ class Http2(Session):
                     other.send(GoAwayFrame(0, 0, frame.error_code, frame.additional_data))
 
     def _send_settings_to_caller(self, settings: dict[int, int]) -> None:
+        """Greets the caller with `settings` or sends them as an update, capping streams at `MAX_STREAMS`."""
         limit = SettingsFrame.MAX_CONCURRENT_STREAMS
         if limit in settings or not self._caller.greeted:
             settings[limit] = min(settings.get(limit, MAX_STREAMS), MAX_STREAMS)
@@ -347,11 +368,13 @@ class Http2(Session):
                 self._remove(call)
 
     def _send_goaway(self, last: int, code: int = Code.NO_ERROR, explanation: bytes = b"") -> None:
+        """Sends the caller a GOAWAY, whose last stream number never exceeds one announced before."""
         self._send_settings_to_caller({})
         self._announced_last = last if self._announced_last is None else min(last, self._announced_last)
         self._caller.send(GoAwayFrame(0, self._announced_last, code, explanation))
 
     def _step_calls(self) -> None:
+        """Advances every call that is ready, no longer blocked, or able to open its queued server stream."""
         if self._generation != self._link.rules.generation:
             self._generation = self._link.rules.generation
             self._ready.update(dict.fromkeys(self._calls[self._caller].values()))
@@ -368,6 +391,7 @@ class Http2(Session):
                 self._step_call(call)
 
     def _step_call(self, call: Call) -> None:
+        """Advances one call, removes the call if it is over, and records which legs block it."""
         if call.caller.number not in self._calls[self._caller]:
             return
         if call.step():
@@ -379,6 +403,7 @@ class Http2(Session):
             self._send_settings_to_caller({})
 
     def _new_call(self, number: int) -> Call:
+        """Creates and registers the call for the caller's stream `number`, and marks the call as ready."""
         call = Call(self._link, Stream(self._caller, number), self._open_stream, self._wake)
         self._latest_number = number
         self._calls[self._caller][number] = call
@@ -395,6 +420,7 @@ class Http2(Session):
         return not self._cancelled or len(self._calls[self._server]) < self._server.max_streams
 
     def _open_stream(self, call: Call) -> Generator[None, None, Stream | None]:
+        """Waits for room at the server and returns a new stream, or None if the server takes no more."""
         while self._server_takes_more and not self._server_has_room():
             self._queued[call] = None
             yield
@@ -404,15 +430,18 @@ class Http2(Session):
         return self._new_server_stream(call)
 
     def _new_server_stream(self, call: Call) -> Stream:
+        """Returns a stream to the server with the next odd number, registered for the call."""
         stream = Stream(self._server, self._next_number)
         self._next_number += 2
         self._calls[self._server][stream.number] = call
         return stream
 
     def _wake(self, call: Call) -> None:
+        """Marks the call as ready, so that `_step_calls` advances it."""
         self._ready[call] = None
 
     def _remove(self, call: Call, code: int = Code.CANCEL) -> None:
+        """Closes the call with the error code, and removes it from both legs and the waiting queues."""
         call.close(code)
         del self._calls[self._caller][call.caller.number]
         if call.server is not None and self._calls[self._server].get(call.server.number) is call:
@@ -425,6 +454,7 @@ class Http2(Session):
             blocked.pop(call, None)
 
     def _get_stream(self, call: Call, leg: Leg) -> Stream:
+        """Returns the call's stream on this leg: the caller's or the server's."""
         stream = call.caller if leg is self._caller else call.server
         assert stream is not None
         return stream

@@ -66,11 +66,13 @@ class Arm64(Architecture):
         return False
 
     def fail_call(self, thread: Thread, error: int) -> None:
+        """Skips the system call that is being entered, and puts `-error` in x0 as its result."""
         registers = thread.registers()
         registers[_X0] = -error
         _skip_call(thread, registers)
 
     def postpone_call(self, thread: Thread) -> list[int]:
+        """Skips the call being entered and rewinds the PC to repeat it. Returns the new registers."""
         registers = thread.registers()
         self.fail_call(thread, errno.ENOSYS)
         registers[_PC] -= 4
@@ -115,6 +117,7 @@ class Arm64(Architecture):
         return bytes(padding) + frame, registers
 
     def read_volatile_sets(self, thread: Thread) -> dict[int, bytes]:
+        """Returns the SVE registers if they are in use, as a system call discards them; otherwise nothing."""
         with suppress(OSError):  # The processor has no scalable vectors.
             vectors = thread.read_set(_SVE, _MAX_SVE_BYTES)
             size, flags = struct.unpack_from("<I8xH", vectors)
@@ -123,10 +126,12 @@ class Arm64(Architecture):
         return {}
 
     def encode_jump(self, source: int, target: int) -> bytes:
+        """Returns a B instruction at offset `source` that jumps to `target`, which must be within reach."""
         assert -self.reach <= target - source < self.reach
         return _pack_instructions(0x14000000 | (target - source) >> 2 & 0x3FFFFFF)
 
     def decode_jump_target(self, image: bytes, site: int) -> int | None:
+        """Returns the target of the B instruction at offset `site`, or None for another instruction."""
         word = _read_word(image, site)
         return site + 4 * ((word & 0x1FFFFFF) - (word & 0x2000000)) if word >> 26 == 0b101 else None
 
@@ -140,6 +145,10 @@ class Arm64(Architecture):
         return Hook(function + 4 if first in (_BTI_C, _BTI_JC) else function)
 
     def relocate_original(self, image: bytes, function: int, at: int) -> bytes:
+        """Returns code for offset `at` that runs the displaced instructions and jumps back.
+
+        If the hooked instruction is PC-relative and no jump, the code makes the system call instead.
+        """
         site = self.find_hook(image, function).site
         kept, at = image[function:site], at + site - function
         if (target := self.decode_jump_target(image, site)) is not None:
@@ -163,14 +172,17 @@ def _skip_call(thread: Thread, registers: list[int]) -> None:
 
 
 def _pack_instructions(*instructions: int) -> bytes:
+    """Returns the instructions as machine code: little-endian 32-bit words."""
     return struct.pack(f"<{len(instructions)}I", *instructions)
 
 
 def _read_word(image: bytes, at: int) -> int:
+    """Returns the little-endian 32-bit word at offset `at`."""
     return int.from_bytes(image[at : at + 4], "little")
 
 
 def _encode_mov(register: int, value: int) -> int:
+    """Returns the MOVZ instruction that loads a 16-bit value into the register."""
     return 0xD2800000 | value << 5 | register
 
 

@@ -60,14 +60,17 @@ class X86_64(Architecture):
     far_jump = b"\xff\x25\0\0\0\0"  # jmp *0(%rip), which changes no register
 
     def is_in_system_call(self, thread: Thread) -> bool:
+        """Returns whether the thread stopped inside a system call, going by `orig_rax`."""
         return thread.registers()[_ORIG_RAX] >= 0
 
     def fail_call(self, thread: Thread, error: int) -> None:
+        """Skips the system call that is being entered, and puts `-error` in rax as its result."""
         registers = thread.registers()
         registers[_ORIG_RAX], registers[_RAX] = -1, -error
         thread.set_registers(registers)
 
     def postpone_call(self, thread: Thread) -> list[int]:
+        """Skips the call being entered and rewinds rip to repeat it. Returns the new registers."""
         registers = thread.registers()
         registers[_ORIG_RAX], registers[_RAX] = -1, registers[_ORIG_RAX]
         registers[_RIP] -= len(_SYSCALL)
@@ -77,6 +80,7 @@ class X86_64(Architecture):
     def prepare_call(
         self, thread: Thread, mask: int, scratch: int, number: int, arguments: Sequence[int]
     ) -> tuple[bytes, list[int]]:
+        """Returns code for `scratch` that makes a system call and recovers, and the registers to run it."""
         registers = thread.registers()
         code = struct.pack("<q", mask) + _SYSCALL + self._build_recovery(registers, mask_address=scratch)
         registers[_RIP], registers[_RAX], registers[_ORIG_RAX] = scratch + _MASK_BYTES, number, -1
@@ -96,13 +100,19 @@ class X86_64(Architecture):
         return unmask + _encode_loads(restored) + self.far_jump + struct.pack("<q", resumed[_RIP])
 
     def encode_jump(self, source: int, target: int) -> bytes:
+        """Returns a five-byte relative JMP at offset `source` that leads to `target`."""
         return b"\xe9" + struct.pack("<i", target - source - self.jump_bytes)
 
     def decode_jump_target(self, image: bytes, site: int) -> int | None:
+        """Returns the target of the five-byte JMP at offset `site`, or None for another instruction."""
         opcode, distance = struct.unpack_from("<ci", image, site)
         return site + self.jump_bytes + int(distance) if opcode == b"\xe9" else None
 
     def relocate_original(self, image: bytes, function: int, at: int) -> bytes:
+        """Returns code for offset `at` that runs the function's displaced prologue and jumps back.
+
+        Raises KernelRefused for an unknown instruction.
+        """
         prologue, moved = image[function : function + 32], 0
         while moved < self.jump_bytes:
             instruction = next((movable for movable in _MOVABLE if prologue.startswith(movable, moved)), None)
@@ -115,4 +125,5 @@ class X86_64(Architecture):
 
 
 def _encode_loads(values: dict[int, int]) -> bytes:
+    """Returns MOVABS instructions that load each register with its 64-bit value."""
     return b"".join(_MOVABS[register] + struct.pack("<q", value) for register, value in values.items())

@@ -36,12 +36,14 @@ class FlipBits(Effect):
         self.problem = "" if done else f"no file with data matches {path} on its volumes"
 
     def begin(self) -> None:
+        """Flips the first bits now or, if some were flipped before, only schedules the next round."""
         if self.problem:
             self.wake(time.monotonic())
         else:
             self._schedule(time.monotonic())
 
     def wake(self, now: float) -> None:
+        """Flips the configured number of bits in randomly chosen files, and schedules the next round."""
         with ExitStack() as stack:
             files = list(islice(self._open_files(stack), MAX_FILES))
             bits_left = self._bits
@@ -54,6 +56,7 @@ class FlipBits(Effect):
         self._schedule(now)
 
     def _schedule(self, now: float) -> None:
+        """Sets the next round: after `RETRY_S` while there is a problem, else after `every_s` or never."""
         self.wake_at = now + (RETRY_S if self.problem else self._every_s or float("inf"))
 
     def _flip(self, path: str, file: int) -> bool:
@@ -83,6 +86,7 @@ class FlipBits(Effect):
         return False
 
     def _open_files(self, stack: ExitStack) -> Iterator[tuple[str, int]]:
+        """Yields the path and a writable descriptor of each matching file in the container's volumes."""
         for volume in self._volumes:
             with suppress(OSError):
                 top = _open(stack, f"/proc/{self.process}/root", os.O_DIRECTORY)
@@ -91,6 +95,7 @@ class FlipBits(Effect):
                 yield from self._walk(stack, volume, top)
 
     def _walk(self, stack: ExitStack, volume: str, top: int) -> Iterator[tuple[str, int]]:
+        """Yields the path and a writable descriptor of each matching regular file on one volume's mount."""
         for folder, folders, names, directory in islice(os.fwalk(dir_fd=top), MAX_DIRECTORIES):
             folders.sort()
             for name in sorted(names):
@@ -104,11 +109,13 @@ class FlipBits(Effect):
 
 
 def _open(stack: ExitStack, name: str, flags: int, directory: int | None = None) -> int:
+    """Opens `name`, relative to `directory` if given, and returns a descriptor that `stack` closes."""
     descriptor = os.open(name, flags, dir_fd=directory)
     stack.callback(os.close, descriptor)
     return descriptor
 
 
 def _read_mount_id(descriptor: int) -> str:
+    """Returns the `mnt_id` line of the descriptor's fdinfo, which identifies its mount."""
     with open(f"/proc/self/fdinfo/{descriptor}", encoding="ascii") as info:
         return next(line for line in info if line.startswith("mnt_id"))

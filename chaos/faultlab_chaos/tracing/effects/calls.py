@@ -67,6 +67,7 @@ class FileCalls(Effect):
         return True
 
     def after_call(self, call: Call, result: int) -> None:
+        """Counts the call as delayed or, if it returned an error, as affected, and then clears `problem`."""
         if self.delay_s:
             self.counters["delays"] += 1
             self.counters["delaySeconds"] += self.delay_s + (call.late_s or 0.0)
@@ -90,9 +91,11 @@ class WatchCalls(Effect):
         self._path = path
 
     def selects(self, call: Call) -> bool:
+        """Returns whether the call is on a file that matches the watched path."""
         return matches_path(call.path, self._path)
 
     def after_call(self, call: Call, result: int) -> None:
+        """Adds the call, its duration and any errno to the counters for its kind of call."""
         names = {name for name, numbers in _CALLS.items() if call.number in numbers}
         with suppress(OSError):
             names.update(["fsync"] if call.syncs else [])
@@ -111,9 +114,11 @@ class NoDescriptors(Effect):
     error = errno.EMFILE
 
     def selects(self, call: Call) -> bool:
+        """Returns True for every intercepted call except an fcntl that duplicates no descriptor."""
         return call.number != syscalls.FCNTL or call.arguments[1] in (fcntl.F_DUPFD, fcntl.F_DUPFD_CLOEXEC)
 
     def after_call(self, _call: Call, result: int) -> None:
+        """Counts the call as affected, and clears `problem`, if it failed with the injected error."""
         if result == -self.error:
             self.counters["affected"] += 1
             self.problem = ""

@@ -33,11 +33,13 @@ class _Hogs(Effect):
         self._sampled_at = 0.0
 
     def wake(self, now: float) -> None:
+        """Updates the counters for the time since the last sample, and schedules the next sample."""
         self.counters["seconds"] += now - self._sampled_at
         self._sample(now - self._sampled_at)
         self._sampled_at, self.wake_at = now, now + (FIRST_SAMPLE_S if self.problem else SAMPLE_S)
 
     def end(self) -> None:
+        """Takes a last sample, and then kills and reaps the child processes."""
         if self._hogs:
             self.wake(time.monotonic())
         while self._hogs:
@@ -50,6 +52,7 @@ class _Hogs(Effect):
             os.close(handle)
 
     def _sample(self, elapsed_s: float, /) -> None:
+        """Updates the counters and `problem` for the last `elapsed_s` seconds. Subclasses implement this."""
         raise NotImplementedError
 
     def _spawn(self, work: Callable[[], None]) -> None:
@@ -95,12 +98,14 @@ class CpuHogs(_Hogs):
         self._used_s: dict[int, float] = {}
 
     def begin(self) -> None:
+        """Starts one busy process for each core, rounded up, and divides the load evenly among them."""
         self._meter.read_s()
         count = math.ceil(self._cores)
         for _ in range(count):
             self._spawn(lambda: _burn_cpu(self._cores / count))
 
     def _sample(self, _elapsed_s: float) -> None:
+        """Updates the CPU time of the hogs and the container, and clears `problem` once the hogs have run."""
         for hog in self._hogs:
             with suppress(OSError):
                 self._used_s[hog] = read_cpu_seconds(hog)
@@ -125,16 +130,19 @@ class MemoryHog(_Hogs):
         self._kills_before = self._own_bytes = 0
 
     def begin(self) -> None:
+        """Records the OOM kills so far as a baseline, and starts the process that occupies the memory."""
         self._kills_before, self._own_bytes = self._oom_kills.count(), _read_anonymous_bytes(os.getpid())
         self._spawn(lambda: _occupy_memory(self._size))
 
     def on_exit(self, exit_code: int) -> None:
+        """Counts the container's exit as an OOM kill if it was by SIGKILL and the kill count has risen."""
         # A kill that was counted before, such as the hog's, does not explain this exit.
         new_kills = self._oom_kills.count() - self._kills_before - self.counters["hogKills"]
         if exit_code in (-signal.SIGKILL, 128 + signal.SIGKILL) and new_kills > 0:
             self.counters["memberKills"], self.problem = 1, ""
 
     def _sample(self, elapsed_s: float) -> None:
+        """Adds up the memory taken, and clears `problem` once the hog has 90 % of it or was OOM-killed."""
         resident = sum(map(_read_anonymous_bytes, self._hogs))
         taken = max(0, resident - self._own_bytes)
         kills = self._oom_kills.count() - self._kills_before  # Each time, to tell a sidecar's kills apart.
@@ -147,10 +155,12 @@ class MemoryHog(_Hogs):
 
 
 def _read_anonymous_bytes(process: int) -> int:
+    """Returns the process's resident anonymous memory (`RssAnon`), or 0 if none is reported."""
     return int(read_status(process).get("RssAnon", "0").split()[0]) * 1024
 
 
 def _write(path: str, text: str) -> None:
+    """Appends `text` to the file as one line."""
     with open(path, "a", encoding="ascii") as file:
         file.write(f"{text.strip()}\n")
 
@@ -177,6 +187,7 @@ def _burn_cpu(share: float) -> None:
 
 
 def _occupy_memory(size: int) -> None:
+    """Maps `size` bytes and writes to each page every second. Never returns."""
     memory = mmap.mmap(-1, size, mmap.MAP_PRIVATE)
     while True:  # Again and again, so that the pages are not swapped out.
         for offset in range(0, size, mmap.PAGESIZE):

@@ -25,9 +25,11 @@ class PauseAtStart(Effect):
     """
 
     def begin(self) -> None:
+        """Pauses the container now, unless it has yet to execute its program."""
         self.on_exec()
 
     def on_exec(self) -> None:
+        """Holds the container's threads once the process no longer waits to execute its program."""
         self.holding = not awaits_exec(self.process)
 
     def end(self) -> None:
@@ -48,6 +50,7 @@ class Kill(Effect):
         self.hides_exit = hides_exit
 
     def begin(self) -> None:
+        """Sends the configured signal to the container's process."""
         os.kill(self.process, self._signal)
 
 
@@ -71,11 +74,13 @@ class Throttle(Effect):
         self._seen_stopped = False
 
     def begin(self) -> None:
+        """Joins the container's active throttles; the first of them times the periods for all."""
         self._active.append(self)
         if len(self._active) == 1:
             self._take_lead()
 
     def end(self) -> None:
+        """Leaves the active throttles and, if this throttle timed the periods, hands over to the next."""
         was_leader = self._active[0] is self
         self._active.remove(self)
         if was_leader and self._active:
@@ -102,12 +107,15 @@ class Throttle(Effect):
 
     @property
     def _total_share(self) -> float:
+        """The share of time for which all active throttles together stop the threads."""
         return 1 - math.prod(1 - throttle._share for throttle in self._active)
 
     def _take_lead(self) -> None:
+        """Makes this throttle time the periods: resets its CPU meter, and begins a period."""
         self._meter.read_s()
         self._begin_period(time.monotonic())
 
     def _begin_period(self, now: float) -> None:
+        """Stops the threads, and schedules their release after the total share plus any time owed."""
         self._period_began = now
         self.holding, self.wake_at = True, now + max(0.001, self._total_share * PERIOD_S + self._owed_s)

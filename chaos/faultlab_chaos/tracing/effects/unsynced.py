@@ -89,14 +89,17 @@ class LoseUnsynced(Effect):
         self.intercepts = frozenset({*self._before, *self._after})
 
     def begin(self) -> None:
+        """Schedules the first scan of the container for as soon as calls are intercepted."""
         # Not now: a mapping could be made between the scan and the first intercepted call.
         self.wake_at = 0.0
 
     def wake(self, now: float) -> None:
+        """Scans for mappings and rings that no call has shown, and schedules the next scan."""
         self._scan()
         self.wake_at = now + max(_SCAN_EVERY_S, (time.monotonic() - now) / _MAX_SCAN_SHARE)
 
     def selects(self, call: Call) -> bool:
+        """Returns whether an intercepted call may write, truncate, sync or map a file."""
         address, length, protection, flags, *_ = call.arguments
         if call.number in _WRITES:
             return bool(call.path)  # Any path: a recorded file may have been renamed since.
@@ -111,6 +114,7 @@ class LoseUnsynced(Effect):
         return True
 
     def before_call(self, call: Call) -> None:
+        """Runs the call's entry handler, and stops following all files after an unexpected OSError."""
         # A thread that has ended inside a call leaves these behind, and its id may be used again.
         self._syncing.pop(call.thread, None)
         self._writing.pop(call.thread, None)
@@ -122,6 +126,7 @@ class LoseUnsynced(Effect):
                 self._leave_all_alone(UNREADABLE)
 
     def after_call(self, call: Call, result: int) -> None:
+        """Runs the call's exit handler, and treats all recorded writes as durable after an OSError."""
         try:
             if call.number in self._after:
                 self._after[call.number](call, result)
@@ -129,6 +134,7 @@ class LoseUnsynced(Effect):
             self._log.keep_all()
 
     def on_exit(self, exit_code: int) -> None:
+        """Undoes the unsynced writes after a non-zero exit, and records the losses as damage."""
         if exit_code == 0:
             return
         self.counters["crashes"] += 1
@@ -143,11 +149,13 @@ class LoseUnsynced(Effect):
             )
 
     def end(self) -> None:
+        """Treats all recorded writes as durable, so that nothing is undone after the fault."""
         self._log.keep_all()
 
     # Writes.
 
     def _before_write(self, call: Call) -> None:
+        """Records a write in the undo log if it can be undone, and notes a synchronous write as a sync."""
         write, inode = requests.parse_write(call), read_inode(call.link)
         if write.synchronous:
             self._syncing[call.thread] = inode, None
@@ -155,6 +163,7 @@ class LoseUnsynced(Effect):
             self._writing[call.thread] = {0: entry}
 
     def _after_write(self, call: Call, result: int) -> None:
+        """Shortens the log entry of a partial or failed write, and makes a synchronous write durable."""
         for entry in self._writing.pop(call.thread, {}).values():
             if result < entry.length:
                 self._log.shorten(entry, max(result, 0))
@@ -178,6 +187,7 @@ class LoseUnsynced(Effect):
                 entries[index] = entry
 
     def _after_io_submit(self, call: Call, accepted: int) -> None:
+        """Empties the log entries of the asynchronous writes that io_submit did not accept."""
         for index, entry in self._writing.pop(call.thread, {}).items():
             if index >= accepted:
                 self._log.shorten(entry, 0)
@@ -214,6 +224,10 @@ class LoseUnsynced(Effect):
         return True
 
     def _record(self, inode: Inode, write: Write) -> Entry | None:
+        """Adds a write to the undo log and returns its entry.
+
+        After an OSError, treats the file's writes as durable and returns None.
+        """
         try:
             return self._log.record(inode, write)
         except OSError as error:
@@ -225,6 +239,7 @@ class LoseUnsynced(Effect):
     # Changes of a file's size.
 
     def _resize(self, file: str, size: int) -> None:
+        """Tells the undo log that a file is about to grow, or forgets the file's entries if it shrinks."""
         inode = read_inode(file)
         if size >= os.stat(file).st_size:
             self._log.allow_size(inode, size)
@@ -232,12 +247,14 @@ class LoseUnsynced(Effect):
             self._log.start_over(inode)
 
     def _before_truncate(self, call: Call) -> None:
+        """Records the new size of the file at the call's path, or keeps all writes if it is not found."""
         try:
             self._resize(requests.read_path_argument(call), call.arguments[1])
         except FileNotFoundError:  # It may lead through a link that only the container can follow.
             self._log.keep_all()
 
     def _before_fallocate(self, call: Call) -> None:
+        """Records the growth that fallocate causes, or forgets the entries if data may change."""
         _, mode, offset, length, *_ = call.arguments
         if mode & 0xFFFFFFFF == 0:
             self._log.allow_size(read_inode(call.link), offset + length)
@@ -245,15 +262,18 @@ class LoseUnsynced(Effect):
             self._log.start_over(read_inode(call.link))
 
     def _after_open(self, call: Call, result: int) -> None:
+        """Forgets the log entries of a file that a successful open has truncated."""
         if result >= 0:
             self._log.start_over(read_inode(OpenFile(call.thread, result).link))
 
     # Syncs.
 
     def _before_fsync(self, call: Call) -> None:
+        """Remembers the file and the latest recorded write, which is as far as this sync will cover."""
         self._syncing[call.thread] = read_inode(call.link), self._log.latest
 
     def _after_sync(self, call: Call, result: int) -> None:
+        """Marks the writes that the thread's sync covered as durable, if the call succeeded."""
         covered = self._syncing.pop(call.thread, None)
         if covered is not None and result >= 0:
             self._log.keep(*covered)
@@ -276,6 +296,7 @@ class LoseUnsynced(Effect):
                         self._log.keep_range(inode, byte_range)
 
     def _before_syncfs(self, call: Call) -> None:
+        """Marks the writes of all files that may be on the synced file system as durable."""
         for inode, _, link in self._log.list_files():
             if file_systems.may_share_file_system(call.link, link):
                 self._log.keep(inode)
@@ -283,10 +304,15 @@ class LoseUnsynced(Effect):
     # io_uring.
 
     def _before_ring_setup(self, call: Call) -> None:
+        """Stops following all files if the new io_uring uses SQPOLL, whose requests need no system call."""
         if requests.read_setup_flags(call) & rings.SETUP_SQPOLL:
             self._leave_all_alone(IO_URING)
 
     def _before_ring_enter(self, call: Call) -> None:
+        """Applies the syncs pending in an io_uring, and stops following the files that the ring changes.
+
+        Stops following all files if the ring cannot be read.
+        """
         if self._all_left_alone:
             return
         found = rings.read_pending_requests(call)
@@ -303,6 +329,7 @@ class LoseUnsynced(Effect):
     # Mappings.
 
     def _after_mmap(self, call: Call, address: int) -> None:
+        """Records a new shared mapping of a file, and marks the file's writable mapped range as durable."""
         _, length, protection, _, descriptor, offset = call.arguments
         file = OpenFile(call.thread, descriptor & 0xFFFFFFFF)
         if address < 0 or not file.path:
@@ -315,6 +342,7 @@ class LoseUnsynced(Effect):
             self._leave_mapped_range_alone(inode)
 
     def _after_change_of_mapping(self, call: Call, result: int) -> None:
+        """Marks the known mappings as outdated after munmap, or rescans after another successful change."""
         if call.number in _MUNMAP:
             self._mappings.outdated = True
         elif result >= 0:
@@ -369,6 +397,7 @@ class LoseUnsynced(Effect):
         self._report_open_files()
 
     def _report_open_files(self) -> None:
+        """Reports every matching file that the container has open for writing as unfollowed."""
         for process in read_process_tree(self.process):
             for file in syscalls.list_open_files(process):
                 with suppress(OSError):
@@ -376,6 +405,7 @@ class LoseUnsynced(Effect):
                         self._report_unfollowed(read_inode(file.link), file.path, self._all_left_alone)
 
     def _report_unfollowed(self, inode: Inode, path: str, reason: str) -> None:
+        """Counts a matching file as unfollowed, and reports its path once, with the reason."""
         if not matches_path(path, self._path):
             return
         self.problem = ""  # The fault does all that it can. Whether that is enough is for the judge to say.
@@ -392,6 +422,7 @@ class LoseUnsynced(Effect):
 def _index_by_call_number(
     *handlers: tuple[frozenset[int], Callable[..., None]],
 ) -> dict[int, Callable[..., None]]:
+    """Returns a dict from system call number to handler, given each handler's set of numbers."""
     by_number: dict[int, Callable[..., None]] = {}
     for call_numbers, handler in handlers:
         by_number.update(dict.fromkeys(call_numbers, handler))

@@ -31,6 +31,7 @@ def may_share_file_system(one: str, other: str) -> bool:
 
 
 def _read_file_system_type(path: str) -> int:
+    """Returns the magic number of the path's file system, which is `f_type` of statfs(2)."""
     status = (ctypes.c_ulong * 16)()  # struct statfs, which begins with f_type
     if _libc.statfs(os.fsencode(path), status):
         number = ctypes.get_errno()

@@ -70,6 +70,7 @@ class KnownMappings:
             self.add(mapping)
 
     def add(self, mapping: Mapping) -> None:
+        """Records a mapping's addresses and, if it is writable, widens its file's range in `writable`."""
         self._addresses.add((mapping.address, mapping.address + mapping.length))
         if mapping.writable and not mapping.path.endswith(" (deleted)"):
             inode = mapping.resolve_inode()

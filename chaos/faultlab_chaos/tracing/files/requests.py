@@ -117,15 +117,21 @@ def _make_write(file: OpenFile, offset: int | None, length: int, flags: int = 0)
 
 
 def _sum_vector_lengths(thread: int, address: int, count: int) -> int:
+    """Returns the total length of the `count` iovec buffers listed at `address` in the thread's memory."""
     vectors = _read(thread, address, 16 * min(count & 0xFFFFFFFF, _MAX_VECTORS))
     return sum(length for (length,) in struct.iter_unpack("8xQ", vectors))
 
 
 def _read_number(thread: int, address: int) -> int:
+    """Returns the signed 64-bit integer at `address` in the thread's memory."""
     return int.from_bytes(_read(thread, address, 8), "little", signed=True)
 
 
 def _read(thread: int, address: int, length: int, min_length: int | None = None) -> bytes:
+    """Returns up to `length` bytes of the thread's memory.
+
+    Raises OSError (EFAULT) for fewer than `min_length` bytes, which defaults to `length`.
+    """
     with open(f"/proc/{thread}/mem", "rb", buffering=0) as memory:
         try:
             content = os.pread(memory.fileno(), length, syscalls.strip_tag(address))

@@ -34,6 +34,7 @@ class Entry:
 
     @property
     def end(self) -> int:
+        """The file offset just past the last written byte."""
         return self.offset + self.length
 
 
@@ -56,6 +57,7 @@ class _File:
 
     @property
     def size(self) -> int:
+        """The file's current size in bytes, read from the kernel."""
         return os.fstat(self.descriptor).st_size
 
     @property
@@ -185,6 +187,7 @@ class UndoLog:
             self.keep(inode)
 
     def keep_all(self) -> None:
+        """Treats the recorded writes of all files as durable."""
         for inode in list(self._files):
             self.keep(inode)
 

@@ -34,6 +34,7 @@ def choose(fault: ClockFault, scope: Scope, others: tuple[ClockFault, ...]) -> N
 
 
 def get_targets(fault: ClockFault) -> frozenset[str]:
+    """Returns the names of the members that were chosen for the fault."""
     return frozenset(fault.status.targets)
 
 
@@ -88,6 +89,7 @@ def _describe_heal(fault: ClockFault) -> str:
 
 
 def _describe(fault: ClockFault) -> str:
+    """Returns how the fault changes the clocks, such as `wall time is 100 ppm too fast`."""
     spec = fault.spec
     if spec.jump:
         deviation = f"{spec.jump} off"

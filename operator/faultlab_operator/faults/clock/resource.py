@@ -27,6 +27,7 @@ _JUMP_CEL: Final = PATTERN.replace("^", "^-?").replace("\\", "\\\\")
 
 
 def _default_clocks() -> list[ClockName]:
+    """Returns the default of `clocks`: only the wall clock."""
     return ["wall"]
 
 
@@ -74,6 +75,7 @@ class ClockFaultSpec(TriggeredSpec):
 
     @property
     def jump_ms(self) -> int:
+        """The jump in milliseconds: negative for a backward jump, and 0 without a jump."""
         if self.jump is None:
             return 0
         ahead_ms = round(Duration(self.jump.removeprefix("-")).ms)
@@ -118,4 +120,5 @@ class ClockFault(FaultResource):
 
     @property
     def refutation(self) -> str:
+        """The evidence that another container of a target kept serving, or an empty string."""
         return self.status.still_serving.describe() if self.status.still_serving else ""

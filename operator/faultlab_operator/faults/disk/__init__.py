@@ -9,6 +9,7 @@ from faultlab_operator.faults.traced.counters import get_targets, measure, prove
 
 
 def _make_spec(members: list[str], **action: object) -> dict[str, Any]:
+    """Returns the spec of a DiskFault that applies `action` to the named members."""
     return {"target": {"members": members}, "action": action}
 
 

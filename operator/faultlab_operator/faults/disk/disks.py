@@ -50,6 +50,7 @@ def injections(fault: DiskFault, pods: Mapping[str, PodLocation]) -> dict[str, A
 def _make_injection(
     fault: DiskFault, refs: tuple[PodRef, ...], pods: Mapping[str, PodLocation]
 ) -> DiskInjection:
+    """Translates the fault's action into the agent's disk injection for the pods in `refs`."""
     spec, status, action = fault.spec, fault.status, fault.spec.action
     common = DiskInjection(
         fault.id,
@@ -78,6 +79,7 @@ def _make_injection(
 
 
 def choose_verb(fault: DiskFault) -> Verb:
+    """Returns the words that describe the fault's action, such as `delays the fsync calls of`."""
     spec, action = fault.spec, fault.spec.action
     calls = f"{f'{spec.percent} % of ' if spec.percent else ''}the {'/'.join(spec.affected_calls)} calls of"
     if action.slow:

@@ -110,14 +110,17 @@ class DiskFaultSpec(TriggeredSpec):
 
     @property
     def affected_calls(self) -> tuple[CallName, ...]:
+        """The kinds of file call to affect: `write` for a full disk, else `calls`, by default `fsync`."""
         return ("write",) if self.action.full else tuple(dict.fromkeys(self.calls or ("fsync",)))
 
     @property
     def error(self) -> str | None:
+        """The name of the errno that calls fail with (ENOSPC for a full disk), or None if none fail."""
         return "ENOSPC" if self.action.full else self.action.error
 
     @property
     def restart_cause(self) -> str:
+        """The likely cause of a restart under errors or flipped bits; empty for the other actions."""
         return "it probably exited because of the disk errors" if self.error or self.action.flip_bits else ""
 
 
@@ -162,6 +165,7 @@ class DiskFaultStatus(CountedStatus):
     )
 
     def list_unfollowed(self, member: str) -> list[UnfollowedFile]:
+        """Returns the member's files whose unsynced writes the lab cannot follow."""
         return [file for file in self.unfollowed if file.member == member]
 
     def record(self, state: InjectionState) -> None:
@@ -195,6 +199,7 @@ class DiskFault(CountedFault):
 
     @property
     def power_failures(self) -> tuple[PowerFailure, ...]:
+        """What `loseUnsynced` did to each measured member; empty for the other actions."""
         if not self.spec.action.lose_unsynced:
             return ()
         return tuple(
@@ -205,6 +210,7 @@ class DiskFault(CountedFault):
         )
 
     def _make_power_failure(self, member: str) -> PowerFailure:
+        """Sums up a member's crashes, lost writes and unfollowed files from its counters."""
         totals = self.status.sum_counters(member)
         # What a container writes after its restart does not make up for the crash before it.
         followed = totals["followedCrashes" if totals["crashes"] else "followedFiles"]
@@ -220,6 +226,7 @@ class DiskFault(CountedFault):
         )
 
     def describe(self, member: str) -> str:
+        """Describes the measured effect on a member, and names a file whose writes cannot be followed."""
         files = self.status.list_unfollowed(member)
         if not files:
             return super().describe(member)

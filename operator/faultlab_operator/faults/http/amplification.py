@@ -32,6 +32,7 @@ class _CallCounts(NamedTuple):
 
     @property
     def ratio(self) -> float:
+        """The number of calls for each request of the load."""
         return self.calls / self.requests
 
 
@@ -114,6 +115,7 @@ def _count_calls(calls: CallsRecord, run: JudgedRun, period: NamedPeriod) -> _Ca
 
 
 def _count_baseline_calls(calls: CallsRecord, run: JudgedRun, baseline: NamedPeriod) -> _CallCounts:
+    """Counts the calls and requests of the baseline period. Raises _NotCounted if there are too few."""
     usual = _count_calls(calls, run, baseline)
     if min(usual.calls, usual.requests) < MIN_SAMPLE:
         raise _NotCounted(

@@ -43,6 +43,7 @@ def explain_none_affected(counts: HttpCounts, path: str | None = None) -> str:
 
 
 def _explain_none_seen(counts: HttpCounts, port: str) -> str:
+    """Returns the likely reason why the relays saw no request on the port, for the user."""
     if counts.tls_connections:
         return f"the connections to {port} use TLS, which the fault cannot read; use a port without TLS"
     if counts.other_connections:

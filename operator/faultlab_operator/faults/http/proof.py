@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 
 
 async def measure(agents: "Agents", fault: HttpFault, scope: Scope) -> None:
+    """Updates the fault's status with the current caller addresses and the relays' latest counts."""
     update_addresses(fault, scope)
     await _collect(agents, fault, scope)
 
@@ -81,6 +82,7 @@ async def _collect(agents: "Agents", fault: HttpFault, scope: Scope) -> list[Inj
 
 
 def _summarize(status: HttpFaultStatus) -> None:
+    """Fills in the status's request totals and descriptions from the relays' counts, if there are any."""
     if (counts := status.http_counts) is not None:
         status.requests = RequestCounts(seen=counts.seen, matched=counts.matched, affected=counts.affected)
         status.measured = describe_requests(counts)

@@ -224,6 +224,7 @@ class HttpFaultSpec(TargetedSpec):
 
     @property
     def on_links(self) -> bool:
+        """Always True: the fault acts on the pod's network, which all its containers share."""
         return True
 
 
@@ -254,6 +255,7 @@ class RelayCount(Model):
     lost: bool = Field(description="Whether the relay or its agent ended unexpectedly.")
 
     def to_report(self) -> RelayReport:
+        """Converts the stored counts back to the agent's `RelayReport`."""
         return msgspec.convert(self.wire(), RelayReport)
 
 
@@ -290,10 +292,12 @@ class HttpFaultStatus(TargetedStatus):
 
     @property
     def shown(self) -> str:
+        """The abbreviated names of the target pods for messages, or an empty string before the choice."""
         return join_names(abbreviate_names(self.targets)) if self.targets else ""
 
     @property
     def http_counts(self) -> HttpCounts | None:
+        """The sum of all relays' counts, or None if no relay has reported."""
         return sum_reports([(relay.pod, relay.to_report()) for relay in self.relays]) if self.relays else None
 
 
@@ -315,6 +319,7 @@ class HttpFault(FaultResource):
 
     @property
     def interruption(self) -> Interruption | None:
+        """The interruption that a lost relay caused, or None if no relay was lost."""
         counts = self.status.http_counts
         if counts is None or not counts.lost:
             return None

@@ -15,6 +15,7 @@ _MAX_DISPLAYED_PATH = 100
 
 
 def make_match(spec: HttpFaultSpec, caller_addresses: Sequence[str]) -> HttpMatch:
+    """Returns the relay's conditions for a request; addresses apply only if the spec names callers."""
     match = spec.match or Match()
     callers = None if spec.callers is None else tuple(caller_addresses)
     return HttpMatch(match.method, match.path, match.headers or {}, callers, spec.probes)
@@ -49,12 +50,14 @@ def make_effects(spec: HttpFaultSpec) -> HttpEffects:
 
 
 def make_rule(fault: HttpFault) -> HttpRule:
+    """Returns the relay's rule for the fault, with the caller addresses and seed from its status."""
     spec, status = fault.spec, fault.status
     match = make_match(spec, status.caller_addresses)
     return HttpRule(fault.id, make_effects(spec), match, spec.stage, spec.percent, status.seed or 0)
 
 
 def _get_grpc_status_number(spec: HttpFaultSpec) -> int | None:
+    """Returns the spec's gRPC status as a number, even if given by name, or None if it has none."""
     return GRPC_STATUSES.index(spec.grpc_status) if isinstance(spec.grpc_status, str) else spec.grpc_status
 
 
@@ -98,6 +101,7 @@ def describe_match(spec: HttpFaultSpec) -> str:
 
 
 def _list_details(spec: HttpFaultSpec) -> list[str]:
+    """Returns short phrases for the fault's effects, such as `status 503` or `a patched body`."""
     details: list[str] = []
     if spec.delay is not None:
         jitter = f" ± {spec.delay.jitter}" if spec.delay.jitter else ""

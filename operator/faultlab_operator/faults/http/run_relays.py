@@ -84,6 +84,7 @@ class RunRelays:
         self._is_closed = False
 
     def restore(self, earlier: RunRecord) -> None:
+        """Adopts the call counts of an earlier record of the run, which then take precedence."""
         self._earlier_calls = earlier.calls
 
     def start(self) -> None:
@@ -100,9 +101,11 @@ class RunRelays:
         return self._context.clock.monotonic() < self._started_s + MAX_WAIT_S
 
     def add_to_record(self, record: RunRecord) -> RunRecord:
+        """Returns the run's record with the call counts: the restored ones, or else the current ones."""
         return replace(record, calls=self._earlier_calls or self.to_records())
 
     def to_records(self) -> tuple[CallsRecord, ...]:
+        """Returns a record of the relays' readings for each entry that counts calls."""
         return tuple(
             CallsRecord(entry.planned.entry, entry.calls, tuple(entry.readings), tuple(sorted(entry.lost)))
             for entry in self._entries
@@ -143,6 +146,7 @@ class RunRelays:
                 entry.add_reading(plan, [state for state in states if state.id == entry.planned.fault.id])
 
     async def _renew_forever(self) -> None:
+        """Calls `renew` every `INTERVAL_S` seconds to keep the relays in place, until cancelled."""
         while True:
             await self.renew()
             await asyncio.sleep(INTERVAL_S)

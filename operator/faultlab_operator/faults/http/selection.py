@@ -77,6 +77,7 @@ def update_addresses(fault: HttpFault, scope: Scope) -> None:
 
 
 def _collect_addresses(names: Iterable[str], scope: Scope) -> list[str]:
+    """Returns the sorted IP addresses of the named pods that are in scope, at most `MAX_ADDRESSES`."""
     found: set[str] = set()
     for name in names:
         if name in scope.pods:
@@ -85,6 +86,7 @@ def _collect_addresses(names: Iterable[str], scope: Scope) -> list[str]:
 
 
 def _iter_caller_names(spec: HttpFaultSpec, scope: Scope) -> Iterator[str]:
+    """Yields the pods that `spec.callers` selects by name, as the load or by labels."""
     if (callers := spec.callers) is None:
         return
     yield from callers.members or ()
@@ -94,6 +96,7 @@ def _iter_caller_names(spec: HttpFaultSpec, scope: Scope) -> Iterator[str]:
 
 
 def _check_callers(spec: HttpFaultSpec, scope: Scope) -> None:
+    """Raises Refusal if `callers` names unknown members or labels, or NotYet if the load is missing."""
     if (callers := spec.callers) is None:
         return
     if callers.load and not scope.load_pods:

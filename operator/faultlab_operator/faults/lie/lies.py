@@ -53,10 +53,12 @@ def choose(fault: LieFault, scope: Scope, others: tuple[LieFault, ...]) -> None:
 
 
 def choose_verb(fault: LieFault) -> Verb:
+    """Returns the words that describe the lie, as in `makes a and b stay silent`."""
     return Verb("make", "makes", "made", _MANNERS[fault.spec.lie])
 
 
 def get_targets(fault: LieFault) -> frozenset[str]:
+    """Returns the names of the members that were chosen to lie."""
     return frozenset(fault.status.targets)
 
 
@@ -92,6 +94,7 @@ async def prove(agents: "Agents", fault: LieFault, scope: Scope, active: bool) -
 
 
 def _prove_stopped(fault: LieFault, still_lying: Iterable[str], ended: Iterable[InjectionState]) -> Proof:
+    """Returns a proof that holds if no member still has the order and no ended order reports a problem."""
     remaining = [f"{name} still has the order to lie" for name in still_lying]
     remaining += [f"{state.pod.name}: {state.message}" for state in ended if state.message]
     return Proof(not remaining, "; ".join(remaining) or f"no order to lie is left on {fault.status.shown}")

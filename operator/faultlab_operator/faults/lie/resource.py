@@ -25,6 +25,7 @@ class LieStatus(TargetedStatus):
 
     @property
     def shown(self) -> str:
+        """The liars' names as a phrase such as `a and b`, or an empty string before the choice."""
         # The names are in the middle of a sentence: "makes a and b stay silent".
         return join_names(self.targets) if self.targets else ""
 

@@ -19,6 +19,7 @@ def _make_nemesis_fault(effect: str, *values: Any) -> NemesisFault:
 
 
 def _make_edge_spec(source: str, target: str) -> dict[str, Any]:
+    """Returns the part of a NetworkFault's spec that selects the link between two named members."""
     return {"of": {"members": [source]}, "towards": {"members": [target]}}
 
 

@@ -23,6 +23,7 @@ class ClusterAddresses(NamedTuple):
 
     @property
     def everything(self) -> AddressSet:
+        """The union of the addresses of all owners in the cluster."""
         found = AddressSet()
         for addresses in self.owners.values():
             found |= addresses
@@ -77,17 +78,20 @@ async def read(services: "Services") -> ClusterAddresses:
 
 
 def _iter_node_addresses(node: Object) -> Iterator[str]:
+    """Yields the node's internal and external IP addresses."""
     for address in (node.get("status") or {}).get("addresses") or ():
         if address["type"] in ("InternalIP", "ExternalIP"):
             yield address["address"]
 
 
 def _iter_endpoint_addresses(endpoints: Object) -> Iterator[str]:
+    """Yields the addresses of all endpoints in an EndpointSlice."""
     for endpoint in endpoints.get("endpoints") or ():
         yield from endpoint["addresses"]
 
 
 def _iter_service_addresses(service: Object) -> Iterator[str]:
+    """Yields a Service's cluster, external and load balancer IPs; some may be empty or `None`."""
     spec = service["spec"]
     yield from spec.get("clusterIPs") or [spec.get("clusterIP") or ""]
     yield from spec.get("externalIPs") or ()

@@ -43,6 +43,7 @@ class Share(Model):
 
     @property
     def chance(self) -> float:
+        """The `percent` as a probability between 0 and 1."""
         return float(self.percent) / 100
 
     def __str__(self) -> str:
@@ -68,6 +69,7 @@ class Delay(Share):
     )
 
     def effect(self) -> effects.Delay:
+        """Returns the delay in the agent's form, with times in milliseconds and a chance from 0 to 1."""
         return effects.Delay(self.time.ms, self.jitter.ms if self.jitter else 0, self.chance)
 
     def __str__(self) -> str:

@@ -107,6 +107,7 @@ async def prove(agents: "Agents", fault: NetworkFault, scope: Scope, active: boo
 
 
 async def _prove_heal(agents: "Agents", fault: NetworkFault, targets: Mapping[str, PodLocation]) -> Proof:
+    """Returns a proof that holds if no agent has the fault's rule and no fault-free target has a detour."""
     remaining: list[str] = []
     for node in sorted({pod.node for pod in targets.values()}):
         states = (await agents.fetch_active_injections(node)).injections
@@ -179,6 +180,7 @@ async def _resolve(
 
 
 def _merge_addresses(answers: Iterable[traffic.Found]) -> list[str]:
+    """Returns the distinct addresses of all lookup answers, sorted."""
     return sorted(set(chain.from_iterable(found.addresses for found in answers)))
 
 
@@ -198,6 +200,7 @@ def _make_unresolved_error(
 
 
 def _refuse_internal_host(host: str, addresses: Sequence[str], cluster: ClusterAddresses) -> Refusal:
+    """Returns the refusal for a host that is the cluster's own, or loopback, link-local or multicast."""
     subject = (
         host
         if normalize_network(host)
@@ -217,6 +220,7 @@ def _refuse_internal_host(host: str, addresses: Sequence[str], cluster: ClusterA
 
 
 def _check_exemptions(exempt: Sequence[str], cluster: ClusterAddresses) -> None:
+    """Raises Refusal if the cluster's own addresses are not all known, or too many must be exempt."""
     if not cluster.complete:
         raise Refusal(
             "ClusterUnknown",
@@ -232,6 +236,7 @@ def _check_exemptions(exempt: Sequence[str], cluster: ClusterAddresses) -> None:
 
 
 def _check_families(networks: Sequence[str], pods: Sequence[PodLocation]) -> None:
+    """Raises Refusal if the hosts and the pods have no IP version in common."""
     host_families = {get_family(network) for network in networks}
     pod_families: set[str] = set()
     for pod in pods:

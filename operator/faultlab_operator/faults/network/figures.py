@@ -58,6 +58,7 @@ async def measure(agents: "Agents", fault: NetworkFault, scope: Scope) -> None:
 
 
 def make_effect_count(node: str, epoch: str, effect: str, counter: Counter) -> EffectCount:
+    """Converts an agent's counter of one effect to its form in the status, omitting optional zeros."""
     return EffectCount(
         node=node,
         epoch=epoch,
@@ -90,10 +91,12 @@ def compute_figures(fault: NetworkFault) -> Iterator[Figure]:
 
 
 def format_bit_rate(bits_per_s: float) -> str:
+    """Formats a rate in Mbit/s from 0.5 Mbit/s upwards, and in kbit/s below that."""
     return f"{bits_per_s / 1e6:.2f} Mbit/s" if bits_per_s >= 500_000 else f"{bits_per_s / 1e3:.1f} kbit/s"
 
 
 def _compute_effect_figures(effect: effects.Effect, counts: Sequence[EffectCount]) -> Iterator[Figure]:
+    """Yields an effect's measured rate, mean delay or share of packets, compared with the request."""
     seen, hit = sum(count.seen for count in counts), sum(count.hit for count in counts)
     amount = sum(count.amount or 0 for count in counts)
     seconds = sum(count.microseconds or 0 for count in counts) / 1e6

@@ -129,6 +129,7 @@ async def _open_receivers(
 
 
 def _make_train(number: int, probe: Probe, port: int) -> traffic.Train:
+    """Converts a probe to the numbered train of datagrams that an agent sends to `port`."""
     return traffic.Train(
         number,
         probe.path.source.ref,
@@ -143,6 +144,7 @@ def _make_train(number: int, probe: Probe, port: int) -> traffic.Train:
 
 
 def _group_by_node(items: Iterable[T], pod_of: Callable[[T], PodLocation]) -> list[tuple[str, list[T]]]:
+    """Returns pairs of a node's name and the items whose pod runs on that node."""
     groups: dict[str, list[T]] = {}
     for element in items:
         groups.setdefault(pod_of(element).node, []).append(element)

@@ -69,6 +69,10 @@ async def prove(agents: "Agents", fault: NetworkFault, scope: Scope, active: boo
 
 
 async def _prove_between_pods(agents: "Agents", fault: NetworkFault, scope: Scope, active: bool) -> Proof:
+    """Proves the effect, or the heal if not `active`, among the running pods.
+
+    After an AgentError, retries without the pods that another fault keeps down.
+    """
     pods = {name: pod for name, pod in scope.pods.items() if pod.is_running}
     try:
         return await _prove_among(agents, fault, pods, active)
@@ -84,6 +88,10 @@ async def _prove_between_pods(agents: "Agents", fault: NetworkFault, scope: Scop
 async def _prove_among(
     agents: "Agents", fault: NetworkFault, pods: Mapping[str, PodLocation], active: bool
 ) -> Proof:
+    """Probes a sample of edges among `pods`, and returns whether only the fault's edges are affected.
+
+    If not `active`, the proof holds when no edge is affected.
+    """
     if fault.spec.dns is not None:
         return await _prove_dns(agents, fault, pods, fault.spec.dns.failure if active else "ok")
     fault_edges = restrict_edges(fault.status.sources, pods)
@@ -123,6 +131,7 @@ async def _prove_among(
 async def _send_probes(
     agents: "Agents", fault: NetworkFault, hit: Sequence[Path], spared: Sequence[Path]
 ) -> _Arrivals:
+    """Sends the planned probes on the affected and spared paths, and returns arrivals by path and test."""
     affected, applied = set(hit), fault.spec.build_wire_effects()
     plan: dict[tuple[Path, str], Probe] = {}
     for path in sorted((*hit, *spared), key=str):
@@ -206,6 +215,7 @@ def _sample_paths(edges: SourcesByTarget, pods: Mapping[str, PodLocation]) -> li
 
 
 def _format_edge_count(paths: Sequence[Path]) -> str:
+    """Returns the number of distinct edges among the paths as text, such as `3 edges`."""
     return format_count(len({(path.source, path.target) for path in paths}), "edge")
 
 
@@ -279,6 +289,7 @@ def _shows_effect(effect: effects.Effect, test: Sequence[Arrival], control: Sequ
 
 
 def _compute_extra_delay_ms(test: Sequence[Arrival], control: Sequence[Arrival]) -> float:
+    """Returns how much longer the fastest test datagram took than the fastest control datagram."""
     return min(arrival.transit_ms for arrival in test) - min(arrival.transit_ms for arrival in control)
 
 

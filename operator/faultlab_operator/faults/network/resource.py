@@ -138,10 +138,12 @@ class NetworkFaultSpec(FaultSpec):
 
     @property
     def sides(self) -> tuple[Side | None, Side | None]:
+        """The two ends of the links: from `between`, or else `of` and `towards`."""
         return (self.between[0], self.between[1]) if self.between else (self.of, self.towards)
 
     @property
     def all_sides(self) -> tuple[Side, ...]:
+        """The ends of the links that the spec names."""
         return tuple(side for side in self.sides if side is not None)
 
     @property
@@ -151,10 +153,12 @@ class NetworkFaultSpec(FaultSpec):
 
     @property
     def on_links(self) -> bool:
+        """Always True: the fault acts on the pods' network, which all containers of a pod share."""
         return True
 
     @property
     def follows(self) -> bool:
+        """Whether either side moves with the role that it was aimed at."""
         return any(side.follow for side in self.all_sides)
 
     @property
@@ -245,10 +249,12 @@ class NetworkFaultStatus(TargetedStatus):
 
     @property
     def shown(self) -> str:
+        """The chosen links in words, or an empty string before the choice."""
         return self.links or ""
 
     @property
     def degraded(self) -> tuple[CutEdge, ...]:
+        """The edges that the fault acts on, from the matrix if there is one, or else from the list."""
         if self.edge_matrix is not None:
             return self.edge_matrix.listed
         return tuple(CutEdge(edge.source, edge.target) for edge in self.edges)
@@ -262,14 +268,17 @@ class NetworkFaultStatus(TargetedStatus):
 
     @property
     def external_networks(self) -> tuple[str, ...]:
+        """The addresses and ranges of all targeted hosts outside the cluster."""
         return tuple(chain.from_iterable(external.addresses for external in self.external_hosts))
 
     @property
     def exempt_networks(self) -> tuple[str, ...]:
+        """The cluster's own addresses among `external_networks`, which the fault leaves alone."""
         return tuple(self.exempt)
 
     @property
     def matched_traffic(self) -> bool | None:
+        """Whether the agents have counted any packet under the fault, or None if there are no counts."""
         return any(count.seen for count in self.counts) if self.counts else None
 
 

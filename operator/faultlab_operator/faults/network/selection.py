@@ -100,6 +100,7 @@ def injections(fault: NetworkFault, pods: Mapping[str, PodLocation]) -> dict[str
 
 
 def _make_external_hosts(fault: NetworkFault) -> ExternalHosts | None:
+    """Returns the external networks, exemptions and directions for the agents; None without such hosts."""
     status, flow = fault.status, fault.spec.flow
     if not fault.spec.external_hosts:
         return None
@@ -129,6 +130,7 @@ def _choose_far_side(spec: NetworkFaultSpec, targets: list[str], scope: Scope, s
 
 
 def _describe(targets: list[str], towards: list[str], direction: str, scope: Scope) -> str:
+    """Returns the chosen links in words, such as `the link from a to b`."""
     members = scope.members
     near, far = summarize_pods(targets, scope.workloads), summarize_pods(towards, scope.workloads)
     if set(targets) == set(towards):

@@ -10,6 +10,7 @@ from faultlab_operator.faults.partition.selection import OBSTACLES, choose
 
 
 def _make_minority_spec(members: list[str], direction: str = "both") -> dict[str, Any]:
+    """Returns the spec of a NetworkPartition that cuts exactly these members off as a minority."""
     return {
         "topology": {
             "type": "minority",

@@ -45,6 +45,10 @@ async def prove(agents: "Agents", partition: NetworkPartition, scope: Scope, act
 async def _prove_between_pods(
     agents: "Agents", partition: NetworkPartition, scope: Scope, active: bool
 ) -> Proof:
+    """Probes that only the cut edges drop datagrams or, if not `active`, that all edges deliver them.
+
+    Above `MAX_FULLY_PROBED` members, only a sample is probed.
+    """
     cut_edges = restrict_edges(partition.status.unheard, scope.pods)
     others = _find_uncut_edges(scope, cut_edges)
     sampled = len(scope.members) > MAX_FULLY_PROBED

@@ -211,22 +211,27 @@ class NetworkPartitionSpec(FaultSpec):
 
     @property
     def cycle(self) -> tuple[Duration, Duration] | None:
+        """The `down` and `up` durations of a flapping partition, or None if it does not flap."""
         return None if self.flapping is None else (self.flapping.down, self.flapping.up)
 
     @property
     def needs_node_labels(self) -> bool:
+        """Whether zones must be read from the nodes' labels, because a `zones` topology lists none."""
         return self.topology.type == "zones" and self.topology.zones is None
 
     @property
     def all_sides(self) -> tuple[Side, ...]:
+        """The topology's `with` and `towards` sides, as far as they are given."""
         return tuple(side for side in (self.topology.with_, self.topology.towards) if side is not None)
 
     @property
     def on_links(self) -> bool:
+        """Always True: the partition acts on the pods' network, which all containers of a pod share."""
         return True
 
     @property
     def follows(self) -> bool:
+        """Whether the `with` side moves with the role that it was aimed at."""
         side = self.topology.with_
         return side is not None and side.follow
 
@@ -269,10 +274,12 @@ class NetworkPartitionStatus(FaultStatus):
 
     @property
     def shown(self) -> str:
+        """The cut in words, or an empty string before the choice."""
         return self.cut or ""
 
     @property
     def severed(self) -> tuple[CutEdge, ...]:
+        """The cut edges, from the matrix if there is one, or else from the list."""
         if self.cut_matrix is not None:
             return self.cut_matrix.listed
         return tuple(CutEdge(cut.source, cut.target) for cut in self.cut_edges)
@@ -284,6 +291,7 @@ class NetworkPartitionStatus(FaultStatus):
 
     @property
     def separated(self) -> tuple[str, ...]:
+        """The members on the cut-off side."""
         return tuple(self.cut_off)
 
 

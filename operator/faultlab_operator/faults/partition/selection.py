@@ -42,6 +42,7 @@ class Selection:
 
     @property
     def edges(self) -> tuple[Edge, ...]:
+        """The directed edges that the grudge cuts."""
         return grudges.list_cut_edges(self.grudge)
 
 
@@ -166,6 +167,7 @@ def _cut_off_clients(
 def _resolve_towards(
     topology: Topology, members: Members, chosen: list[str], rng: random.Random
 ) -> list[str]:
+    """Returns the members on the far side, by default all not chosen. Raises Refusal on an overlap."""
     towards = members_of(topology.towards, members, rng)
     if topology.towards is None:
         towards = [name for name in members.names if name not in chosen]
@@ -180,6 +182,7 @@ def _resolve_towards(
 
 
 def _cut_one_way(topology: Topology, members: Members, chosen: list[str], rng: random.Random) -> Grudge:
+    """Returns the grudge that drops packets to the chosen members for direction `in`, else from them."""
     towards = _resolve_towards(topology, members, chosen, rng)
     if topology.direction == "in":
         return grudges.one_way(towards, chosen)
@@ -205,11 +208,13 @@ def _fill_smaller_side(
 
 
 def _sort_in_member_order(nodes: Sequence[str], side: Sequence[str]) -> tuple[str, ...]:
+    """Returns the members of `side` in the order in which `nodes` lists them."""
     inside = set(side)
     return tuple(name for name in nodes if name in inside)
 
 
 def _check_cuts_something(spec: NetworkPartitionSpec, grudge: Grudge) -> None:
+    """Raises Refusal if the grudge cuts no edge."""
     if not grudge:
         raise Refusal(
             "CutsNothing", f"topology {spec.topology.type} with these members cuts nothing: choose another"
@@ -234,6 +239,7 @@ def _list_unreachable_for_clients(
 
 
 def _describe(spec: NetworkPartitionSpec, scope: Scope, selection: Selection) -> str:
+    """Returns the selected cut in words for the status, with its topology and whether it flaps."""
     topology = spec.topology.type
     if topology == "bridge":
         description = _describe_bridge(scope, selection)
@@ -272,6 +278,7 @@ def _describe_groups(scope: Scope, selection: Selection) -> str:
 
 
 def _format_side(pods: Sequence[str], scope: Scope) -> str:
+    """Returns the pods' names separated by commas, or a summary if there are more than `MAX_NAMED`."""
     return ",".join(pods) if len(pods) <= MAX_NAMED else summarize_pods(pods, scope.workloads)
 
 

@@ -19,6 +19,7 @@ _VERBS: Final = {
 
 
 def _choose_verb(fault: PodFault) -> Verb:
+    """Returns the words that describe the fault's action, with its grace period if one is set."""
     verb, seconds = _VERBS[fault.spec.action], fault.spec.grace_seconds
     if seconds is None:
         return verb
@@ -32,6 +33,7 @@ def _get_label(fault: PodFault) -> str | None:
 
 
 def _list_ended_containers(fault: PodFault) -> frozenset[str]:
+    """Returns the IDs of the containers in the fault's status, except those of protected pods."""
     protected = {pod.name for pod in fault.status.pods if pod.protected}
     return frozenset(container.id for container in fault.status.containers if container.pod not in protected)
 

@@ -62,6 +62,10 @@ def observe(status: PodFaultStatus, pods: Sequence[Object], now: datetime, earli
 
 
 def _make_successor(pod: Object, workload: Workload, known: Successor | None, now: str) -> Successor:
+    """Returns the status entry of a replacement pod, keeping the times of its `known` earlier entry.
+
+    A restart or a loss of readiness resets `ready_at`.
+    """
     # A Job's successor may be done before anybody sees it Ready.
     ready = is_pod_ready(pod) or (pod.get("status") or {}).get("phase") == "Succeeded"
     restarts = sum(container.get("restartCount", 0) for container in list_container_statuses(pod))
@@ -79,6 +83,7 @@ def _make_successor(pod: Object, workload: Workload, known: Successor | None, no
 
 
 def _explain_not_ready(pod: Object) -> str:
+    """Returns a short reason why the pod is not Ready: its problem, `ContainersNotReady` or `Pending`."""
     if problem := find_pod_problem(pod):
         return problem.reason
     return "ContainersNotReady" if (pod.get("status") or {}).get("phase") == "Running" else "Pending"
@@ -156,8 +161,10 @@ def is_replaced(status: PodFaultStatus, now: datetime) -> bool:
 
 
 def _list_successors(status: PodFaultStatus, workload: Workload) -> list[Successor]:
+    """Returns the replacement pods in the status that belong to the workload."""
     return [pod for pod in status.successors if pod.workload_uid == workload.uid]
 
 
 def _format_names(pods: Sequence[OldPod]) -> str:
+    """Returns the pods' names as an abbreviated phrase for messages."""
     return join_names(abbreviate_names([pod.name for pod in pods]))

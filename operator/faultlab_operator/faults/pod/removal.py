@@ -68,6 +68,7 @@ async def step(fault: PodFault, context: ApiPass) -> float | None:
 
 
 def _get_selected_at(write: StatusWriter) -> datetime:
+    """Returns when the fault's Selected condition last changed. The condition must exist."""
     since = write.since("Selected")
     assert since is not None
     return parse_time(since)
@@ -124,6 +125,7 @@ async def _send_requests(fault: PodFault, context: ApiPass) -> None:
 
 
 async def _delete(kube: "KubeClient", clock: Clock, fault: PodFault, pod: OldPod) -> None:
+    """Deletes the pod with the fault's grace period, and records the request's time in `removed_at`."""
     requested_at = format_time(clock.now())
     grace = fault.spec.grace_seconds
     await kube.delete("Pod", fault.target_namespace, pod.name, uid=pod.uid, grace_seconds=grace)
@@ -131,6 +133,7 @@ async def _delete(kube: "KubeClient", clock: Clock, fault: PodFault, pod: OldPod
 
 
 async def _evict(kube: "KubeClient", clock: Clock, fault: PodFault, pod: OldPod) -> None:
+    """Asks to evict the pod, and records its removal or the first refusal by a disruption budget."""
     requested_at = format_time(clock.now())
     grace = fault.spec.grace_seconds
     budget = await kube.evict(fault.target_namespace, pod.name, uid=pod.uid, grace_seconds=grace)
@@ -154,6 +157,7 @@ async def _evict_again(fault: PodFault, context: ApiPass) -> None:
 
 
 async def _restart(kube: "KubeClient", namespace: str, workload: Workload, at: datetime) -> None:
+    """Starts a rolling restart by annotating the pod template, unless one happened since the choice."""
     manifest = await kube.get(workload.kind, namespace, workload.name)
     if get_last_restart(manifest) != workload.last_restart:
         return  # It has been restarted since the choice, and once is enough.
@@ -163,6 +167,7 @@ async def _restart(kube: "KubeClient", namespace: str, workload: Workload, at: d
 
 
 def _record_onsets(fault: PodFault) -> None:
+    """Records each pod's removal time as an onset, and the earliest time as the fault's beginning."""
     status = fault.status
     onsets = [Onset(name=pod.name[:63], began_at=pod.removed_at) for pod in status.pods if pod.removed_at]
     status.onsets = onsets[:MAX_TRACKED]
@@ -171,6 +176,10 @@ def _record_onsets(fault: PodFault) -> None:
 
 
 async def _prove(fault: PodFault, write: StatusWriter, now: datetime, *, final: bool) -> None:
+    """Sets EffectObserved from the pods' progress, and posts an Event when the proof first holds.
+
+    A missing effect makes the condition False only if `final`.
+    """
     status, proof = fault.status, progress.prove_effect(fault, final=final)
     if proof.holds:
         write.condition("EffectObserved", True, "ApiAgrees", proof.said)
@@ -242,6 +251,7 @@ async def _wants_more_pods(kube: "KubeClient", fault: PodFault, workload: Worklo
 
 
 def _describe_unready(unready: Unready) -> str:
+    """Returns a phrase that names the pod that was not Ready, or the workload that lacked new pods."""
     if unready.pod is None:
         return f"{unready.workload} had not replaced its pods"
     return f"{unready.pod} was not Ready ({unready.reason})"

@@ -64,6 +64,7 @@ class PodFaultSpec(TargetedSpec):
 
     @property
     def grace_seconds(self) -> int | None:
+        """The grace period rounded up to whole seconds, or None if the spec sets none."""
         return None if self.grace_period is None else math.ceil(self.grace_period.seconds)
 
 
@@ -86,6 +87,7 @@ class Workload(Model):
 
     @property
     def display_name(self) -> str:
+        """The workload's kind and name, such as `Deployment web`."""
         return f"{self.kind} {self.name}"
 
 
@@ -150,6 +152,7 @@ class PodFaultStatus(TargetedStatus):
 
     @property
     def shown(self) -> str:
+        """The restarted workloads, or else the target pods, as a short text for messages."""
         return join_names(abbreviate_names(self.restarted)) if self.restarted else super().shown
 
     @property

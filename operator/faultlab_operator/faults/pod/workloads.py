@@ -38,6 +38,10 @@ async def find_workloads(kube: "KubeClient", fault: PodFault) -> None:
 
 
 async def _find_workloads(kube: "KubeClient", fault: PodFault) -> None:
+    """Stores the targets' workloads and the pods to remove in the fault's status.
+
+    Raises NotYet if a target is already being replaced, and Refusal if one must not be removed.
+    """
     status, restart = fault.status, fault.spec.action == "restart"
     pods = await kube.list("Pod", fault.target_namespace, {})
     by_name = {pod["metadata"]["name"]: pod for pod in pods}
@@ -119,6 +123,10 @@ class _ControllerCache:
         return Workload(kind=owner["kind"], name=owner["name"], uid=owner["uid"], labels=labels), manifest
 
     async def _read_manifest(self, pod: str, owner: Mapping[str, Any]) -> Object:
+        """Returns the manifest of a pod's owner, or an empty dict if its kind is not built in.
+
+        Raises Refusal if the owner has been deleted.
+        """
         if (owner.get("apiVersion"), owner["kind"]) not in _BUILT_IN:
             return {}
         if owner["uid"] not in self._read:
@@ -136,6 +144,7 @@ class _ControllerCache:
 
 
 def _check_restartable(pod: str, workload: Workload, manifest: Object) -> None:
+    """Raises Refusal unless a rolling restart of the workload would replace all its pods."""
     if workload.kind not in RESTARTABLE or not manifest:
         problem = (
             f"pod {pod} belongs to {workload.display_name}, which is no Deployment, StatefulSet or DaemonSet"
@@ -182,6 +191,7 @@ def _check_retries(workload: Workload, manifest: Object, removed: int) -> None:
 
 
 def _make_old_pod(pod: Object, workload: Workload) -> OldPod:
+    """Returns the status entry of a pod that is to be removed. Raises Refusal if the pod is protected."""
     name = pod["metadata"]["name"]
     if why := explain_protection(pod):
         raise Refusal("Protected", f"pod {name} {why}, and no fault may affect it: select other pods")
@@ -189,6 +199,7 @@ def _make_old_pod(pod: Object, workload: Workload) -> OldPod:
 
 
 def find_controller(obj: Object) -> Mapping[str, Any] | None:
+    """Returns the owner reference that is marked as the object's controller, or None."""
     return next(
         (owner for owner in obj["metadata"].get("ownerReferences") or () if owner.get("controller")), None
     )
@@ -210,6 +221,7 @@ def belongs_to(pod: Object, workload: Workload) -> bool:
 
 
 def is_alive(pod: Object) -> bool:
+    """Returns whether the pod is not terminating and has neither succeeded nor failed."""
     return not is_terminating(pod) and (pod.get("status") or {}).get("phase") not in ("Succeeded", "Failed")
 
 

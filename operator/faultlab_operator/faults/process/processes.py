@@ -53,12 +53,14 @@ def _is_kill_due(fault: ProcessFault, now: datetime) -> bool:
 
 
 def choose_verb(fault: ProcessFault) -> Verb:
+    """Returns the forms of `kill` or `pause` that describe the fault, with its timing."""
     if fault.spec.action == "kill":
         return Verb("kill", "kills", "killed", fault.spec.timing)
     return Verb("pause", "pauses", "paused", fault.spec.timing)
 
 
 def get_targets(fault: ProcessFault) -> frozenset[str]:
+    """Returns the names of the members that were chosen for the fault."""
     return frozenset(fault.status.targets)
 
 
@@ -86,6 +88,7 @@ def _get_last_locations(fault: ProcessFault) -> dict[str, PodLocation]:
 
 
 def _make_pause_injection(fault: ProcessFault, refs: tuple[PodRef, ...]) -> ProcessInjection:
+    """Returns the injection that pauses the pods in `refs`, at once or at the fault's failpoint."""
     trigger = fault.spec.trigger(fault.status)
     return ProcessInjection(fault.id, LEASE_MS, held=refs, mark=trigger is not None, trigger=trigger)
 

@@ -129,5 +129,6 @@ class ProcessFault(FaultResource):
 
     @property
     def refutation(self) -> str:
+        """The evidence that another container of a target kept serving, or an empty string."""
         done = "killed" if self.spec.action == "kill" else "paused"
         return self.status.still_serving.describe(done) if self.status.still_serving else ""

@@ -9,6 +9,7 @@ from faultlab_operator.faults.traced.counters import get_targets, measure, prove
 
 
 def _make_cpu_spec(members: list[str], percent: int) -> dict[str, Any]:
+    """Returns the spec of a StressFault that takes `percent` of the CPU time from the named members."""
     return {"target": {"members": members}, "cpu": {"percent": percent}}
 
 

@@ -41,6 +41,7 @@ class CpuStress(Model):
     )
 
     def summarize(self, totals: Mapping[str, float]) -> str:
+        """Describes from the summed counters how much CPU was taken away, and how much the container got."""
         seconds, cores = totals["seconds"], float(self.cores or 0)
         if totals["hogSeconds"]:
             taken = totals["hogSeconds"] / seconds
@@ -66,6 +67,7 @@ class MemoryStress(Model):
     )
 
     def summarize(self, totals: Mapping[str, float]) -> str:
+        """Describes from the summed counters how much memory was taken on average, and any OOM kills."""
         taken, limit = (
             totals[name] / totals["seconds"] / 2**20 for name in ("takenByteSeconds", "limitByteSeconds")
         )
@@ -101,12 +103,14 @@ class StressFaultSpec(TriggeredSpec):
 
     @property
     def scarce_resource(self) -> str:
+        """The resource that the fault takes away: `CPU`, `memory` or `descriptors`."""
         if self.cpu:
             return "CPU"
         return "memory" if self.memory else "descriptors"
 
     @property
     def restart_cause(self) -> str:
+        """The likely cause of a restart: a lack of memory or descriptors. Empty for CPU stress."""
         return "" if self.cpu else f"it probably ran out of {self.scarce_resource}"
 
 
@@ -122,6 +126,7 @@ class StressFault(CountedFault):
     status: CountedStatus = Field(default_factory=CountedStatus)
 
     def summarize(self, totals: Mapping[str, float]) -> str:
+        """Describes from the summed counters the CPU or memory taken, or the calls that got EMFILE."""
         stress = self.spec.cpu or self.spec.memory
         if stress is None:
             return f"{format_count(int(totals['affected']), 'call')} failed with EMFILE"

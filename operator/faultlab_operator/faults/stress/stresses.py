@@ -49,6 +49,7 @@ def injections(fault: StressFault, pods: Mapping[str, PodLocation]) -> dict[str,
 
 
 def choose_verb(fault: StressFault) -> Verb:
+    """Returns the words that describe the stress, such as `takes 2 cores from`."""
     cpu, memory = fault.spec.cpu, fault.spec.memory
     if cpu is not None:
         amount = (

@@ -67,6 +67,7 @@ class CountedFault(FaultResource):
 
     @property
     def refutation(self) -> str:
+        """The evidence that another container of a target kept serving, or an empty string."""
         return self.status.still_serving.describe() if self.status.still_serving else ""
 
     def describe(self, member: str) -> str:
@@ -79,6 +80,7 @@ class CountedFault(FaultResource):
 
 
 def get_targets(fault: CountedFault) -> frozenset[str]:
+    """Returns the names of the members that were chosen for the fault."""
     return frozenset(fault.status.targets)
 
 
@@ -95,6 +97,7 @@ def group_targets_by_node(
 
 
 async def measure(agents: "Agents", fault: CountedFault, scope: Scope) -> None:
+    """Collects the tracers' counters into the status, and rechecks whether another container serves."""
     await _collect(agents, fault, scope)
     await recheck_serving(agents, fault, scope)
 

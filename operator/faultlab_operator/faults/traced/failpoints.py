@@ -39,6 +39,7 @@ class TriggeredSpec(ContainerSpec):
 
     @property
     def triggered(self) -> bool:
+        """Whether the fault waits for the failpoint in `when`, instead of beginning at once."""
         return self.when is not None
 
     @property
@@ -47,6 +48,7 @@ class TriggeredSpec(ContainerSpec):
         return describe_failpoint(self.when, self.nth or 1) if self.when else ""
 
     def trigger(self, status: FaultStatus) -> Trigger | None:
+        """Returns the agent's trigger, listing the pods where the fault has begun; None without `when`."""
         if self.when is None:
             return None
         return Trigger(self.when, self.nth or 1, tuple(onset.name for onset in status.onsets))

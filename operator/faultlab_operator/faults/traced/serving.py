@@ -75,6 +75,7 @@ async def recheck_serving(agents: "Agents", fault: FaultResource, scope: Scope) 
 
 
 async def _record_serving(agents: "Agents", fault: FaultResource, scope: Scope) -> None:
+    """Sets `status.still_serving` if another container answers on a target's port; keeps a past finding."""
     assert isinstance(fault.status, ContainerStatus)
     fault.status.still_serving = fault.status.still_serving or await find_serving(agents, fault, scope)
 
@@ -82,6 +83,7 @@ async def _record_serving(agents: "Agents", fault: FaultResource, scope: Scope) 
 async def _check_target(
     agents: "Agents", target: TargetContainer, pod: PodLocation, wait_ms: int, successor_may_run: bool
 ) -> StillServing | None:
+    """Returns evidence that another container answers on the target's main port, or None if none does."""
     others = dict(pod.other_containers[:MAX_CONTAINERS])
     if not others:
         return None
