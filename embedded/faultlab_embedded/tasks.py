@@ -16,5 +16,6 @@ def start_task(work: Coroutine[Any, Any, None], name: str) -> asyncio.Task[None]
 
 
 def _log_failure(task: asyncio.Task[None]) -> None:
+    """Logs the exception with which a finished task ended, if any."""
     if not task.cancelled() and (error := task.exception()) is not None:
         log.error("%s ended: %r", task.get_name(), error, exc_info=error)

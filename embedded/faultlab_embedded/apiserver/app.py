@@ -60,6 +60,7 @@ async def _handle_health_check(_: web.Request) -> web.Response:
 
 
 async def _handle_unknown_path(_: web.Request) -> web.StreamResponse:
+    """Raises NotServed for a path that no other route matches."""
     raise NotServed
 
 
@@ -75,9 +76,11 @@ class _Router:
         self.proxy = Proxy(registry, backend)
 
     async def handle_core_group(self, request: web.Request) -> web.StreamResponse:
+        """Dispatches a request for a resource of the core group, whose only version is v1."""
         return await self._dispatch(request, "", "v1")
 
     async def handle_named_group(self, request: web.Request) -> web.StreamResponse:
+        """Dispatches a request for a resource of the API group and version that the URL names."""
         return await self._dispatch(request, request.match_info["group"], request.match_info["version"])
 
     async def _dispatch(self, request: web.Request, group: str, version: str) -> web.StreamResponse:

@@ -124,12 +124,14 @@ def write_private(path: Path, content: bytes) -> None:
 
 
 def _make_x509_name(common: str) -> x509.Name:
+    """Returns an X.509 name whose only attribute is the common name."""
     return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, common)])
 
 
 def _start_certificate(
     subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePublicKey
 ) -> x509.CertificateBuilder:
+    """Returns a certificate builder with the names, the key, a random serial and a validity period."""
     now = datetime.now(UTC)
     return (
         x509.CertificateBuilder()
@@ -143,6 +145,7 @@ def _start_certificate(
 
 
 def _make_key_usage(*, signs_certificates: bool) -> x509.KeyUsage:
+    """Returns a key usage that allows signatures, and optionally signing certificates and CRLs."""
     return x509.KeyUsage(
         digital_signature=True,
         key_cert_sign=signs_certificates,

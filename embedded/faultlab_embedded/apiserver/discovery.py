@@ -60,6 +60,7 @@ class Discovery:
         self._git_version = git_version
 
     def routes(self) -> list[web.AbstractRouteDef]:
+        """Returns the routes of /api, /apis, the documents below them, and /version."""
         return [
             web.get("/api", self.serve_api_versions),
             web.get("/apis", self.serve_api_groups),
@@ -70,6 +71,7 @@ class Discovery:
         ]
 
     async def serve_version(self, _: web.Request) -> web.Response:
+        """Answers /version with the version of Kubernetes that the server emulates."""
         major, minor = self._git_version.lstrip("v").split(".")[:2]
         return reply_object(
             {
@@ -90,6 +92,7 @@ class Discovery:
         )
 
     async def serve_api_versions(self, request: web.Request) -> web.Response:
+        """Answers /api with the core group's versions, or with aggregated discovery if requested."""
         if (content_type := negotiate_aggregated_discovery(request)) is not None:
             return reply_object(self._build_aggregated({"": ["v1"]}), content_type=content_type)
         server_addresses = [{"clientCIDR": "0.0.0.0/0", "serverAddress": request.host}]
@@ -99,6 +102,7 @@ class Discovery:
         )
 
     async def serve_api_groups(self, request: web.Request) -> web.Response:
+        """Answers /apis with the list of named groups, or with aggregated discovery if requested."""
         groups = self.list_groups()
         if (content_type := negotiate_aggregated_discovery(request)) is not None:
             return reply_object(self._build_aggregated(groups), content_type=content_type)
@@ -106,6 +110,7 @@ class Discovery:
         return _reply(request, {"kind": "APIGroupList", "apiVersion": "v1", "groups": group_entries})
 
     async def serve_api_group(self, request: web.Request) -> web.Response:
+        """Answers /apis/{group} with the group's versions. Raises NotServed for an unknown group."""
         name = request.match_info["group"]
         versions = self.list_groups().get(name)
         if versions is None:
@@ -113,9 +118,11 @@ class Discovery:
         return _reply(request, {"kind": "APIGroup", "apiVersion": "v1", **_build_api_group(name, versions)})
 
     async def serve_core_resources(self, request: web.Request) -> web.Response:
+        """Answers /api/{version} with the list of the core group's resources."""
         return self._reply_with_resources(request, "", request.match_info["version"])
 
     async def serve_group_resources(self, request: web.Request) -> web.Response:
+        """Answers /apis/{group}/{version} with the list of the resources in that group and version."""
         return self._reply_with_resources(request, request.match_info["group"], request.match_info["version"])
 
     def list_groups(self) -> dict[str, list[str]]:
@@ -195,10 +202,12 @@ class Discovery:
 
 
 def _reply(request: web.Request, body: Object) -> web.Response:
+    """Returns a response with the body as JSON, or as YAML if the client asks for YAML."""
     return reply_object(body, as_yaml=negotiate_format(request, whole_only=True).yaml)
 
 
 def _build_api_group(name: str, versions: list[str]) -> Object:
+    """Returns a group's discovery entry, in which the first version is the preferred version."""
     version_entries = [{"groupVersion": f"{name}/{version}", "version": version} for version in versions]
     return {"name": name, "versions": version_entries, "preferredVersion": version_entries[0]}
 
@@ -245,6 +254,7 @@ def _compute_storage_hash(resource: Resource) -> str:
 
 
 def _get_plural(entry: Object) -> str:
+    """Returns the plural in a discovery entry's name, such as "pods" for "pods/log"."""
     return str(entry["name"]).partition("/")[0]
 
 
@@ -275,6 +285,7 @@ def _nest_subresources(entries: list[Object], group_version_fields: Object) -> I
 
 
 def _build_response_kind(entry: Object, group_version_fields: Object) -> Object:
+    """Returns an entry's group, version and kind. The entry's own group and version take precedence."""
     return {**group_version_fields, "kind": entry["kind"]} | {
         key: entry[key] for key in ("group", "version") if key in entry
     }

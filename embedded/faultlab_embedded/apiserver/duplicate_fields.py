@@ -37,6 +37,7 @@ def find_duplicate_fields(raw: bytes) -> tuple[str, ...]:
 
 
 def _iter_duplicate_paths(value: Any, path: str) -> Iterator[str]:
+    """Yields the path of each duplicate field in a decoded value, such as "spec.ports[0].name"."""
     if isinstance(value, _Fields):
         for name in value.duplicates:
             yield f"{path}.{name}" if path else name

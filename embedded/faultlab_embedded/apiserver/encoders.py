@@ -45,6 +45,7 @@ class ObjectEncoder:
         return self.encode_record
 
     def _join_items(self, kind: str, api_version: str, records: Sequence[Record], meta: Object) -> bytes:
+        """Returns the JSON of a list of the given kind, joined from the separately encoded records."""
         head = {"kind": kind, "apiVersion": api_version, "metadata": meta}
         items = b",".join(map(self.encode_list_item, records))
         return msgspec.json.encode(head)[:-1] + b',"items":[' + items + b"]}"
@@ -54,15 +55,19 @@ class MetadataEncoder(ObjectEncoder):
     """Encodes objects as PartialObjectMetadata."""
 
     def encode_list_item(self, record: Record) -> bytes:
+        """Returns the record as PartialObjectMetadata, which is the same inside and outside a list."""
         return self.encode_record(record)
 
     def encode_record(self, record: Record) -> bytes:
+        """Decodes the stored record and returns the JSON of its PartialObjectMetadata."""
         return self.encode_object(record.decode())
 
     def encode_object(self, obj: Object) -> bytes:
+        """Returns the JSON of the object's PartialObjectMetadata."""
         return msgspec.json.encode(to_partial_metadata(obj))
 
     def encode_list(self, records: Sequence[Record], meta: Object) -> bytes:
+        """Returns the JSON of a PartialObjectMetadataList of the records."""
         return self._join_items("PartialObjectMetadataList", META_V1, records, meta)
 
 
@@ -80,15 +85,19 @@ class TableEncoder(ObjectEncoder):
         self._columns: Columns = (*get_columns(target.resource, target.version), *extra_columns)
 
     def encode_record(self, record: Record) -> bytes:
+        """Returns the JSON of a Table with one row, at the record's resource version."""
         return self._encode_table([record.decode()], {"resourceVersion": str(record.version)})
 
     def encode_object(self, obj: Object) -> bytes:
+        """Returns the JSON of a Table with one row, at the object's resource version."""
         return self._encode_table([obj], {"resourceVersion": obj["metadata"].get("resourceVersion", "")})
 
     def encode_list(self, records: Sequence[Record], meta: Object) -> bytes:
+        """Returns the JSON of a Table with one row for each record."""
         return self._encode_table([record.decode() for record in records], meta)
 
     def for_watch(self) -> Callable[[Record], bytes]:
+        """Returns a function that encodes each record as a Table; only the first defines the columns."""
         header_sent = False
 
         def encode(record: Record) -> bytes:
@@ -102,6 +111,7 @@ class TableEncoder(ObjectEncoder):
         return encode
 
     def _encode_table(self, objects: Sequence[Object], meta: Object, *, head: bool = True) -> bytes:
+        """Returns the JSON of a Table whose rows embed as much of each object as the client requested."""
         converted = [to_served_version(self.target.resource, self.target.version, obj) for obj in objects]
         included: Sequence[Object | None] = [None] * len(converted)
         if self._include != "None":

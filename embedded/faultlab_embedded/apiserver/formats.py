@@ -81,6 +81,7 @@ def negotiate_format(request: web.Request, *, whole_only: bool = False) -> Respo
 
 
 def _is_meta_shape(parameters: Mapping[str, str]) -> bool:
+    """Returns whether a media type's parameters ask for a meta.k8s.io/v1 Table or partial metadata."""
     shapes = ("Table", "PartialObjectMetadata", "PartialObjectMetadataList")
     named = parameters["as"] in shapes and parameters.get("g") == "meta.k8s.io"
     return named and parameters.get("v") == "v1"
@@ -198,11 +199,13 @@ class _Loader(yaml.SafeLoader):
     """A YAML loader that rejects aliases. A few lines can expand to gigabytes; clients expand their own."""
 
     def compose_node(self, parent: yaml.Node | None, index: yaml.Node | int | None) -> yaml.Node:
+        """Composes the next node, but raises YAMLError if the node is an alias."""
         if self.check_event(yaml.AliasEvent):
             raise yaml.YAMLError("aliases (*name) are not read here: write the content out")
         return super().compose_node(parent, index)
 
     def fetch_flow_collection_start(self, token_class: Any) -> None:
+        """Scans the start of a `[` or `{` collection. Raises BadRequest if it nests beyond MAX_DEPTH."""
         # The scanner's time grows with the square of the nesting.
         if self.flow_level >= MAX_DEPTH:
             raise BadRequest(_TOO_DEEP_MESSAGE)
@@ -246,6 +249,7 @@ def decode_yaml(raw: bytes, expected: str) -> Object:
 
 
 def _as_object(value: Any, expected: str) -> Object:
+    """Returns the decoded body if it is a dict, and otherwise raises BadRequest."""
     if not isinstance(value, dict):
         kind = GO_TYPE_NAMES.get(type(value), "number")
         raise _make_unrecognized_error(
@@ -255,6 +259,7 @@ def _as_object(value: Any, expected: str) -> Object:
 
 
 def _make_unrecognized_error(expected: str, reason: str) -> BadRequest:
+    """Returns the BadRequest, in Kubernetes' wording, for a body that is not of the expected kind."""
     return BadRequest(f"the object provided is unrecognized (must be of type {expected}): {reason}")
 
 

@@ -86,17 +86,20 @@ class ObjectHandlers:
         return response
 
     def _has_private_ip(self, target: Target) -> bool:
+        """Returns whether the target's resource is pods and the pod network is private."""
         return self._settings.private_pod_network and target.resource.key == "pods"
 
     def _choose_encoder(
         self, request: web.Request, target: Target, response_format: ResponseFormat, *, is_list: bool = False
     ) -> ObjectEncoder:
+        """Returns the encoder for the requested format. Pods on a private network get the access column."""
         extra = [ACCESS_COLUMN] if self._has_private_ip(target) else []
         return choose_encoder(target, response_format, request.query, is_list=is_list, extra_columns=extra)
 
     # Reading
 
     async def _get(self, request: web.Request, target: Target) -> web.StreamResponse:
+        """Answers a GET of one object, in the format that the client requested."""
         response_format = negotiate_format(request)
         check_get_version(self._registry, request.query)
         record = self._registry.get_record(_get_storage_key(target), target.namespace, _get_name(target))
@@ -104,6 +107,7 @@ class ObjectHandlers:
         return reply(body, as_yaml=response_format.yaml)
 
     async def _list_or_watch(self, request: web.Request, target: Target) -> web.StreamResponse:
+        """Answers a GET of a collection with one page of objects, or with a stream if `watch` is set."""
         if parse_flag(request.query, "watch"):
             return await self._watch(request, target)
         check_list_version(self._registry, request.query)
@@ -119,12 +123,14 @@ class ObjectHandlers:
         records: Sequence[Record],
         meta: Object,
     ) -> web.Response:
+        """Returns a response with the records as a list, in the format that the client requested."""
         if target.resource.custom and response_format.shape == "object":
             meta.setdefault("continue", "")
         shape = self._choose_encoder(request, target, response_format, is_list=True)
         return reply(shape.encode_list(records, meta), as_yaml=response_format.yaml)
 
     async def _watch(self, request: web.Request, target: Target) -> web.StreamResponse:
+        """Streams a watch's events until it ends. Raises TooManyRequests if MAX_WATCHES are open."""
         encode = self._choose_encoder(request, target, negotiate_format(request)).for_watch()
         stream = WatchStream(self._registry, target, request, encode, self._settings.bookmark_interval_s)
         timeout = parse_integer(request.query, "timeoutSeconds") or self._settings.watch_timeout_s
@@ -146,6 +152,7 @@ class ObjectHandlers:
     # Writing
 
     async def _create(self, request: web.Request, target: Target) -> web.StreamResponse:
+        """Stores the object in a POST's body, and answers 201 with the created object."""
         response_format = negotiate_format(request)
         obj = await read_body(request, expected=target.resource.kind)
         write = replace(
@@ -231,6 +238,7 @@ class ObjectHandlers:
         )
 
     async def _delete(self, request: web.Request, target: Target) -> web.StreamResponse:
+        """Deletes one object and answers with the object, or for most kinds with a Status if it is gone."""
         response_format = negotiate_format(request)
         options = await _read_delete_options(request)
         write = parse_write_options(request)
@@ -245,6 +253,7 @@ class ObjectHandlers:
         return reply_object(obj, status=200, as_yaml=response_format.yaml, warnings=warning_texts)
 
     async def _delete_collection(self, request: web.Request, target: Target) -> web.StreamResponse:
+        """Deletes the objects that the query selects, and answers with their list from before deletion."""
         response_format = negotiate_format(request)
         options = await _read_delete_options(request)
         write = parse_write_options(request)
@@ -263,6 +272,7 @@ class ObjectHandlers:
         *,
         status: int = 200,
     ) -> web.Response:
+        """Returns a response with the object in the requested format, and with the write's warnings."""
         body = self._choose_encoder(request, target, response_format).encode_object(obj)
         return reply(body, status=status, as_yaml=response_format.yaml, warnings=write.warnings or ())
 
@@ -280,10 +290,12 @@ def _make_method_error(method: str, target: Target) -> ApiError:
 
 
 def _get_storage_key(target: Target) -> str:
+    """Returns the key under which the registry stores the resource, which may be another resource's."""
     return target.resource.stored_as or target.resource.key
 
 
 def _get_name(target: Target) -> str:
+    """Returns the name of the target's object. The target must not be a collection."""
     assert target.name is not None  # collections are handled separately
     return target.name
 

@@ -36,6 +36,7 @@ class OpenApi:
         self._revision = -1
 
     def routes(self) -> list[web.AbstractRouteDef]:
+        """Returns the routes of /openapi/v3, the documents below it, and /openapi/v2."""
         return [
             web.get("/openapi/v3", self.serve_v3_index),
             web.get("/openapi/v3/{path:.+}", self.serve_v3_document),
@@ -43,6 +44,7 @@ class OpenApi:
         ]
 
     async def serve_v3_index(self, _: web.Request) -> web.Response:
+        """Answers /openapi/v3 with the URL of each group version's document."""
         self._refresh()
         tag = hashlib.sha256(str(self._revision).encode()).hexdigest()[:16].upper()
         paths = {
@@ -52,6 +54,7 @@ class OpenApi:
         return reply_object({"paths": paths})
 
     async def serve_v3_document(self, request: web.Request) -> web.Response:
+        """Answers with one group version's cached document. Raises NotFound for an unknown path."""
         self._refresh()
         path = request.match_info["path"]
         if path not in self._documents:
@@ -96,6 +99,7 @@ def _encode_field(number: int, content: bytes) -> bytes:
 
 
 def _build_document(path: str, resources: list[tuple[Resource, str]], git_version: str) -> Object:
+    """Returns the OpenAPI v3 document with the paths and schemas of one group version's resources."""
     all_definitions = load_definitions()
     schemas: dict[str, Any] = {}
     paths: dict[str, Any] = {}
@@ -122,6 +126,7 @@ def _build_document(path: str, resources: list[tuple[Resource, str]], git_versio
 
 
 def _get_schema_name(resource: Resource, version: str) -> str:
+    """Returns the key of the resource's schema, such as "com.example.v1.Widget" for a custom kind."""
     if resource.custom:
         return f"{'.'.join(reversed(resource.group.split('.')))}.{version}.{resource.kind}"
     return get_definition_name(resource.group, version, resource.kind)
@@ -177,6 +182,7 @@ def _find_references(schema: Any) -> list[str]:
 
 
 def _build_custom_schema(resource: Resource, version: str) -> Object:
+    """Returns a custom resource's published schema, with apiVersion, kind and metadata added."""
     published = resource.strategy(version).get_published_schema()
     properties = dict(published.get("properties") or {})
     properties["apiVersion"] = {
@@ -234,6 +240,7 @@ def _build_paths(prefix: str, resource: Resource, version: str, schema: str) -> 
 def _build_operation(
     action: str, gvk: Object, body: Object, queries: list[str], *, has_body: bool = False
 ) -> Object:
+    """Returns an OpenAPI operation. `body` is the response's schema, and with `has_body` the request's."""
     operation: Object = {
         "parameters": [_build_parameter(name, "query") for name in queries],
         "responses": {"200": {"description": "OK", "content": {"application/json": {"schema": body}}}},
@@ -258,6 +265,7 @@ def _build_patch_operation(gvk: Object, body: Object, *, custom: bool) -> Object
 
 
 def _build_parameter(name: str, location: str) -> Object:
+    """Returns the OpenAPI definition of a query or path parameter. Path parameters are required."""
     kind = {"limit": "integer", "gracePeriodSeconds": "integer", "watch": "boolean", "force": "boolean"}
     parameter: Object = {"name": name, "in": location, "schema": {"type": kind.get(name, "string")}}
     return {**parameter, "required": True} if location == "path" else parameter

@@ -97,6 +97,7 @@ def read_page(registry: Registry, target: Target, query: Mapping[str, str]) -> t
 
 
 def _encode_continue_token(record: Record) -> str:
+    """Returns the `continue` token for the page after the record: its namespace and name in base64."""
     token = msgspec.json.encode([record.namespace, record.name])
     return base64.urlsafe_b64encode(token).decode()
 

@@ -128,6 +128,7 @@ def _relax_replace(operation: Any, obj: Object) -> Any:
 
 
 def _read_object(raw: bytes, prefix: str) -> Object:
+    """Decodes a JSON object, or raises BadRequest with a message that begins with `prefix`."""
     value = _read_json(raw, prefix)
     if not isinstance(value, dict):
         raise BadRequest(prefix + format_unmarshal_error(value))
@@ -135,6 +136,7 @@ def _read_object(raw: bytes, prefix: str) -> Object:
 
 
 def _read_json(raw: bytes, prefix: str) -> Any:
+    """Decodes any JSON value, or raises BadRequest with a message that begins with `prefix`."""
     try:
         return load_json(raw)
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
@@ -149,6 +151,7 @@ def format_unmarshal_error(value: Any, go_type: str = "map[string]interface {}")
 
 
 def _require_object(value: object) -> Object:
+    """Returns the value if it is a dict, and otherwise raises PatchFailed."""
     if not isinstance(value, dict):
         raise PatchFailed
     return value

@@ -63,6 +63,7 @@ async def stream_chunks(
 
 
 async def _close(next_chunk: asyncio.Future[bytes | None], chunks: AsyncIterator[bytes]) -> None:
+    """Cancels the pending read of the next chunk, and closes the iterator if it has `aclose`."""
     if not next_chunk.done():
         next_chunk.cancel()
         with contextlib.suppress(asyncio.CancelledError):

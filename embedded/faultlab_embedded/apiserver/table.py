@@ -50,6 +50,7 @@ def build_table(
 
 
 def _compute_cell(column: Column, obj: Object) -> Any:
+    """Returns the column's value for the object, or "<unknown>" if the object has an unexpected shape."""
     # A column is only a view, so an object of unexpected shape must not fail the whole list.
     try:
         return column.value(obj)

@@ -92,6 +92,7 @@ def parse_selection(target: Target, query: Mapping[str, str]) -> Selection:
 
 
 def _describe_unknown_field(resource: Resource, path: str) -> str:
+    """Returns Kubernetes' error message for a field selector that the resource does not support."""
     if resource.selectable or resource.custom:
         return f"field label not supported: {path}"
     return f'"{path}" is not a known field selector: only "metadata.name", "metadata.namespace"'

@@ -73,6 +73,7 @@ class WatchStream:
 
     @property
     def _storage_key(self) -> str:
+        """The key under which the registry stores the watched resource, which may be another resource's."""
         return self._target.resource.stored_as or self._target.resource.key
 
     def _build_initial_events(self) -> list[bytes] | None:
@@ -125,10 +126,12 @@ class WatchStream:
 
     @staticmethod
     async def _send(response: web.StreamResponse, events: list[bytes]) -> None:
+        """Sends the encoded events in one write, or nothing if there are none."""
         if events:
             await send(response, b"".join(events))
 
     def _encode_bookmark(self, version: int, *, initial_end: bool = False) -> bytes:
+        """Returns a BOOKMARK event at the version. `initial_end` marks the end of the initial events."""
         meta: Object = {"resourceVersion": str(version)}
         if initial_end:
             meta["annotations"] = {INITIAL_EVENTS_END: "true"}
@@ -160,8 +163,10 @@ def _parse_send_initial_events(request: web.Request) -> bool | None:
 
 
 def _make_options_error(*errors: FieldError) -> Invalid:
+    """Returns the Invalid error that reports the field errors as errors of a request's ListOptions."""
     return Invalid.of("ListOptions", "meta.k8s.io", "", errors)
 
 
 def _encode_event(kind: bytes, obj: bytes) -> bytes:
+    """Returns one line of a watch stream, given the event's type and the object's JSON."""
     return b'{"type":"' + kind + b'","object":' + obj + b"}\n"

@@ -50,6 +50,7 @@ def adopt_and_release(
 
 
 def _set_owner_references(registry: Registry, resource: str, child: Object, references: list[Any]) -> None:
+    """Patches the stored child to have exactly these owner references; an empty list removes all."""
     meta = child["metadata"]
     patch = {"metadata": {"ownerReferences": references or None}}
     registry.patch(resource, meta["namespace"], meta["name"], patch)

@@ -35,6 +35,7 @@ class DaemonSetReconciler:
         ]
 
     def _map_to_all_sets(self, _event: str, _node: Object) -> list[Key]:
+        """Returns the keys of all DaemonSets, so that a change of the node reconciles each of them."""
         return [
             (daemon_set["metadata"]["namespace"], daemon_set["metadata"]["name"])
             for daemon_set in self._registry.list(RESOURCE)
@@ -72,11 +73,16 @@ class DaemonSetReconciler:
         return self._write_status(obj, digest, should_run)
 
     def _matches_node_selector(self, obj: Object) -> bool:
+        """Returns whether the node exists and has every label in the DaemonSet's `nodeSelector`."""
         found = self._registry.find("nodes", None, NODE_NAME)
         selector = obj["spec"]["template"]["spec"].get("nodeSelector") or {}
         return found is not None and selector.items() <= found.labels.items()
 
     def _write_status(self, obj: Object, digest: str, should_run: bool) -> float | None:
+        """Writes the DaemonSet's pod counts to its status.
+
+        Returns the seconds until the next check if a ready pod is not yet available, and otherwise None.
+        """
         active = [pod for pod in pods.list_owned_pods(self._registry, obj) if pods.is_active(pod)]
         ready = sum(pods.is_ready(pod) for pod in active)
         min_ready_s = float(obj["spec"].get("minReadySeconds") or 0)
@@ -110,4 +116,5 @@ _REQUIRED_STATUS_FIELDS = (
 
 
 def _get_revision_hash(pod: Object) -> str:
+    """Returns the value of the pod's revision hash label, or an empty string if it has none."""
     return str((pod["metadata"].get("labels") or {}).get(revisions.HASH_LABEL, ""))

@@ -63,6 +63,7 @@ class DeploymentReconciler:
         ]
 
     def _map_pod_to_deployment(self, event: str, pod: Object) -> list[tuple[str, str]]:
+        """Returns the key of a deleted pod's Deployment, or no key for other events and other pods."""
         owner = get_controller_of(pod)
         if event != "DELETED" or owner is None or owner["kind"] != "ReplicaSet":
             return []
@@ -107,6 +108,7 @@ class DeploymentReconciler:
         return self._write_status(namespace, name)
 
     def _list_replica_sets(self, obj: Object) -> list[dict[str, Any]]:
+        """Returns the ReplicaSets that the Deployment controls."""
         uid = obj["metadata"]["uid"]
         replica_sets = self._registry.list(REPLICA_SETS, obj["metadata"]["namespace"])
         return [
@@ -116,6 +118,10 @@ class DeploymentReconciler:
         ]
 
     def _create_set(self, obj: Object, digest: str, sets: Sequence[Object]) -> dict[str, Any]:
+        """Creates and returns the ReplicaSet of the current template, with the next revision number.
+
+        The Deployment is annotated with the same revision.
+        """
         meta, spec = obj["metadata"], obj["spec"]
         revision = str(1 + max((_get_revision(replica_set) for replica_set in sets), default=0))
         template = {**spec["template"]}
@@ -155,6 +161,7 @@ class DeploymentReconciler:
     # Scaling
 
     def _scale(self, obj: Object, new: Object | None, old: Sequence[Object]) -> None:
+        """Takes one step of the rollout, or only resizes one ReplicaSet if paused or without `new`."""
         desired = _get_replicas(obj)
         strategy = obj["spec"].get("strategy") or {}
         if new is None or obj["spec"].get("paused"):
@@ -200,6 +207,7 @@ class DeploymentReconciler:
             self._set_replicas(obj, outdated, replicas - unavailable_removed - available_removed)
 
     def _set_replicas(self, obj: Object, replica_set: Object, count: int) -> None:
+        """Resizes the ReplicaSet and records an event on the Deployment, unless the size is unchanged."""
         before = _get_replicas(replica_set)
         if before == count:
             return
@@ -209,6 +217,7 @@ class DeploymentReconciler:
         self._record_scaled(obj, meta["name"], before, count)
 
     def _record_scaled(self, obj: Object, replica_set: str, before: int, count: int) -> None:
+        """Records a ScalingReplicaSet event on the Deployment."""
         direction = "up" if count > before else "down"
         text = f"Scaled {direction} replica set {replica_set} from {before} to {count}"
         self._recorder.normal(obj, "ScalingReplicaSet", text)
@@ -234,6 +243,10 @@ class DeploymentReconciler:
     # Status
 
     def _write_status(self, namespace: str, name: str) -> float | None:
+        """Writes the Deployment's replica counts and conditions to its status.
+
+        Returns the seconds until the progress deadline, or None if no deadline applies.
+        """
         found = self._registry.find(RESOURCE, namespace, name)
         if found is None:
             return None
@@ -257,6 +270,7 @@ class DeploymentReconciler:
 
 
 def _sum_status_field(sets: Sequence[Object], field: str) -> int:
+    """Returns the sum of one status field over the ReplicaSets. A missing field counts as 0."""
     return sum(int((replica_set.get("status") or {}).get(field) or 0) for replica_set in sets)
 
 
@@ -307,6 +321,7 @@ def _build_conditions(obj: Object, counts: Mapping[str, int], new: Sequence[Obje
 
 
 def _get_availability(obj: Object, counts: Mapping[str, int]) -> _ConditionState:
+    """Returns the state of the Available condition: true if at most maxUnavailable pods are missing."""
     desired = _get_replicas(obj)
     rolling = (obj["spec"].get("strategy") or {}).get("rollingUpdate") or {}
     max_unavailable = resolve_int_or_percent(rolling.get("maxUnavailable"), desired, "25%", up=False)
@@ -328,6 +343,7 @@ def _is_rolled_out(obj: Object, counts: Mapping[str, int], progressing: Object) 
 
 
 def _is_overdue(obj: Object, progressing: Object) -> bool:
+    """Returns whether the rollout has exceeded its progress deadline, now or earlier."""
     left_s = _seconds_to_progress_deadline(obj, progressing)
     return progressing.get("reason") == "ProgressDeadlineExceeded" or (left_s is not None and left_s <= 0)
 
@@ -377,6 +393,7 @@ def _get_initial_replicas(obj: Object, sets: Sequence[Object]) -> int:
 
 
 def _get_replicas(obj: Object) -> int:
+    """Returns the `spec.replicas` of a Deployment or ReplicaSet, which defaults to 1."""
     desired = obj["spec"].get("replicas")
     return 1 if desired is None else int(desired)
 
@@ -392,8 +409,10 @@ def _count_available(replica_set: Object) -> int:
 
 
 def _get_revision(replica_set: Object) -> int:
+    """Returns the number in the ReplicaSet's revision annotation, or 0 if it has none."""
     return int((replica_set["metadata"].get("annotations") or {}).get(REVISION) or 0)
 
 
 def _is_same_object(first: Object, second: Object) -> bool:
+    """Returns whether the two objects have the same uid."""
     return bool(first["metadata"]["uid"] == second["metadata"]["uid"])

@@ -32,6 +32,7 @@ class DisruptionReconciler:
         return [Source(RESOURCE, map_to_self), Source("pods", self._map_pod_to_budgets)]
 
     def _map_pod_to_budgets(self, _event: str, pod: Object) -> Iterable[Key]:
+        """Yields the key of every budget in the pod's namespace, whether or not it selects the pod."""
         namespace = pod["metadata"]["namespace"]
         for budget in self._registry.list(RESOURCE, namespace):
             yield (namespace, budget["metadata"]["name"])
@@ -103,6 +104,7 @@ class DisruptionReconciler:
 
 
 def _build_condition(obj: Object, allowed: bool) -> dict[str, Any]:
+    """Returns the DisruptionAllowed condition, with the old transition time if it has not changed."""
     status = "True" if allowed else "False"
     old: Object = next(iter((obj.get("status") or {}).get("conditions") or ()), {})
     is_unchanged = old.get("status") == status

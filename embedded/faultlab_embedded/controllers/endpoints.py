@@ -29,6 +29,7 @@ class EndpointsReconciler:
         ]
 
     def _map_pod_to_services(self, _event: str, pod: Object) -> Iterable[Key]:
+        """Yields the keys of the Services whose selector matches the pod."""
         namespace = pod["metadata"]["namespace"]
         labels = pod["metadata"].get("labels") or {}
         for service in self._registry.list("services", namespace):
@@ -54,6 +55,7 @@ class EndpointsReconciler:
             self._registry.patch("endpoints", namespace, name, {"subsets": subsets})
 
     def _build_subsets(self, service: Object) -> list[dict[str, Any]]:
+        """Returns the ready and unready addresses of the Service's pods, grouped by their resolved ports."""
         spec = service["spec"]
         publish_not_ready = bool(spec.get("publishNotReadyAddresses"))
         selector = ",".join(f"{key}={value}" for key, value in sorted(spec["selector"].items()))
@@ -74,6 +76,7 @@ class EndpointsReconciler:
 
 
 def _build_address(pod: Object, address: str, service: str) -> dict[str, Any]:
+    """Returns a pod's entry in Endpoints, with its hostname if the Service is the pod's subdomain."""
     meta, spec = pod["metadata"], pod["spec"]
     target = {"kind": "Pod", "name": meta["name"], "namespace": meta["namespace"], "uid": meta["uid"]}
     entry: dict[str, Any] = {"ip": address, "nodeName": spec.get("nodeName", ""), "targetRef": target}
@@ -83,11 +86,13 @@ def _build_address(pod: Object, address: str, service: str) -> dict[str, Any]:
 
 
 def _is_managed(endpoints: Object) -> bool:
+    """Returns whether the Endpoints are labeled as managed by the endpoint controller."""
     labels = endpoints["metadata"].get("labels") or {}
     return labels.get("endpoints.kubernetes.io/managed-by") == "endpoint-controller"
 
 
 def _build_endpoints(service: Object, subsets: list[dict[str, Any]]) -> dict[str, Any]:
+    """Returns the Endpoints object that the Service owns, with its name, its labels and the subsets."""
     meta = service["metadata"]
     labels = {
         **(meta.get("labels") or {}),

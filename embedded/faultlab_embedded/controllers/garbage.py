@@ -126,6 +126,7 @@ class GarbageCollector:
         return blocked
 
     def _orphan_dependents(self, uid: str) -> None:
+        """Removes the references to the owner `uid` from all of the owner's dependents."""
         for dependent in list(self._dependents.get(uid, ())):
             node = self._nodes[dependent]
             found = self._registry.find(node.resource, node.namespace, node.name)
@@ -137,6 +138,8 @@ class GarbageCollector:
             self._registry.patch(node.resource, node.namespace, node.name, change)
 
     def _drop_finalizer(self, node: _GraphNode, finalizer: str) -> None:
+        """Removes the finalizer from the stored object that the graph node stands for."""
+
         def remove_finalizer(obj: dict[str, Any]) -> dict[str, Any]:
             meta = obj["metadata"]
             meta["finalizers"] = [name for name in meta.get("finalizers") or () if name != finalizer]

@@ -46,6 +46,7 @@ class JobReconciler:
         return [Source(RESOURCE, map_to_self), Source("pods", self._map_pod_to_job)]
 
     def _map_pod_to_job(self, event: str, pod: Object) -> list[Key]:
+        """Returns the key of the pod's Job, if any. A deleted pod is first passed to the Job's tally."""
         owner = get_controller_of(pod)
         if owner is None or owner["kind"] != "Job":
             return []
@@ -127,6 +128,7 @@ class JobReconciler:
         return min((seconds for seconds in waits if seconds is not None), default=None)
 
     def _delete(self, obj: Object, pod: Object, tally: JobTally) -> None:
+        """Dismisses the pod from the tally, deletes the pod, and records an event on the Job."""
         tally.dismiss(pod)
         self._registry.delete("pods", pod["metadata"]["namespace"], pod["metadata"]["name"])
         self._recorder.normal(obj, "SuccessfulDelete", f"Deleted pod: {pod['metadata']['name']}")
@@ -170,6 +172,7 @@ class JobReconciler:
         return list(conditions.values())
 
     def _create_missing(self, obj: Object, active: int, succeeded: int) -> list[dict[str, Any]]:
+        """Creates as many pods as the Job's parallelism and completions allow, and returns the new pods."""
         spec = obj["spec"]
         parallelism = _get_parallelism(obj)
         completions = spec.get("completions")
@@ -198,6 +201,7 @@ def _get_parallelism(obj: Object) -> int:
 
 
 def _count_terminating(owned: Sequence[Object]) -> int:
+    """Returns how many of the pods are being deleted but have not finished yet."""
     return sum(pods.is_terminating(pod) and not pods.is_finished(pod) for pod in owned)
 
 
@@ -223,15 +227,18 @@ def _decide_outcome(
 
 
 def _build_condition(kind: str, reason: str, message: str, *, is_true: bool = True) -> dict[str, Any]:
+    """Returns a Job condition of type `kind`, with the current time as its probe and transition time."""
     times = {"lastProbeTime": now_rfc3339(), "lastTransitionTime": now_rfc3339()}
     return {"type": kind, "status": str(is_true), "reason": reason, "message": message, **times}
 
 
 def _parse_time(text: str) -> datetime:
+    """Parses an RFC 3339 timestamp."""
     return datetime.fromisoformat(text.replace("Z", "+00:00"))
 
 
 def _get_finish_time(obj: Object) -> datetime | None:
+    """Returns when the Job became Complete or Failed, or None if it has not finished."""
     for condition in (obj.get("status") or {}).get("conditions") or ():
         if condition["type"] in ("Complete", "Failed") and condition["status"] == "True":
             return _parse_time(condition["lastTransitionTime"])

@@ -68,6 +68,7 @@ class JobTally:
             self.dismiss(pod)
 
     def _count_failure(self, job: Object, pod: Object) -> None:
+        """Counts a failed pod as the podFailurePolicy directs, and updates the failure streak and time."""
         action, message = match_failure_policy(job["spec"].get("podFailurePolicy") or {}, pod)
         if action == "FailJob":
             self.fail_job_message = self.fail_job_message or message
@@ -125,6 +126,7 @@ def _match_conditions(rule: Object, pod: Object) -> str:
 
 
 def _get_container_statuses(pod: Object) -> list[Object]:
+    """Returns the statuses of the pod's containers, followed by those of its init containers."""
     status = pod.get("status") or {}
     return [*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ())]
 
@@ -136,4 +138,5 @@ def _list_terminations(pod: Object) -> list[tuple[str, Object]]:
 
 
 def _format_full_name(pod: Object) -> str:
+    """Returns the pod's name as "namespace/name"."""
     return f"{pod['metadata']['namespace']}/{pod['metadata']['name']}"

@@ -58,6 +58,7 @@ class ControllerManager:
         self._spawn("events", sweep_events(registry))
 
     def _spawn(self, name: str, work: Coroutine[Any, Any, None]) -> None:
+        """Starts a controller's coroutine as a task, and adds the task to those that `stop` ends."""
         self._tasks.append(start_task(work, f"the {name} controller"))
 
     async def stop(self) -> None:

@@ -42,6 +42,7 @@ class ProtectionReconciler:
 
 
 def _map_pod_to_claims(_event: str, pod: Object) -> Iterable[Key]:
+    """Returns the keys of the PersistentVolumeClaims that the pod's volumes use."""
     namespace = pod["metadata"]["namespace"]
     volumes = [volume.get("persistentVolumeClaim") for volume in pod["spec"].get("volumes") or ()]
     return [(namespace, claim["claimName"]) for claim in volumes if claim]

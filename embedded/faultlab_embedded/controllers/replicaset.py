@@ -45,6 +45,7 @@ class ReplicaSetReconciler:
         return self._write_status(namespace, name)
 
     def _create(self, obj: Object) -> None:
+        """Creates one pod from the ReplicaSet's template, and records the success or failure as an event."""
         pod = pods.from_template(obj, obj["spec"]["template"], {})
         pod["metadata"]["generateName"] = f"{obj['metadata']['name']}-"
         try:
@@ -55,11 +56,16 @@ class ReplicaSetReconciler:
         self._recorder.normal(obj, "SuccessfulCreate", f"Created pod: {created['metadata']['name']}")
 
     def _delete(self, obj: Object, pod: Object) -> None:
+        """Deletes the pod and records an event on the ReplicaSet."""
         meta = pod["metadata"]
         self._registry.delete("pods", meta["namespace"], meta["name"])
         self._recorder.normal(obj, "SuccessfulDelete", f"Deleted pod: {meta['name']}")
 
     def _write_status(self, namespace: str, name: str) -> float | None:
+        """Writes the ReplicaSet's pod counts to its status.
+
+        Returns the seconds until the next check if a ready pod is not yet available, and otherwise None.
+        """
         found = self._registry.find(RESOURCE, namespace, name)
         if found is None:
             return None

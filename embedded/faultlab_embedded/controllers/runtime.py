@@ -118,11 +118,13 @@ class Controller:
             self._queue.close()
 
     async def _follow(self, source: Source) -> None:
+        """Watches the source's resource forever, and enqueues the keys that each event maps to."""
         async for event, obj in self._registry.watch_forever(source.resource):
             for key in source.keys(event, obj):
                 self._queue.add(key)
 
     async def _work(self) -> None:
+        """Reconciles keys from the queue forever, retrying with backoff when the reconciler raises."""
         while True:
             key = await self._queue.get()
             try:

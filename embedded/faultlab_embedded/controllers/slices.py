@@ -30,12 +30,14 @@ class SliceReconciler:
         ]
 
     def _map_pod_to_services(self, _event: str, pod: Object) -> Iterable[Key]:
+        """Yields the keys of all Services in the pod's namespace that publish unready addresses."""
         namespace = pod["metadata"]["namespace"]
         for service in self._registry.list("services", namespace):
             if _publishes_unready(service):
                 yield (namespace, service["metadata"]["name"])
 
     def _map_slice_to_self(self, event: str, endpoint_slice: Object) -> Iterable[Key]:
+        """Returns the slice's own key if the slice is labeled with a Service's name, and otherwise no key."""
         return (
             map_to_self(event, endpoint_slice)
             if SERVICE_LABEL in (endpoint_slice["metadata"].get("labels") or {})
@@ -83,6 +85,7 @@ class SliceReconciler:
             self._registry.patch(RESOURCE, namespace, name, desired)
 
     def _get_pod_conditions(self, namespace: str, entry: Object) -> dict[str, bool]:
+        """Returns whether an entry's pod is serving and terminating. A missing pod is not serving."""
         found = self._registry.find("pods", namespace, entry.get("targetRef", {}).get("name", ""))
         if found is None:
             return {"serving": False}
@@ -99,6 +102,7 @@ def _publishes_unready(service: Object) -> bool:
 
 
 def _build_slice_endpoints(endpoints: Object) -> list[dict[str, Any]]:
+    """Returns an EndpointSlice entry for each ready or unready address of the Endpoints."""
     entries: list[dict[str, Any]] = []
     for subset in endpoints.get("subsets") or ():
         for key, ready in (("addresses", True), ("notReadyAddresses", False)):

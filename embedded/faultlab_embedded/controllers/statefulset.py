@@ -44,10 +44,12 @@ class _StatefulSetSnapshot:
 
     @property
     def start(self) -> int:
+        """The ordinal of the first pod, which defaults to 0."""
         return int((self.obj["spec"].get("ordinals") or {}).get("start") or 0)
 
     @property
     def replicas(self) -> int:
+        """The desired number of pods, which defaults to 1."""
         desired = self.obj["spec"].get("replicas")
         return 1 if desired is None else int(desired)
 
@@ -57,6 +59,7 @@ class _StatefulSetSnapshot:
 
     @property
     def parallel(self) -> bool:
+        """Whether the `podManagementPolicy` is Parallel, so that pods do not wait for each other."""
         return bool(self.obj["spec"].get("podManagementPolicy") == "Parallel")
 
     @property
@@ -65,10 +68,12 @@ class _StatefulSetSnapshot:
 
     @property
     def strategy(self) -> str:
+        """The type of the update strategy, which defaults to RollingUpdate."""
         return str((self.obj["spec"].get("updateStrategy") or {}).get("type") or "RollingUpdate")
 
     @property
     def partition(self) -> int:
+        """The number of lowest ordinals that keep the old revision in a rolling update."""
         rolling = (self.obj["spec"].get("updateStrategy") or {}).get("rollingUpdate") or {}
         return int(rolling.get("partition") or 0)
 
@@ -115,6 +120,7 @@ class StatefulSetReconciler:
         return _MIN_READY_CHECK_S if awaits_min_ready else None
 
     def _take_snapshot(self, obj: Object) -> _StatefulSetSnapshot:
+        """Returns the StatefulSet with its pods by ordinal, after ensuring its template has a revision."""
         update, _ = revisions.update_revision(self._registry, obj, hash_label_is_name=True)
         current = (obj.get("status") or {}).get("currentRevision") or update
         by_ordinal: dict[int, dict[str, Any]] = {}
@@ -127,6 +133,10 @@ class StatefulSetReconciler:
     # Pods
 
     def _sync_pods(self, snapshot: _StatefulSetSnapshot) -> None:
+        """Creates missing pods, deletes finished and surplus pods, and then continues a rolling update.
+
+        Unless the policy is Parallel, stops at the first pod that must be waited for.
+        """
         for ordinal, existing in snapshot.pods.items():
             reconcile_claim_owners(
                 self._registry, snapshot.obj, ordinal, existing, ordinal not in snapshot.desired_ordinals
@@ -167,6 +177,7 @@ class StatefulSetReconciler:
                 return
 
     def _create(self, snapshot: _StatefulSetSnapshot, ordinal: int) -> None:
+        """Creates the claims and the pod of an ordinal, and records the success or failure as an event."""
         name = f"{snapshot.name}-{ordinal}"
         try:
             claims = self._ensure_claims(snapshot, ordinal)
@@ -179,6 +190,7 @@ class StatefulSetReconciler:
         self._recorder.normal(snapshot.obj, "SuccessfulCreate", text)
 
     def _delete(self, snapshot: _StatefulSetSnapshot, pod: Object) -> None:
+        """Deletes the pod and records an event on the StatefulSet."""
         name = pod["metadata"]["name"]
         self._registry.delete("pods", snapshot.namespace, name)
         text = f"delete Pod {name} in StatefulSet {snapshot.name} successful"
@@ -187,6 +199,7 @@ class StatefulSetReconciler:
     def _build_pod(
         self, snapshot: _StatefulSetSnapshot, ordinal: int, claims: dict[str, str]
     ) -> dict[str, Any]:
+        """Returns the pod for an ordinal, with its claims. Below the partition it has the old revision."""
         keeps_old_revision = (
             snapshot.strategy == "RollingUpdate" and ordinal < snapshot.start + snapshot.partition
         )
@@ -238,6 +251,7 @@ class StatefulSetReconciler:
     # Status
 
     def _write_status(self, snapshot: _StatefulSetSnapshot) -> None:
+        """Writes the pod counts and revisions to the status, and prunes the history of revisions."""
         owned = list(snapshot.pods.values())
         ready = [pod for pod in owned if has_condition(pod, "Ready")]
         available = [pod for pod in owned if pods.is_available(pod, snapshot.min_ready_s)]
@@ -275,4 +289,5 @@ def _parse_ordinal(obj: Object, pod: str) -> int | None:
 
 
 def _get_revision(pod: Object) -> str:
+    """Returns the value of the pod's revision hash label, or an empty string if it has none."""
     return str((pod["metadata"].get("labels") or {}).get(revisions.HASH_LABEL, ""))

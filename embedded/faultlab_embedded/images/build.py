@@ -27,4 +27,5 @@ class Build(NamedTuple):
 
     @property
     def cached(self) -> bool:
+        """Whether the build was fetched or compiled into the image cache, and not installed by the user."""
         return self.source in ("conda-forge", "go", "maven")

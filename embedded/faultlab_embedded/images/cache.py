@@ -125,6 +125,7 @@ class Cache:
         os.replace(temporary.name, file)
 
     def _get_tag_path(self, program: str, requested: Version) -> Path:
+        """Returns the path of the file that records which version is offered for a requested tag."""
         return self.root / program / "tags" / (format_version(requested) or "latest")
 
     @contextmanager
@@ -154,11 +155,13 @@ def lock_in_use(directory: Path) -> AbstractContextManager[None]:
 
 
 def measure_size_bytes(entry: Path) -> int:
+    """Returns the total size of everything below a cache entry, without following symbolic links."""
     return sum(file.lstat().st_size for file in entry.rglob("*"))
 
 
 @contextmanager
 def _lock_directory(directory: Path, mode: int) -> Iterator[None]:
+    """Holds a `flock` of the given mode on the directory for the duration of the block."""
     fd = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
         fcntl.flock(fd, mode)
@@ -168,5 +171,6 @@ def _lock_directory(directory: Path, mode: int) -> Iterator[None]:
 
 
 def _remove_partials(directory: Path) -> None:
+    """Deletes the directories that unfinished installations left in the directory."""
     for partial in directory.glob(f"{_PARTIAL}*"):
         shutil.rmtree(partial, ignore_errors=True)

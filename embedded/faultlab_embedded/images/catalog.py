@@ -51,6 +51,7 @@ class Maven(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def listings(self) -> dict[Version, Path]:
+        """The file that lists the program's jars, for each version."""
         return {parse(version): Path(file) for version, file in self.jars.items()}
 
 
@@ -112,6 +113,7 @@ def load(user_table: Path) -> list[Program]:
 
 
 def _read(file: Path) -> Mapping[str, Program]:
+    """Returns the programs of a YAML table by name. Raises ImageError if unreadable or invalid."""
     where = str(file)
     programs: dict[str, Program] = {}
     try:
@@ -140,6 +142,7 @@ def _resolve_paths(program: Program, name: str, folder: Path) -> Program:
 
 
 def _check_pattern(pattern: str) -> None:
+    """Raises ValueError unless the pattern is a regular expression with exactly one group."""
     try:
         groups = re.compile(pattern).groups
     except re.error as error:

@@ -30,6 +30,7 @@ class _RattlerEventLoop(asyncio.SelectorEventLoop):
     _delivering = 0
 
     def call_soon_threadsafe(self, *arguments: Any, **options: Any) -> asyncio.Handle:  # type: ignore[override]
+        """Schedules the callback, and counts the call as in progress so that `close` can wait for it."""
         self._delivering += 1
         try:
             return super().call_soon_threadsafe(*arguments, **options)
@@ -37,6 +38,7 @@ class _RattlerEventLoop(asyncio.SelectorEventLoop):
             self._delivering -= 1
 
     def close(self) -> None:
+        """Waits a limited time for other threads to finish scheduling callbacks, then closes the loop."""
         deadline = time.monotonic() + _DELIVERY_TIMEOUT_S
         while self._delivering and time.monotonic() < deadline:
             time.sleep(0.001)
@@ -85,6 +87,10 @@ class Channel:
         self._run(installing, f"fetch {label}", _INSTALL_TIMEOUT_S)
 
     def _run(self, work: Coroutine[Any, Any, T], action: str, timeout_s: int) -> T:
+        """Runs the coroutine in a new event loop and returns its result.
+
+        Any failure or timeout becomes an ImageError that says "cannot <action>", without passwords.
+        """
         try:
             with asyncio.Runner(loop_factory=_RattlerEventLoop) as runner:
                 return runner.run(asyncio.wait_for(work, timeout_s))
@@ -105,11 +111,14 @@ class _Reporter(rattler.InstallerReporter):
         progress(step, 0, self._total)
 
     def on_populate_cache_start(self, operation: int, _package_name: str) -> int:
+        """Returns the operation's index, by which rattler's later callbacks identify the package."""
         return operation
 
     def on_download_start(self, cache_entry: int) -> int:
+        """Returns the package's index, which rattler then passes to `on_download_progress`."""
         return cache_entry
 
     def on_download_progress(self, download_idx: int, progress: int, _total: int | None) -> None:
+        """Records the bytes downloaded of one package, and reports the sum over all packages."""
         self._done[download_idx] = progress
         self._progress(self._step, sum(self._done), self._total)

@@ -75,6 +75,10 @@ class Image:
         return [self.resolve_program(argv[0]), *argv[1:], *self._get_appended_options(argv)]
 
     def _get_appended_options(self, argv: Sequence[str]) -> tuple[str, ...]:
+        """Returns the options to append to a command line that runs the image's default program.
+
+        Returns none if the command only asks for information or already has the first of the options.
+        """
         is_default_program = self.command and os.path.basename(argv[0]) == self.command[0]
         if not is_default_program or any(word in _INFO_OPTIONS or word in self.appended[:1] for word in argv):
             return ()

@@ -57,18 +57,21 @@ def read_data_version(program: Program, volumes: Iterable[str]) -> Version:
 
 
 def _glob_volumes(volumes: Iterable[str], patterns: Sequence[str]) -> Iterator[Path]:
+    """Yields the paths inside the volumes' directories that match any of the glob patterns."""
     for volume in volumes:
         for pattern in patterns:
             yield from Path(volume).glob(pattern)
 
 
 def _find_wheel_directories(program: Program) -> list[Path]:
+    """Returns the program's directories inside its Python package, or [] if that is not installed."""
     package, _, directory = program.wheel.partition("/")
     spec = importlib.util.find_spec(package) if package.isidentifier() else None
     return [Path(location, directory) for location in spec.submodule_search_locations or ()] if spec else []
 
 
 def _probe_builds(program: Program, source: Source, directories: Iterable[Path]) -> list[Build]:
+    """Returns a build for each distinct installation in the directories that reports a version."""
     name = program.command[0]
     homes = dict.fromkeys(
         _find_tools_directory(directory / name)

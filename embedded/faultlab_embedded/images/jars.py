@@ -23,6 +23,7 @@ class Jar(NamedTuple):
 
     @property
     def name(self) -> str:
+        """The jar's file name, without its directories."""
         return PurePosixPath(self.path).name
 
 

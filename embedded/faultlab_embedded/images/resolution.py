@@ -54,6 +54,7 @@ class Resolution(NamedTuple):
         return found
 
     def to_image(self) -> Image:
+        """Returns the `Image` that runs the build with the program's defaults and the tag's variants."""
         program, build = self.program, self.build
         env, files = {"IMAGE_BIN": self.directories[0], **program.env}, dict(program.files)
         for variant in program.variants:

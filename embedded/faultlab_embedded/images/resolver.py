@@ -71,6 +71,10 @@ class _Search:
         return best is None or find_nearest((best.version, offered), self.requested) != best.version
 
     def can_be_built(self) -> bool:
+        """Returns whether Go can compile the program: it has modules, and the tag is an exact version.
+
+        The version must also be at least `min_version`.
+        """
         return (
             bool(self.program.go_modules) and len(self.requested) == 3 and self.requested >= self.min_version
         )
@@ -164,9 +168,11 @@ class Resolver:
         return self._add_java(self._conclude(search), progress)
 
     def _find_go(self) -> str | None:
+        """Returns the path of the `go` executable on the search path, or None if there is none."""
         return shutil.which("go", path=self.settings.search_path)
 
     def _start_search(self, name: str, volumes: Sequence[str]) -> _Search:
+        """Returns a search with the program's local builds and the version that wrote the volumes' data."""
         program = self.find_program(name)
         try:
             oldest = installed.read_data_version(program, volumes)
@@ -175,6 +181,7 @@ class Resolver:
             raise ImageError(f"cannot resolve {name}: {error}") from error
 
     def _needs_channel(self, search: _Search) -> bool:
+        """Returns whether to try a download, because the local builds may not be the best for the tag."""
         if maven := search.program.maven:
             pinned = find_nearest(maven.listings, search.requested) or ()
             return not search.is_satisfied() and search.is_improved_by(pinned)
@@ -211,6 +218,10 @@ class Resolver:
             search.problems.append(f"cannot write the image cache ({error}): set FAULTLAB_IMAGE_CACHE")
 
     def _fetch_jars(self, search: _Search, pins: Maven, progress: Progress) -> None:
+        """Installs the nearest pinned version's jars from Maven, and adds the build to the search.
+
+        A failure is added to the search's problems instead of being raised.
+        """
         from faultlab_embedded.images import maven  # Needed only on first use.
 
         name, version = search.program.name, find_nearest(pins.listings, search.requested) or ()
@@ -233,6 +244,7 @@ class Resolver:
             search.problems.append(f"cannot write the image cache ({error}): set FAULTLAB_IMAGE_CACHE")
 
     def _find_installed_java(self, min_major: int) -> Resolution | None:
+        """Returns the first local Java of at least the major version, or None if there is none."""
         program = self.find_program(_JAVA)
         usable = (build for build in self.list_builds(program) if build.version >= (min_major,))
         return next((Resolution(_JAVA, program, build) for build in usable), None)
@@ -258,6 +270,7 @@ class Resolver:
         )
 
     def _build(self, search: _Search, compiler: str, progress: Progress) -> None:
+        """Compiles the requested version with Go, and adds the build or the failure to the search."""
         program, version = search.program, format_version(search.requested)
 
         def install(staging: Path, _final: Path) -> None:

@@ -48,6 +48,7 @@ def _fork(work: Callable[[], None], close: Iterable[int]) -> int:
 
 
 def _serve(server: socket.socket, settings: ImageSettings) -> None:
+    """Forks a worker for each request until the socket closes, then kills its own process group."""
     os.setpgid(0, 0)
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # The kernel reaps the workers.
     while True:
@@ -60,6 +61,10 @@ def _serve(server: socket.socket, settings: ImageSettings) -> None:
 
 
 def _make_worker(request: bytes, replies: socket.socket, settings: ImageSettings) -> Callable[[], None]:
+    """Returns a function that resolves the request's image or installs its packages.
+
+    The function sends the resulting image, or the error, to `replies` as a line of JSON.
+    """
     # Imported on the first request, and before the fork: most worlds send none, the others send many.
     from faultlab_embedded.images.folders import builder
     from faultlab_embedded.images.image import Image

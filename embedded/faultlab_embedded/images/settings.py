@@ -30,6 +30,7 @@ class ImageSettings:
 
     @classmethod
     def from_environment(cls) -> "ImageSettings":
+        """Returns the settings from the FAULTLAB_* variables, with defaults in the XDG directories."""
         mirror = os.environ.get("FAULTLAB_CONDA_MIRROR") or CONDA_FORGE
         maven_mirror = os.environ.get("FAULTLAB_MAVEN_MIRROR", "")
         return cls(
@@ -42,9 +43,11 @@ class ImageSettings:
 
 
 def _to_url(url_or_directory: str) -> str:
+    """Returns a URL unchanged, and a directory as an absolute `file://` URL."""
     return url_or_directory if "://" in url_or_directory else Path(url_or_directory).absolute().as_uri()
 
 
 def _resolve_path(variable: str, base_variable: str, default_base: str, name: str) -> str:
+    """Returns the absolute path in the environment variable, or by default <base>/faultlab/<name>."""
     base = os.environ.get(base_variable) or os.path.expanduser(default_base)
     return os.path.abspath(os.environ.get(variable) or os.path.join(base, "faultlab", name))

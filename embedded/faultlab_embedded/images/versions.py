@@ -20,6 +20,7 @@ def normalize(name: str) -> str:
 
 
 def get_tag(name: str) -> str:
+    """Returns the part of the normalized image name after the last colon."""
     return normalize(name).rpartition(":")[2]
 
 

@@ -22,6 +22,10 @@ class BuiltinStrategy(Strategy):
         self._version = version
 
     def decode(self, obj: Object) -> list[str]:
+        """Prunes and canonicalizes the object in place, and returns the unknown fields that were removed.
+
+        Raises Undecodable if a value has the wrong type.
+        """
         problem = find_type_error(obj, self.schema)
         if problem is not None:
             raise Undecodable(self._kind, self._version, self._kind, problem)
@@ -30,6 +34,7 @@ class BuiltinStrategy(Strategy):
         return unknown
 
     def validate(self, obj: Object, old: Object | None, subresource: str | None) -> Sequence[FieldError]:
+        """Returns the errors that `check` finds. Writes to the status subresource are not checked."""
         if subresource == "status":
             return ()
         return self.check(obj, old)

@@ -79,6 +79,7 @@ def build_builtin_catalog() -> Catalog:
 
 
 def _iter_core_resources() -> Iterator[Resource]:
+    """Yields the resources of the core API group, such as pods, services and namespaces."""
     namespaces = _make_resource("v1", "namespaces", "Namespace", "ns", namespaced=False, status=True)
     yield replace(namespaces, collection_deletes=False)
     yield _make_resource("v1", "nodes", "Node", "no", namespaced=False, status=True)
@@ -96,6 +97,7 @@ def _iter_core_resources() -> Iterator[Resource]:
 
 
 def _iter_workload_resources() -> Iterator[Resource]:
+    """Yields the resources of the API groups `apps` and `batch`."""
     for plural, kind, short in (
         ("statefulsets", "StatefulSet", "sts"),
         ("deployments", "Deployment", "deploy"),
@@ -108,6 +110,7 @@ def _iter_workload_resources() -> Iterator[Resource]:
 
 
 def _iter_other_resources() -> Iterator[Resource]:
+    """Yields the built-in resources outside the core, `apps` and `batch` groups, such as leases."""
     yield _make_resource("coordination.k8s.io/v1", "leases", "Lease")
     yield _make_resource("discovery.k8s.io/v1", "endpointslices", "EndpointSlice", generation=True)
     view = EventView()
@@ -151,6 +154,7 @@ def _make_resource(
     stored_as: str | None = None,
     conversion: Conversion | None = None,
 ) -> Resource:
+    """Returns the definition of a built-in resource with one version. `short` are its short names."""
     group, _, version = api_version.rpartition("/")
     return Resource(
         group=group,

@@ -30,6 +30,7 @@ class Column:
     description: str = ""
 
     def to_definition(self) -> Object:
+        """Returns the column's entry in a Table's `columnDefinitions`."""
         return {
             "name": self.name,
             "type": self.type,
@@ -63,6 +64,7 @@ NAME = Column("Name", lambda obj: obj["metadata"]["name"], format="name", descri
 
 
 def _format_text(value: Any) -> str:
+    """Returns a string unchanged, and any other value as JSON."""
     if isinstance(value, bool):
         return "true" if value else "false"
     return value if isinstance(value, str) else msgspec.json.encode(value).decode()
@@ -107,11 +109,14 @@ def _make_count_cell(path: str) -> CellFunction:
 
 
 def _format_selector(obj: Object) -> str:
+    """Returns the selector's `matchLabels` as "key=value,key=value", or "<none>"."""
     labels = (obj["spec"].get("selector") or {}).get("matchLabels") or {}
     return ",".join(f"{key}={value}" for key, value in sorted(labels.items())) or "<none>"
 
 
 def _make_container_columns(spec: Callable[[Object], Object]) -> tuple[Column, Column]:
+    """Returns the wide columns Containers and Images, given a function that finds the pod spec."""
+
     def join_field(field: str) -> CellFunction:
         return lambda obj: ",".join(container[field] for container in spec(obj)["containers"])
 
@@ -121,25 +126,30 @@ def _make_container_columns(spec: Callable[[Object], Object]) -> tuple[Column, C
 
 
 def _get_template_spec(obj: Object) -> Object:
+    """Returns the pod spec in a workload's template."""
     spec: Object = obj["spec"]["template"]["spec"]
     return spec
 
 
 def _format_service_ports(obj: Object) -> str:
+    """Returns a Service's ports as "80/TCP,53/UDP", or "<none>"."""
     return ",".join(_format_service_port(port) for port in obj["spec"].get("ports") or []) or "<none>"
 
 
 def _format_service_port(port: Object) -> str:
+    """Returns "80/TCP", or "80:30080/TCP" if the port has a node port."""
     node = f":{port['nodePort']}" if port.get("nodePort") else ""
     return f"{port['port']}{node}/{port.get('protocol', 'TCP')}"
 
 
 def _format_service_selector(obj: Object) -> str:
+    """Returns a Service's selector as "key=value,key=value", or "<none>"."""
     pairs = sorted((obj["spec"].get("selector") or {}).items())
     return ",".join(f"{key}={value}" for key, value in pairs) or "<none>"
 
 
 def _format_endpoints(obj: Object) -> str:
+    """Returns an abbreviated list of the ready addresses as "ip:port", or "<none>"."""
     targets: list[str] = []
     for subset in obj.get("subsets") or []:
         for port in subset.get("ports") or [None]:
@@ -156,10 +166,12 @@ def _abbreviate(values: list[str], placeholder: str) -> str:
 
 
 def _format_slice_ports(obj: Object) -> str:
+    """Returns an abbreviated list of an EndpointSlice's port numbers, or "<unset>"."""
     return _abbreviate([str(port.get("port", "*")) for port in obj.get("ports") or []], "<unset>")
 
 
 def _format_slice_endpoints(obj: Object) -> str:
+    """Returns an abbreviated list of an EndpointSlice's addresses, or "<unset>"."""
     addresses: list[str] = []
     for endpoint in obj.get("endpoints") or []:
         addresses += endpoint["addresses"]
@@ -167,6 +179,7 @@ def _format_slice_endpoints(obj: Object) -> str:
 
 
 def _format_node_status(obj: Object) -> str:
+    """Returns Ready, NotReady or Unknown, followed by ",SchedulingDisabled" for a cordoned node."""
     conditions = obj.get("status", {}).get("conditions") or []
     ready = [condition["status"] for condition in conditions if condition["type"] == "Ready"]
     state = "Unknown"
@@ -176,22 +189,26 @@ def _format_node_status(obj: Object) -> str:
 
 
 def _format_node_roles(obj: Object) -> str:
+    """Returns the roles in a node's `node-role.kubernetes.io/` labels, or "<none>"."""
     prefix = "node-role.kubernetes.io/"
     labels = obj["metadata"].get("labels") or {}
     return ",".join(sorted(key.removeprefix(prefix) for key in labels if key.startswith(prefix))) or "<none>"
 
 
 def _format_event_last_seen(obj: Object) -> str:
+    """Returns the age of the event's latest occurrence."""
     series = obj.get("series") or {}
     return format_age(series.get("lastObservedTime") or obj.get("lastTimestamp") or obj.get("eventTime"))
 
 
 def _format_event_object(obj: Object) -> str:
+    """Returns the object that the event is about, as "kind/name"."""
     involved = obj["involvedObject"]
     return f"{involved.get('kind', '').lower()}/{involved.get('name', '')}"
 
 
 def _format_completions(obj: Object) -> str:
+    """Returns a Job's succeeded and required pods, such as "2/3", or "0/1 of 4" for a work queue."""
     spec, status = obj["spec"], obj.get("status", {})
     if spec.get("completions") is not None:
         return f"{status.get('succeeded', 0)}/{spec['completions']}"
@@ -200,6 +217,7 @@ def _format_completions(obj: Object) -> str:
 
 
 def _format_job_status(obj: Object) -> str:
+    """Returns Complete, Failed, Suspended, Terminating or Running."""
     for condition in obj.get("status", {}).get("conditions") or []:
         if condition["status"] == "True" and condition["type"] in ("Complete", "Failed", "Suspended"):
             return str(condition["type"])
@@ -207,6 +225,7 @@ def _format_job_status(obj: Object) -> str:
 
 
 def _format_job_duration(obj: Object) -> str:
+    """Returns how long the Job took or has been running, or an empty string if it has not started."""
     status = obj.get("status", {})
     if not status.get("startTime"):
         return ""
@@ -217,6 +236,7 @@ def _format_job_duration(obj: Object) -> str:
 
 
 def _format_claim_status(obj: Object) -> str:
+    """Returns the claim's phase, or "Terminating" if the claim is being deleted."""
     if "deletionTimestamp" in obj["metadata"]:
         return "Terminating"
     return str(obj.get("status", {}).get("phase", ""))
@@ -231,10 +251,12 @@ _ACCESS_MODES = {
 
 
 def _format_access_modes(obj: Object) -> str:
+    """Returns the access modes in a claim's status, abbreviated and separated by commas."""
     return ",".join(_ACCESS_MODES.get(mode, mode) for mode in obj.get("status", {}).get("accessModes") or [])
 
 
 def _make_ready_cell(desired_path: str, ready_path: str) -> CellFunction:
+    """Returns a function that formats an object's counts at the two paths as "ready/desired"."""
     get_desired, get_ready = _make_int_cell(desired_path), _make_int_cell(ready_path)
     return lambda obj: f"{get_ready(obj)}/{get_desired(obj)}"
 

@@ -34,6 +34,7 @@ class NamespaceStrategy(BuiltinStrategy):
     """A Namespace is Active until it is deleted, then Terminating while it contains anything."""
 
     def set_defaults(self, obj: Object) -> None:
+        """Adds the label with the Namespace's name, the `kubernetes` finalizer and the phase Active."""
         meta = obj["metadata"]
         if meta.get("name"):
             meta["labels"] = {**(meta.get("labels") or {}), "kubernetes.io/metadata.name": meta["name"]}
@@ -41,11 +42,13 @@ class NamespaceStrategy(BuiltinStrategy):
         obj.setdefault("status", {}).setdefault("phase", "Active")
 
     def check_delete(self, obj: Object) -> None:
+        """Raises Forbidden for the namespaces that may never be deleted."""
         name = obj["metadata"]["name"]
         if name in _UNDELETABLE_NAMESPACES:
             raise Forbidden.of("namespaces", name, "this namespace may not be deleted")
 
     def prepare_delete(self, obj: Object) -> None:
+        """Sets the Namespace's phase to Terminating."""
         obj["status"]["phase"] = "Terminating"
 
 
@@ -56,6 +59,7 @@ class ServiceStrategy(BuiltinStrategy):
     """Returns a free address for the Service, or None. Set by the code that creates the registry."""
 
     def set_defaults(self, obj: Object) -> None:
+        """Fills in the Service's type, session affinity, port defaults, IP families and traffic policy."""
         spec = obj.setdefault("spec", {})
         kind = spec.setdefault("type", "ClusterIP")
         spec.setdefault("sessionAffinity", "None")
@@ -77,14 +81,17 @@ class ServiceStrategy(BuiltinStrategy):
         spec.setdefault("internalTrafficPolicy", "Cluster")
 
     def prepare_create(self, obj: Object) -> None:
+        """Gives a new Service an empty status, and a cluster IP if it needs one."""
         obj.setdefault("status", {"loadBalancer": {}})
         self._assign_address(obj, None)
 
     def prepare_update(self, obj: Object, old: Object, subresource: str | None) -> None:
+        """Keeps the Service's previous cluster IP if the update omits it, or else allocates an address."""
         del subresource
         self._assign_address(obj, old["spec"].get("clusterIP"))
 
     def _assign_address(self, obj: Object, previous: str | None) -> None:
+        """Sets a missing cluster IP to `previous` or to a new address, and sets the matching IP family."""
         spec = obj["spec"]
         if spec["type"] == "ExternalName" or spec.get("clusterIP") or not spec.get("ports"):
             return
@@ -95,6 +102,7 @@ class ServiceStrategy(BuiltinStrategy):
             spec["ipFamilies"] = ["IPv6" if ":" in spec["clusterIP"] else "IPv4"]
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
+        """Returns the errors in a Service's type, selector and ports, and a missing or changed cluster IP."""
         spec = obj["spec"]
         kinds = ("ClusterIP", "ExternalName", "LoadBalancer", "NodePort")
         errors = check_one_of("spec.type", spec["type"], kinds)
@@ -131,6 +139,7 @@ class ServiceStrategy(BuiltinStrategy):
 
 class ConfigMapStrategy(BuiltinStrategy):
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
+        """Returns errors for invalid or duplicate keys, too much data, and changes to immutable data."""
         data, binary = obj.get("data") or {}, obj.get("binaryData") or {}
         errors = check_config_keys("data", data) + check_config_keys("binaryData", binary)
         for key in data.keys() & binary.keys():
@@ -143,11 +152,13 @@ class ConfigMapStrategy(BuiltinStrategy):
 
 class SecretStrategy(BuiltinStrategy):
     def set_defaults(self, obj: Object) -> None:
+        """Defaults the type to Opaque, and moves `stringData` into `data` as base64."""
         obj.setdefault("type", "Opaque")
         for key, value in (obj.pop("stringData", None) or {}).items():
             obj.setdefault("data", {})[key] = base64.b64encode(value.encode()).decode()
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
+        """Returns errors for invalid keys, too much data, a changed type, and changes to immutable data."""
         data = obj.get("data") or {}
         errors = check_config_keys("data", data)
         if sum(map(len, data.values())) * 3 // 4 > MAX_DATA_BYTES:
@@ -193,15 +204,18 @@ def check_claim(spec: Object, path: str) -> list[FieldError]:
 
 class PersistentVolumeClaimStrategy(BuiltinStrategy):
     def set_defaults(self, obj: Object) -> None:
+        """Defaults the claim's `volumeMode` to Filesystem."""
         obj.setdefault("spec", {}).setdefault("volumeMode", "Filesystem")
 
     def prepare_create(self, obj: Object) -> None:
+        """Sets a new claim's phase to Pending and adds the protection finalizer."""
         obj["status"] = {"phase": "Pending"}
         finalizers = obj["metadata"].setdefault("finalizers", [])
         if CLAIM_PROTECTION not in finalizers:
             finalizers.append(CLAIM_PROTECTION)
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
+        """Returns the errors in the claim's spec, including changes to its immutable fields."""
         spec = obj["spec"]
         errors = check_claim(spec, "spec")
         if old is not None and _get_immutable_claim_fields(spec, old["spec"]) != _get_immutable_claim_fields(
@@ -232,6 +246,7 @@ class EventStrategy(BuiltinStrategy):
             obj.setdefault(name, "")
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
+        """Returns an error if the Event is not in the namespace of the object that it is about."""
         del old
         involved = obj.get("involvedObject") or {}
         namespace = involved.get("namespace") or "default"

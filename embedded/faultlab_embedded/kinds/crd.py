@@ -21,6 +21,7 @@ class CrdStrategy(BuiltinStrategy):
     """The strategy of CRDs, which get their accepted names and the Established condition on creation."""
 
     def set_defaults(self, obj: Object) -> None:
+        """Derives the singular and the list kind from the kind, and defaults the conversion to None."""
         spec = obj.get("spec") or {}
         kind_names = spec.setdefault("names", {})
         kind = kind_names.get("kind", "")
@@ -29,13 +30,16 @@ class CrdStrategy(BuiltinStrategy):
         spec.setdefault("conversion", {"strategy": "None"})
 
     def prepare_create(self, obj: Object) -> None:
+        """Gives a new CRD the status of an established definition whose names are accepted."""
         self._set_status(obj, {})
 
     def prepare_update(self, obj: Object, old: Object, subresource: str | None) -> None:
+        """Updates the CRD's accepted names and stored versions, and keeps it established."""
         del subresource
         self._set_status(obj, old.get("status") or {})
 
     def prepare_delete(self, obj: Object) -> None:
+        """Adds the Terminating condition, unless the CRD already has it."""
         conditions = obj["status"]["conditions"]
         if not any(condition["type"] == "Terminating" for condition in conditions):
             message = "CustomResource deletion is in progress"
@@ -43,6 +47,7 @@ class CrdStrategy(BuiltinStrategy):
 
     @staticmethod
     def _set_status(obj: Object, old: Object) -> None:
+        """Sets the accepted names, stored versions and conditions, carrying on from the `old` status."""
         spec = obj.get("spec") or {}
         status = obj.setdefault("status", {})
         status["acceptedNames"] = dict(spec.get("names") or {})
@@ -66,6 +71,7 @@ class CrdStrategy(BuiltinStrategy):
         ] + other_conditions
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
+        """Returns the errors in a CRD's names, scope, conversion and versions, and in immutable fields."""
         spec = obj.get("spec") or {}
         errors = _check_names(obj, spec)
         if spec.get("scope") not in ("Cluster", "Namespaced"):
@@ -86,6 +92,7 @@ class CrdStrategy(BuiltinStrategy):
 
 
 def _build_condition(kind: str, reason: str, message: str) -> Object:
+    """Returns a true condition of type `kind`, with the current time as its transition time."""
     return {
         "type": kind,
         "status": "True",
@@ -96,6 +103,7 @@ def _build_condition(kind: str, reason: str, message: str) -> Object:
 
 
 def _check_names(obj: Object, spec: Object) -> list[FieldError]:
+    """Returns the errors in a CRD's group, plural and kind, or else in its "plural.group" name."""
     kind_names = spec.get("names") or {}
     missing = [field for field in ("plural", "kind") if not kind_names.get(field)]
     errors = [FieldError.required(f"spec.names.{field}") for field in missing]
@@ -116,6 +124,7 @@ def _check_names(obj: Object, spec: Object) -> list[FieldError]:
 
 
 def _check_versions(versions: list[Any]) -> list[FieldError]:
+    """Returns the errors in a CRD's versions and in their schemas, rules, columns and scale paths."""
     errors: list[FieldError] = []
     if not versions:
         errors.append(FieldError.required("spec.versions", "must have at least one version"))
@@ -160,6 +169,7 @@ def _get_error_path(field: str, versions: list[Any], index: int, shared: str) ->
 
 
 def _check_columns(columns: list[Object], path: str) -> Iterable[FieldError]:
+    """Yields an error for each printer column's missing field, unknown type or invalid JSONPath."""
     for index, column in enumerate(columns):
         where = f"{path}[{index}]"
         for field in ("name", "type", "jsonPath"):
@@ -175,6 +185,7 @@ def _check_columns(columns: list[Object], path: str) -> Iterable[FieldError]:
 
 
 def _check_scale(scale: Object | None, path: str) -> Iterable[FieldError]:
+    """Yields an error for each replicas path that is missing or not under `.spec` or `.status`."""
     if scale is None:
         return
     for field, root in (("specReplicasPath", ".spec."), ("statusReplicasPath", ".status.")):

@@ -132,6 +132,7 @@ def check_files(volume: Object, path: str) -> list[FieldError]:
 
 
 def _check_key_to_path(item: Object, path: str) -> list[FieldError]:
+    """Returns errors if a volume item lacks a key, or its path is missing, absolute or contains ".."."""
     errors = [] if item.get("key") else [FieldError.required(f"{path}.key")]
     file_path = str(item.get("path", ""))
     if not file_path:

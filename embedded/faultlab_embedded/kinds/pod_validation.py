@@ -93,6 +93,7 @@ def check_template(
 def _check_container(
     container: Object, path: str, volumes: set[Any], used_names: set[str]
 ) -> list[FieldError]:
+    """Returns the errors in one container's fields, and adds the container's name to `used_names`."""
     name = container.get("name")
     errors: list[FieldError] = []
     if not name:
@@ -126,6 +127,7 @@ def _check_container(
 
 
 def _check_ports(ports: list[Object], path: str) -> list[FieldError]:
+    """Returns the errors in the numbers, names and protocols of a container's ports."""
     errors = check_unique(path, ports, "name")
     for index, port in enumerate(ports):
         where = f"{path}[{index}]"
@@ -142,6 +144,7 @@ def _check_ports(ports: list[Object], path: str) -> list[FieldError]:
 
 
 def _check_env(variables: list[Object], path: str) -> list[FieldError]:
+    """Returns the errors in the names and `valueFrom` sources of a container's variables."""
     errors: list[FieldError] = []
     for index, variable in enumerate(variables):
         where = f"{path}[{index}]"
@@ -169,6 +172,7 @@ def _check_env(variables: list[Object], path: str) -> list[FieldError]:
 
 
 def _check_mounts(mounts: list[Object], path: str, volumes: set[Any]) -> list[FieldError]:
+    """Returns errors for mounts of unknown volumes, and for missing or duplicate mount paths."""
     errors: list[FieldError] = []
     mount_paths: set[str | None] = set()
     for index, mount in enumerate(mounts):
@@ -187,6 +191,7 @@ def _check_mounts(mounts: list[Object], path: str, volumes: set[Any]) -> list[Fi
 
 
 def _check_volumes(volumes: list[Object], path: str) -> list[FieldError]:
+    """Returns the errors in a pod's volumes, each of which needs a unique name and one valid source."""
     errors = check_unique(path, volumes, "name")
     for index, volume in enumerate(volumes):
         where = f"{path}[{index}]"
@@ -234,6 +239,7 @@ def check_resources(resources: Object, path: str) -> list[FieldError]:
 
 
 def _check_probe(probe: Object, path: str, *, needs_single_success: bool) -> list[FieldError]:
+    """Returns the errors in a probe's handler, port, timings and thresholds."""
     handlers = [name for name in _HANDLERS if name in probe]
     errors = check_exec(probe, path)
     if not handlers:

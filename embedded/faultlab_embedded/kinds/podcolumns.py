@@ -77,6 +77,7 @@ def build_row_conditions(obj: Object) -> list[Object]:
 
 
 def _get_sidecar_names(obj: Object) -> set[str]:
+    """Returns the names of the pod's init containers that are sidecars."""
     return {
         container["name"] for container in obj["spec"].get("initContainers") or [] if is_sidecar(container)
     }
@@ -98,6 +99,7 @@ def _get_init_progress(obj: Object) -> list[Object]:
 
 
 def _is_initialized(obj: Object) -> bool:
+    """Returns whether no init container is pending or the pod has the Initialized condition."""
     return not _get_init_progress(obj) or has_condition(obj, "Initialized")
 
 
@@ -113,6 +115,7 @@ def _get_container_statuses(obj: Object) -> list[Object]:
 
 
 def _format_init_reason(init_statuses: list[Object], total: int) -> str:
+    """Returns the status of an initializing pod, such as "Init:1/3" or "Init:CrashLoopBackOff"."""
     state = init_statuses[-1].get("state", {})
     if terminated := state.get("terminated"):
         return f"Init:{_format_termination_reason(terminated)}"
@@ -125,6 +128,7 @@ def _format_init_reason(init_statuses: list[Object], total: int) -> str:
 
 
 def _format_termination_reason(terminated: Mapping[str, Any]) -> str:
+    """Returns a terminated container's reason, or else "Signal:N" or "ExitCode:N"."""
     signal = terminated.get("signal")
     fallback = f"Signal:{signal}" if signal else f"ExitCode:{terminated.get('exitCode')}"
     return str(terminated.get("reason") or fallback)

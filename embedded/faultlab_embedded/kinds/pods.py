@@ -33,6 +33,7 @@ class PodStrategy(BuiltinStrategy):
     """
 
     def set_defaults(self, obj: Object) -> None:
+        """Fills in the pod spec's defaults, resource requests, service account, priority and tolerations."""
         spec = obj.setdefault("spec", {})
         podspec.set_defaults(spec)
         podspec.default_requests_to_limits(spec)
@@ -47,6 +48,7 @@ class PodStrategy(BuiltinStrategy):
                 condition.setdefault(time, None)
 
     def prepare_create(self, obj: Object) -> None:
+        """Sets a new pod's phase to Pending and its QoS class, and a condition if scheduling is gated."""
         obj["status"] = {"phase": "Pending", "qosClass": get_qos_class(obj["spec"])}
         if obj["spec"].get("schedulingGates"):
             obj["status"]["conditions"] = [{**_GATED_CONDITION, "lastTransitionTime": now_rfc3339()}]
@@ -58,6 +60,7 @@ class PodStrategy(BuiltinStrategy):
         return {**obj["spec"], "nodeName": None}
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
+        """Returns the errors in the pod's spec and scheduling gates, or else in changed immutable fields."""
         errors = check_spec(obj["spec"], "spec") + _check_gates(obj["spec"], old["spec"] if old else None)
         if (
             old is not None
@@ -95,6 +98,7 @@ def _add_default_tolerations(spec: Object) -> None:
 
 
 def _tolerates(toleration: Object, key: str) -> bool:
+    """Returns whether the toleration covers the NoExecute taint with the given key."""
     return toleration.get("key") in (None, "", key) and toleration.get("effect") in (None, "", "NoExecute")
 
 

@@ -52,6 +52,7 @@ def default_requests_to_limits(spec: Object) -> None:
 
 
 def _set_container_defaults(container: Object, *, host_network: bool) -> None:
+    """Fills in the defaults of a container's pull policy, ports, variables, probes and hooks."""
     image = str(container.get("image", ""))
     tag = image.rpartition("/")[2].partition("@")[0].partition(":")[2]
     is_latest = tag in ("", "latest") and "@" not in image
@@ -74,6 +75,7 @@ def _set_container_defaults(container: Object, *, host_network: bool) -> None:
 
 
 def _set_probe_defaults(probe: Object) -> None:
+    """Fills in a probe's timeout, period and thresholds, and the defaults of its handler."""
     probe.setdefault("timeoutSeconds", 1)
     probe.setdefault("periodSeconds", 10)
     probe.setdefault("successThreshold", 1)
@@ -84,12 +86,14 @@ def _set_probe_defaults(probe: Object) -> None:
 
 
 def _set_http_get_defaults(handler: Object) -> None:
+    """Defaults the scheme to HTTP and the path to "/", if the probe or hook has an `httpGet`."""
     if "httpGet" in handler:
         handler["httpGet"].setdefault("scheme", "HTTP")
         handler["httpGet"].setdefault("path", "/")
 
 
 def _set_volume_defaults(volume: Object) -> None:
+    """Makes a volume without a source an emptyDir, and fills in the defaults of other sources."""
     if set(volume) <= {"name"}:
         volume["emptyDir"] = {}
     for name in _VOLUME_TYPES_WITH_MODE:
@@ -107,6 +111,7 @@ def _set_volume_defaults(volume: Object) -> None:
 
 
 def _set_value_source_defaults(source: dict[str, Any]) -> None:
+    """Defaults a `fieldRef`'s API version to v1, and a `resourceFieldRef`'s divisor to 0."""
     if "fieldRef" in source:
         source["fieldRef"].setdefault("apiVersion", "v1")
     if "resourceFieldRef" in source:

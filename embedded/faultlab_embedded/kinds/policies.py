@@ -21,14 +21,17 @@ _ROLE_REF_GO_FIELDS = {"APIGroup": "apiGroup", "Kind": "kind", "Name": "name"}
 
 class DisruptionBudgetStrategy(BuiltinStrategy):
     def set_defaults(self, obj: Object) -> None:
+        """Adds an empty spec if the budget has none."""
         obj.setdefault("spec", {})
 
     def prepare_create(self, obj: Object) -> None:
+        """Gives a new budget a status in which all counts are 0."""
         obj["status"] = dict.fromkeys(
             ("disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods"), 0
         )
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
+        """Returns the errors in a budget's limits, selector labels and eviction policy."""
         del old
         spec = obj["spec"]
         limits = {key: spec[key] for key in ("minAvailable", "maxUnavailable") if key in spec}
@@ -49,9 +52,11 @@ class DisruptionBudgetStrategy(BuiltinStrategy):
 
 class LeaseStrategy(BuiltinStrategy):
     def set_defaults(self, obj: Object) -> None:
+        """Adds an empty spec if the Lease has none."""
         obj.setdefault("spec", {})
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
+        """Returns errors if the Lease's duration is not positive or its transition count is negative."""
         del old
         spec = obj.get("spec") or {}
         seconds = spec.get("leaseDurationSeconds")
@@ -65,9 +70,11 @@ class RoleStrategy(BuiltinStrategy):
     """Roles and ClusterRoles: stored, not enforced."""
 
     def set_defaults(self, obj: Object) -> None:
+        """Sets `rules` to null if the role has none."""
         obj.setdefault("rules", None)  # written even where there are none
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
+        """Returns errors for rules without verbs, and for resource rules without groups or resources."""
         del old
         errors: list[FieldError] = []
         for index, rule in enumerate(obj.get("rules") or ()):
@@ -89,12 +96,14 @@ class RoleBindingStrategy(BuiltinStrategy):
     """RoleBindings and ClusterRoleBindings: stored, not enforced."""
 
     def set_defaults(self, obj: Object) -> None:
+        """Defaults the API group of the `roleRef` and of User and Group subjects to the RBAC group."""
         (obj.get("roleRef") or {}).setdefault("apiGroup", RBAC_GROUP)
         for subject in obj.get("subjects") or ():
             if subject.get("kind") in ("User", "Group"):
                 subject.setdefault("apiGroup", RBAC_GROUP)
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
+        """Returns the errors in the binding's `roleRef` and subjects. The `roleRef` may not change."""
         role = obj.get("roleRef") or {}
         errors = check_one_of("roleRef.kind", role.get("kind"), ("ClusterRole", "Role"), required=True)
         if not role.get("name"):
@@ -113,10 +122,12 @@ class RoleBindingStrategy(BuiltinStrategy):
 
 class StorageClassStrategy(BuiltinStrategy):
     def set_defaults(self, obj: Object) -> None:
+        """Defaults the reclaim policy to Delete and the binding mode to Immediate."""
         obj.setdefault("reclaimPolicy", "Delete")
         obj.setdefault("volumeBindingMode", "Immediate")
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
+        """Returns errors for a missing provisioner and for changes to the class's immutable fields."""
         errors = [] if obj.get("provisioner") else [FieldError.required("provisioner")]
         if old is not None:
             for field in ("provisioner", "parameters", "reclaimPolicy", "volumeBindingMode"):
@@ -128,6 +139,7 @@ class NetworkPolicyStrategy(BuiltinStrategy):
     """Stored, not enforced: the world's pods all reach each other unless a fault says otherwise."""
 
     def set_defaults(self, obj: Object) -> None:
+        """Fills in the policy types, an empty pod selector, and TCP as the protocol of each port."""
         spec = obj.setdefault("spec", {})
         spec.setdefault("policyTypes", ["Ingress", "Egress"] if spec.get("egress") else ["Ingress"])
         spec.setdefault("podSelector", {})
@@ -138,6 +150,7 @@ class NetworkPolicyStrategy(BuiltinStrategy):
 
 class EndpointsStrategy(BuiltinStrategy):
     def set_defaults(self, obj: Object) -> None:
+        """Defaults the protocol of each port to TCP."""
         for subset in obj.get("subsets") or ():
             for port in subset.get("ports") or ():
                 port.setdefault("protocol", "TCP")
@@ -145,6 +158,7 @@ class EndpointsStrategy(BuiltinStrategy):
 
 class EndpointSliceStrategy(BuiltinStrategy):
     def set_defaults(self, obj: Object) -> None:
+        """Sets missing lists to null, and fills in the endpoints' conditions and the ports' defaults."""
         obj.setdefault("endpoints", None)
         for endpoint in obj["endpoints"] or ():
             endpoint.setdefault("conditions", {})
@@ -154,6 +168,7 @@ class EndpointSliceStrategy(BuiltinStrategy):
             port.setdefault("protocol", "TCP")
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
+        """Returns errors if the slice's `addressType` is missing, unknown or changed."""
         errors = check_one_of("addressType", obj.get("addressType"), ("FQDN", "IPv4", "IPv6"), required=True)
         if old is not None:
             errors += check_immutable("addressType", obj.get("addressType"), old.get("addressType"))

@@ -33,6 +33,7 @@ _TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
 
 
 def _set_template_defaults(spec: Object) -> None:
+    """Gives the workload's spec a pod template if it has none, and fills in the pod spec's defaults."""
     template = spec.setdefault("template", {})
     template.setdefault("metadata", {})
     podspec.set_defaults(template.setdefault("spec", {}))
@@ -50,9 +51,11 @@ class _WorkloadStrategy(BuiltinStrategy):
     initial_status: ClassVar[Object] = {}
 
     def prepare_create(self, obj: Object) -> None:
+        """Gives a new workload the initial status of its kind."""
         obj["status"] = dict(self.initial_status)
 
     def set_defaults(self, obj: Object) -> None:
+        """Fills in the defaults of the pod template, and then those of the kind's own spec."""
         spec = obj.setdefault("spec", {})
         _set_template_defaults(spec)
         self.default_spec(spec)
@@ -61,6 +64,7 @@ class _WorkloadStrategy(BuiltinStrategy):
         """Fills in the kind's own defaults, in place."""
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
+        """Returns the errors in a workload's selector, template, counts and kind-specific fields."""
         spec = obj["spec"]
         errors = check_selector_and_template(spec, self.selector_error_kind, required=self.selector_required)
         errors += check_template(
@@ -88,6 +92,7 @@ class StatefulSetStrategy(_WorkloadStrategy):
     initial_status: ClassVar[Object] = {"replicas": 0, "availableReplicas": 0}
 
     def default_spec(self, spec: Object) -> None:
+        """Fills in the defaults of a StatefulSet's replicas, policies, strategy and claim templates."""
         spec.setdefault("replicas", 1)
         spec.setdefault("serviceName", "")
         spec.setdefault("podManagementPolicy", "OrderedReady")
@@ -105,6 +110,7 @@ class StatefulSetStrategy(_WorkloadStrategy):
             claim.setdefault("status", {}).setdefault("phase", "Pending")
 
     def check_spec(self, spec: Object) -> list[FieldError]:
+        """Returns the errors in a StatefulSet's policies, strategy, ordinals, service name and claims."""
         policy = spec["podManagementPolicy"]
         errors: list[FieldError] = []
         if policy not in ("OrderedReady", "Parallel"):
@@ -126,11 +132,13 @@ class StatefulSetStrategy(_WorkloadStrategy):
         return errors
 
     def validate(self, obj: Object, old: Object | None, subresource: str | None) -> Sequence[FieldError]:
+        """Returns the errors in the status for a write to the status, and otherwise those in the spec."""
         if subresource == "status":
             return _check_set_status(obj.get("status") or {})
         return super().validate(obj, old, subresource)
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
+        """Returns the workload's errors, and one more if an update changes an immutable spec field."""
         errors = super().check(obj, old)
         if old is None:
             return errors
@@ -145,12 +153,14 @@ class StatefulSetStrategy(_WorkloadStrategy):
 
 
 def _get_immutable_set_fields(stateful_set: Object) -> Object:
+    """Returns the fields of a StatefulSet's spec that an update may not change."""
     return {
         key: value for key, value in stateful_set["spec"].items() if key not in _STATEFUL_SET_MUTABLE_FIELDS
     }
 
 
 def _check_set_strategy(strategy: Object) -> list[FieldError]:
+    """Returns the errors in a StatefulSet's `updateStrategy`."""
     kind, rolling = strategy["type"], strategy.get("rollingUpdate")
     where = "spec.updateStrategy"
     go_value = rolling and {
@@ -167,6 +177,7 @@ def _check_set_strategy(strategy: Object) -> list[FieldError]:
 
 
 def _check_set_status(status: Object) -> list[FieldError]:
+    """Returns errors for counts in a StatefulSet's status that are negative or inconsistent."""
     replicas = status.get("replicas", 0)
     replica_counts = ("readyReplicas", "currentReplicas", "updatedReplicas")
     errors = check_at_least("status.replicas", replicas)
@@ -187,6 +198,7 @@ class DeploymentStrategy(_WorkloadStrategy):
     selector_error_kind, deadline_error_kind = "deployment", "ReplicaSet"
 
     def default_spec(self, spec: Object) -> None:
+        """Fills in a Deployment's replicas, history limit, progress deadline and rollout strategy."""
         spec.setdefault("replicas", 1)
         spec.setdefault("revisionHistoryLimit", 10)
         spec.setdefault("progressDeadlineSeconds", 600)
@@ -197,6 +209,7 @@ class DeploymentStrategy(_WorkloadStrategy):
             rolling.setdefault("maxSurge", "25%")
 
     def check_spec(self, spec: Object) -> list[FieldError]:
+        """Returns the errors in a Deployment's strategy and progress deadline."""
         strategy, rolling = spec["strategy"], spec["strategy"].get("rollingUpdate")
         kinds = ("Recreate", "RollingUpdate")
         if strategy["type"] not in kinds:
@@ -216,6 +229,7 @@ class DeploymentStrategy(_WorkloadStrategy):
 
 
 def _check_rolling(rolling: Object) -> list[FieldError]:
+    """Returns the errors in a Deployment's maxSurge and maxUnavailable, which may not both be 0."""
     where = "spec.strategy.rollingUpdate"
     surge, unavailable = rolling["maxSurge"], rolling["maxUnavailable"]
     errors = check_int_or_percent(f"{where}.maxUnavailable", unavailable)
@@ -231,6 +245,7 @@ class ReplicaSetStrategy(_WorkloadStrategy):
     initial_status: ClassVar[Object] = {"replicas": 0}
 
     def default_spec(self, spec: Object) -> None:
+        """Defaults the number of replicas to 1."""
         spec.setdefault("replicas", 1)
 
 
@@ -245,6 +260,7 @@ class DaemonSetStrategy(_WorkloadStrategy):
     }
 
     def default_spec(self, spec: Object) -> None:
+        """Fills in a DaemonSet's history limit and update strategy."""
         spec.setdefault("revisionHistoryLimit", 10)
         strategy = spec.setdefault("updateStrategy", {})
         if strategy.setdefault("type", "RollingUpdate") == "RollingUpdate":
@@ -253,10 +269,12 @@ class DaemonSetStrategy(_WorkloadStrategy):
             rolling.setdefault("maxSurge", 0)
 
     def prepare_create(self, obj: Object) -> None:
+        """Gives a new DaemonSet its initial status, and annotates it with template generation 1."""
         super().prepare_create(obj)
         obj["metadata"].setdefault("annotations", {})[_TEMPLATE_GENERATION] = "1"
 
     def prepare_update(self, obj: Object, old: Object, subresource: str | None) -> None:
+        """Carries over the template generation annotation, incremented if the template has changed."""
         if subresource is not None:
             return
         before = (old["metadata"].get("annotations") or {}).get(_TEMPLATE_GENERATION, "0")
@@ -265,6 +283,7 @@ class DaemonSetStrategy(_WorkloadStrategy):
         obj["metadata"].setdefault("annotations", {})[_TEMPLATE_GENERATION] = generation
 
     def check_spec(self, spec: Object) -> list[FieldError]:
+        """Returns an error for an unknown update strategy, or if maxUnavailable and maxSurge are 0."""
         strategy, kinds = spec["updateStrategy"], ("RollingUpdate", "OnDelete")
         if strategy["type"] not in kinds:
             go_value = {"Type": strategy["type"], "RollingUpdate": strategy.get("rollingUpdate")}
@@ -280,6 +299,7 @@ class JobStrategy(BuiltinStrategy):
     """A Job selects its pods by its own uid, which the server writes into selector and template."""
 
     def set_defaults(self, obj: Object) -> None:
+        """Fills in the defaults of a Job's template, completions, parallelism, limits and policies."""
         spec = obj.setdefault("spec", {})
         _set_template_defaults(spec)
         if "completions" not in spec and "parallelism" not in spec:
@@ -297,6 +317,7 @@ class JobStrategy(BuiltinStrategy):
                 pattern.setdefault("status", "True")
 
     def prepare_create(self, obj: Object) -> None:
+        """Empties a new Job's status and, without `manualSelector`, generates its selector and labels."""
         obj["status"] = {}
         spec, meta = obj["spec"], obj["metadata"]
         if spec["manualSelector"]:
@@ -310,6 +331,7 @@ class JobStrategy(BuiltinStrategy):
         spec["selector"] = {"matchLabels": {"batch.kubernetes.io/controller-uid": meta["uid"]}}
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
+        """Returns the errors in a Job's spec, including an update's changes to immutable fields."""
         spec = obj["spec"]
         errors = check_selector_and_template(spec, "job")
         errors += check_template(spec.get("template"), RESTART_POLICIES)
@@ -342,6 +364,7 @@ def _drop_scheduling_fields(template: Object) -> Object:
 
 
 def _check_failure_policy(spec: Object) -> list[FieldError]:
+    """Returns the errors in a Job's `podFailurePolicy`, which also requires restartPolicy Never."""
     if "podFailurePolicy" not in spec:
         return []
     errors: list[FieldError] = []

@@ -44,6 +44,7 @@ class IpFamily(NamedTuple):
 
     @property
     def node_address(self) -> str:
+        """The node's address, which is the first host address of the subnet."""
         return str(ip_network(self.subnet)[1])
 
 
@@ -157,10 +158,12 @@ class Bridge:
 
 
 def _add_address(netlink: IPRoute, link: int, address: str, family: IpFamily) -> None:
+    """Assigns the IP address to the network interface, with the family's prefix length and flags."""
     netlink.addr("add", index=link, address=address, prefixlen=family.prefix_length, flags=family.flags)
 
 
 def _delete_link(name: str) -> None:
+    """Deletes the network interface of the given name, if it still exists."""
     with IPRoute() as netlink:
         for index in netlink.link_lookup(ifname=name):
             with contextlib.suppress(NetlinkError):  # gone with its namespace meanwhile
@@ -185,6 +188,7 @@ async def run_in_own_thread(work: Callable[[], T]) -> T:
 
 
 def _resolve_future(future: asyncio.Future[T], result: T | None, error: BaseException | None) -> None:
+    """Completes the future with the error if given, or else the result, unless it is cancelled."""
     if future.cancelled():
         return
     if error is not None:

@@ -60,6 +60,7 @@ async def _create_sockets_in(namespace: int | None) -> list[socket.socket]:
 
 
 def _create_sockets() -> list[socket.socket]:
+    """Returns a non-blocking TCP socket for IPv4, and one for IPv6 if the kernel supports IPv6."""
     sockets = [socket.socket(socket.AF_INET, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)]
     with contextlib.suppress(OSError):  # a kernel without IPv6
         sockets.append(socket.socket(socket.AF_INET6, socket.SOCK_STREAM | socket.SOCK_NONBLOCK))

@@ -130,11 +130,13 @@ def _build_rules(forward: Forward, family: int, refuser: Backend) -> Iterator[li
 
 
 def _load(header: int, offset: int, length: int) -> Expression:
+    """Returns the nftables expression that loads bytes of a packet's header into register 1."""
     where = {"NFTA_PAYLOAD_BASE": header, "NFTA_PAYLOAD_OFFSET": offset, "NFTA_PAYLOAD_LEN": length}
     return "payload", {"NFTA_PAYLOAD_DREG": 1, **where}
 
 
 def _compare_equal(value: bytes) -> Expression:
+    """Returns the nftables expression that matches if register 1 equals the value."""
     return "cmp", {
         "NFTA_CMP_SREG": 1,
         "NFTA_CMP_OP": _EQUAL,
@@ -143,6 +145,7 @@ def _compare_equal(value: bytes) -> Expression:
 
 
 def _store(register: int, value: bytes) -> Expression:
+    """Returns the nftables expression that puts a constant value into the register."""
     return "immediate", {
         "NFTA_IMMEDIATE_DREG": register,
         "NFTA_IMMEDIATE_DATA": _nest_attributes(NFTA_DATA_VALUE=value),
@@ -150,10 +153,12 @@ def _store(register: int, value: bytes) -> Expression:
 
 
 def _nest_attributes(**attributes: Any) -> dict[str, Any]:
+    """Returns the keyword arguments in the form that pyroute2 takes for nested netlink attributes."""
     return {"attrs": [list(attribute) for attribute in attributes.items()]}
 
 
 def _encode_message(message: Any, number: int, flags: int, **fields: Any) -> bytes:
+    """Returns the bytes of a netlink request, after setting the message's type, flags and fields."""
     message["header"]["type"] = number
     message["header"]["flags"] = NLM_F_REQUEST | flags
     for name, value in fields.items():

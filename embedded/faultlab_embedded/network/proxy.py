@@ -99,6 +99,10 @@ class ServiceProxy:
             await self._sync()
 
     async def _sync(self) -> None:
+        """Assigns the Services' addresses, updates the pods' NAT rules and publishes the addresses.
+
+        If the kernel cannot do NAT, only warns about the Services.
+        """
         async with self._syncing:
             addresses = assign_addresses(self._objects["services"], self._subnet)
             if addresses and self._nat_error is None:
@@ -110,6 +114,7 @@ class ServiceProxy:
             self._publish(addresses)
 
     def _compute_forwards(self, addresses: Mapping[Key, str], client: str) -> tuple[Forward, ...]:
+        """Returns the forwarding rules of all Services that have an address, for one client's address."""
         services, endpoints = self._objects["services"], self._objects["endpoints"]
         draining = self._draining.values()
         forwards: list[Forward] = []
@@ -162,6 +167,7 @@ class ServiceProxy:
         return ""
 
     def _warn_about_nat(self, keys: set[Key]) -> None:
+        """Records a NoClusterIP warning once on each of the Services, with the command that fixes NAT."""
         services = self._objects["services"]
         message = (
             f"this kernel cannot translate Services' addresses ({self._nat_error}), so the name resolves to "

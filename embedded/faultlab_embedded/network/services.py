@@ -34,6 +34,7 @@ class Forward(NamedTuple):
 
 
 def get_key(obj: Object) -> Key:
+    """Returns the object's namespace and name."""
     return obj["metadata"].get("namespace", ""), obj["metadata"].get("name", "")
 
 
@@ -93,6 +94,7 @@ def _iter_ready_backends(endpoints: Object, port: Object, address: str) -> Itera
 def _iter_draining_backends(
     service: Object, port: Object, address: str, draining: Collection[Object]
 ) -> Iterator[Backend]:
+    """Yields a backend for each draining pod that the Service selects, in the address's IP family."""
     selector = service["spec"].get("selector")
     for pod in draining if selector else ():
         labels, pod_address = pod["metadata"].get("labels") or {}, pod["status"].get("podIP", "")
@@ -106,11 +108,13 @@ def _iter_draining_backends(
 
 
 def _is_in_range(address: str, subnet: str) -> bool:
+    """Returns whether the address lies in the part of the subnet that is reserved for Services."""
     first = ip_network(subnet)[_RANGE_OFFSET]
     return _is_same_family(address, str(first)) and 0 <= int(ip_address(address)) - int(first) < _RANGE_SIZE
 
 
 def _is_same_family(unchecked: str, address: str) -> bool:
+    """Returns whether both addresses are of the same IP version, or False if either is invalid."""
     try:
         return ip_address(unchecked).version == ip_address(address).version
     except ValueError:
@@ -118,4 +122,5 @@ def _is_same_family(unchecked: str, address: str) -> bool:
 
 
 def _hash_strings(*words: str) -> int:
+    """Returns a 32-bit hash of the strings that is the same in every process."""
     return int.from_bytes(hashlib.blake2s("/".join(words).encode(), digest_size=4).digest())

@@ -35,6 +35,7 @@ def choose_subnet(routes: Path = _ROUTES) -> str:
 
 
 def _parse_destinations(fib_trie: str) -> Iterator[IPv4Network]:
+    """Yields the routed networks in the text of /proc/net/fib_trie, except dead ends and very wide ones."""
     for address, entries in re.findall(r"\|-- (\S+)((?:\s+/.*)+)", fib_trie):
         for prefix, kind in re.findall(r"/(\d+) \S+ (\w+)", entries):
             if kind not in _DEAD_ENDS and int(prefix) >= _MIN_PREFIX_LENGTH:

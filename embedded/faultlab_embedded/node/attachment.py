@@ -37,6 +37,7 @@ class OutputBroadcaster:
         return tail
 
     def drop(self, tail: _Tail) -> None:
+        """Stops sending output to an attached client's buffer."""
         self._tails.discard(tail)
 
 
@@ -48,6 +49,7 @@ class _Tail:
         self._has_data = asyncio.Event()
 
     def put(self, data: bytes) -> None:
+        """Buffers output for the client, or discards the output if the client is too far behind."""
         if self._size <= MAX_BEHIND_BYTES:
             self._chunks.append(data)
             self._size += len(data)
@@ -93,20 +95,25 @@ class Attachment:
 
     @property
     def exited(self) -> asyncio.Future[int]:
+        """The future that completes with 0 when the container exits, whatever its exit code."""
         return self._exited
 
     def outputs(self) -> dict[Channel, AsyncIterator[bytes]]:
+        """Returns, for each output channel, the stream of what the container writes while attached."""
         return {channel: tail.read() for channel, tail in self._tails.items()}
 
     async def write(self, data: bytes) -> None:
+        """Writes to the container's stdin, or discards the data if the attachment has no input."""
         if self._input is not None:
             await self._input.write(data)
 
     async def end_input(self) -> None:
+        """Closes the container's stdin, but only with `stdinOnce` and without a terminal."""
         if self._input is not None and self._once:
             await self._input.end()
 
     def resize(self, columns: int, rows: int) -> None:
+        """Passes a new terminal size to the container's input, if the attachment has one."""
         if self._input is not None:
             self._input.resize(columns, rows)
 
@@ -115,6 +122,7 @@ class Attachment:
         await self.end_input()
 
     def close(self) -> None:
+        """Detaches from the container's output and exit, and leaves the container running."""
         self._process.exited.remove_done_callback(self._end)
         for tail in self._tails.values():
             self._broadcaster.drop(tail)

@@ -282,11 +282,13 @@ class ContainerRunner:
         return logs.read_termination_message(self.log.path)
 
     def _record_start_failure(self, message: str) -> int:
+        """Records a warning and a StartError termination, and returns the exit code 128."""
         self._warn("Failed", f"Error: failed to start container {self.state.name!r}: {message}")
         self._record_termination(128, now_rfc3339(), "StartError", message)
         return 128
 
     def _record_termination(self, code: int, started_at: str, reason: str, message: str) -> None:
+        """Sets the container's state to terminated, and marks it as neither started nor ready."""
         terminated = {
             "exitCode": code,
             "reason": reason,
@@ -304,9 +306,11 @@ class ContainerRunner:
             self._set_state({"terminated": terminated})
 
     def _should_restart(self, code: int) -> bool:
+        """Returns whether the restart policy restarts a container that exited with this code."""
         return self._restart_policy == "Always" or (self._restart_policy == "OnFailure" and code != 0)
 
     async def _back_off(self, ran_s: float) -> None:
+        """Waits out the restart delay, if any, while the container shows CrashLoopBackOff."""
         delay = self._backoff.next_delay_s(ran_s)
         if delay:
             self.state.last = self.state.state
@@ -321,6 +325,7 @@ class ContainerRunner:
             await self._pause(delay)
 
     def _record_not_startable(self, error: Exception, attempt: int) -> None:
+        """Shows the container as waiting because of an image or config error, and warns the first time."""
         reason = "CreateContainerConfigError"
         if isinstance(error, ImageError):
             reason = "ImagePullBackOff" if attempt else "ErrImagePull"
@@ -341,6 +346,7 @@ class ContainerRunner:
 
     @property
     def _stop_signal(self) -> signal.Signals:
+        """The signal that stops the container: the image's stop signal, or SIGTERM without an image."""
         return signal.Signals[self._image.stop_signal] if self._image else signal.SIGTERM
 
     async def _terminate(self, grace_s: float, message: str, after: Sequence[ContainerRunner] = ()) -> None:
@@ -362,6 +368,7 @@ class ContainerRunner:
     # Hooks and probes
 
     def _make_probe_target(self) -> probes.ProbeTarget:
+        """Returns what a probe needs to reach this container over the network or to run a command in it."""
         return probes.ProbeTarget(
             self._container, self._pod_context.address, self._context.http, self._execute
         )
@@ -396,16 +403,19 @@ class ContainerRunner:
                 yield result
 
     async def _follow_liveness(self) -> None:
+        """Runs the liveness probe until it reports failure, and then terminates the container."""
         async for alive in self._iter_probe_results("Liveness"):
             if not alive:
                 await self._terminate_for_probe("liveness")
                 return
 
     async def _follow_readiness(self) -> None:
+        """Updates the container's readiness from its readiness probe. A changed image keeps it unready."""
         async for ready in self._iter_probe_results("Readiness"):
             self._set_ready(ready and not self._image_changed)
 
     async def _terminate_for_probe(self, kind: str) -> None:
+        """Terminates the container for a failed probe, unless the container is already being stopped."""
         if not self._stopping.is_set():
             grace_s = (
                 self._container[f"{kind}Probe"].get("terminationGracePeriodSeconds") or self._get_grace_s()
@@ -414,6 +424,7 @@ class ContainerRunner:
             await self._terminate(grace_s, message)
 
     def _get_grace_s(self) -> float:
+        """Returns the pod's `terminationGracePeriodSeconds`, which defaults to 30."""
         return float(self._pod_context.pod["spec"].get("terminationGracePeriodSeconds", 30))
 
     def _set_state(self, state: dict[str, Any]) -> None:
@@ -427,12 +438,14 @@ class ContainerRunner:
         self._pod_context.schedule_status_update()
 
     def _set_started(self) -> None:
+        """Marks the container as started, and as ready unless it has a readiness probe or a new image."""
         self.state.started = True
         self.state.ready = "readinessProbe" not in self._container and not self._image_changed
         self._started.set()
         self._pod_context.schedule_status_update()
 
     def _set_ready(self, ready: bool) -> None:
+        """Sets the container's readiness, and schedules a status update if the readiness changed."""
         if ready != self.state.ready:
             self.state.ready = ready
             self._pod_context.schedule_status_update()
@@ -468,11 +481,16 @@ class ContainerRunner:
         return Attachment(self._process, self._broadcaster, terminal=terminal, once=once)
 
     def _get_pid(self) -> int:
+        """Returns the pid of the container's main process. Raises StartFailed if it is not running."""
         if self._process is None or self._process.exited.done():
             raise StartFailed("the container is not running")
         return self._process.pid
 
     def _build_exec_spec(self, command: list[str], extra_env: Mapping[str, str] | None = None) -> ExecSpec:
+        """Returns how to run a command with the container's environment, directory and privileges.
+
+        Raises StartFailed if the container has no image yet.
+        """
         security = self._container.get("securityContext") or {}
         if self._image is None:
             raise StartFailed("the container is not running")
@@ -487,6 +505,7 @@ class ContainerRunner:
     # Files
 
     def _open_log(self) -> logs.ContainerLog:
+        """Opens the log file of this run of the container, and deletes the log from two runs ago."""
         meta = self._pod_context.pod["metadata"]
         directory = self._context.get_log_directory(meta["namespace"], meta["name"], meta["uid"])
         directory = directory / self.state.name
@@ -494,12 +513,15 @@ class ContainerRunner:
         return logs.ContainerLog(directory / f"{self._run_number}.log")
 
     def _record_event(self, reason: str, message: str) -> None:
+        """Records a Normal event about this container on the pod."""
         self._context.recorder.normal(self._pod_context.pod, reason, message, self._field_path)
 
     def _warn(self, reason: str, message: str) -> None:
+        """Records a Warning event about this container on the pod."""
         self._context.recorder.warning(self._pod_context.pod, reason, message, self._field_path)
 
 
 def _format_duration(seconds: float) -> str:
+    """Returns whole seconds in Go's style, such as "40s" or "2m40s"."""
     minutes, rest = divmod(int(seconds), 60)
     return f"{minutes}m{rest}s" if minutes else f"{rest}s"

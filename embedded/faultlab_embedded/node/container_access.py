@@ -32,5 +32,6 @@ class ContainerAccess:
 
 
 def _make_error(action: str, error: Exception) -> InternalError:
+    """Returns an InternalError that says "error <action> container", followed by the cause."""
     message = f"error {action} container: {error}"
     return InternalError(f"Internal error occurred: {message}", details={"causes": [{"message": message}]})

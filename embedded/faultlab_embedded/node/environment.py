@@ -97,10 +97,12 @@ def build_service_links(name: str, address: str, ports: Sequence[Object]) -> dic
 
 
 def _to_variable_name(name: str) -> str:
+    """Returns the name as an environment variable's name, such as "MY_DB" for "my-db"."""
     return name.upper().replace("-", "_")
 
 
 def _format_pairs(values: Mapping[str, str] | None) -> str:
+    """Returns the values as sorted lines of `key="value"`, as the downward API writes labels."""
     return "\n".join(f'{key}="{value}"' for key, value in sorted((values or {}).items()))
 
 
@@ -122,6 +124,7 @@ def build_container_environment(
 
 
 def _resolve_env_from(source: Object, lookup: Lookup) -> dict[str, str]:
+    """Returns the variables that one `envFrom` entry takes from a ConfigMap or Secret, with its prefix."""
     prefix = source.get("prefix") or ""
     for key, resource in (("configMapRef", "configmaps"), ("secretRef", "secrets")):
         if reference := source.get(key):
@@ -133,6 +136,10 @@ def _resolve_env_from(source: Object, lookup: Lookup) -> dict[str, str]:
 def _resolve_env_value(
     pod: Object, container: Object, variable: Object, env: Mapping[str, str], lookup: Lookup
 ) -> str | None:
+    """Returns the value of one `env` entry, or None if its optional key is missing.
+
+    Raises ConfigError if a required object or key is missing, or if the source is unknown.
+    """
     source = variable.get("valueFrom")
     if not source:
         return expand(str(variable.get("value") or ""), env)
@@ -153,6 +160,7 @@ def _resolve_env_value(
 
 
 def _load_data(resource: str, name: str, optional: bool, lookup: Lookup) -> dict[str, bytes]:
+    """Returns a ConfigMap's or Secret's data. A missing one is empty if optional, or raises ConfigError."""
     found = lookup(resource, name)
     if found is None:
         if optional:

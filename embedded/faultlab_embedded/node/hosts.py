@@ -79,11 +79,13 @@ class HostsFileWriter:
         return "" if stored in (None, "", "None") else str(self._cluster_ips.get(get_key(service), stored))
 
     def _schedule(self) -> None:
+        """Schedules a rewrite of all hosts files after a short delay, unless one is already pending."""
         if not self._scheduled:
             self._scheduled = True
             asyncio.get_running_loop().call_later(_DEBOUNCE_S, self._rewrite)
 
     def _rewrite(self) -> None:
+        """Brings every pod's hosts file up to date, skipping files that no longer exist."""
         self._scheduled = False
         for entry in self._entries.values():
             if entry.path.exists():
@@ -109,6 +111,7 @@ class HostsFileWriter:
 
 
 def _write_in_place(path: Path, text: str) -> None:
+    """Overwrites the file if its text differs, keeping the inode so that bind mounts see the change."""
     raw = text.encode()
     fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644)
     try:

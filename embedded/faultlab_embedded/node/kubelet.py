@@ -92,9 +92,11 @@ class Kubelet:
             await asyncio.wait(self._worker_tasks.values(), timeout=grace_s + 1.0)
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
+        """Starts the coroutine as a background task, and adds the task to the node's tasks."""
         self._tasks.append(start_task(work, "a task of the node"))
 
     def _have_static_pods_begun(self) -> bool:
+        """Returns whether every static pod has a worker that has begun."""
         running = {(worker.namespace, worker.name) for worker in self._workers.values() if worker.has_begun()}
         return self._static.names <= running
 
@@ -116,10 +118,13 @@ class Kubelet:
     # Events
 
     def _on_endpoints_event(self, event: str, obj: Object) -> None:
+        """Passes a change of Endpoints on to the hosts files and to the Service proxy."""
         self._context.hosts.on_endpoints_event(event, obj)
         self._context.proxy.on_service_event("endpoints", event, obj)
 
     def _make_source_handler(self, resource: str) -> Handler:
+        """Returns a watch handler that tells a namespace's pods when a `resource` is added or changed."""
+
         def on_change(event: str, obj: Object) -> None:
             if event == "DELETED":
                 return
@@ -130,6 +135,7 @@ class Kubelet:
         return on_change
 
     def _on_pod_event(self, event: str, pod: Object) -> None:
+        """Informs the Service proxy, and then stops, updates, schedules or admits the pod."""
         meta = pod["metadata"]
         worker = self._workers.get(meta["uid"])
         self._context.proxy.on_pod_event(event, pod)
@@ -143,6 +149,7 @@ class Kubelet:
             self._admit(pod)
 
     def _on_pod_deleted(self, pod: Object, worker: PodWorker | None) -> None:
+        """Stops a deleted pod's worker or else removes its logs, and lets a static pod be recreated."""
         if worker is not None:
             # Even after a forced deletion, kubelet gives the containers a moment to act on SIGTERM.
             worker.stop(min(_FORCED_GRACE_S, pod["spec"].get("terminationGracePeriodSeconds", 30)))
@@ -151,6 +158,7 @@ class Kubelet:
         self._static.on_pod_deleted(pod)
 
     def _remove_logs(self, pod: Object) -> None:
+        """Deletes the pod's log directory in a background thread."""
         meta = pod["metadata"]
         directory = self._context.get_log_directory(meta["namespace"], meta["name"], meta["uid"])
         asyncio.get_running_loop().run_in_executor(None, shutil.rmtree, directory, True)
@@ -167,6 +175,7 @@ class Kubelet:
             worker.stop(0)
 
     def _on_worker_done(self, worker: PodWorker) -> None:
+        """Forgets a finished worker, and removes its pod's logs unless the node is stopping."""
         self._worker_tasks.pop(worker.uid, None)
         self._workers.pop(worker.uid, None)
         if not self._stopping:
@@ -252,6 +261,7 @@ def _get_not_running_reason(record: Record, container: str) -> str:
 
 
 def _get_container_state(record: Record, container: str) -> Object:
+    """Returns the named container's state in the pod's status, or PodInitializing if it has none."""
     status = record.decode().get("status") or {}
     for container_status in (
         *(status.get("containerStatuses") or ()),

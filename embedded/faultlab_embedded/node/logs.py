@@ -84,15 +84,18 @@ class ContainerLog:
                 await self._file_ended.wait()
 
     def _end_file(self) -> None:
+        """Closes the current file, and wakes the readers that wait for the file to end."""
         self._file.close()
         self._file_ended.set()
         self._file_ended = asyncio.Event()
 
     def _wake(self) -> None:
+        """Wakes the readers that wait for the log to grow."""
         self._grown.set()
         self._grown = asyncio.Event()
 
     def _write(self, data: bytes) -> None:
+        """Appends the data and wakes the readers, first rotating the file if it would exceed its limit."""
         if not data or self.closed:
             return
         if self._size + len(data) > MAX_FILE_BYTES:
@@ -111,6 +114,7 @@ def _format_timestamp(time: datetime) -> bytes:
 
 
 def _append(out: bytearray, head: bytes, line: bytes) -> None:
+    """Appends a line in the CRI log format, split into partial records if it exceeds MAX_LINE_BYTES."""
     while len(line) > MAX_LINE_BYTES:
         out += head + b" P " + line[:MAX_LINE_BYTES] + b"\n"
         line = line[MAX_LINE_BYTES:]
@@ -118,6 +122,7 @@ def _append(out: bytearray, head: bytes, line: bytes) -> None:
 
 
 def _get_rotated_path(path: Path) -> Path:
+    """Returns the path to which a full log file is renamed: the same name with ".old" appended."""
     return path.with_name(path.name + ".old")
 
 
@@ -138,6 +143,7 @@ def render(line: bytes, timestamps: bool) -> bytes:
 
 
 def _iter_stored_lines(path: Path) -> Iterator[bytes]:
+    """Yields the lines of the rotated file and then of the current file, without newlines."""
     for file in (_get_rotated_path(path), path):
         with suppress(FileNotFoundError), file.open("rb") as source:
             for line in source:
@@ -210,6 +216,7 @@ class _LogReader:
             file.close()
 
     def seek_to_tail(self, lines: int) -> None:
+        """Positions the open files so that only the last `lines` stored lines remain to be read."""
         for file in reversed(self._files):
             position = file.seek(0, os.SEEK_END)
             if position:
@@ -231,6 +238,7 @@ class _LogReader:
         return None
 
     def _render(self, lines: list[bytes]) -> bytes:
+        """Returns the stored lines as the client sees them, without those that are older than requested."""
         chunks: list[bytes] = []
         for line in lines:
             if line >= self._oldest:
@@ -240,6 +248,7 @@ class _LogReader:
         return b"".join(chunks)
 
     def _open_successor(self) -> bool:
+        """Opens the new file if the log was rotated, and returns whether a later file is there to read."""
         with suppress(FileNotFoundError):
             if os.fstat(self._files[0].fileno()).st_ino != self._path.stat().st_ino:
                 self._files.append(self._path.open("rb"))

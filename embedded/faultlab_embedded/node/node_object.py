@@ -67,6 +67,7 @@ class NodeObject:
             await asyncio.sleep(_HEARTBEAT_S)
 
     def _renew(self) -> None:
+        """Renews the node's Lease as a heartbeat, and creates the Lease if it is missing."""
         spec = {
             "holderIdentity": NODE_NAME,
             "leaseDurationSeconds": 40,
@@ -81,6 +82,7 @@ class NodeObject:
             self._registry.patch(resource, _LEASE_NAMESPACE, NODE_NAME, {"spec": spec})
 
     def _build_status(self) -> dict[str, Any]:
+        """Returns the status of a Ready node with this machine's capacity, addresses and system details."""
         amounts = get_capacity()
         return {
             "capacity": amounts,

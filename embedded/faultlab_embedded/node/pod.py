@@ -123,9 +123,11 @@ class PodWorker:
         return [*(bind for bind in self._etc_binds if bind.target not in mounted_paths), *volumes]
 
     def image_directory(self, container: str) -> Path:
+        """Returns the directory on the node for the files that the container's image provides."""
         return self._volumes.image_directory(container)
 
     def termination_log(self, container: str) -> Path:
+        """Returns the path on the node of the file that holds the container's termination message."""
         return self._volumes.termination_log(container)
 
     def schedule_status_update(self) -> None:
@@ -251,6 +253,7 @@ class PodWorker:
 
     @property
     def _grace_s(self) -> float:
+        """The pod's `terminationGracePeriodSeconds`, which defaults to 30."""
         return float(self._pod["spec"].get("terminationGracePeriodSeconds", 30))
 
     def _follow_spec(self) -> None:
@@ -262,6 +265,7 @@ class PodWorker:
         self._set_deadline()
 
     def _set_deadline(self) -> None:
+        """Restarts the timer for the pod's `activeDeadlineSeconds`, unless the pod is already ending."""
         if self._deadline:
             self._deadline.cancel()
         seconds = self._pod["spec"].get("activeDeadlineSeconds")
@@ -270,6 +274,7 @@ class PodWorker:
             self._deadline = asyncio.get_running_loop().call_later(seconds - active_s, self._expire)
 
     def _expire(self) -> None:
+        """Marks the pod as past its active deadline, records an event and stops the containers."""
         self._context.recorder.normal(self._pod, *DEADLINE_EXCEEDED)
         self._expired = True
         self._stop_requested.set()
@@ -290,6 +295,7 @@ class PodWorker:
                 runner.resume(previous.get(runner.state.name, {}), rerun=rerun)
 
     async def _make_volumes(self) -> None:
+        """Prepares the pod's volumes, retrying when a source changes, until it succeeds or the pod stops."""
         last_error = ""
         while not self._stop_requested.is_set():
             try:
@@ -305,6 +311,7 @@ class PodWorker:
             await self._wait(self._stop_requested, self._sources_changed)
 
     async def _make_sandbox(self) -> None:
+        """Gives the pod its network and IP addresses, and writes its files for /etc, such as `hosts`."""
         hostname = self._pod["spec"].get("hostname") or self.name
         if self._pod["spec"].get("hostNetwork"):
             self._pod_ip = self._context.address
@@ -344,6 +351,7 @@ class PodWorker:
             task.cancel()
 
     async def _remove_sandbox(self) -> None:
+        """Removes the pod's network, NAT rules and hosts entry, and cancels the deadline timer."""
         self._network_removed.set()
         if self._deadline:
             self._deadline.cancel()
@@ -359,6 +367,7 @@ class PodWorker:
         return [runner.state for runner in runners]
 
     def _write_status(self) -> None:
+        """Computes the pod's status from its containers and stores it, unless nothing has changed."""
         self._publishing = False
         found = self._context.registry.find("pods", self.namespace, self.name)
         if self._keep_object or found is None or found.uid != self.uid:
@@ -389,6 +398,7 @@ class PodWorker:
         self._last_written = (status, stored["metadata"]["resourceVersion"])
 
     def _delete_object(self) -> None:
+        """Deletes the Pod from the API without a grace period, unless it is to be kept or was replaced."""
         found = self._context.registry.find("pods", self.namespace, self.name)
         if self._keep_object or found is None or found.uid != self.uid:
             return
@@ -397,4 +407,5 @@ class PodWorker:
 
 
 def _make_etc_bind(source: Path, target: str) -> Bind:
+    """Returns a writable bind mount of a single file, such as the pod's /etc/hosts."""
     return Bind(str(source), target, directory=False, read_only=False)

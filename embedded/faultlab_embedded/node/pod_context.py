@@ -100,6 +100,7 @@ def prepare_launch(
 
 
 def _build_base_env(context: NodeContext, pod: Object, image: Image) -> dict[str, str]:
+    """Returns the variables that precede a container's own: basics, the image's, and Service links."""
     api = {"name": "https", "port": context.api_port, "protocol": "TCP"}
     env = {
         "PATH": image.search_path(),

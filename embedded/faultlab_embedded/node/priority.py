@@ -73,13 +73,16 @@ class Priorities:
 
     @property
     def _is_crowded(self) -> bool:
+        """Whether there are more ordinary containers than MAX_UNCROWDED_CONTAINERS."""
         return self._ordinary_count > MAX_UNCROWDED_CONTAINERS
 
     def _forget(self, process: _Process) -> None:
+        """Stops counting an ordinary container's process, after the process has exited."""
         self._ordinary_count -= 1
         self._at_full_weight.pop(process.pid, None)
 
     def _renice_if_crowded(self) -> None:
+        """Lowers the priority of all ordinary containers still at full weight, if the node is crowded."""
         while self._is_crowded and self._at_full_weight:
             pid, process = self._at_full_weight.popitem()
             with suppress(OSError):  # The process has just ended.

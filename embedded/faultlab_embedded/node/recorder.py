@@ -35,6 +35,7 @@ class EventRecorder:
         self._record(obj, "Warning", reason, message, field_path)
 
     def _record(self, obj: Object, kind: str, reason: str, message: str, field_path: str) -> None:
+        """Creates an Event about the object, or increments the count of an identical earlier Event."""
         meta = obj["metadata"]
         namespace = meta.get("namespace") or "default"
         message = message[:_MAX_MESSAGE]

@@ -34,6 +34,7 @@ def schedule(registry: Registry, recorder: EventRecorder, node: NodeObject, pod:
 
 
 def _mark_unschedulable(registry: Registry, recorder: EventRecorder, pod: Object, mismatch: str) -> None:
+    """Sets the pod's Unschedulable condition and records a warning, once for each mismatch."""
     message = f"0/1 nodes are available: the only node, {NODE_NAME}, does not match {mismatch}"
     conditions = (pod.get("status") or {}).get("conditions") or ()
     if any(

@@ -51,6 +51,7 @@ class StaticPods:
             asyncio.get_running_loop().call_soon(self._recreate, manifest)
 
     def _recreate(self, pod: Object) -> None:
+        """Creates the static pod's mirror pod unless it exists, and retries later if the API refuses."""
         namespace, name = self._key(pod)
         if self._registry.find("pods", namespace, name) is not None:
             return
@@ -61,6 +62,7 @@ class StaticPods:
             asyncio.get_running_loop().call_later(_RETRY_S, self._recreate, pod)
 
     def _create(self, pod: Object) -> None:
+        """Creates the mirror pod of a static pod in the API, already bound to the node."""
         meta = dict(pod["metadata"])
         digest = hashlib.sha256(json.dumps(pod, sort_keys=True).encode()).hexdigest()[:32]
         meta["annotations"] = {
@@ -74,4 +76,5 @@ class StaticPods:
 
     @staticmethod
     def _key(pod: Object) -> tuple[str, str]:
+        """Returns the pod's namespace, which defaults to "default", and its name."""
         return pod["metadata"].get("namespace") or "default", pod["metadata"]["name"]

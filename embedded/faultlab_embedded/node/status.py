@@ -58,6 +58,7 @@ class ContainerState:
 
     @property
     def succeeded(self) -> bool:
+        """Whether the container has exited with code 0 and will not be restarted."""
         return self.final and self.state.get("terminated", {}).get("exitCode") == 0
 
     @property
@@ -67,6 +68,7 @@ class ContainerState:
 
     @property
     def has_run(self) -> bool:
+        """Whether the container is running or has run, as opposed to waiting for its first start."""
         return "waiting" not in self.state or bool(self.last)
 
     def to_wire(self, container: Object) -> dict[str, Any]:
@@ -95,6 +97,7 @@ class ContainerState:
 
 
 def _build_mount_status(mount: Object) -> dict[str, Any]:
+    """Returns a volume mount's entry in a container's status, including whether it is read-only."""
     status = {"name": mount["name"], "mountPath": mount["mountPath"]}
     if mount.get("readOnly"):
         recursive = "Enabled" if mount.get("recursiveReadOnly") in ("Enabled", "IfPossible") else "Disabled"
@@ -189,6 +192,7 @@ class _Condition(NamedTuple):
 def _build_initialized_condition(
     pod_phase: str, init: Sequence[ContainerState], main: Sequence[ContainerState]
 ) -> _Condition:
+    """Returns the Initialized condition, which is false while init containers hold up the others."""
     if pod_phase == "Succeeded":
         return _Condition("Initialized", True, "PodCompleted")
     incomplete = [state.name for state in init if not state.lets_next_start]
@@ -202,6 +206,10 @@ def _build_initialized_condition(
 def _build_containers_ready_condition(
     pod_phase: str, init: Sequence[ContainerState], main: Sequence[ContainerState]
 ) -> _Condition:
+    """Returns the ContainersReady condition: true if the pod is live and all its containers are ready.
+
+    Sidecars count, and other init containers do not.
+    """
     if pod_phase in _FINAL_PHASE_REASONS:
         return _Condition("ContainersReady", False, _FINAL_PHASE_REASONS[pod_phase])
     sidecars = [state for state in init if state.sidecar]
@@ -235,6 +243,7 @@ def _get_conditions_by_type(pod: Object) -> dict[str, dict[str, Any]]:
 
 
 def _get_generation(pod: Object) -> int:
+    """Returns the pod's `metadata.generation`, which defaults to 1."""
     return int(pod["metadata"].get("generation", 1))
 
 

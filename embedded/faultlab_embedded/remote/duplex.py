@@ -35,6 +35,7 @@ class WebSocketDuplex:
         self._socket = socket
 
     async def receive(self) -> bytes:
+        """Returns the next non-empty binary message, or b"" on any other message, such as a close."""
         while True:
             message = await self._socket.receive()
             if message.type is not aiohttp.WSMsgType.BINARY:
@@ -43,6 +44,7 @@ class WebSocketDuplex:
                 return bytes(message.data)
 
     async def send(self, data: bytes) -> None:
+        """Sends the data as one binary WebSocket message."""
         await self._socket.send_bytes(data)
 
     async def close(self) -> None:
@@ -57,12 +59,14 @@ class UpgradedDuplex:
         self._writer = writer
 
     async def receive(self) -> bytes:
+        """Returns the next bytes from the client, or b"" once the connection has ended."""
         try:
             return await self._reader.read(CHUNK_BYTES)
         except ConnectionError:
             return b""
 
     async def send(self, data: bytes) -> None:
+        """Writes the data and waits for it to drain. Raises ConnectionResetError if the client is gone."""
         if self._writer.is_closing():
             raise ConnectionResetError("the client is gone")
         self._writer.write(data)
@@ -82,6 +86,7 @@ class _TakeoverProtocol(asyncio.StreamReaderProtocol):
         self._former = former
 
     def connection_lost(self, exc: Exception | None) -> None:
+        """Ends the stream, and also tells aiohttp's former protocol that the connection is lost."""
         super().connection_lost(exc)
         self._former.connection_lost(exc)
 

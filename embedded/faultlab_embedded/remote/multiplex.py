@@ -41,6 +41,7 @@ class Multiplexer:
                 return
 
     async def accept(self, stream: int) -> None:
+        """Sends the reply frame that accepts a stream that the client opened."""
         await self._duplex.send(self._codec.reply(stream))
 
     async def send(self, stream: int, data: bytes, *, last: bool = False) -> None:
@@ -48,12 +49,15 @@ class Multiplexer:
         await self._duplex.send(spdy.encode_data(stream, data, last=last))
 
     async def reset(self, stream: int) -> None:
+        """Sends the RST_STREAM frame that refuses or aborts a stream."""
         await self._duplex.send(spdy.encode_reset(stream))
 
     async def keep_alive(self) -> None:
+        """Sends one SPDY ping."""
         await self._duplex.send(spdy.encode_ping(2))
 
     async def close(self) -> None:
+        """Sends a GOAWAY frame and closes the connection."""
         await self._duplex.send(spdy.encode_go_away())
         await self._duplex.close()
 
@@ -84,6 +88,7 @@ class SpdyWire:
         return True
 
     async def receive(self) -> Chunk | None:
+        """Returns the client's next chunk, beginning with any that arrived early, or None at the end."""
         return self._early.pop(0) if self._early else await self._next()
 
     async def _next(self) -> Chunk | None:
@@ -105,18 +110,22 @@ class SpdyWire:
         return None
 
     async def send(self, channel: Channel, data: bytes) -> None:
+        """Sends the data on the channel's stream, or drops the data if the client has no such stream."""
         await self._send_data(channel, data)
 
     async def finish(self, status: dict[str, Any]) -> None:
+        """Ends the standard streams, sends the status on the error stream, and closes the connection."""
         for channel in (Channel.STDIN, Channel.STDOUT, Channel.STDERR):
             await self._send_data(channel, b"", last=True)
         await self._send_data(Channel.ERROR, json.dumps(status).encode(), last=True)
         await self._multiplexer.close()
 
     async def keep_alive(self) -> None:
+        """Sends one SPDY ping."""
         await self._multiplexer.keep_alive()
 
     async def _send_data(self, channel: Channel, data: bytes, *, last: bool = False) -> None:
+        """Sends the data on the channel's stream, if there is one. `last` also ends the stream."""
         for stream, stream_channel in self._channels.items():
             if stream_channel is channel:
                 await self._multiplexer.send(stream, data, last=last)

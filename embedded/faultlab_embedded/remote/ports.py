@@ -83,11 +83,14 @@ class _Inbox:
 class _ClientSink(Protocol):
     """The return path to the client, for one connection."""
 
-    async def send_data(self, data: bytes) -> None: ...
+    async def send_data(self, data: bytes) -> None:
+        """Sends bytes from the pod to the client."""
 
-    async def send_error(self, text: str) -> None: ...
+    async def send_error(self, text: str) -> None:
+        """Tells the client why the connection failed."""
 
-    async def end(self) -> None: ...
+    async def end(self) -> None:
+        """Tells the client that the connection has ended without an error."""
 
 
 async def _forward_connection(pod: ForwardablePod, port: int, inbox: _Inbox, client: _ClientSink) -> None:
@@ -110,11 +113,13 @@ async def _forward_connection(pod: ForwardablePod, port: int, inbox: _Inbox, cli
 
 
 async def _copy_to_client(reader: asyncio.StreamReader, client: _ClientSink) -> None:
+    """Forwards what the pod sends to the client, until the pod closes the connection."""
     while chunk := await reader.read(_CHUNK_BYTES):
         await client.send_data(chunk)
 
 
 async def _copy_to_pod(inbox: _Inbox, writer: asyncio.StreamWriter) -> None:
+    """Forwards the client's data and its end to the pod, and then waits until cancelled."""
     with contextlib.suppress(ConnectionError):
         while chunk := await inbox.get():
             writer.write(chunk)
@@ -138,13 +143,16 @@ class _StreamPair:
             self.task.cancel()
 
     async def send_data(self, data: bytes) -> None:
+        """Sends bytes from the pod on the data stream."""
         await self._multiplexer.send(self.streams["data"], data)
 
     async def send_error(self, text: str) -> None:
+        """Sends the text on the error stream, and ends both streams."""
         await self._multiplexer.send(self.streams["error"], text.encode(), last=True)
         await self._multiplexer.send(self.streams["data"], b"", last=True)
 
     async def end(self) -> None:
+        """Ends both streams without an error."""
         await self._multiplexer.send(self.streams["error"], b"", last=True)
         await self._multiplexer.send(self.streams["data"], b"", last=True)
 
@@ -171,11 +179,13 @@ class SpdyForwarder:
             await self._multiplexer.close()
 
     async def _keep_alive(self) -> None:
+        """Sends a ping every KEEP_ALIVE_S seconds, until cancelled."""
         while True:
             await asyncio.sleep(KEEP_ALIVE_S)
             await self._multiplexer.keep_alive()
 
     async def _read(self) -> None:
+        """Handles the client's frames: opens streams, passes data to the pod, and cancels on a reset."""
         async for frame in self._multiplexer.frames():
             if isinstance(frame, spdy.StreamOpened):
                 await self._on_stream_opened(frame)
@@ -196,6 +206,10 @@ class SpdyForwarder:
         return True
 
     async def _on_stream_opened(self, frame: spdy.StreamOpened) -> None:
+        """Accepts a data or error stream, and starts forwarding once its connection has both.
+
+        Resets a stream that is invalid or would exceed MAX_CONNECTIONS.
+        """
         headers = frame.headers
         kind, port = headers.get("streamtype", ""), headers.get("port", "")
         # Clients that predate request ids open a connection's two streams one after the other.
@@ -214,6 +228,7 @@ class SpdyForwarder:
             pair.task.add_done_callback(lambda _: self._forget(request_id))
 
     def _forget(self, request_id: str) -> None:
+        """Removes a finished connection and its two streams from the lookup tables."""
         pair = self._pairs.pop(request_id, None)
         for stream in pair.streams.values() if pair else ():
             self._by_stream.pop(stream, None)
@@ -232,9 +247,11 @@ class _ChannelPair:
             await self._socket.send_bytes(channel + port.to_bytes(2, "little"))
 
     async def send_data(self, data: bytes) -> None:
+        """Sends bytes from the pod as one message on the port's data channel."""
         await self._socket.send_bytes(self._data + data)
 
     async def send_error(self, text: str) -> None:
+        """Sends the text as one message on the port's error channel."""
         await self._socket.send_bytes(self._error + text.encode())
 
     async def end(self) -> None:
@@ -267,4 +284,5 @@ async def forward_channels(socket: web.WebSocketResponse, pod: ForwardablePod, p
 
 
 def is_port(text: str) -> bool:
+    """Returns whether the text is a decimal number from 1 to 65535."""
     return text.isascii() and text.isdigit() and 0 < int(text) < 65536

@@ -76,6 +76,7 @@ async def _forward_output(wire: ClientConnection, program: Program) -> None:
 
 
 async def _pump(wire: ClientConnection, channel: Channel, chunks: AsyncIterator[bytes]) -> None:
+    """Sends each chunk of a program's output to the client on the channel, until the output ends."""
     async for chunk in chunks:
         await wire.send(channel, chunk)
 

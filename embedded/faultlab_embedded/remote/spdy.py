@@ -119,6 +119,7 @@ class Codec:
                 yield frame
 
     def _decode_control_frame(self, first: int, body: bytes, last: bool) -> Frame | None:
+        """Returns the decoded control frame, or None for an ignored kind. Raises SpdyError if invalid."""
         if first >> 16 & 0x7FFF != _VERSION:
             raise SpdyError(f"version {first >> 16 & 0x7FFF} of SPDY; this is version {_VERSION}")
         kind = first & 0xFFFF
@@ -136,6 +137,7 @@ class Codec:
         return StreamOpened(number, self._decode_headers(body[10:]), last)
 
     def _decode_headers(self, block: bytes) -> dict[str, str]:
+        """Decompresses a header block into names and values. Raises SpdyError if invalid or too large."""
         try:
             plain = self._inflate.decompress(block, MAX_HEADER_BYTES)
             if self._inflate.unconsumed_tail:
@@ -164,6 +166,7 @@ class Codec:
         return _encode_control_frame(_SYN_REPLY, struct.pack(">I", stream) + self._encode_headers({}))
 
     def _encode_headers(self, headers: Mapping[str, str]) -> bytes:
+        """Returns the headers as a block that is compressed with the connection's zlib stream."""
         words: list[bytes] = []
         for name, value in headers.items():
             words += (name.encode("latin-1"), value.encode("latin-1"))
@@ -193,4 +196,5 @@ def encode_go_away() -> bytes:
 
 
 def _encode_control_frame(kind: int, body: bytes) -> bytes:
+    """Returns a control frame of the given type without flags: the 8-byte header and the body."""
     return struct.pack(">II", 1 << 31 | _VERSION << 16 | kind, len(body)) + body

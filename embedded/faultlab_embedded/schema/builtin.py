@@ -48,6 +48,7 @@ def get_object_meta_schema() -> Schema:
 
 @cache
 def _load_resolved() -> dict[str, Schema]:
+    """Returns all built-in schemas by name, with references resolved and Go type names added."""
     raw_definitions = load_definitions()
     resolved: dict[str, Schema] = {name: {} for name in raw_definitions}
     for name, schema in raw_definitions.items():
@@ -59,6 +60,7 @@ def _load_resolved() -> dict[str, Schema]:
 
 
 def _drop_description(schema: Schema) -> Schema:
+    """Returns a shallow copy of the schema without its top-level description."""
     return {key: value for key, value in schema.items() if key != "description"}
 
 

@@ -95,6 +95,7 @@ class _RuleNode:
                 )
 
     def _iter_field_errors(self, value: dict[str, Any], old: Any, path: str) -> Iterable[FieldError]:
+        """Yields the rule violations in each field of an object, comparing with the field's old value."""
         for key, inner in value.items():
             child = self._properties.get(key, self._additional)
             if child is None:
@@ -177,6 +178,7 @@ class _Rule:
         return activation
 
     def _build_error(self, activation: dict[str, Any], problem: str | None, path: str) -> FieldError:
+        """Returns the field error for a rule that failed, or that `problem` kept from being evaluated."""
         rule = self._rule
         where = path + _to_path_suffix(rule.get("fieldPath", "")) or NO_FIELD
         schema_type = self._schema.get("type", "")
@@ -195,12 +197,14 @@ class _Rule:
 
 
 def _to_path_suffix(field_path: str) -> str:
+    """Returns a rule's `fieldPath` ready to append to a path, with a leading dot if one is needed."""
     if not field_path or field_path.startswith((".", "[")):
         return field_path
     return f".{field_path}"
 
 
 def _build_message(rule: dict[str, Any], activation: dict[str, Any]) -> str:
+    """Returns a failed rule's text: its `messageExpression`, else its `message`, else the rule itself."""
     if rule.get("messageExpression"):
         text, problem = evaluate(rule["messageExpression"], activation)
         if problem is None and isinstance(text, str) and text.strip() and "\n" not in text:

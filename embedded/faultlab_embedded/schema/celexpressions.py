@@ -83,6 +83,7 @@ def _collapse_tree(tree: Any) -> Any:
 
 @lru_cache(maxsize=1)
 def _get_environment() -> Any:
+    """Returns the shared cel-python environment, which is imported and created on first use."""
     import celpy
 
     # The interpreted runner: the compiled one of 0.5 gets `!has(...)` wrong.
@@ -90,12 +91,14 @@ def _get_environment() -> Any:
 
 
 def _has_value(optional: Any) -> Any:
+    """Implements CEL's `hasValue()`: returns whether the optional holds a value."""
     from celpy import celtypes
 
     return celtypes.BoolType(optional.held is not None)
 
 
 def _get_value(optional: Any) -> Any:
+    """Implements CEL's `value()`: returns the optional's value, or raises CELEvalError if it is empty."""
     from celpy import CELEvalError
 
     if optional.held is None:
@@ -132,6 +135,7 @@ def to_cel(value: Any, schema: Schema | None) -> Any:
 
 
 def _number_to_cel(value: float, schema: Schema) -> Any:
+    """Returns a CEL int or double as the schema declares. A number beyond int64 is always a double."""
     from celpy import celtypes
 
     if not -(2**63) <= value < 2**63:
@@ -145,6 +149,7 @@ def _number_to_cel(value: float, schema: Schema) -> Any:
 
 
 def _object_to_cel(value: dict[str, Any], schema: Schema) -> Any:
+    """Returns the object as a CEL map, in which the names of declared properties are escaped."""
     from celpy import celtypes
 
     properties = schema.get("properties") or {}
@@ -174,6 +179,7 @@ def _get_list_type() -> Any:
 
 
 def _text_to_cel(value: str, string_format: str | None) -> Any:
+    """Returns a CEL timestamp, duration or string, depending on the schema's string format."""
     from celpy import celtypes
 
     if string_format == "date-time":

@@ -32,6 +32,7 @@ def select_fields_read_by(rule: str, value: Any) -> Any:
 
 
 def _select_fields(value: Any, reads: Reads) -> Any:
+    """Returns the value with only the fields in `reads`, or the whole value if `reads` is None."""
     if reads is None or not isinstance(value, dict):
         return value
     selected: dict[str, Any] = {}
@@ -45,6 +46,7 @@ def _select_fields(value: Any, reads: Reads) -> Any:
 
 @lru_cache(maxsize=512)
 def _parse_reads(rule: str) -> Reads:
+    """Returns the tree of the field paths that the rule's text reads."""
     reads: Reads = {}
     for path in _PATH.finditer(rule):
         only_presence = bool(path["has"] and path["closed"])

@@ -51,6 +51,7 @@ def _check(rule: dict[str, Any], schema: Schema, where: str) -> Iterable[FieldEr
 
 
 def _find_compile_error(text: str, schema: Schema) -> str | None:
+    """Returns the message for a rule's syntax error or undefined field, or None if there is neither."""
     if not text:
         return None
     try:

@@ -56,6 +56,7 @@ def find_type_error(value: Any, schema: Schema, struct: str = "", path: str = ""
 
 
 def _check_array(value: list[Any], schema: Schema, struct: str, path: str) -> str | None:
+    """Returns the message for the first element that has the wrong type, or None."""
     items = schema.get("items") or {}
     for element in value:
         if text := find_type_error(element, items, struct, path):
@@ -64,6 +65,7 @@ def _check_array(value: list[Any], schema: Schema, struct: str, path: str) -> st
 
 
 def _check_scalar(value: Any, schema: Schema, struct: str, path: str) -> str | None:
+    """Returns Go's error message if the value does not fit the scalar type or range, or else None."""
     kind, actual = schema["type"], get_json_type(value)
     if (kind, actual) == ("string", "string"):
         return _check_string(value, schema)
@@ -78,6 +80,7 @@ def _check_scalar(value: Any, schema: Schema, struct: str, path: str) -> str | N
 
 
 def _check_object(value: dict[str, Any], schema: Schema, struct: str, path: str) -> str | None:
+    """Returns the message for the first known field that has the wrong type, or None."""
     properties, additional = schema.get("properties"), schema.get("additionalProperties")
     inner_struct = str(schema.get(GO_TYPE, struct)).rpartition(".")[2]
     for key, inner in value.items():
@@ -107,6 +110,7 @@ def _check_int_or_string(value: Any, schema: Schema, struct: str, path: str) -> 
 
 
 def _check_string(value: str, schema: Schema) -> str | None:
+    """Returns Go's error message for an invalid date-time or base64 string, or else None."""
     if schema.get("format") == "date-time":
         return _check_time(value, _get_time_layout(schema)) if value else None
     if schema.get("format") == "byte":
@@ -187,6 +191,7 @@ def canonicalize(value: dict[str, Any], schema: Schema) -> None:
 
 
 def _canonicalize_value(value: Any, schema: Schema) -> Any:
+    """Returns the value with quantities and times in canonical form. Objects are changed in place."""
     if schema.get(PRESERVE):
         return value
     if isinstance(value, dict):
@@ -202,11 +207,13 @@ def _canonicalize_value(value: Any, schema: Schema) -> Any:
 
 
 def _format_utc(value: str, layout: str) -> str:
+    """Returns the timestamp in UTC, with microseconds or whole seconds as the layout demands."""
     time = datetime.fromisoformat(value).astimezone(UTC)
     return format_micro_time(time) if layout == _MICROSECONDS_LAYOUT else format_time(time)
 
 
 def _get_time_layout(schema: Schema) -> str:
+    """Returns Go's time layout for the schema: microseconds for a MicroTime, and otherwise seconds."""
     return _MICROSECONDS_LAYOUT if schema.get(GO_TYPE) == "v1.MicroTime" else _SECONDS_LAYOUT
 
 
@@ -227,4 +234,5 @@ def get_json_type(value: Any) -> str:
 
 
 def _quote(text: str) -> str:
+    """Returns the text in double quotes, without escaping anything."""
     return f'"{text}"'

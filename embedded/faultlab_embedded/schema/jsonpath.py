@@ -45,6 +45,7 @@ def compile_path(text: str) -> Callable[[Any], list[Any]]:
 
 
 def _parse_steps(text: str) -> Iterable[Step]:
+    """Yields a selecting function for each part of a JSONPath. Raises ValueError for bad syntax."""
     body = text.strip().removeprefix("{").removesuffix("}").removeprefix("$")
     position = 0
     while position < len(body):
@@ -56,6 +57,7 @@ def _parse_steps(text: str) -> Iterable[Step]:
 
 
 def _build_step(token: re.Match[str]) -> Step:
+    """Returns the step for one token of a path: a field, an index, a wildcard or a filter."""
     if (name := token["name"]) is not None:
         return _make_field_step(name.replace("\\.", "."))
     if (quoted := token["quoted"]) is not None:
@@ -71,10 +73,13 @@ def _build_step(token: re.Match[str]) -> Step:
 
 
 def _make_field_step(name: str) -> Step:
+    """Returns a step that selects the named field of an object, or nothing if the field is missing."""
     return lambda value: [value[name]] if isinstance(value, dict) and name in value else []
 
 
 def _make_index_step(index: int) -> Step:
+    """Returns a step that selects one element of a list, or nothing if the index is out of range."""
+
     def select(value: Any) -> list[Any]:
         return [value[index]] if isinstance(value, list) and -len(value) <= index < len(value) else []
 
@@ -82,12 +87,15 @@ def _make_index_step(index: int) -> Step:
 
 
 def _select_all(value: Any) -> list[Any]:
+    """Returns a list's elements or an object's values, as the wildcard does, and [] for a scalar."""
     if isinstance(value, list):
         return value
     return list(value.values()) if isinstance(value, dict) else []
 
 
 def _make_filter_step(path: Callable[[Any], list[Any]], operator: str | None, expected: Any) -> Step:
+    """Returns a step that keeps the list elements in which `path` exists and passes any comparison."""
+
     def matches(item: Any) -> bool:
         found = path(item)
         if operator is None:
@@ -98,6 +106,7 @@ def _make_filter_step(path: Callable[[Any], list[Any]], operator: str | None, ex
 
 
 def _parse_literal(text: str) -> Any:
+    """Returns a filter's operand: a string without its quotes, a JSON value, or else the bare text."""
     if text[0] in "'\"":
         return text[1:-1]
     try:

@@ -33,6 +33,7 @@ class UnknownKind(ValueError):
 
 @functools.cache
 def _load_table() -> Table:
+    """Returns the name and type of each message's fields by number, read once from protobuf.json."""
     table: Table = json.loads(Path(__file__).with_name("protobuf.json").read_text())
     return table
 
@@ -89,6 +90,7 @@ def _read_varint(data: bytes, offset: int) -> tuple[int, int]:
 
 
 def _decode_message(name: str, data: bytes) -> Object:
+    """Returns the JSON form of a message of the named type. Unknown fields are skipped."""
     fields_by_number = _load_table()[name]
     result: Object = {}
     for number, value in _iter_fields(data):
@@ -113,6 +115,7 @@ def _decode_message(name: str, data: bytes) -> Object:
 
 
 def _decode_value(kind: str, value: Any) -> Any:
+    """Returns the JSON form of one field's value: a message ("@"), a list ("[]") or a scalar."""
     if kind.startswith("@"):
         return _decode_message(kind[1:], value)
     if kind.startswith("[]"):  # a list in a map or list is a message with one field
@@ -121,12 +124,14 @@ def _decode_value(kind: str, value: Any) -> Any:
 
 
 def _decode_time(value: bytes) -> str | None:
+    """Returns a Time message as a timestamp in whole seconds, or None if the message is empty."""
     if not value:
         return None
     return format_time(datetime.fromtimestamp(dict(_iter_fields(value)).get(1, 0), UTC))
 
 
 def _decode_micro_time(value: bytes) -> str | None:
+    """Returns a MicroTime message as a timestamp in microseconds, or None if the message is empty."""
     if not value:
         return None
     parts = dict(_iter_fields(value))
@@ -135,6 +140,7 @@ def _decode_micro_time(value: bytes) -> str | None:
 
 
 def _decode_int_or_string(value: bytes) -> int | str:
+    """Returns the string or the integer of an IntOrString message, as its type field says."""
     parts = dict(_iter_fields(value))
     return parts.get(3, b"").decode() if parts.get(1) else int(parts.get(2, 0))
 

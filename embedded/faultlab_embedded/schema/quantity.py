@@ -64,6 +64,7 @@ def canonicalize(text: Any) -> str:
 
 
 def _format_with_suffix(value: Decimal) -> str:
+    """Returns the value with the largest decimal suffix that leaves an integer, such as "500m"."""
     if value == 0:
         return "0"
     for suffix, size in reversed(_DECIMAL.items()):

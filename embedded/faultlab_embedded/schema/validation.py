@@ -50,6 +50,7 @@ def validate(value: Any, schema: Schema, path: str = "") -> list[FieldError]:
 
 
 def _validate_object(value: dict[str, Any], schema: Schema, path: str) -> Iterable[FieldError]:
+    """Yields the errors in an object's number of fields, its fields' values and its required fields."""
     properties = schema.get("properties") or {}
     if schema.get(EMBEDDED):
         for name in ("apiVersion", "kind"):
@@ -72,6 +73,7 @@ def _validate_object(value: dict[str, Any], schema: Schema, path: str) -> Iterab
 
 
 def _validate_array(value: list[Any], schema: Schema, path: str) -> Iterable[FieldError]:
+    """Yields the errors in an array's length, its uniqueness and each of its elements."""
     if (maximum := schema.get("maxItems")) is not None and len(value) > maximum:
         yield FieldError.too_many(path, len(value), maximum)
     if (minimum := schema.get("minItems")) is not None and len(value) < minimum:
@@ -86,6 +88,7 @@ def _validate_array(value: list[Any], schema: Schema, path: str) -> Iterable[Fie
 
 
 def _validate_list_type(value: list[Any], schema: Schema, path: str) -> Iterable[FieldError]:
+    """Yields an error for each repeated element of a `set` list, or repeated key of a `map` list."""
     kind = schema.get("x-kubernetes-list-type")
     keys = schema.get("x-kubernetes-list-map-keys") or []
     if kind not in ("set", "map"):
@@ -104,6 +107,7 @@ def _validate_list_type(value: list[Any], schema: Schema, path: str) -> Iterable
 
 
 def _validate_number(value: float, schema: Schema, path: str) -> Iterable[FieldError]:
+    """Yields errors if the number violates the schema's bounds, `multipleOf` or integer format."""
     minimum, maximum = schema.get("minimum"), schema.get("maximum")
     if minimum is not None:
         exclusive = schema.get("exclusiveMinimum") is True
@@ -130,6 +134,7 @@ def _validate_number(value: float, schema: Schema, path: str) -> Iterable[FieldE
 
 
 def _validate_string(value: str, schema: Schema, path: str) -> Iterable[FieldError]:
+    """Yields the first violation of the string's length or pattern, and any violation of its format."""
     pattern = schema.get("pattern")
     if (max_length := schema.get("maxLength")) is not None and len(value) > max_length:
         yield FieldError.too_long(path, max_length)
@@ -144,6 +149,7 @@ def _validate_string(value: str, schema: Schema, path: str) -> Iterable[FieldErr
 
 
 def _validate_enum(value: Any, schema: Schema, path: str) -> Iterable[FieldError]:
+    """Yields an error if the schema has an `enum` that does not contain the value."""
     options = schema.get("enum")
     if options is not None and not any(
         _encode_canonically(value) == _encode_canonically(option) for option in options
@@ -189,6 +195,7 @@ _TYPES: dict[str, type | tuple[type, ...]] = {
 
 
 def _has_type(value: Any, expected: str) -> bool:
+    """Returns whether the value has the JSON Schema type. 1.0 is an integer, and True is not."""
     if isinstance(value, bool):
         return expected == "boolean"
     if expected == "integer" and isinstance(value, float):
@@ -207,15 +214,18 @@ def get_type_name(value: Any) -> str:
 
 
 def _make_type_error(path: str, value: Any, expected: str) -> FieldError:
+    """Returns the error that the field must be of the expected type, naming the value's actual type."""
     actual = get_type_name(value)
     return FieldError.type_invalid(path, actual, f'{path} in body must be of type {expected}: "{actual}"')
 
 
 def _join(path: str, name: str) -> str:
+    """Returns "path.name", or only the name if the path is empty."""
     return f"{path}.{name}" if path else name
 
 
 def _format_number(number: float) -> str:
+    """Returns the number as text, without a decimal point if it is whole."""
     return str(int(number)) if float(number).is_integer() else str(number)
 
 
@@ -228,11 +238,13 @@ def _encode_canonically(value: Any) -> bytes:
 
 @lru_cache(maxsize=512)
 def _compile_pattern(text: str) -> Any:
+    """Returns the pattern compiled with RE2, which Kubernetes uses too."""
     # RE2, as Kubernetes: the same syntax, and no pattern takes exponential time.
     return re2.compile(text)
 
 
 def _can_parse(parse: Callable[[str], object], value: str) -> bool:
+    """Returns whether `parse` accepts the value without raising a ValueError."""
     try:
         parse(value)
     except (ValueError, binascii.Error):
@@ -241,6 +253,7 @@ def _can_parse(parse: Callable[[str], object], value: str) -> bool:
 
 
 def _parse_date_time(value: str) -> object:
+    """Parses an RFC 3339 timestamp. Raises ValueError if it is malformed or lacks a time zone."""
     if not re.match(r"^\d{4}-\d{2}-\d{2}[Tt ]", value):
         raise ValueError(value)
     parsed = datetime.fromisoformat(value.upper().replace("Z", "+00:00"))
@@ -250,6 +263,7 @@ def _parse_date_time(value: str) -> object:
 
 
 def _parse_duration(value: str) -> object:
+    """Returns the text unchanged if it is a Go duration such as "1h30m", or raises ValueError."""
     if not re.fullmatch(
         r"[-+]?(0|(\d+(\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h)((\d+(\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h))*)",
         value,

@@ -49,6 +49,7 @@ def check_schema(schema: Schema, path: str, *, root: bool = True) -> Iterable[Fi
 
 
 def _check_type(schema: Schema, path: str, *, root: bool) -> Iterable[FieldError]:
+    """Yields an error if the schema's type is unknown, wrongly missing, or not `object` at the root."""
     kind = schema.get("type")
     if kind and kind not in _TYPES:
         yield FieldError.not_supported(f"{path}.type", kind, _TYPES)
@@ -59,6 +60,7 @@ def _check_type(schema: Schema, path: str, *, root: bool) -> Iterable[FieldError
 
 
 def _check_keys(schema: Schema, path: str) -> Iterable[FieldError]:
+    """Yields errors if a `map` list declares no keys, or keys that are not properties of its items."""
     keys = schema.get("x-kubernetes-list-map-keys") or ()
     if not keys:
         detail = "must not be empty if x-kubernetes-list-type is map"
@@ -71,6 +73,7 @@ def _check_keys(schema: Schema, path: str) -> Iterable[FieldError]:
 
 
 def _check_default(schema: Schema, path: str) -> Iterable[FieldError]:
+    """Yields errors if the schema's default value has unknown fields or violates the schema."""
     default = schema["default"]
     if unknown := prune(_deep_copy(default), schema):
         detail = f"must not have unknown fields, found {', '.join(unknown)}"

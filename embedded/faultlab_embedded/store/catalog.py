@@ -76,6 +76,7 @@ class Resource:
 
     @property
     def list_kind(self) -> str:
+        """The kind of a list of these objects, such as "PodList"."""
         return f"{self.kind}List"
 
     def api_version(self, version: str | None = None) -> str:
@@ -110,6 +111,7 @@ class Catalog:
         return iter(self._by_key.values())
 
     def find(self, key: str) -> Resource | None:
+        """Returns the resource with the key, such as "jobs.batch", or None if it is not served."""
         return self._by_key.get(key)
 
     def get(self, key: str) -> Resource:

@@ -53,9 +53,14 @@ class CustomStrategy(Strategy):
         self._rules = CelRules(schema)
 
     def get_published_schema(self) -> Schema:
+        """Returns the schema of this CRD version, for the OpenAPI document."""
         return self._schema
 
     def decode(self, obj: Object) -> list[str]:
+        """Prunes and normalizes the object in place, and returns the unknown fields that were removed.
+
+        Raises Undecodable if a value in the metadata has the wrong type.
+        """
         meta = obj["metadata"]
         problem = find_type_error(meta, get_object_meta_schema(), "ObjectMeta")
         if problem is not None:
@@ -69,9 +74,14 @@ class CustomStrategy(Strategy):
         return unknown + prune_embedded(obj, self._schema, get_object_meta_schema())
 
     def set_defaults(self, obj: Object) -> None:
+        """Fills in the object's missing fields with the defaults that the CRD's schema declares."""
         set_defaults(obj, self._defaults)
 
     def validate(self, obj: Object, old: Object | None, subresource: str | None) -> Sequence[FieldError]:
+        """Returns the violations of the schema, the scale fields and the CEL rules.
+
+        The rules are skipped for an object of the wrong shape.
+        """
         if subresource == "status":
             errors = self._validate_status(obj)
         else:
@@ -94,6 +104,10 @@ class CustomStrategy(Strategy):
         return [FieldError(error.reason, f"status.{error.field}".rstrip("."), error.text) for error in errors]
 
     def get_generation_fields(self, obj: Object) -> Object:
+        """Returns the fields whose change increments the generation.
+
+        These are all fields except the metadata and, if it is a subresource, the status.
+        """
         hidden = ("metadata", "status") if self._has_status else ("metadata",)
         return {key: value for key, value in obj.items() if key not in hidden}
 
@@ -153,6 +167,7 @@ def _validate_scale(obj: Object, scale: ScalePaths | None, roots: tuple[str, ...
 
 
 def _validate_replicas(obj: Object, path: str) -> list[FieldError]:
+    """Returns an error if the value at the path is present and is not a valid number of replicas."""
     value: Any = obj
     for key in path.removeprefix(".").split("."):
         if not isinstance(value, dict) or key not in value:
@@ -173,6 +188,7 @@ def _validate_replicas(obj: Object, path: str) -> list[FieldError]:
 
 
 def _parse_scale_paths(paths: dict[str, Any] | None) -> ScalePaths | None:
+    """Returns the paths of a CRD's scale subresource without leading dots, or None if it has none."""
     if not paths:
         return None
     selector = paths.get("labelSelectorPath")

@@ -50,6 +50,10 @@ class Database:
 
     @staticmethod
     def _prepare(connection: sqlite3.Connection) -> int:
+        """Creates missing tables and returns the stored resource version.
+
+        Raises DatabaseError if the file has another format.
+        """
         connection.execute("pragma journal_mode=wal")
         connection.execute("pragma synchronous=normal")
         connection.executescript(_SCHEMA)
@@ -84,6 +88,7 @@ class Database:
         )
 
     def _write(self, version: int, statement: str, values: tuple[object, ...]) -> None:
+        """Runs the statement and stores the version in one transaction. Raises InternalError on failure."""
         if self._connection is None:
             return
         try:

@@ -124,6 +124,7 @@ def get_grace_seconds(resource: str, obj: Object, requested: int | None) -> int:
 
 
 def _set_propagation(meta: Object, propagation: str) -> None:
+    """Sets the finalizers that the propagation policy needs. Raises Invalid for an unknown policy."""
     if propagation not in _FINALIZERS:
         options = ("Foreground", "Background", "Orphan", "nil")
         error = FieldError.not_supported("propagationPolicy", propagation, options)

@@ -156,6 +156,7 @@ class Conflict(ApiError):
 
     @classmethod
     def of(cls, resource: str, name: str, why: str | None = None) -> Conflict:
+        """Returns the Conflict for one object. `why` defaults to saying that the object was modified."""
         why = why or (
             "the object has been modified; please apply your changes to the latest version and try again"
         )
@@ -208,6 +209,7 @@ class GatewayTimeout(ApiError):
 
     @classmethod
     def for_future_version(cls, requested: int, current: int) -> GatewayTimeout:
+        """Returns the error for a resourceVersion above the current one, which asks to retry in 1 s."""
         cause = {"reason": "ResourceVersionTooLarge", "message": "Too large resource version"}
         message = f"Timeout: Too large resource version: {requested}, current: {current}"
         return cls(message, details={"causes": [cause], "retryAfterSeconds": 1})
@@ -230,18 +232,22 @@ class FieldError:
 
     @classmethod
     def required(cls, field: str, detail: str = "") -> FieldError:
+        """Returns the error for a field that must be set but is missing."""
         return cls("FieldValueRequired", field, _append_detail("Required value", detail))
 
     @classmethod
     def invalid(cls, field: str, value: Any, detail: str) -> FieldError:
+        """Returns the error for a field whose value is invalid for the reason in `detail`."""
         return cls("FieldValueInvalid", field, f"Invalid value: {_format_value(value)}: {detail}")
 
     @classmethod
     def type_invalid(cls, field: str, value: Any, detail: str) -> FieldError:
+        """Returns the error for a field whose value has the wrong type or format."""
         return cls("FieldValueTypeInvalid", field, f"Invalid value: {_format_value(value)}: {detail}")
 
     @classmethod
     def not_supported(cls, field: str, value: Any, supported: Sequence[str]) -> FieldError:
+        """Returns the error for a value that is not among the supported values, which the error lists."""
         options = ", ".join(json.dumps(option) for option in supported)
         return cls(
             "FieldValueNotSupported",
@@ -251,22 +257,27 @@ class FieldError:
 
     @classmethod
     def forbidden(cls, field: str, detail: str) -> FieldError:
+        """Returns the error for a field that may not be set or changed, for the reason in `detail`."""
         return cls("FieldValueForbidden", field, _append_detail("Forbidden", detail))
 
     @classmethod
     def not_found(cls, field: str, value: Any) -> FieldError:
+        """Returns the error for a value that refers to something that does not exist."""
         return cls("FieldValueNotFound", field, f"Not found: {_format_value(value)}")
 
     @classmethod
     def duplicate(cls, field: str, value: Any) -> FieldError:
+        """Returns the error for a value that must be unique but is repeated."""
         return cls("FieldValueDuplicate", field, f"Duplicate value: {_format_value(value)}")
 
     @classmethod
     def too_long(cls, field: str, limit: int) -> FieldError:
+        """Returns the error for a value of more than `limit` bytes."""
         return cls("FieldValueTooLong", field, f"Too long: may not be more than {limit} bytes")
 
     @classmethod
     def too_many(cls, field: str, count: int, limit: int) -> FieldError:
+        """Returns the error for a list or map that has `count` items but may have only `limit`."""
         items = "item" if limit == 1 else "items"
         return cls("FieldValueTooMany", field, f"Too many: {count}: must have at most {limit} {items}")
 
@@ -315,15 +326,18 @@ class PatchFailed(ApiError):
 
 
 def _build_details(resource: str, name: str) -> dict[str, Any]:
+    """Returns the `details` of a Status about one object: its name, its group and its plural as `kind`."""
     plural, _, group = resource.partition(".")
     return {"name": name, **({"group": group} if group else {}), "kind": plural}
 
 
 def _append_detail(head: str, detail: str) -> str:
+    """Returns "head: detail", or only the head if the detail is empty."""
     return f"{head}: {detail}" if detail else head
 
 
 def _format_value(value: Any) -> str:
+    """Returns the value as compact JSON, escaped as in Kubernetes' error messages."""
     text = json.dumps(value, separators=(",", ":"), ensure_ascii=False)
     if isinstance(value, dict | list):  # Go escapes HTML characters in everything but plain strings
         for char in "<>&":

@@ -64,17 +64,21 @@ class _SelectorParser:
                 raise BadRequest(f"found '{self._peek()}', expected: identifier after ','")
 
     def _peek(self) -> str:
+        """Returns the next token without consuming it, or an empty string at the end."""
         return self._tokens[self._position]
 
     def _take(self) -> str:
+        """Consumes and returns the next token. At the end, keeps returning an empty string."""
         token = self._tokens[self._position]
         self._position = min(self._position + 1, len(self._tokens) - 1)
         return token
 
     def _starts_requirement(self) -> bool:
+        """Returns whether the next token can begin a requirement: "!" or a label key."""
         return self._peek() == "!" or _is_identifier(self._peek())
 
     def _parse_requirement(self) -> Requirement:
+        """Consumes and returns one requirement, such as `a=b` or `!c`, or raises _RequirementError."""
         negated = self._peek() == "!"
         if negated:
             self._take()
@@ -98,6 +102,7 @@ class _SelectorParser:
         return Requirement(key, _OPERATORS[operator], values)
 
     def _parse_value(self) -> str:
+        """Consumes and returns the value after an operator, or returns "" at a comma or at the end."""
         if self._peek() in ("", ","):
             return ""
         value = self._take()
@@ -124,10 +129,12 @@ class _RequirementError(Exception):
 
 
 def _is_identifier(token: str) -> bool:
+    """Returns whether the token is a word, and not a symbol or the end of the selector."""
     return bool(token) and token not in _SYMBOLS
 
 
 def _raise_if_any(errors: list[FieldError]) -> None:
+    """Raises one _RequirementError that combines the errors' messages, unless there are no errors."""
     if errors:
         first, *rest = errors
         details = "; ".join(error.text.partition(": ")[2].partition(": ")[2] for error in rest)

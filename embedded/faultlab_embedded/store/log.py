@@ -128,4 +128,5 @@ class ChangeLog:
         return waiter
 
     def unsubscribe(self, waiter: asyncio.Event) -> None:
+        """Stops setting the waiter's event when a change is appended."""
         self._waiting.discard(waiter)

@@ -70,6 +70,7 @@ def warn_about_finalizers(meta: Object) -> list[str]:
 
 
 def _check_finalizers(finalizers: list[str]) -> list[FieldError]:
+    """Returns errors for invalid finalizer names, and for having both garbage collection finalizers."""
     errors: list[FieldError] = []
     for finalizer in finalizers:
         errors += names.check_qualified_name(FINALIZERS, finalizer)
@@ -80,6 +81,7 @@ def _check_finalizers(finalizers: list[str]) -> list[FieldError]:
 
 
 def _check_owners(owners: list[Object]) -> list[FieldError]:
+    """Returns errors for incomplete owner references, Events as owners, and several controllers."""
     errors: list[FieldError] = []
     for owner in owners:
         version = str(owner.get("apiVersion", ""))

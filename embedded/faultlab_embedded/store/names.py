@@ -140,6 +140,7 @@ def generate(base: str) -> str:
 def _check_pattern(
     field: str, value: str, pattern: re.Pattern[str], limit: int, text: str
 ) -> list[FieldError]:
+    """Returns an error if the value is longer than `limit`, and one saying `text` if it does not match."""
     errors: list[FieldError] = []
     if len(value) > limit:
         errors.append(FieldError.invalid(field, value, f"must be no more than {limit} characters"))

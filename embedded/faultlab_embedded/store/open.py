@@ -32,5 +32,6 @@ def open_registry(path: Path | None, subnet: str = SUBNETS[0]) -> Registry:
 
 
 def _allocate(registry: Registry, subnet: str, service: Object) -> str | None:
+    """Returns a cluster IP for the Service that no stored Service has, or None if all are taken."""
     taken = {other["spec"].get("clusterIP") for other in registry.list("services")}
     return pick_free_address(subnet, get_key(service), taken)

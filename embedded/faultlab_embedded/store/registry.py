@@ -214,6 +214,7 @@ class Registry:
     def _store_patched(
         self, kind: Resource, obj: Object, old: Record, subresource: str | None, write: WriteOptions
     ) -> Object:
+        """Replaces `old` with the patched object. Raises BadRequest if its name or namespace changed."""
         meta = complete_identity(kind, obj)
         if meta.get("namespace", "") != old.namespace:
             raise BadRequest(NAMESPACE_MISMATCH_MESSAGE)
@@ -360,6 +361,7 @@ class Registry:
                 watcher.close()
 
     def _list_existing(self, resource: str, selection: Selection) -> Records:
+        """Returns the stored records that match the selection, of one resource or of EVERYTHING."""
         keys = list(self._records) if resource == EVERYTHING else [resource]
         existing: Records = []
         for key in keys:
@@ -376,6 +378,7 @@ class Registry:
         return Watcher(self._get_log(resource), since, selection)
 
     def _get_log(self, resource: str) -> ChangeLog:
+        """Returns the change log of a served resource, created on first use, or the log of EVERYTHING."""
         if resource == EVERYTHING:
             return self._everything
         log = self._logs.get(resource)
@@ -449,6 +452,10 @@ class Registry:
         return self._store(kind, "MODIFIED", obj, old)
 
     def _store(self, kind: Resource, event: EventType, obj: Object, old: Record | None) -> Object:
+        """Persists the object at the next version, notifies the watchers, and returns the object.
+
+        A CRD is also added to the catalog, and a new Event may displace the oldest.
+        """
         record = self._make_next_record(kind, obj)
         self._database.put(record)
         self._records.setdefault(kind.key, {})[record.namespace, record.name] = record
@@ -467,6 +474,10 @@ class Registry:
             self._drop(kind, oldest.decode(), oldest)
 
     def _drop(self, kind: Resource, obj: Object, old: Record) -> None:
+        """Removes the object from storage for good, and notifies the watchers.
+
+        This may complete the deletion of the object's namespace or CRD.
+        """
         record = self._make_next_record(kind, obj)
         self._database.remove(record)
         del self._records[kind.key][old.namespace, old.name]
@@ -488,6 +499,7 @@ class Registry:
         return Record(kind.key, namespace, meta["name"], meta["uid"], self._version, labels, raw)
 
     def _publish(self, event: EventType, record: Record, old: Record | None) -> None:
+        """Appends the change to its resource's log and to the log of all resources, for the watchers."""
         self._get_log(record.resource).append(event, record, old)
         self._everything.append(event, record, old)
 

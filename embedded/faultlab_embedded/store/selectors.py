@@ -82,6 +82,7 @@ def parse_field_terms(selector: str) -> list[tuple[str, bool, str]]:
 
 
 def _parse_field_term(term: str, selector: str) -> tuple[str, bool, str]:
+    """Returns a term's field path, whether it tests for equality, and its value, or raises BadRequest."""
     match = re.match(r"(.*?)(!=|==|=)(.*)", term, re.DOTALL)
     if match is None:
         raise BadRequest(f"invalid selector: '{selector}'; can't understand '{term}'")
@@ -92,6 +93,7 @@ def _parse_field_term(term: str, selector: str) -> tuple[str, bool, str]:
 
 
 def _lookup(obj: Mapping[str, Any], path: str) -> str:
+    """Returns the value at a dotted path as text. A missing field is "", or "false" for some flags."""
     value: Any = obj
     for key in path.split("."):
         if not isinstance(value, Mapping):
@@ -105,6 +107,7 @@ def _lookup(obj: Mapping[str, Any], path: str) -> str:
 
 
 def _compile_requirement(key: str, operator: str, values: Sequence[str]) -> LabelMatch:
+    """Returns a function that tests labels against one requirement, or raises BadRequest if unknown."""
     if operator == "in":
         return lambda labels: labels.get(key) in values if key in labels else False
     if operator == "notin":
@@ -121,6 +124,8 @@ def _compile_requirement(key: str, operator: str, values: Sequence[str]) -> Labe
 
 
 def _compile_comparison(key: str, operator: str, bound: int) -> LabelMatch:
+    """Returns a function that tests whether a label is an integer above ("gt") or below the bound."""
+
     def matches(labels: Mapping[str, str]) -> bool:
         try:
             value = int(labels[key])

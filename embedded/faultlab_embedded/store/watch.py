@@ -25,6 +25,7 @@ class Selection:
         return cls(namespace, parse_labels(labels), parse_fields(fields))
 
     def matches(self, record: Record) -> bool:
+        """Returns whether the record passes the namespace, label and field filters."""
         return (
             (self.namespace is None or record.namespace == self.namespace)
             and (self.labels is None or self.labels(record.labels))

@@ -44,6 +44,7 @@ def get_type_name(schema: Schema) -> str:
 
 
 def _iter_findings(schema: Schema, path: str, parents: tuple[Object, ...]) -> Iterator[Finding]:
+    """Yields a finding for each unsupported field in the last of `parents`, and recursively below."""
     own_type = get_type_name(schema)
     if own_type not in TYPES:
         return

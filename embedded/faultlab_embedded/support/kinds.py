@@ -16,19 +16,23 @@ _ONLY_INDEXED = Unsupported("it needs completionMode Indexed, which is not suppo
 
 
 def _is_unmanaged_slice(use: FieldUse) -> bool:
+    """Returns whether the field is set on an EndpointSlice that no Endpoints object owns."""
     owners = use.parents[0]["metadata"].get("ownerReferences") or ()
     return bool(use.value) and not any(owner["kind"] == "Endpoints" for owner in owners)
 
 
 def _is_foreign_volume(use: FieldUse) -> bool:
+    """Returns whether a claim names a volume other than its own, which is "pvc-<uid>"."""
     return use.value not in ("", f"pvc-{use.parents[0]['metadata'].get('uid')}")
 
 
 def _needs_two_addresses(use: FieldUse) -> bool:
+    """Returns whether a Service that is not headless requires dual-stack cluster IPs."""
     return bool(use.value == "RequireDualStack" and use.parents[-1].get("clusterIP") != "None")
 
 
 def _differs_from_storage_version(use: FieldUse) -> bool:
+    """Returns whether a field of a CRD's version differs from that field in the storage version."""
     stored = next(version for version in use.parents[-2]["versions"] if version["storage"])
     return bool(use.value != stored.get(use.path.rpartition(".")[2]))
 

@@ -18,6 +18,7 @@ _NO_VOLUME = Unsupported(
 
 
 def _get_pod_spec(use: FieldUse) -> Object:
+    """Returns the pod spec that encloses the field."""
     return next(parent for parent in reversed(use.parents) if "containers" in parent)
 
 
@@ -39,6 +40,7 @@ def _get_security_values(use: FieldUse, name: str) -> list[Any]:
 
 
 def _may_be_root(use: FieldUse) -> bool:
+    """Returns whether the field is set although `runAsUser` is missing or 0 for a container it covers."""
     return bool(use.value) and not all(_get_security_values(use, "runAsUser"))
 
 
@@ -51,6 +53,7 @@ def _is_non_root_unenforced(use: FieldUse) -> bool:
 
 
 def _is_not_sidecar(use: FieldUse) -> bool:
+    """Returns whether a container's `restartPolicy` is anything but Always on an init container."""
     return use.value != "Always" or ".initContainers[" not in use.path
 
 
@@ -60,6 +63,7 @@ def _is_set_without_host_network(use: FieldUse) -> bool:
 
 
 def _needs_more_nodes(use: FieldUse) -> bool:
+    """Returns whether a mandatory topology spread constraint cannot be met by a single node."""
     return any(
         constraint.get("whenUnsatisfiable") == "DoNotSchedule"
         and (constraint.get("topologyKey") != "kubernetes.io/hostname" or constraint.get("minDomains", 1) > 1)
@@ -68,6 +72,7 @@ def _needs_more_nodes(use: FieldUse) -> bool:
 
 
 def _names_hardware(use: FieldUse) -> bool:
+    """Returns whether the field names a resource other than CPU, memory and ephemeral storage."""
     return not set(use.value) <= {"cpu", "memory", "ephemeral-storage"}
 
 

@@ -66,6 +66,7 @@ def load(directory: Path, node_address: str) -> Credentials:
 
 
 def _read_or_create(path: Path, make: Callable[[], str]) -> str:
+    """Returns the file's text. A missing file is first written, privately, with the result of `make`."""
     if not path.exists():
         write_private(path, make().encode())
     return path.read_text()

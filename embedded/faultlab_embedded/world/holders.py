@@ -42,6 +42,7 @@ class HolderServer:
         asyncio.get_running_loop().call_later(FIRST_HOLDER_TIMEOUT_S, self._end_if_unheld)
 
     async def _handle_client(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        """Answers one client's `hold`, `persist` and `bye` commands, and releases its hold when it leaves."""
         holding = False
         try:
             while line := (await reader.readline()).decode(errors="replace").strip():
@@ -71,6 +72,7 @@ class HolderServer:
                 self._end_if_unheld()
 
     def _end_if_unheld(self) -> None:
+        """Reports once that the last holder is gone, if none remains and the world is not persistent."""
         if not self._count and not self.persist and not self._ended:
             self._ended = True
             self._on_last_gone()

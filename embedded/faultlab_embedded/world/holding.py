@@ -60,6 +60,7 @@ def open_short_path(path: Path) -> tuple[str, int]:
 
 
 def _connect(home: WorldHome) -> socket.socket:
+    """Returns a connection to the world's hold socket. Raises NotRunning if the world does not answer."""
     connection = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC)
     connection.settimeout(_TIMEOUT_S)
     name, fd = open_short_path(home.hold_socket)
@@ -74,6 +75,7 @@ def _connect(home: WorldHome) -> socket.socket:
 
 
 def _send_command(connection: socket.socket, command: str) -> str:
+    """Sends one line and returns the world's one-line reply, or "" if it closes without replying."""
     connection.sendall(f"{command}\n".encode())
     reply = b""
     while not reply.endswith(b"\n"):

@@ -63,26 +63,32 @@ class WorldHome:
 
     @property
     def log(self) -> Path:
+        """The path of the world's log file."""
         return self.path / "world.log"
 
     @property
     def info(self) -> Path:
+        """The path of the JSON file with the running world's URLs and process ids."""
         return self.path / "world.json"
 
     @property
     def alive(self) -> Path:
+        """The path of the file that is locked for as long as the world runs."""
         return self.path / "alive"
 
     @property
     def starting(self) -> Path:
+        """The path of the file that is locked while the world is being started or stopped."""
         return self.path / "starting"
 
     @property
     def temporary(self) -> Path:
+        """The path of the file that exists if the state is to be deleted with the world."""
         return self.path / "temporary"
 
     @property
     def hold_socket(self) -> Path:
+        """The path of the Unix socket to which clients connect to keep the world alive."""
         return self.path / "hold.sock"
 
     @property
@@ -91,10 +97,12 @@ class WorldHome:
 
     @property
     def pki(self) -> Path:
+        """The path of the directory with the API server's certificates and other credentials."""
         return self.path / "pki"
 
     @property
     def database(self) -> Path:
+        """The path of the SQLite file in which the registry stores the objects."""
         return self.path / "state" / "registry.sqlite"
 
     def make(self) -> None:

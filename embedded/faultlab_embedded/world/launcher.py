@@ -201,6 +201,7 @@ def _check_startup_report(home: WorldHome, report: dict[str, Any], timeout_s: fl
 
 
 def _listen(port: int, purpose: str) -> socket.socket:
+    """Returns a TCP socket that listens on the loopback port. Raises PortTaken if it cannot be bound."""
     listener = socket.socket(socket.AF_INET, socket.SOCK_STREAM | socket.SOCK_CLOEXEC)
     listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
     try:
@@ -233,5 +234,6 @@ def _read_startup_report(fd: int, timeout_s: float) -> dict[str, Any]:
 
 
 def _rotate_log(path: Path) -> None:
+    """Renames the log to "<name>.old" if it has grown beyond its limit."""
     if path.exists() and path.stat().st_size > _MAX_LOG_BYTES:
         path.replace(path.with_name(path.name + ".old"))

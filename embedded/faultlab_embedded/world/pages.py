@@ -121,6 +121,7 @@ class _PageHandlers:
 
 
 def _render_link(port: str, namespace: str, name: str, port_name: str) -> str:
+    """Returns an HTML list item that links to one port of a pod through the proxy."""
     link = html.escape(f"/api/v1/namespaces/{namespace}/pods/{name}:{port}/proxy/")
     label = f"port {port}, {port_name}" if port_name else f"port {port}"
     return f'<li><a href="{link}">{html.escape(f"{namespace}/{name}")}</a> ({html.escape(label)})'

@@ -145,6 +145,7 @@ class _World:
         self._write_info(True)
 
     def _write_info(self, persist: bool) -> None:
+        """Writes the world's URLs, pids and persistence to its info file, keeping the first start time."""
         started_at = self._info.started_at if self._info else datetime.now(UTC).isoformat()
         self._info = WorldInfo(
             home=str(self._home.path),
@@ -159,6 +160,7 @@ class _World:
         self._home.write_info(self._info)
 
     def _get_url(self, scheme: str, fd_key: str) -> str:
+        """Returns the URL of the listening socket whose descriptor the config has under `fd_key`."""
         fd = os.dup(self._config[fd_key])
         with socket.socket(fileno=fd) as listener:
             host, port = listener.getsockname()
@@ -172,6 +174,7 @@ class _World:
         creds: credentials.Credentials,
         http: aiohttp.ClientSession,
     ) -> Kubelet:
+        """Returns the kubelet, assembled with its image puller, launcher, Service proxy and storage."""
         image_client = ImageClient(self._config["images_fd"]) if "images_fd" in self._config else None
         recorder, hosts = EventRecorder(registry, "kubelet", NODE_NAME), HostsFileWriter(bridge.node_address)
         context = NodeContext(
@@ -214,10 +217,12 @@ class _World:
 
 
 def _dup_socket(fd: int) -> socket.socket:
+    """Returns a socket on a duplicate of the descriptor, so closing the socket leaves `fd` open."""
     return socket.socket(fileno=os.dup(fd))
 
 
 def _listen_for_pods(address: str) -> socket.socket:
+    """Returns a socket that listens on the address, at the port where pods reach the API server."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     return socket.create_server((address, POD_API_PORT), family=family)
 

@@ -92,6 +92,7 @@ def _enter_namespaces(uid: int, gid: int) -> None:
 
 
 def _become_world(config: dict[str, Any], lifeline_fd: int) -> None:
+    """Runs the world's server in the forked child and exits. A failure is reported to the launcher."""
     sc.die_with_parent(signal.SIGKILL)
     code = 1
     try:

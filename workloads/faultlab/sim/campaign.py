@@ -115,4 +115,5 @@ def run_seed_safely(run_seed: RunSeed, seed: int, rule: str | None = None) -> Si
 
 
 def _run_batch(run_seed: RunSeed, seeds: Sequence[int], rule: str | None) -> list[SimulationOutcome]:
+    """Runs the seeds one after another, and returns the outcome of each."""
     return [run_seed_safely(run_seed, seed, rule) for seed in seeds]

@@ -65,6 +65,7 @@ def render(
 
 
 def _read_asset(name: str) -> str:
+    """Returns the text of a file in the package's `assets` directory."""
     return files(__package__).joinpath("assets").joinpath(name).read_text(encoding="utf-8")
 
 

@@ -49,6 +49,7 @@ class Faults:
             self._simulation.loop.after(action.lasts_ns, self._undo, action.id)
 
     def _undo(self, action_id: int) -> None:
+        """Heals the action's fault and records that in the trace, if the action is still active."""
         undo = self.active.pop(action_id, None)
         if undo is not None:
             self._simulation.recorder.record("undone", number=action_id)
@@ -83,6 +84,7 @@ class Faults:
         return restart
 
     def _start_again(self, name: str) -> None:
+        """Restarts the machine's member unless a fault still keeps it down, and reports a failed start."""
         machine = self._simulation.machines[name]
         if not machine.down_reasons and not self._simulation.start(name):
             self._simulation.on_ended(name)

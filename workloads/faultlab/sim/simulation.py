@@ -171,6 +171,7 @@ class Simulation(Generic[NodeT]):
         self.on_ended(name)
 
     def _report_connection_lost(self, process: Process[NodeT], gone: Process[NodeT]) -> None:
+        """Tells a live process that its connection to `gone` is lost, unless the network hides that."""
         if not process.ended and self.network.can_hear(process.machine.name, gone.machine.name):
             process.enter(process.connection_lost, gone.id)
 
@@ -192,6 +193,7 @@ class Simulation(Generic[NodeT]):
         process.enter(process.node.ticks, count)
 
     def _create_machine(self, name: str) -> Machine[NodeT]:
+        """Returns a new machine whose clocks have a random drift and random offsets."""
         rng, drift = self.streams.clocks, self._drift
         clock = MachineClock(
             self.loop, 1 + rng.uniform(-drift, drift), rng.randrange(10**12), rng.randrange(2000 * MS)

@@ -39,6 +39,7 @@ def grudge_to_cut(grudge: Grudge) -> Cut:
 
 
 def _build_grudge(rng: Random, kind: str, order: list[str], direction: Direction) -> Grudge:
+    """Returns the grudge of the named topology for the members in `order`; by default a one-way cut."""
     match kind:
         case "isolate":
             return grudges.isolate(order, order[0], direction)

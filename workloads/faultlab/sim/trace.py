@@ -162,6 +162,7 @@ class TraceRecorder:
         return self._hash.hexdigest()
 
     def _flush(self) -> None:
+        """Feeds the buffered texts and numbers into the run's hash, and empties the buffers."""
         self._hash.update("\n".join([*self._parts, ""]).encode())
         self._parts.clear()
         self._hash.update(self._numbers)

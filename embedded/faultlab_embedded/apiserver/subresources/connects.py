@@ -71,6 +71,7 @@ class ConnectHandlers:
 
 
 async def _exec_or_attach(request: web.Request, target: Target, container: Container) -> web.StreamResponse:
+    """Upgrades the connection and connects its streams to a new command or to the running container."""
     query = request.query
     terminal, stdin = parse_flag(query, "tty"), parse_flag(query, "stdin")
     command = query.getall("command", [])
@@ -157,6 +158,7 @@ async def _forward(request: web.Request, pod: ForwardablePod) -> web.StreamRespo
 
 
 def _is_upgrade_to(request: web.Request, protocol: str) -> bool:
+    """Returns whether the request's headers ask to upgrade the connection to the protocol."""
     upgrade = "upgrade" in request.headers.get("Connection", "").lower()
     return upgrade and request.headers.get("Upgrade", "").lower() == protocol.lower()
 
@@ -187,6 +189,7 @@ def _negotiate_protocol(request: web.Request, header: str, served: Sequence[str]
 async def _upgrade_to_websocket(
     request: web.Request, served: Sequence[str], *, optional: bool = False
 ) -> web.WebSocketResponse:
+    """Accepts a WebSocket. Raises BadRequest if no served subprotocol is offered, unless `optional`."""
     if _negotiate_protocol(request, "Sec-WebSocket-Protocol", served) is None and not optional:
         raise BadRequest(f"Sec-WebSocket-Protocol is required: {', '.join(served)}")
     socket = web.WebSocketResponse(protocols=served, compress=False, timeout=CLOSE_TIMEOUT_S)
@@ -197,6 +200,10 @@ async def _upgrade_to_websocket(
 async def _upgrade_to_spdy(
     request: web.Request, served: Sequence[str]
 ) -> tuple[web.StreamResponse, Multiplexer]:
+    """Switches the connection to SPDY, and returns the 101 response and the streams' multiplexer.
+
+    Raises BadRequest if the client offers none of the served protocols.
+    """
     protocol = _negotiate_protocol(request, _VERSION_HEADER, served)
     if protocol is None:
         raise BadRequest(f"unable to upgrade: {_VERSION_HEADER} is required")

@@ -30,6 +30,7 @@ class PodHandlers:
         self._backend = backend
 
     async def handle(self, request: web.Request, target: Target) -> web.StreamResponse:
+        """Serves a GET of `log` or a POST of `eviction`, and otherwise raises MethodNotAllowed."""
         if target.subresource == "log" and request.method == "GET":
             return await self._log(request, target)
         if target.subresource == "eviction" and request.method == "POST":
@@ -116,6 +117,7 @@ class PodHandlers:
 
 
 def _parse_delete_options(options: Object) -> DeleteOptions:
+    """Returns the grace period, preconditions and dry-run flag of an Eviction's `deleteOptions`."""
     preconditions = options.get("preconditions") or {}
     return DeleteOptions(
         grace_seconds=options.get("gracePeriodSeconds"),

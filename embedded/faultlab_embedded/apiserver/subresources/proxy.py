@@ -108,6 +108,10 @@ class Proxy:
         )
 
     def _resolve_pod_url(self, namespace: str, address: ProxyAddress) -> str:
+        """Returns the base URL of a pod's port, which defaults to the first declared port or else 80.
+
+        Raises BadRequest for an unknown port name.
+        """
         pod = self._registry.get("pods", namespace, address.name)
         port = address.port
         ports: list[dict[str, Any]] = []
@@ -185,6 +189,7 @@ def _get_raw_query(request: web.Request) -> str:
 
 
 async def _stream(request: web.Request, upstream: aiohttp.ClientResponse) -> web.StreamResponse:
+    """Streams the pod's response to the client, without the hop-by-hop headers."""
     response = web.StreamResponse(status=upstream.status, reason=upstream.reason)
     for key, value in upstream.headers.items():
         if key.lower() not in _HOP_BY_HOP:

@@ -84,6 +84,7 @@ def build_scale(resource: Resource, obj: Object) -> Object:
 
 
 def _get_scale_paths(resource: Resource) -> ScalePaths:
+    """Returns the paths of the fields that the scale subresource uses. The resource must be scalable."""
     assert resource.scale is not None  # the router sends only such resources here
     return resource.scale
 
@@ -98,12 +99,14 @@ def _parse_replicas(scale: Object, name: str) -> int:
 
 
 def _get_at_path(obj: Any, path: str) -> Any:
+    """Returns the value at a dotted path such as "spec.replicas", or None if it is missing."""
     for key in path.split("."):
         obj = obj.get(key) if isinstance(obj, dict) else None
     return obj
 
 
 def _set_at_path(obj: Object, path: str, value: int) -> Object:
+    """Sets the value at a dotted path, creating missing parents, and returns the same object."""
     *parents, last = path.split(".")
     inner = obj
     for key in parents:

@@ -80,6 +80,7 @@ class BuiltImage:
         ]
 
     def to_image(self) -> Image:
+        """Returns the `Image` that runs the cached files and packages with the Dockerfile's settings."""
         stage, environment = self.stage, str(self.packages)
         user, uid = stage.user_name_and_uid
         env = {
@@ -159,6 +160,7 @@ def find_built(settings: ImageSettings, name: str, folder: Folder) -> BuiltImage
 
 
 def _read_stage(name: str, folder: Folder) -> Stage:
+    """Returns the last stage of the folder's recipe, with a home directory if the user is not root."""
     stage = recipe.read(name, folder)
     if stage.user_name_and_uid[1]:
         files.put(stage.files, stage.home, None)
@@ -174,6 +176,7 @@ def _make_resolver(settings: ImageSettings) -> Resolver:
 
 
 def _get_python_image_name(stage: Stage) -> str:
+    """Returns the `python:` image for the stage's version, or by default for the running version."""
     return f"python:{stage.python or format_version(sys.version_info[:2])}"
 
 
@@ -210,4 +213,5 @@ def _read_machine_sources(folder: Folder) -> list[Option]:
 
 
 def _hash_cache_key(contents: object) -> str:
+    """Returns the first 24 hex digits of the SHA-256 of the contents' JSON."""
     return hashlib.sha256(json.dumps(contents).encode()).hexdigest()[:24]

@@ -157,6 +157,7 @@ def _apply_program(shell: Shell, words: Sequence[str]) -> bool:
 
 
 def _get_operands(arguments: Sequence[str]) -> list[str]:
+    """Returns the arguments that do not begin with a dash."""
     return [argument for argument in arguments if not argument.startswith("-")]
 
 

@@ -170,6 +170,7 @@ class BuildContext:
         return any(pattern.startswith(f"{directory}/") or "*" in pattern for pattern in self._exceptions)
 
     def _count(self, path: str, size: int) -> None:
+        """Adds a file to the totals to copy, and raises ValueError above MAX_FILES or MAX_BYTES."""
         self._bytes += size - self._sizes.get(path, 0)
         self._sizes[path] = size
         if len(self._sizes) > MAX_FILES or self._bytes > MAX_BYTES:
@@ -192,5 +193,6 @@ def _compile_pattern(pattern: str) -> re.Pattern[str]:
 
 
 def _hash_file(file: Path) -> str:
+    """Returns the SHA-256 of the file's contents in hex."""
     with file.open("rb") as source:
         return hashlib.file_digest(source, "sha256").hexdigest()

@@ -106,6 +106,10 @@ def record_project_indexes(shell: Shell, files: Tree, directories: Sequence[str]
 
 
 def _record_project_file(stage: Stage, path: str, file: File) -> None:
+    """Marks the indexes that a project file names as required by the stage.
+
+    A file that cannot be parsed becomes an index hint if it mentions an index or a source.
+    """
     name, text = posixpath.basename(path), read_text(file.source)
     try:
         addresses = indexes.find_in_project_file(name, text)
@@ -118,12 +122,14 @@ def _record_project_file(stage: Stage, path: str, file: File) -> None:
 
 
 def _record_requirements(stage: Stage, path: str, text: str) -> None:
+    """Marks the indexes and link pages that a requirements file names as required by the stage."""
     for option, value in requirements.parse_entries(text):
         if indexes.get_canonical_option(option) in (indexes.MAIN, indexes.EXTRA, indexes.LINKS):
             stage.require_index(value, path)
 
 
 def _is_within(path: str, directory: str) -> bool:
+    """Returns whether the path is the directory itself or lies below the directory."""
     return f"{path}/".startswith(directory.rstrip("/") + "/")
 
 

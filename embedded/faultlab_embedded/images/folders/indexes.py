@@ -67,6 +67,7 @@ def get_canonical_option(option: str) -> str:
 
 
 def is_remote(address: str) -> bool:
+    """Returns whether the address is an http or https URL."""
     return address.lower().startswith(("http://", "https://"))
 
 

@@ -118,6 +118,10 @@ class _InstallCommand:
         return True
 
     def _add_source(self, option: str, value: str) -> None:
+        """Records an index or links option: a URL as a source, and a local links folder as an option.
+
+        A value that cannot be used adds an index hint.
+        """
         name = indexes.get_canonical_option(option)
         if name in (NO_INDEX, TRUSTED) or indexes.is_remote(value):
             self.sources.append((MAIN if option == "--default-index" else option, value))
@@ -237,16 +241,19 @@ class _InstallCommand:
             stage.installs.append(install)
 
     def _all_sources(self) -> list[Option]:
+        """Returns the index options of the command and of its input files, under their canonical names."""
         return [
             (indexes.get_canonical_option(option), value)
             for option, value in (*self.sources, *self._inputs.sources)
         ]
 
     def _add_index_hint(self, description: str) -> None:
+        """Records a sign that the build chooses a package index, with the location of the command."""
         self.index_hints.append(f"{description} ({self._shell.location})")
 
 
 def _has_uv_sources(pyproject: str) -> bool:
+    """Returns whether the text of a pyproject.toml sets sources for uv, or False if it is invalid."""
     try:
         return indexes.has_uv_sources(pyproject)
     except ValueError:

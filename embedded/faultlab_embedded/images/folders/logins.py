@@ -66,6 +66,7 @@ def _extract_login(address: str) -> str:
 
 
 def _mask_login(address: str) -> str:
+    """Returns the address with its login and its query string masked."""
     login = _extract_login(address)
     rest = re.sub(r"\?.+", f"?{_MASK}", address.removeprefix(login))
     return _MASK + rest if login else rest
@@ -92,4 +93,5 @@ def _iter_texts(install: Install) -> Iterator[str]:
 
 
 def _expand_variables(text: str, install: Install) -> str:
+    """Replaces each variable with its value in the install, or else in the environment, or with ""."""
     return VARIABLE.sub(lambda name: install.variables.get(name[1], os.environ.get(name[1], "")), text)

@@ -38,4 +38,5 @@ def find_in_configuration(missing: Missing, command: str) -> list[str]:
 
 
 def describe(setting: str, argument: str) -> str:
+    """Returns the message that a setting is empty, which suggests the `--build-arg` to give."""
     return f"{setting} is empty; it may need a --build-arg {argument}=VALUE, or {argument}= if none is meant"

@@ -153,6 +153,7 @@ def _relocate(staging: Path, final: Path) -> None:
 def _execute(
     command: Sequence[str], directory: Path, variables: Mapping[str, str]
 ) -> subprocess.CompletedProcess[bytes]:
+    """Runs a command with the added variables and captures its output. Raises ImageError on timeout."""
     unset = {
         "PYTHONPATH",
         "PYTHONHOME",

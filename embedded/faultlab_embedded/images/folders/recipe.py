@@ -112,6 +112,7 @@ def _find_dockerfile(root: Path) -> Path:
 
 
 def _read_dockerfile(file: Path) -> str:
+    """Returns a Dockerfile's text. Raises ValueError if missing, too large or escaped with backticks."""
     if not file.is_file() or file.stat().st_size > _MAX_DOCKERFILE_BYTES:
         raise ValueError(f"{file} is not a file of at most {_MAX_DOCKERFILE_BYTES >> 10} KiB")
     text = read_text(file)
@@ -223,6 +224,7 @@ class _DockerfileInterpreter:
         return stage
 
     def _check(self, instruction: Instruction) -> None:
+        """Raises ValueError if the instruction is malformed, lacks an argument or must follow a FROM."""
         keyword = instruction.keyword
         if not re.fullmatch(r"\w{1,40}", keyword):
             # The line is not quoted, since it may be the rest of a command with a password.
@@ -233,6 +235,7 @@ class _DockerfileInterpreter:
             raise ValueError(f"{keyword} needs an argument")
 
     def _skip(self, description: str, instruction: Instruction) -> None:
+        """Records that the build leaves out the described part, with the instruction's line number."""
         self._stage.skipped.append(f"{description} (line {instruction.line})")
 
     def _skip_and_search(self, description: str, instruction: Instruction) -> None:
@@ -241,12 +244,17 @@ class _DockerfileInterpreter:
         self._search_for_index_hints(description, instruction)
 
     def _search_for_index_hints(self, description: str, instruction: Instruction) -> None:
+        """Adds an index hint to the stage if a skipped instruction mentions a package index."""
         if index_hints.mentions_index(
             f"{description} {instruction.text}\n{instruction.heredoc or ''}", self._stage
         ):
             self._stage.index_hints.append(f"{description}, which is left out (line {instruction.line})")
 
     def _install_requirements(self, *, has_dockerfile: bool) -> None:
+        """Adds the fallback install of the folder's requirements file to the stage.
+
+        Without a Dockerfile, the install uses the folder's pip.conf if there is one.
+        """
         stage = self._stage
         shell = Shell(stage, REQUIREMENTS, "/", stage.variables, stage.missing)
         if not has_dockerfile and self._context.find_matching("pip.conf"):
@@ -254,6 +262,10 @@ class _DockerfileInterpreter:
         installs.add_fallback_install(shell, self._context.find_matching, REQUIREMENTS)
 
     def _begin_stage(self, instruction: Instruction) -> None:
+        """Applies a FROM instruction: starts a stage from an earlier stage or from a Python image.
+
+        Any other base image is recorded as skipped.
+        """
         base, *alias = dockerfile.expand_words(instruction.text, self._preamble.args)
         if base.lower() in self.stages:
             self._stage = copy.deepcopy(self.stages[base.lower()])
@@ -272,6 +284,7 @@ class _DockerfileInterpreter:
         self._stage_count += 1
 
     def _declare_arg(self, text: str) -> None:
+        """Applies an ARG instruction. A build argument takes precedence over the declared default."""
         for declaration in dockerfile.expand_words(text, self._stage.variables):
             name, has_default, default = declaration.partition("=")
             value = self._build_args.get(name, default if has_default else self._preamble.args.get(name))
@@ -292,16 +305,19 @@ class _DockerfileInterpreter:
             stage.missing[name] = self._preamble.missing.get(name, name)
 
     def _parse_command_line(self, instruction: Instruction) -> tuple[str, ...]:
+        """Returns the words of an instruction in exec form, or else the shell followed by the text."""
         words = instruction.parse_exec_form()
         return (*self._stage.shell, instruction.text) if words is None else tuple(words)
 
     def _parse_paths(self, instruction: Instruction) -> list[str]:
+        """Returns the instruction's arguments, from exec form or plain words, with variables expanded."""
         words, variables = instruction.parse_exec_form(), self._stage.variables
         if words is None:
             return dockerfile.expand_words(instruction.text, variables)
         return [dockerfile.expand_word(word, variables) for word in words]
 
     def _add_volumes(self, instruction: Instruction) -> None:
+        """Applies a VOLUME instruction: adds each path except the root as a volume and as a directory."""
         stage = self._stage
         stage.volumes += [
             to_absolute("/", path) for path in self._parse_paths(instruction) if path.strip("/")
@@ -427,6 +443,7 @@ class _DockerfileInterpreter:
                 del self._renamed[target]
 
     def _find_in_context(self, source: str) -> Mapping[str, Tree]:
+        """Returns what a source matches in the folder. Raises ValueError if a literal path is missing."""
         found = self._context.find_matching(source)
         if not found and not re.search(r"[*?\[]", source):
             raise ValueError(f"{source} is not in the folder, or .dockerignore excludes it")
@@ -454,6 +471,7 @@ class _DockerfileInterpreter:
 
 
 def _make_executable(tree: Tree) -> Tree:
+    """Returns a copy of the tree in which every file is marked as executable."""
     return {path: file._replace(executable=True) if file else None for path, file in tree.items()}
 
 
@@ -469,6 +487,7 @@ def _parse_assignments(text: str, variables: Mapping[str, str]) -> dict[str, str
 
 
 def _parse_signal_name(text: str) -> str:
+    """Returns "SIGINT" for "SIGINT", "int" or "2". Raises ValueError if the text is not a signal."""
     for name, number in signal.Signals.__members__.items():
         if text.upper() in (name, name.removeprefix("SIG"), str(number.value)):
             return name

@@ -49,6 +49,7 @@ class FolderRegistry:
         self._file = Path(file)
 
     def read(self) -> dict[str, Folder]:
+        """Returns the folders by image name, or {} without a file. Raises ImageError if it is unreadable."""
         try:
             return msgspec.json.decode(self._file.read_bytes(), type=dict[str, Folder])
         except (FileNotFoundError, NotADirectoryError):
@@ -63,10 +64,12 @@ class FolderRegistry:
         return folders.get(full) or next(matching, None)
 
     def add(self, name: str, folder: Folder) -> None:
+        """Validates the image name and saves the folder under that name, replacing any earlier folder."""
         with self._edit() as folders:
             folders[validate_name(name)] = folder
 
     def remove(self, name: str) -> Folder:
+        """Removes the image name from the file and returns its folder. Raises ImageError if unknown."""
         with self._edit() as folders:
             if normalize(name) not in folders:
                 raise ImageError(

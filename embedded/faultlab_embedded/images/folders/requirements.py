@@ -81,6 +81,7 @@ def parse_entries(text: str) -> Iterator[Option]:
 
 
 def _parse_options(line: str) -> Iterator[Option]:
+    """Yields each option of a requirements line with its value, or nothing if its quoting is invalid."""
     try:
         words = iter(shlex.split(line))
     except ValueError:

@@ -29,10 +29,12 @@ class Shell:
 
     @property
     def files(self) -> Tree:
+        """The stage's files, overlaid with those that are mounted for this RUN line."""
         return self.stage.files | self.mounted
 
     @property
     def home(self) -> str:
+        """The value of HOME, or else the home directory of the stage's user."""
         return self.variables.get("HOME") or self.stage.home
 
     def resolve_path(self, word: str) -> str:
@@ -95,6 +97,7 @@ class Shell:
 
 
 def _is_invalid(configuration: str) -> bool:
+    """Returns whether the text of a pip configuration file cannot be parsed."""
     try:
         indexes.parse_configuration(configuration)
     except ValueError:

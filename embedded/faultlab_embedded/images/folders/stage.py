@@ -77,6 +77,7 @@ class Stage:
 
     @property
     def variables(self) -> dict[str, str]:
+        """The stage's ARG and ENV values together. ENV takes precedence."""
         return self.args | self.env
 
     @property
@@ -89,12 +90,14 @@ class Stage:
 
     @property
     def home(self) -> str:
+        """The user's home directory: /home/NAME, or without a name /root for uid 0 and / for other uids."""
         name, uid = self.user_name_and_uid
         if name:
             return to_absolute("/home", posixpath.basename(name))
         return "/" if uid else "/root"
 
     def add_directory(self, path: str) -> None:
+        """Records that the absolute path and all of its parents exist as directories."""
         while path != "/":
             self.directories.add(path)
             path = posixpath.dirname(path)

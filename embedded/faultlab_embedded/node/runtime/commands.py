@@ -52,20 +52,25 @@ class ExecSession:
 
     @property
     def exited(self) -> asyncio.Future[int]:
+        """The future that receives the command's exit code."""
         return self._process.exited
 
     def outputs(self) -> dict[Channel, AsyncIterator[bytes]]:
+        """Returns the stream of the command's output for each output channel."""
         return {channel: stdio.read(fd, self._linger_expired) for channel, fd in self._outputs.items()}
 
     async def write(self, data: bytes) -> None:
+        """Writes to the command's stdin, or discards the data if the command has no input."""
         if self._input is not None:
             await self._input.write(data)
 
     async def end_input(self) -> None:
+        """Signals the end of input on the command's stdin, if the command has an input."""
         if self._input is not None:
             await self._input.end()
 
     def resize(self, columns: int, rows: int) -> None:
+        """Passes a new terminal size to the command's input, if the command has an input."""
         if self._input is not None:
             self._input.resize(columns, rows)
 
@@ -74,6 +79,7 @@ class ExecSession:
         await end_session(self._process.pid)
 
     def close(self) -> None:
+        """Closes the node's ends of the command's input and outputs, without killing the command."""
         if self._input is not None:
             self._input.close()
         while self._outputs:

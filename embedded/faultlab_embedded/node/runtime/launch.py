@@ -223,6 +223,7 @@ class Launcher:
         return process
 
     def _spawn(self, spec_fd: int, status_fd: int, stdio: Stdio, passed: list[int]) -> int:
+        """Starts the shim with the given descriptors and an empty environment, and returns its pid."""
         shim = subprocess.Popen(
             [sys.executable, "-I", "-S", _SHIM, str(spec_fd)],
             stdin=stdio.stdin,
@@ -268,6 +269,7 @@ def _open_namespaces(pid: int) -> Iterator[dict[str, int]]:
 
 
 def _parse_pid(lines: list[str]) -> int | None:
+    """Returns the number in the first "pid N" line of the shim's report, or None if there is none."""
     return next((int(line[4:]) for line in lines if line.startswith("pid ")), None)
 
 

@@ -50,4 +50,5 @@ def ignore_chown() -> None:
 
 
 def _encode_instruction(code: int, operand: int, skip_if_true: int = 0, skip_if_false: int = 0) -> bytes:
+    """Returns one classic BPF instruction, packed as the kernel's `struct sock_filter`."""
     return struct.pack("HBBI", code, skip_if_true, skip_if_false, operand)

@@ -163,6 +163,7 @@ async def fetch_http_status(action: Object, target: ProbeTarget, timeout: float)
 
 
 async def _connect(action: Object, container: Object, address: str, timeout: float) -> tuple[bool, str]:
+    """Runs a TCP probe by connecting and closing. Returns (True, ""), or raises if connecting fails."""
     port = resolve_port(container, action["port"])
     async with asyncio.timeout(timeout):
         _, writer = await asyncio.open_connection(action.get("host") or address, port)

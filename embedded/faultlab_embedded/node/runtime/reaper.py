@@ -54,6 +54,7 @@ class Reaper:
             self._deliver(pid, code if code >= 0 else 128 - code)
 
     def _deliver(self, pid: int, code: int) -> None:
+        """Passes a child's exit code to its waiter, or keeps the code for a waiter that comes later."""
         future = self._awaited.pop(pid, None)
         if future is not None:
             if not future.done():

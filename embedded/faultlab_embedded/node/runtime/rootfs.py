@@ -130,6 +130,7 @@ def _resolve_bind(
 
 
 def _expand_down_to(directory: str, expand: set[str]) -> None:
+    """Adds the directory and its ancestors to `expand`, up to the first that is already there."""
     while directory not in expand:
         expand.add(directory)
         directory = os.path.dirname(directory)
@@ -185,6 +186,7 @@ def _populate(source: str, target: str, layout: RootLayout) -> None:
 
 
 def _make_mount_point(path: str, directory: bool) -> None:
+    """Creates a directory or an empty file at the path, with its parents, unless it exists."""
     if directory:
         os.makedirs(path, exist_ok=True)
         return
@@ -207,6 +209,7 @@ def _protect_host(staging: str, read_only: bool) -> None:
 
 
 def _mount_proc(staging: str, privileged: bool) -> None:
+    """Mounts /proc in the new root. Unless privileged, makes its kernel controls read-only."""
     proc = staging + "/proc"
     sc.mount("proc", proc, "proc", sc.MS_NOSUID | sc.MS_NODEV | sc.MS_NOEXEC)
     if privileged:
@@ -231,6 +234,7 @@ def _mount_sys(staging: str, privileged: bool) -> None:
 
 
 def _bind(bind: Bind, staging: str) -> None:
+    """Bind-mounts a file or directory into the new root. Raises RootError if the mount fails."""
     target = staging + bind.target
     try:
         _make_mount_point(target, bind.directory)

@@ -60,6 +60,7 @@ def main() -> None:
 
 
 def _enter_and_fork(spec: dict[str, Any]) -> int:
+    """Joins the spec's namespaces, unshares new ones for a new container, and returns `os.fork()`."""
     for kind, fd in spec["namespaces"].items():
         sc.setns(fd, _NAMESPACE_FLAGS[kind])
         os.close(fd)
@@ -104,6 +105,7 @@ def _exec_program(spec: dict[str, Any]) -> None:
 
 
 def _find_executable(program: str, path: str) -> str:
+    """Returns the program's file, searching `path` for a bare name, or raises FileNotFoundError."""
     if "/" in program:
         if not os.path.exists(program):
             raise FileNotFoundError(f'exec: "{program}": no such file or directory')

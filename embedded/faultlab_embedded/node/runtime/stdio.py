@@ -139,6 +139,7 @@ async def read(fd: int, stop_waiting: asyncio.Event) -> AsyncIterator[bytes]:
 
 
 async def _wait_readable_or(fd: int, stop_waiting: asyncio.Event) -> None:
+    """Waits until the descriptor is readable or `stop_waiting` is set, whichever comes first."""
     waits = [
         asyncio.ensure_future(wait_until_ready(fd, writing=False)),
         asyncio.ensure_future(stop_waiting.wait()),

@@ -42,6 +42,7 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 
 def _check(result: int, call: str) -> None:
+    """Raises OSError with the current errno and the call's name, if a C call's result is not 0."""
     if result != 0:
         code = ctypes.get_errno()
         raise OSError(code, f"{call}: {os.strerror(code)}")

@@ -46,5 +46,6 @@ def allow_low_ports() -> None:
 
 
 def _write(path: str, text: str) -> None:
+    """Writes the text to the file in a single unbuffered write."""
     with open(path, "wb", buffering=0) as file:
         file.write(text.encode())

@@ -88,5 +88,6 @@ class ClaimStorage:
             return  # deleted or changed meanwhile: its next event will show which
 
     async def _remove(self, uid: str) -> None:
+        """Deletes the directory of the deleted claim with this uid, in a thread."""
         self._deleted.discard(uid)
         await asyncio.to_thread(shutil.rmtree, self._root / uid, ignore_errors=True)

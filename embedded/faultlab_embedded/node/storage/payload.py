@@ -91,6 +91,7 @@ def build_projected_payload(pod: Object, source: Object, lookup: Lookup, token: 
 
 
 def _validate_item_path(path: str) -> str:
+    """Returns a volume item's normalized path. Raises ConfigError if empty, absolute or using ".."."""
     parts = Path(path).parts
     if not parts or path.startswith("/") or ".." in parts or parts[0].startswith(".."):
         raise ConfigError(f"path {path!r} of a volume item must be relative and must not contain '..'")
@@ -125,6 +126,7 @@ def write_payload(directory: Path, files: Payload) -> bool:
 
 
 def _replace_symlink(link: Path, target: str) -> None:
+    """Points the symbolic link at the target atomically, by renaming a temporary link over it."""
     temporary = link.with_name("..data_tmp")
     temporary.unlink(missing_ok=True)
     temporary.symlink_to(target)
@@ -132,6 +134,7 @@ def _replace_symlink(link: Path, target: str) -> None:
 
 
 def _read_payload(directory: Path) -> Payload | None:
+    """Returns the contents and mode of each file in a written volume, or None if it is not written."""
     root = directory / "..data"
     if not root.is_dir():
         return None

@@ -127,6 +127,7 @@ class PodVolumes:
         return self._directory / f"{container}.termination-log"
 
     def _build_bind(self, pod: Object, mount: Object, env: Mapping[str, str]) -> Bind:
+        """Returns the bind mount for one `volumeMount`. Raises ConfigError if the volume is unknown."""
         name = mount["name"]
         source = self._sources.get(name)
         if source is None:
@@ -141,11 +142,16 @@ class PodVolumes:
 
     @staticmethod
     def _claim_is_read_only(pod: Object, name: str) -> bool:
+        """Returns whether the named volume is a PersistentVolumeClaim that the pod uses read-only."""
         volumes = {volume["name"]: volume for volume in pod["spec"].get("volumes") or ()}
         return bool((volumes.get(name, {}).get("persistentVolumeClaim") or {}).get("readOnly"))
 
     @staticmethod
     def _resolve_sub_path(source: Path, sub_path: str, generated: bool) -> Path:
+        """Returns the real path of a mount's `subPath`, which is created unless the volume is generated.
+
+        Raises ConfigError if the path leaves the volume or is missing from a generated volume.
+        """
         if sub_path.startswith("/") or ".." in Path(sub_path).parts:
             raise ConfigError(f"subPath {sub_path!r} must be relative and must not contain '..'")
         path = Path(os.path.realpath(source / sub_path))
@@ -178,6 +184,7 @@ class PodVolumes:
         return path
 
     def _build_payload(self, pod: Object, volume: Object) -> Payload | None:
+        """Returns the files of a ConfigMap, Secret, downward API or projected volume, or else None."""
         if source := volume.get("configMap"):
             return build_config_payload("configmaps", source, source["name"], DEFAULT_MODE, self._lookup)
         if source := volume.get("secret"):
@@ -190,15 +197,18 @@ class PodVolumes:
         return None
 
     def _write(self, name: str, files: Payload) -> Path:
+        """Writes the files of a generated volume, and returns the volume's directory."""
         directory = self._directory / "files" / name
         write_payload(directory, files)
         return directory
 
     def _issue_token(self, pod: Object) -> str:
+        """Returns an API token for the pod's service account."""
         account = pod["spec"].get("serviceAccountName") or "default"
         return self._access.token(pod["metadata"]["namespace"], account)
 
     def _build_token_files(self, pod: Object) -> Payload:
+        """Returns the files of the service account volume: `token`, `ca.crt` and `namespace`."""
         return {
             "token": (self._issue_token(pod).encode(), DEFAULT_MODE),
             "ca.crt": (self._access.ca_pem, DEFAULT_MODE),
@@ -223,6 +233,10 @@ class PodVolumes:
 
 
 def _prepare_host_path(source: Object) -> Path:
+    """Returns a hostPath volume's path, after creating it if the volume's type asks for that.
+
+    Raises ConfigError if the path is missing or is of another type.
+    """
     path, kind = Path(source["path"]), source.get("type") or ""
     if kind == "DirectoryOrCreate":
         path.mkdir(parents=True, exist_ok=True)

@@ -125,6 +125,7 @@ def _cap_update_managers(entries: list[Object]) -> list[Object]:
 
 
 def _get_schema(kind: Resource) -> Schema:
+    """Returns the schema of the resource's strategy, or an empty schema if it has none."""
     return kind.strategy().schema or {}
 
 
@@ -177,6 +178,7 @@ def _find_conflicts(
 
 
 def _make_conflict_error(conflicts: list[tuple[Object, FieldSet]]) -> ApplyConflict:
+    """Returns the ApplyConflict that lists each conflicting field with the manager that owns it."""
     causes: list[dict[str, Any]] = []
     lines: list[str] = []
     for entry, owned in conflicts:
@@ -198,6 +200,7 @@ def _make_conflict_error(conflicts: list[tuple[Object, FieldSet]]) -> ApplyConfl
 def _make_entry(
     kind: Resource, obj: Object, manager: str, operation: str, subresource: str | None, owned: FieldSet
 ) -> Object:
+    """Returns the `managedFields` entry that says that the manager owns the fields as of now."""
     entry: Object = {
         "manager": manager,
         "operation": operation,

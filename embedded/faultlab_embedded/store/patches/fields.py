@@ -164,6 +164,7 @@ def drop_nulls(value: Any) -> Any:
 
 
 def _merge_lists(live: list[Any], applied: list[Any], keys: list[str], schema: Schema) -> list[Any]:
+    """Returns the live list with applied items merged into those of the same key, or else appended."""
     items = schema.get("items") or {}
     positions = {_make_item_key(element, keys): index for index, element in enumerate(live)}
     result = list(live)
@@ -181,6 +182,7 @@ _ABSENT = object()
 
 
 def _get_child(value: Any, key: str, schema: Schema) -> Any:
+    """Returns the field or list item that a FieldsV1 key names in the value, or _ABSENT."""
     if key.startswith("f:"):
         return value.get(key[2:], _ABSENT) if isinstance(value, dict) else _ABSENT
     keys = get_list_keys(schema)
@@ -190,15 +192,18 @@ def _get_child(value: Any, key: str, schema: Schema) -> Any:
 
 
 def _get_child_schema(schema: Schema, key: str) -> Schema:
+    """Returns the schema of the field or list item that a FieldsV1 key names, or {} if unknown."""
     return _get_property_schema(schema, key[2:]) if key.startswith("f:") else schema.get("items") or {}
 
 
 def _get_property_schema(schema: Schema, name: str) -> Schema:
+    """Returns the schema of a declared property, or else that of additional properties, or else {}."""
     child = (schema.get("properties") or {}).get(name, schema.get("additionalProperties"))
     return child if isinstance(child, dict) else {}
 
 
 def _is_granular(schema: Schema) -> bool:
+    """Returns whether an object's fields are owned one by one, as opposed to atomically."""
     return schema.get("x-kubernetes-map-type") != "atomic"
 
 
@@ -216,6 +221,7 @@ def format_item_name(item: Any, keys: list[str]) -> str:
 
 
 def _make_item_key(item: Any, keys: list[str]) -> str:
+    """Returns a list item's FieldsV1 key: "k:" and its key fields, or in a set "v:" and its value."""
     if not keys:
         return "v:" + msgspec.json.encode(item).decode()
     values = {key: item.get(key) for key in keys} if isinstance(item, dict) else {}
@@ -226,6 +232,7 @@ def _make_item_key(item: Any, keys: list[str]) -> str:
 
 
 def _format_item_key(key: str) -> str:
+    """Returns a FieldsV1 item key as messages show it, such as `name="web"` or `="value"`."""
     if key.startswith("v:"):
         return "=" + key[2:]
     values = msgspec.json.decode(key[2:])

@@ -64,6 +64,7 @@ def _list_directives(patch: dict[str, Any], prefix: str) -> list[tuple[str, Any]
 
 
 def _merge_field(current: Any, value: Any, schema: Schema | None) -> Any:
+    """Returns one field's patched value. Objects and mergeable lists are merged, and the rest replaced."""
     if isinstance(value, dict):
         if value.get(PATCH) == "delete":
             return {}
@@ -80,6 +81,7 @@ def _merge_field(current: Any, value: Any, schema: Schema | None) -> Any:
 
 
 def _merge_keyed(current: list[Any], patch: list[Any], key: str, schema: Schema | None) -> list[Any]:
+    """Returns the list with the patch's items merged by `key`, obeying `$patch` delete and replace."""
     if any(isinstance(element, dict) and element.get(PATCH) == "replace" for element in patch):
         return [element for element in patch if not (isinstance(element, dict) and PATCH in element)]
     result = list(current)
@@ -127,6 +129,7 @@ def _reorder(items: list[Any], order: list[Any], live: list[Any], key: str | Non
 
 
 def _get_child_schema(schema: Schema | None, key: str) -> Schema | None:
+    """Returns the schema of a declared property, or else that of additional properties, or else None."""
     if schema is None:
         return None
     child = (schema.get("properties") or {}).get(key)
@@ -136,9 +139,11 @@ def _get_child_schema(schema: Schema | None, key: str) -> Schema | None:
 
 
 def _has_merge_strategy(schema: Schema | None) -> bool:
+    """Returns whether the schema says that a patch merges into the list instead of replacing it."""
     return "merge" in str((schema or {}).get("x-kubernetes-patch-strategy", "")).split(",")
 
 
 def _get_merge_key(schema: Schema | None) -> str | None:
+    """Returns the name of the field that identifies a list's items in a patch, or None."""
     key = (schema or {}).get("x-kubernetes-patch-merge-key")
     return str(key) if key else None

@@ -40,6 +40,7 @@ def check_applied(kind: Resource, version: str, obj: Object) -> None:
 
 
 def _check_value(value: Any, schema: Schema, path: str) -> list[str]:
+    """Returns a message for each part of the value that does not have the type in the schema."""
     kind = schema.get("type")
     if value is None or schema.get("x-kubernetes-int-or-string") or schema.get("format") == "quantity":
         return []
@@ -58,6 +59,7 @@ def _check_value(value: Any, schema: Schema, path: str) -> list[str]:
 
 
 def _check_map(value: Any, schema: Schema, path: str) -> list[str]:
+    """Returns messages if the value is not a map, or has undeclared or wrongly typed fields."""
     if not isinstance(value, dict):
         return [f"{path}: expected map, got &{{{format_go_value(value)}}}"]
     properties = schema.get("properties") or {}
@@ -74,6 +76,7 @@ def _check_map(value: Any, schema: Schema, path: str) -> list[str]:
 
 
 def _check_list(value: Any, schema: Schema, path: str) -> list[str]:
+    """Returns messages if the value is not a list, or has duplicate keys or wrongly typed elements."""
     if not isinstance(value, list):
         return [f"{path}: expected list, got &{{{format_go_value(value)}}}"]
     keys = get_list_keys(schema)

@@ -67,6 +67,7 @@ class SimDiskQueue:
         self._jobs.clear()
 
     def _start(self) -> None:
+        """Schedules the end of the next job after the disk's latency, and any pending interrupt halfway."""
         latency_ns = self._latency_ns()
         if self.interrupt is not None:
             self._loop.after(latency_ns // 2, self.interrupt)

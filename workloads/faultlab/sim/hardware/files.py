@@ -99,12 +99,14 @@ def _draw_survival_policy(rng: Random) -> Callable[[], bool]:
 
 
 def _put(target: bytearray, offset: int, data: bytes) -> None:
+    """Writes the data into the buffer at the offset, filling any gap before the offset with zeros."""
     if offset > len(target):
         target.extend(bytes(offset - len(target)))
     target[offset : offset + len(data)] = data
 
 
 def _resize(target: bytearray, size: int) -> None:
+    """Truncates the buffer to the size, or pads the buffer with zeros."""
     if size < len(target):
         del target[size:]
     else:
@@ -335,6 +337,7 @@ class SimFiles:
         ]
 
     def _make_durable(self, change: dict[str, Inode | None]) -> None:
+        """Applies a directory change to the names that survive a power cut. None removes a name."""
         for name, inode in change.items():
             if inode is None:
                 self._durable_names.pop(name, None)
@@ -342,6 +345,7 @@ class SimFiles:
                 self._durable_names[name] = inode
 
     def _get_inode(self, name: str) -> Inode:
+        """Returns the inode that the name currently refers to, or raises FileNotFoundError."""
         inode = self._names.get(name)
         if inode is None:
             raise _make_not_found(name)
@@ -349,6 +353,7 @@ class SimFiles:
 
 
 def _make_not_found(name: str) -> FileNotFoundError:
+    """Returns the ENOENT error that the operating system would raise for the file name."""
     return FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), name)
 
 

@@ -224,6 +224,7 @@ class Process(Generic[NodeT]):
         self.node.process_ended(member_id)
 
     def _run_soon_callbacks(self) -> None:
+        """Runs the callbacks that were queued before this call, and stops early if the process ends."""
         self._soon_scheduled = False
         for _ in range(len(self._soon)):
             callback, args = self._soon.popleft()

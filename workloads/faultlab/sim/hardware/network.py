@@ -96,6 +96,10 @@ class Network:
     def _draw_unordered_arrivals(
         self, channel: Channel, arrival: int, delay: float, repeatable: bool
     ) -> tuple[int, ...]:
+        """Returns a frame's arrival times on a link that may lose, reorder or duplicate frames.
+
+        A lost frame has no arrival time, and a duplicated frame has two.
+        """
         options, random = self._options, self._rng.random
         if random() < (channel.loss or self.loss):
             return ()

@@ -142,12 +142,14 @@ class Transport:
         self._last_lost_frame = self._frames
 
     def _drop(self, link: SimLink, number: int, channel: int) -> None:
+        """Records in the trace that the frame was dropped."""
         source, target = link.process.machine.name, link.machine.name
         self._recorder.record_frame("dropped", source, target, number, channel, b"")
 
     def _arrive(
         self, link: SimLink, life: int, number: int, channel: int, payload: bytes, carried: CarriedClocks
     ) -> None:
+        """Delivers a frame to the receiver's node, or drops the frame if it can no longer be received."""
         sender = link.process
         receiver = link.machine.process
         if (

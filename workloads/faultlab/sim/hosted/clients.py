@@ -47,6 +47,7 @@ class StatelessClient(Client):
         self._draw = draw
 
     def draw(self, rng: Random, number: int, last: Reply | None) -> list[bytes]:
+        """Returns the request that the function draws, regardless of the last reply."""
         del last
         return self._draw(rng, number)
 
@@ -153,11 +154,13 @@ class ClientPool:
         )
 
     def _arrive(self, slot: _ReplySlot) -> None:
+        """Submits a client's request to the member's node. The request is lost if the member is down."""
         process = self.simulation.machines[slot.member].process
         if process is not None:
             process.enter(process.node.submit, Kind.WRITE, encode_request(slot.operation.args), slot)
 
     def _complete(self, operation: _Operation, text: str, reply: Reply | None = None) -> None:
+        """Records the end of an operation that is still open, and schedules the client's next request."""
         if operation.open:
             operation.open = False
             self._last[operation.client] = reply
@@ -165,8 +168,10 @@ class ClientPool:
             self.simulation.loop.after(self._draw_pause_ns(), self._send_next, operation.client)
 
     def _draw_pause_ns(self) -> int:
+        """Returns a random pause between two requests, from 0.1 to 1.9 times the configured pause."""
         return int(self.simulation.options.clients.pause_ns * self._rng.uniform(0.1, 1.9))
 
 
 def _format_result(result: Result) -> str:
+    """Returns the result as text, decoding bytes as UTF-8."""
     return result.decode(errors="replace") if isinstance(result, bytes) else str(result)

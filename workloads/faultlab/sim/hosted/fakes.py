@@ -46,6 +46,7 @@ class FakeCalls:
             self._carry(call.sender, server, execute)
 
     def _carry(self, source: str, target: Process[Any], action: Callable[[], None]) -> None:
+        """Runs `action` in the target process after the network's delay, unless it is lost or cut off."""
         channel = self._simulation.network.get_channel(source, target.machine.name)
 
         def arrive() -> None:

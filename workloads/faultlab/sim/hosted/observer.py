@@ -122,6 +122,7 @@ def format_message(message: Any) -> str:
 
 
 def _format_field(value: Any) -> str:
+    """Returns a field's value as short text: bytes in quotes, and "none" for None or a blank tuple."""
     if isinstance(value, bytes):
         return repr(value)[1:]
     if isinstance(value, tuple):

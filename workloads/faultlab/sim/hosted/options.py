@@ -114,6 +114,7 @@ def draw_plan(rng: Random, options: Options) -> tuple[Action, ...]:
 
 
 def _draw_action(rng: Random, kind: str, options: Options) -> Action:
+    """Returns a fault action of the given kind, with a random target, time, duration and strength."""
     names = options.names
     changes: dict[str, Any] = {}
     if kind == "cut":

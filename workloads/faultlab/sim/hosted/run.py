@@ -98,6 +98,7 @@ def _run(
     rule: str | None,
     trace: Trace | None,
 ) -> SimulationOutcome:
+    """Builds the simulation and its clients, runs the faults and the recovery, and returns the outcome."""
     marks = {**simulated.marks, **_HOST_MARKS}
     simulation = HostedSimulation(
         simulated.system,
@@ -243,6 +244,7 @@ class HostedCase(Case, frozen=True, kw_only=True, rename="camel", forbid_unknown
 def _run_seed(
     case_of: Callable[[int, str | None], Case], seed: int, rule: str | None = None
 ) -> SimulationOutcome:
+    """Runs the case that `case_of` builds for the seed and broken rule, and returns the outcome."""
     return case_of(seed, rule).run()
 
 

@@ -36,6 +36,7 @@ class _TracingWatch(EventRecorder):
         self._recorder = recorder
 
     def record(self, event: Event) -> None:
+        """Records the event, and writes the member's role and the event's message to the trace."""
         super().record(event)
         state = "leader" if self.leader == self.member else self.role
         self._recorder.record("role", self.member, self.leader or "", term=self.term or 0, text=state)
@@ -54,6 +55,7 @@ class _ObservedStorage(Storage):
             simulation.observer.durable(member, self.state)
 
     def save(self, state: msgspec.Struct | None, changes: Mapping[Any, Any]) -> None:
+        """Saves the state and the changed rows, notes the time, and tells the observer they are durable."""
         super().save(state, changes)
         self._simulation.last_write_ns = self._simulation.loop.now
         if state is not None:
@@ -66,6 +68,7 @@ class _IdleRole(ProtocolRole[Any]):
     """The protocol on a machine that only runs a fake server."""
 
     def step(self, message: Message) -> None:
+        """Raises TypeError, because a fake server answers only calls and never protocol messages."""
         raise TypeError(f"{message.sender} sent a message to the server {self.name}: use call instead")
 
 
@@ -196,6 +199,7 @@ class HostedSimulation(Simulation[HostedNode]):
         return changed is not None
 
     def _on_failpoint(self, process: Process[HostedNode], failpoint: str) -> None:
+        """Fires the fault that waits for the member at this failpoint, if any, and stops the node."""
         trap = self.traps.pop((process.id, failpoint), None)
         if trap is not None:
             self.recorder.record("told", process.id, text=f"{process.id} reaches the moment {failpoint}")
@@ -204,6 +208,7 @@ class HostedSimulation(Simulation[HostedNode]):
 
     @staticmethod
     def _is_leader(process: Process[HostedNode]) -> bool:
+        """Returns whether the member believes that it is the leader."""
         watch = cast("_TracingWatch", process.watch)
         return watch.leader == watch.member
 
