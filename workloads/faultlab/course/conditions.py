@@ -57,6 +57,7 @@ def is_true(condition: str, values: Mapping[str, Value]) -> bool:
 
 @functools.lru_cache(maxsize=4096)
 def _parse(condition: str) -> ast.expr:
+    """Returns a condition's syntax tree. Raises CourseError if it is too long, invalid or not allowed."""
     if len(condition) > MAX_LENGTH:
         raise CourseError(f"a condition has at most {MAX_LENGTH} characters")
     try:
@@ -71,6 +72,7 @@ def _parse(condition: str) -> ast.expr:
 
 
 def _is_allowed(node: ast.AST) -> bool:
+    """Returns whether a condition may contain this kind of syntax node, ignoring its children."""
     match node:
         case ast.Constant(value):
             return isinstance(value, bool | int | float | str)
@@ -84,6 +86,7 @@ def _is_allowed(node: ast.AST) -> bool:
 
 
 def _collect_names(node: ast.AST) -> set[str]:
+    """Returns the facts and settings that an expression names, without the functions that it calls."""
     if isinstance(node, ast.Name | ast.Attribute):
         return {ast.unparse(node)}
     children = node.args if isinstance(node, ast.Call) else ast.iter_child_nodes(node)

@@ -53,6 +53,7 @@ def build_suggestions(ending: Ending) -> Iterator[Suggestion]:
 
 
 def _make_default_sandbox_task(start: sandbox.Start) -> str:
+    """Returns a sentence that suggests the sandbox's challenge, or introduces the sandbox if it has none."""
     if start.challenge:
         return f"Try the challenge “{get_challenge(start.challenge, start.system).title}”."
     return "In the sandbox, you decide which servers crash and which messages arrive."

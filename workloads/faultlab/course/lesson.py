@@ -261,6 +261,7 @@ class Lesson(_Table, frozen=True, kw_only=True):
 
 
 def _merge_tables(table: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns a copy of a TOML table with the changes applied, merging nested tables recursively."""
     merged = dict(table)
     for key, value in changes.items():
         both_are_tables = isinstance(value, dict) and isinstance(table.get(key), dict)

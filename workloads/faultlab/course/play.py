@@ -80,6 +80,7 @@ def build_opening(lesson: Lesson, settings: Mapping[str, Value] | None = None) -
 
 
 def _build_control(setting: Setting) -> Control:
+    """Returns the control with which a student chooses among a setting's values."""
     options = tuple(
         Option(value=choice.value, spelled=format_setting_value(choice.value), label=choice.label)
         for choice in setting.values
@@ -164,6 +165,7 @@ class _TextRenderer:
             self._formatted[prefix + name] = choice.label
 
     def is_true(self, condition: str) -> bool:
+        """Evaluates a condition. If it needs a missing fact, records the problem and returns False."""
         try:
             return conditions.is_true(condition, self._values)
         except MissingFact as missing:
@@ -198,16 +200,19 @@ class _TextRenderer:
         return tuple(paragraphs)
 
     def build_row(self, title: str, name: str) -> Row:
+        """Returns a row that compares the named value in the first run and in the second."""
         first, second = (self._formatted.get(f"{run}.{name}", NOT_MEASURED) for run in ("first", "second"))
         return Row(title=title, first=first, second=second, differs=first != second)
 
     def _note_missing(self, name: str) -> None:
+        """Adds to `problems`, once, that the run lacks the named fact."""
         problem = f"the run has no fact {name}"
         if problem not in self.problems:
             self.problems.append(problem)
 
 
 def _build_observation_reply(reader: _TextRenderer, hint: str, answer: Answer, right: Answer | None) -> Reply:
+    """Returns the feedback on an answer about what the run showed. `right` is None if none fits."""
     if right is None:
         paragraphs = [_NO_ANSWER_FITS]
     elif answer is right:
@@ -221,6 +226,7 @@ def _build_observation_reply(reader: _TextRenderer, hint: str, answer: Answer, r
 def _build_prediction_reply(
     reader: _TextRenderer, lesson: Lesson, answer: Expectation, right: Answer | None
 ) -> Reply:
+    """Returns the feedback on a prediction with the explanation, or only the facts if none fits."""
     expected = reader.render_text(answer.expected)
     if right is None:
         # The lesson's reasons are for the runs that it foresees, so this one gets only its numbers.
@@ -259,6 +265,7 @@ def _render_objection(reader: _TextRenderer, answer: Expectation) -> list[str]:
 
 
 def _build_entry(lesson: Lesson) -> Entry:
+    """Returns a lesson's entry for the list of lessons, with its title, length and kind of run."""
     return Entry(
         name=lesson.name,
         title=lesson.title,
@@ -269,4 +276,5 @@ def _build_entry(lesson: Lesson) -> Entry:
 
 
 def _get_source(lesson: Lesson) -> Source:
+    """Returns `simulated` if the lesson has a simulation, and otherwise `recorded`."""
     return "recorded" if lesson.simulated is None else "simulated"

@@ -32,6 +32,7 @@ def find_mistakes(lesson: Lesson) -> list[str]:
 
 
 def _check_outline_and_source(lesson: Lesson) -> Iterator[str]:
+    """Yields a problem for an unknown chapter or heading, or a wrong choice of `live` and `simulated`."""
     chapters = load_outline().chapters
     yield from _report_unknown("chapter", [lesson.chapter], [chapter.name for chapter in chapters], "chapter")
     headings = list(chain.from_iterable(chapter.headings for chapter in chapters))
@@ -43,6 +44,7 @@ def _check_outline_and_source(lesson: Lesson) -> Iterator[str]:
 
 
 def _check_settings(lesson: Lesson) -> Iterator[str]:
+    """Yields a problem for each setting whose name is taken or that lists a value twice."""
     taken = set(facts.get_declared_facts())
     for index, setting in enumerate(lesson.settings):
         if setting.name in taken:
@@ -53,6 +55,7 @@ def _check_settings(lesson: Lesson) -> Iterator[str]:
 
 
 def _check_diagrams(lesson: Lesson) -> Iterator[str]:
+    """Yields a problem for each cut link in a diagram that names an unknown member."""
     for field, picture in _iter_diagrams(lesson):
         ends = list(chain.from_iterable(picture.cut))
         yield from _report_unknown(
@@ -61,6 +64,7 @@ def _check_diagrams(lesson: Lesson) -> Iterator[str]:
 
 
 def _iter_diagrams(lesson: Lesson) -> Iterator[tuple[str, Picture]]:
+    """Yields the lesson's own diagram and those of its settings' values, each with its field path."""
     yield "picture", lesson.picture
     for index, setting in enumerate(lesson.settings):
         for choice_index, choice in enumerate(setting.values):
@@ -69,6 +73,7 @@ def _iter_diagrams(lesson: Lesson) -> Iterator[tuple[str, Picture]]:
 
 
 def _check_texts(lesson: Lesson) -> Iterator[str]:
+    """Yields a problem for each name in a text that is unknown, or is a fact used before the run."""
     settings = {setting.name for setting in lesson.settings}
     run_names = settings | facts.get_declared_facts().keys()
     comparison_names = {f"{run}.{name}" for run, name in product(("first", "second"), run_names)}
@@ -85,6 +90,7 @@ def _check_texts(lesson: Lesson) -> Iterator[str]:
 
 
 def _check_ending(ending: Ending) -> Iterator[str]:
+    """Yields a problem for each field of the ending that is invalid or lacks the field that it needs."""
     if ending.task and not ending.answer.strip():
         yield "ending.task: it needs `ending.answer`, so that students can check their work"
     if ending.answer and not ending.task.strip():
@@ -105,6 +111,7 @@ def _check_ending(ending: Ending) -> Iterator[str]:
 
 
 def _iter_texts_before_run(lesson: Lesson) -> Iterator[tuple[str, _Passages]]:
+    """Yields each text that a student sees before the run, with its field path."""
     yield "situation", lesson.situation
     yield "prediction.question", lesson.prediction.question
     for index, answer in enumerate(lesson.prediction.answers):
@@ -116,6 +123,7 @@ def _iter_texts_before_run(lesson: Lesson) -> Iterator[tuple[str, _Passages]]:
 
 
 def _iter_texts_after_run(lesson: Lesson) -> Iterator[tuple[str, _Passages]]:
+    """Yields each text about one finished run, which may use the run's facts, with its field path."""
     for index, expectation in enumerate(lesson.prediction.answers):
         field = f"prediction.answers[{index}]"
         yield field, Conditional(when=expectation.when, text=expectation.expected)
@@ -132,6 +140,7 @@ def _iter_texts_after_run(lesson: Lesson) -> Iterator[tuple[str, _Passages]]:
 
 
 def _check_passages(field: str, passages: _Passages, known: Collection[str], kind: str) -> Iterator[str]:
+    """Yields a problem for each unknown name or syntax error in the passages and their conditions."""
     if isinstance(passages, tuple):
         for index, passage in enumerate(passages):
             yield from _check_passages(f"{field}[{index}]", passage, known, kind)
@@ -146,6 +155,7 @@ def _check_passages(field: str, passages: _Passages, known: Collection[str], kin
 
 
 def _report_unknown(field: str, names: Collection[str], known: Collection[str], kind: str) -> Iterator[str]:
+    """Yields a problem for each name that is not in `known`, and suggests a close match."""
     for name in names:
         if name not in known:
             close = difflib.get_close_matches(name, known, n=1)

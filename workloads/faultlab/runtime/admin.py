@@ -93,16 +93,20 @@ class AdminServer(Generic[EventT]):
             await self._runner.cleanup()
 
     async def _handle_healthz(self, _request: web.Request) -> web.Response:
+        """Answers `ok` whenever the process can serve a request, ready or not."""
         return web.Response(text="ok\n")
 
     async def _handle_readyz(self, _request: web.Request) -> web.Response:
+        """Answers `ok` if the member is ready, and otherwise 503 with the reason."""
         reason = self._member.not_ready()
         return web.Response(text="ok\n") if reason is None else web.Response(status=503, text=f"{reason}\n")
 
     async def _handle_status(self, _request: web.Request) -> web.Response:
+        """Answers with the member's status as JSON."""
         return _json_response(self._member.status())
 
     async def _handle_metrics(self, _request: web.Request) -> web.Response:
+        """Answers with the member's metrics in Prometheus's text format."""
         return web.Response(
             body=await self._member.metrics(),
             headers={"Content-Type": "text/plain; version=0.0.4; charset=utf-8"},
@@ -130,6 +134,7 @@ class AdminServer(Generic[EventT]):
         return act
 
     async def _handle_events(self, request: web.Request) -> web.StreamResponse:
+        """Streams the member's events as server-sent events, or answers 503 if too many streams are open."""
         after = self._parse_resume_id(request)
         if self._watchers >= MAX_WATCHERS:
             raise web.HTTPServiceUnavailable(text=f"{MAX_WATCHERS} streams are open; close one first")

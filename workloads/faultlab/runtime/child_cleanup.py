@@ -66,6 +66,7 @@ def _sweep(mark: str) -> None:
 
 
 def _list_pids() -> list[int]:
+    """Returns the IDs of all processes that are visible in `/proc`."""
     return [int(path.name) for path in Path("/proc").iterdir() if path.name.isdigit()]
 
 

@@ -28,7 +28,9 @@ class SystemClock:
         return time.monotonic_ns()
 
     def wall_ms(self) -> int:
+        """Returns the milliseconds since the Unix epoch."""
         return time.time_ns() // 1_000_000
 
     def wall_time(self) -> str:
+        """Returns the current time in UTC as ISO 8601 text, with microseconds."""
         return datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")

@@ -86,6 +86,7 @@ class DiskThread:
         return True
 
     def _enqueue(self, job: tuple[Callable[[], None], Callable[[], None]] | None) -> None:
+        """Queues a job with its callback and wakes the disk thread. None tells the thread to stop."""
         self._jobs.append(job)
         os.eventfd_write(self._pending_eventfd, 1)
 
@@ -98,6 +99,10 @@ class DiskThread:
         return self._jobs.popleft()
 
     def _run_jobs(self) -> None:
+        """Runs queued jobs in order on the disk thread, and schedules their callbacks on the loop.
+
+        The first job that raises is reported to `on_failure`, and ends the thread.
+        """
         while (queued := self._take_job()) is not None:
             job, done = queued
             began_s = time.perf_counter()

@@ -20,5 +20,6 @@ class DurationHistogram:
         self.sum_s = 0.0
 
     def observe(self, seconds: float) -> None:
+        """Counts a duration in its bucket, and adds it to the sum."""
         self.counts[bisect_left(BOUNDS_S, seconds)] += 1
         self.sum_s += seconds

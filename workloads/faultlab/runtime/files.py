@@ -134,6 +134,7 @@ class RealFile:
         self._path_in_errors = _PathInErrors(path)
 
     def write_at(self, offset: int, data: bytes) -> None:
+        """Writes the data at an offset without syncing, and raises OSError if only part is written."""
         with self._path_in_errors:
             written = os.pwrite(self._descriptor, data, offset)
         self._check_write_complete(written, offset, data)
@@ -193,6 +194,7 @@ class RealFile:
             os.close(self._descriptor)
 
     def _check_write_complete(self, written_bytes: int, offset: int, data: bytes) -> None:
+        """Raises OSError (EIO) if fewer bytes were written than `data` has."""
         if written_bytes != len(data):
             message = (
                 f"a short write: {written_bytes} of {len(data)} bytes at byte {offset}; "
@@ -208,6 +210,7 @@ class RealLock:
         self._descriptor = descriptor
 
     def release(self) -> None:
+        """Releases the lock by closing the file's descriptor."""
         os.close(self._descriptor)
 
 

@@ -52,6 +52,7 @@ class _Collector:
         self._histograms = histograms
 
     def collect(self) -> Iterator[Metric]:
+        """Yields the gauges, counters, labelled counters and histograms as Prometheus metric families."""
         yield from (_build_family(GaugeMetricFamily, gauge) for gauge in self._gauges.items())
         yield from (_build_family(CounterMetricFamily, counter) for counter in self._counters.items())
         for name, (documentation, label, values) in self._labelled.items():
@@ -62,12 +63,14 @@ class _Collector:
         yield from (_build_histogram(name, *histogram) for name, histogram in self._histograms.items())
 
     def describe(self) -> Iterable[Metric]:
+        """Returns no metric descriptions, so the registry does not check the names in advance."""
         return ()
 
 
 def _build_family(
     kind: type[GaugeMetricFamily] | type[CounterMetricFamily], metric: tuple[str, tuple[str, float]]
 ) -> Metric:
+    """Returns a Prometheus gauge or counter with one value, and the prefix `faultlab_` in its name."""
     name, (documentation, value) = metric
     return kind(f"faultlab_{name}", documentation, value=value)
 
@@ -75,6 +78,7 @@ def _build_family(
 def _build_histogram(
     name: str, documentation: str, label: str, histograms_by_label: Mapping[str, list[DurationHistogram]]
 ) -> Metric:
+    """Returns a Prometheus histogram that adds up the given histograms for each label value."""
     family = HistogramMetricFamily(f"faultlab_{name}", documentation, labels=[label] if label else [])
     bounds = [*map(floatToGoString, BOUNDS_S), "+Inf"]
     for label_value, histograms in histograms_by_label.items():

@@ -62,6 +62,7 @@ class _LineFormatter(logging.Formatter):
     default_msec_format = "%s.%03dZ"
 
     def format(self, record: logging.LogRecord) -> str:
+        """Formats a record, and replaces each line break by ` | `."""
         return super().format(record).replace("\n", " | ")
 
 
@@ -99,6 +100,7 @@ async def _run(make: Callable[[], Member]) -> None:
 
 
 async def _close_within(seconds: float, closing: Awaitable[None]) -> None:
+    """Awaits `closing` for at most `seconds`, and logs a warning instead of raising on a timeout."""
     try:
         async with asyncio.timeout(seconds):
             await closing

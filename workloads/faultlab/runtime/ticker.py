@@ -40,6 +40,7 @@ class Ticker:
             self._handle = None
 
     def _fire(self, loop: asyncio.AbstractEventLoop) -> None:
+        """Schedules the next timer, and calls `on_ticks` if any ticks are due."""
         now_s = loop.time()
         count = self.take_due_ticks(now_s)
         self._handle = loop.call_at(max(self._next_at, now_s + _EARLY_S), self._fire, loop)

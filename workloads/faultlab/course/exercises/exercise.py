@@ -78,6 +78,7 @@ def list_exercises() -> tuple[Exercise, ...]:
 
 
 def _build_exercise(name: str, definition: Definition) -> Exercise:
+    """Builds an exercise whose stub and solution come from the source of the protocol's functions."""
     stubs: list[str] = []
     solutions: list[str] = []
     for function in definition.functions:
@@ -100,6 +101,7 @@ def _build_exercise(name: str, definition: Definition) -> Exercise:
 
 
 def _join_source(imports: str, functions: list[str]) -> str:
+    """Returns the source of a module with the imports and the functions, two blank lines apart."""
     return "\n\n\n".join([imports, *functions]).lstrip() + "\n"
 
 

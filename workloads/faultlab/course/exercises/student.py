@@ -172,10 +172,15 @@ class Student:
         return call_async if inspect.iscoroutinefunction(real) else call
 
     def _begin_call(self) -> None:
+        """Resets the loop count, the amount printed and the return line before the student's code runs."""
         self._iterations = self._printed.in_this_call = 0
         self._return_line = None
 
     def _count_iteration(self, line: int) -> bool:
+        """Counts one turn of a loop or one call, and raises CodeError beyond the limit.
+
+        Always returns True.
+        """
         self._iterations += 1
         if self._iterations > MAX_ITERATIONS:
             raise CodeError(
@@ -184,6 +189,7 @@ class Student:
         return True
 
     def _note_return(self, line: int, value: Any) -> Any:
+        """Records the line of the return statement that is running, and passes its value through."""
         self._return_line = line
         return value
 
@@ -196,6 +202,7 @@ class _OutputBuffer(io.TextIOBase):
         self._chunks: deque[str] = deque(maxlen=20 * MAX_OUTPUT_LINES)
 
     def write(self, text: str) -> int:
+        """Stores printed text, and raises CodeError if one call of the student's code prints too much."""
         self.in_this_call += len(text)
         if self.in_this_call > MAX_PRINTED_CHARACTERS:
             raise CodeError(f"This prints too much: over {MAX_PRINTED_CHARACTERS:,} characters in one call.")
@@ -203,6 +210,7 @@ class _OutputBuffer(io.TextIOBase):
         return len(text)
 
     def take(self) -> str:
+        """Returns the last lines that were printed, and empties the buffer."""
         lines = "".join(self._chunks).splitlines()[-MAX_OUTPUT_LINES:]
         self._chunks.clear()
         return "\n".join(_make_printable(line) for line in lines)
@@ -212,6 +220,7 @@ class _Instrumenter(ast.NodeTransformer):
     """Adds `__turn__(LINE)` to each loop and function, and `__returns__` to each return statement."""
 
     def generic_visit(self, node: ast.AST) -> ast.AST:
+        """Instruments a node's children, and then the node if it is a loop, a function or a return."""
         super().generic_visit(node)
         match node:
             case ast.While() | ast.For() | ast.FunctionDef() | ast.AsyncFunctionDef():
@@ -225,11 +234,13 @@ class _Instrumenter(ast.NodeTransformer):
 
 
 def _build_call(name: str, location: ast.stmt | ast.expr, *args: ast.expr) -> ast.expr:
+    """Returns the syntax tree of the call `name(LINE, *args)`, where LINE is the line of `location`."""
     call = ast.Call(ast.Name(name, ast.Load()), [ast.Constant(location.lineno), *args], [])
     return ast.copy_location(call, location)
 
 
 def _compile(code: str) -> Any:
+    """Instruments and compiles a student's code. Raises CodeError if it is too long or cannot be parsed."""
     if len(code) > MAX_CODE_CHARACTERS:
         raise CodeError(f"Your code is longer than {MAX_CODE_CHARACTERS:,} characters. A few lines will do.")
     try:
@@ -242,6 +253,7 @@ def _compile(code: str) -> Any:
 
 
 def _refuse_input(*_: object) -> NoReturn:
+    """Replaces `input` in a student's code, and always raises CodeError."""
     raise CodeError("Nobody can type while the simulation runs. Use `print` to look at values.")
 
 
@@ -270,26 +282,31 @@ def _explain_error(error: BaseException, subject: str, arguments: str = "") -> C
 
 
 def _describe(error: BaseException) -> str:
+    """Returns an exception's type and its shortened, printable message."""
     text = _make_printable(str(error)).rstrip(".")
     return f"{type(error).__name__}: {text}" if text else type(error).__name__
 
 
 def _make_printable(text: str) -> str:
+    """Shortens a text to the limit for messages, and replaces unprintable characters by spaces."""
     return "".join(
         character if character.isprintable() else " " for character in text[:_MAX_MESSAGE_CHARACTERS]
     )
 
 
 def _get_first_line(function: Any) -> int | None:
+    """Returns the line at which a function begins, or None if it is not from the student's code."""
     code = getattr(function, "__code__", None)
     return code.co_firstlineno if code is not None and code.co_filename == FILE else None
 
 
 def _list_alternatives(expected: Any) -> tuple[type, ...]:
+    """Returns the types in a union, or a tuple of the type itself if it is no union."""
     return typing.get_args(expected) if isinstance(expected, UnionType) else (expected,)
 
 
 def _format_type(expected: Any) -> str:
+    """Returns a type in words for an error message, such as `an int or None`."""
     names = {bool: "True or False", type(None): "None", int: "an int", bytes: "bytes"}
     return " or ".join(
         names.get(alternative, f"a valid `{alternative.__name__}`")

@@ -12,6 +12,7 @@ from faultlab.course.experiments import run_experiment
 
 
 def main() -> int:
+    """Runs a lesson's experiment and prints the run as JSON. Returns 0, or 2 after printing an error."""
     try:
         name, seed, *pairs = sys.argv[1:]
         lesson = catalogue.load(name)

@@ -117,6 +117,7 @@ class _Client:
             loop.at(repeat_ns, self._send, next(self._repeat), plan.member, False)
 
     def _send(self, command: str, member: str, scripted: bool) -> None:
+        """Replaces `{n}` in a command by a new number, records the call, and makes the first attempt."""
         words = command.split()
         if "{n}" in command:
             number = str(next(self._clients.numbers))
@@ -176,6 +177,7 @@ class _Client:
         self._service.submit(member, call.words, ReplySlot(answer))
 
     def _on_answer(self, call: Call, member: str, result: Result) -> None:
+        """Ends an open call with an accepted result, or with an error if the call has only one target."""
         if call.outcome != "invoke":
             return
         if isinstance(result, Versioned):

@@ -72,12 +72,14 @@ def _change_links(target: FaultTarget, field: str, by: float) -> Callable[[], No
 
 
 def _cut_links(target: FaultTarget) -> ActiveFault:
+    """Drops all messages on the target's links until the returned fault is healed."""
     undo = _change_links(target, "cuts", 1)
     text = f"The network stops carrying messages {target.describe_links()}."
     return ActiveFault(text, undo, f"Messages get through again {target.describe_links()}.")
 
 
 def _lose_messages(target: FaultTarget) -> ActiveFault:
+    """Makes the target's links lose the share of messages that the fault's amount gives."""
     text = f"The network starts to lose {target.fault.amount:.0%} of the messages {target.describe_links()}."
     return ActiveFault(
         text, _change_links(target, "loss", target.fault.amount), "The network stops losing messages."
@@ -85,6 +87,7 @@ def _lose_messages(target: FaultTarget) -> ActiveFault:
 
 
 def _delay_messages(target: FaultTarget) -> ActiveFault:
+    """Adds the fault's amount, in milliseconds, to the delay of the target's links."""
     text = f"Messages {target.describe_links()} now take about {target.fault.amount:g} ms longer."
     undo = _change_links(target, "delay_ns", ms_to_ns(target.fault.amount))
     return ActiveFault(text, undo, "The network is fast again.")
@@ -104,6 +107,7 @@ class _Bottleneck:
 
 
 def _limit_bandwidth(target: FaultTarget) -> ActiveFault:
+    """Limits each of the target's links to the fault's amount, in bytes a second."""
     limits = [(channel, _Bottleneck(target.fault.amount)) for channel in target.list_channels()]
     for channel, limit in limits:
         channel.faults.append(limit)
@@ -135,6 +139,7 @@ def _crash_members(target: FaultTarget) -> ActiveFault:
 
 
 def _pause_members(target: FaultTarget) -> ActiveFault:
+    """Freezes the machines of the target's members until the returned fault is healed."""
     machines = [target.simulation.machines[member] for member in target.members]
     for machine in machines:
         machine.pause()
@@ -151,6 +156,8 @@ def _pause_members(target: FaultTarget) -> ActiveFault:
 
 
 def _drift_clocks(target: FaultTarget) -> ActiveFault:
+    """Makes the clocks of the target's members run at the fault's amount times the true speed."""
+
     def set_rate(rate: float) -> None:
         for member in target.members:
             target.simulation.machines[member].clock.drift(rate)
@@ -162,6 +169,8 @@ def _drift_clocks(target: FaultTarget) -> ActiveFault:
 
 
 def _shift_clocks(target: FaultTarget) -> ActiveFault:
+    """Moves the clocks of the target's members by the fault's amount, in milliseconds, until healed."""
+
     def shift(by_ms: float) -> None:
         for member in target.members:
             target.simulation.machines[member].clock.jump(ms_to_ns(by_ms))

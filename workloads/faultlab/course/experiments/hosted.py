@@ -34,6 +34,10 @@ class HostedStage(Stage):
         )
 
     def get_serving_members(self, words: list[str]) -> Sequence[str]:
+        """Returns the members whose roles accept a command.
+
+        Raises ExperimentError if it is invalid or none do.
+        """
         commands = self.simulation.system.commands
         if words[0] not in commands:
             raise ExperimentError(f"there is no command {words[0]!r}; choose from {', '.join(commands)}")
@@ -49,12 +53,14 @@ class HostedStage(Stage):
         return members
 
     def submit(self, member: str, words: list[str], slot: Slot) -> None:
+        """Submits a command to a member, or resolves `slot` with an error if its role does not accept it."""
         if member in self.get_serving_members(words):
             super().submit(member, words, slot)
         else:
             slot.resolve(f"-ERR {member} does not accept {words[0]}", None, None)
 
     def arm_failpoint(self, member: str, failpoint: str, begin_fault: Callable[[], None]) -> None:
+        """Arranges for `begin_fault` to be called when the member reaches one of the system's failpoints."""
         if failpoint not in self.simulation.system.moments:
             super().arm_failpoint(member, failpoint, begin_fault)
         self.simulation.traps[member, failpoint] = begin_fault

@@ -174,6 +174,7 @@ class Stage(Engine):
     # The methods that `Engine` calls.
 
     def perform(self) -> Sequence[Operation]:
+        """Runs the members, clients and faults to the end, and returns the history's operations."""
         experiment, simulation = self.experiment, self.simulation
         for link in experiment.network.links.values():
             slow = Fault(kind="delay", at_ms=0, members=link.members, others=link.others)
@@ -191,13 +192,16 @@ class Stage(Engine):
         return pair_events(self.clients.history)
 
     def list_steps(self) -> tuple[Step, ...]:
+        """Returns the steps that the storyboard has collected during the run."""
         return self.story.list_steps()
 
     def on_frame(self, channel: int, payload: bytes, arrow: Message) -> None:
+        """Decodes a frame, and calls `on_message` for each message in it."""
         for message in self.adapter.decode_frame(channel, payload):
             self.on_message(message, arrow)
 
     def on_trace_event(self, event: TraceEvent) -> None:
+        """Handles a trace event, subscribes to a member that has started, and collects violations."""
         super().on_trace_event(event)
         if event.kind == "started":
             self._listen_to(event.member)
@@ -205,10 +209,12 @@ class Stage(Engine):
             self.violations.append(event.text)
 
     def show_member(self, name: str) -> Member:
+        """Returns a member for the diagram, with its caption shortened to fit."""
         member = super().show_member(name)
         return replace(member, caption=_shorten(member.caption))
 
     def show_clients(self) -> list[Member]:
+        """Returns each client for the diagram, with the result of its latest finished request."""
         clients: list[Member] = []
         for name in self.experiment.clients:
             call = self.clients.latest.get(name)
@@ -245,6 +251,7 @@ class Stage(Engine):
         self.fault_ns = (first_ns, max(last_ns, end_ns))
 
     def _heal(self, injected: ActiveFault) -> None:
+        """Undoes a fault, records the time, and adds the fault's closing sentence to the story."""
         self.changes_ns.append(self.simulation.loop.now)
         if injected.end_text:
             self.story.add(injected.end_text)
@@ -299,10 +306,12 @@ def format_result(call: Call) -> str:
 
 
 def _shorten(caption: str) -> str:
+    """Returns the caption, cut off with an ellipsis if it is longer than the limit."""
     return caption if len(caption) <= _MAX_CAPTION_LENGTH else f"{caption[: _MAX_CAPTION_LENGTH - 1]}…"
 
 
 def _check_choices(field_path: str, names: Sequence[str], allowed: Sequence[str]) -> None:
+    """Raises ExperimentError, which lists the choices, for the first name that is not allowed."""
     for name in names:
         if name not in allowed:
             raise ExperimentError(

@@ -116,6 +116,8 @@ class Storyboard:
         )
 
     def _schedule_snapshot(self, draft: _Draft) -> None:
+        """Schedules the snapshot for a draft step, to be taken after the current event is handled."""
+
         # The simulator reports a message before its receiver has handled it, and a step shows the result.
         def take() -> None:
             draft.snapshot = self._take_snapshot()

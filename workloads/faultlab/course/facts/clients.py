@@ -121,6 +121,7 @@ def _ns_to_seconds(nanoseconds: int) -> float:
 
 
 def _get_completed_ns(operation: Operation) -> int:
+    """Returns when an operation completed. The operation must have a completion time."""
     assert operation.completed is not None
     return operation.completed
 
@@ -140,10 +141,12 @@ def _find_longest_gap_ns(operations: Sequence[Operation]) -> int:
 
 
 def _get_written_value(operation: Operation) -> Any:
+    """Returns the value that a write stores, which for a compare-and-set is the new value."""
     return operation.value[1] if operation.f == "cas" else operation.value
 
 
 def _get_acknowledged_writes(operations: Sequence[Operation]) -> list[Operation]:
+    """Returns the successful writes, compare-and-sets, deletes and appends in order of completion."""
     writes = [op for op in operations if op.outcome == "ok" and op.f in ("write", "cas", "delete", "append")]
     return sorted(writes, key=_get_completed_ns)
 

@@ -179,6 +179,7 @@ def find_missing_own_orders(read: Operation, orders: dict[str, Operation]) -> li
 
 
 def _measure_duration_ms(operation: Operation) -> float:
+    """Returns how long an operation took, or 0 if it has no end."""
     return ((operation.end or operation.start) - operation.start) / 1e6
 
 

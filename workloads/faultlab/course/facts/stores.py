@@ -52,10 +52,12 @@ _MAX_STAMPS: Final = 600
 
 
 def _compute_percent(amount: float, total: float) -> float:
+    """Returns `amount` as a percentage of `total`, rounded to one decimal."""
     return round(100 * amount / total, 1)
 
 
 def _compute_percent_served(operations: Sequence[Operation]) -> float:
+    """Returns the percentage of the operations that succeeded. There must be at least one."""
     return _compute_percent(sum(operation.outcome == "ok" for operation in operations), len(operations))
 
 

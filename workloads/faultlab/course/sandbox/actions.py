@@ -95,6 +95,7 @@ def quote(text: str) -> str:
 
 
 def _format_usage(verb: str) -> str:
+    """Returns the syntax of an action, such as `cut MEMBER MEMBER`."""
     form = _SYNTAX[verb]
     words = [verb, *["MEMBER"] * form.members]
     if form.numbers is not None:

@@ -151,6 +151,7 @@ def _split_actions(text: str) -> tuple[str, ...]:
 
 
 def _parse_flag(name: str, text: str) -> bool:
+    """Converts `true` or `false` to a bool, and raises CourseError for any other text."""
     if text not in ("true", "false"):
         raise CourseError(f"{name} must be true or false, not {quote(text)}")
     return text == "true"

@@ -70,6 +70,7 @@ def get_system(name: str) -> System:
 
 
 def _check_quorums(settings: Settings) -> None:
+    """Raises CourseError if N exceeds the members, W or R exceeds N, or a sloppy quorum lacks hints."""
     members, n, w, r = (int(settings[name]) for name in ("members", "n", "w", "r"))
     if n > members:
         raise CourseError(f"N cannot be {n} with {members} members, because each copy needs its own member")
@@ -80,14 +81,17 @@ def _check_quorums(settings: Settings) -> None:
 
 
 def _name_members(role: str, count: Value) -> tuple[str, ...]:
+    """Returns `count` names such as `node-0` and `node-1`, with the role as the prefix."""
     return tuple(f"{role}-{number}" for number in range(int(count)))
 
 
 def _make_count_setting(name: str, title: str, default: int, *counts: int) -> Setting:
+    """Returns a setting whose choices are the given numbers."""
     return Setting(name, title, default, {count: str(count) for count in counts})
 
 
 def _make_switch_setting(name: str, title: str, *, default: bool) -> Setting:
+    """Returns a setting whose choices are `on` and `off`."""
     return Setting(name, title, default, {True: "on", False: "off"})
 
 

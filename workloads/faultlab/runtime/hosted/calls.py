@@ -38,6 +38,7 @@ class DriverCalls:
         await asyncio.gather(*(driver.close() for driver in self._drivers.values()), return_exceptions=True)
 
     async def _run(self, call: Call, done: Callable[[CallResult], None]) -> None:
+        """Executes a call with its server's driver, and passes the result, error or timeout to `done`."""
         try:
             if call.to not in self._drivers:
                 self._drivers[call.to] = self._factories[call.to]()

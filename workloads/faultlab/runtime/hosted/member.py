@@ -133,6 +133,7 @@ class HostedMember(MemberShell):
         """Does nothing: hosted protocols have no leadership transfer."""
 
     async def stop(self) -> None:
+        """Stops the member, and then closes its calls to external servers."""
         await super().stop()
         await self._calls.close()
 
@@ -140,10 +141,12 @@ class HostedMember(MemberShell):
         self._node.stop()
 
     def close_storage(self, idle: bool) -> None:
+        """Closes the storage if `idle` is true, and otherwise leaves it open."""
         if idle:
             self._storage.close()
 
     def _on_ticks(self, count: int) -> None:
+        """Passes ticks to the node, and records the replica's state when a checkpoint is due."""
         self._node.ticks(count)
         if time.monotonic() >= self._next_checkpoint_s:
             self._next_checkpoint_s = time.monotonic() + _CHECKPOINT_S
@@ -231,6 +234,7 @@ class HostedMember(MemberShell):
         return reason
 
     def collect_own_metrics(self) -> "tuple[Numbers, Numbers, LabelledNumbers]":
+        """Returns a gauge of waiting clients, a counter of syncs, and the protocol's labelled counters."""
         return (
             {"clients_waiting": ("Requests that are not answered yet.", self._node.waiting)},
             {"syncs": ("Times that the disk has made something durable.", self._node.syncs)},
@@ -244,6 +248,7 @@ class _LoggingEventRecorder(EventRecorder):
     latest = ""
 
     def record(self, event: Event) -> None:
+        """Records and logs an event, and keeps its message as `latest` unless it is a checkpoint."""
         super().record(event)
         if event.weight != "checkpoint":
             self.latest = event.message

@@ -141,6 +141,7 @@ class HostedNode:
                 slot.resolve("-UNKNOWN this member is stopping; ask another", None, None)
 
     def _set_deadline(self, pending: str | Call) -> None:
+        """Schedules a client's request or a call to expire after the system's `patience_s`."""
         self._deadlines.append((self._host.scheduler.time() + self._system.patience_s, pending))
 
     def _on_call_result(self, result: CallResult) -> None:
@@ -235,6 +236,7 @@ class HostedNode:
                 self._send(link, batch)
 
     def _reply_to_client(self, message: Message) -> None:
+        """Resolves a waiting client's slot with the message's result, and its version if it has one."""
         slot = self._clients.pop(message.to)
         if slot is not None:
             result = message.result if isinstance(message, Answer) else None
@@ -243,6 +245,7 @@ class HostedNode:
             slot.resolve(result, self._name, self._recorder.term)
 
     def _start_call(self, call: Call) -> None:
+        """Starts a call to an external server with a deadline, or fails it if too many are pending."""
         if len(self._calls) >= MAX_CALLS:
             refusal = call.failed(ConnectionError("too many calls are pending"))
             self._host.scheduler.call_soon(self._step, [refusal])

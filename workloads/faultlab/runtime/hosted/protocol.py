@@ -258,12 +258,15 @@ class ProtocolRole(Generic[StateT]):
     # This class uses `durable` and `emit` only through these, because Part has other names for them.
 
     def _get_durable_state(self) -> StateT:
+        """Returns `durable`. `Part` overrides this method to use the attribute's earlier name."""
         return self.durable
 
     def _set_durable_state(self, state: StateT) -> None:
+        """Sets `durable`. `Part` overrides this method to use the attribute's earlier name."""
         self.durable = state
 
     def _emit_event(self, event: str, message: str, **fields: Any) -> None:
+        """Calls `emit`. `Part` overrides this method to use the earlier name, `tell`."""
         self.emit(event, message, **fields)
 
 
@@ -280,12 +283,15 @@ class Part(ProtocolRole[StateT]):
         super().__init__(place, kept)
 
     def _get_durable_state(self) -> StateT:
+        """Returns `kept`, the earlier name of `durable`."""
         return self.kept
 
     def _set_durable_state(self, state: StateT) -> None:
+        """Sets `kept`, the earlier name of `durable`."""
         self.kept = state
 
     def _emit_event(self, event: str, message: str, **fields: Any) -> None:
+        """Emits an event through `tell`, the earlier name of `emit`."""
         self.tell(event, message, **fields)
 
 

@@ -23,5 +23,6 @@ class Signer:
         return hmac.compare_digest(signature, self._compute_signature(member, data))
 
     def _compute_signature(self, member: str, data: bytes) -> bytes:
+        """Returns the HMAC-SHA256 of the data, with a key derived from the secret and the member's name."""
         key = hmac.digest(self._secret, f"signing key {member}".encode(), "sha256")
         return hmac.digest(key, data, "sha256")

@@ -120,6 +120,7 @@ class Storage:
             raise DamagedDataError(self._log, f"bad record at byte {offset}")
 
     def _apply(self, state: msgspec.Struct | None, changes: Mapping[Any, Any]) -> None:
+        """Updates the state, if given, and the rows in memory. A value of None deletes its row."""
         if state is not None:
             self.state = state
         for key, value in changes.items():
@@ -139,6 +140,7 @@ class Storage:
         return payload if intact else None
 
     def _encode_record(self, offset: int, state: msgspec.Struct | None, rows: Mapping[Any, Any]) -> bytes:
+        """Returns a log record of the state and rows, with a header whose checksum covers `offset`."""
         payload = msgspec.msgpack.encode((state, rows))
         return _HEADER.pack(_MAGIC, len(payload), self._compute_checksum(offset, payload)) + payload
 
@@ -149,9 +151,11 @@ class Storage:
         return zlib.crc32(payload, zlib.crc32(f"{self.uuid}/{offset}".encode()))
 
     def _write_state(self) -> None:
+        """Replaces the state file with the storage's UUID and durable state as JSON."""
         replace_file(self._files, self._state_file, msgspec.json.encode((self.uuid, self.state)))
 
     def _write_snapshot(self) -> None:
+        """Replaces the whole log with one record that holds the current state and all rows."""
         record = self._encode_record(0, self.state, self.rows)
         replace_file(self._files, self._log, record)
         self._log_bytes = self._snapshot_bytes = len(record)

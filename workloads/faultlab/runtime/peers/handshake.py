@@ -123,6 +123,7 @@ _T = TypeVar("_T")
 
 
 def _decode(kind: type[_T], payload: bytes) -> _T:
+    """Decodes a handshake message from MessagePack, and raises Refusal if it is malformed."""
     try:
         return msgspec.msgpack.decode(payload, type=kind)
     except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:

@@ -53,6 +53,7 @@ class IncomingConnection(asyncio.Protocol):
         """The peer's id, set after the handshake."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        """Configures the socket, and begins the handshake with a deadline."""
         self._transport = transport = cast(asyncio.Transport, transport)
         sock = transport.get_extra_info("socket")
         if sock is not None:
@@ -63,6 +64,7 @@ class IncomingConnection(asyncio.Protocol):
         self._handshake = self._handler.on_connected(self)
 
     def data_received(self, data: bytes) -> None:
+        """Passes each frame to the handshake or, after it, to the handler. Refuses on a protocol error."""
         if self._ended_here:
             return
         try:
@@ -77,10 +79,12 @@ class IncomingConnection(asyncio.Protocol):
             self._refuse(error)
 
     def eof_received(self) -> bool:
+        """Records that the peer has closed its side, and returns False to close the connection."""
         self._eof = True
         return False
 
     def connection_lost(self, exc: Exception | None) -> None:
+        """Cancels the handshake's deadline, and tells the handler whether the peer ended the connection."""
         if self._deadline is not None:
             self._deadline.cancel()
         by_peer = not self._ended_here and (self._eof or isinstance(exc, ConnectionResetError))
@@ -101,6 +105,7 @@ class IncomingConnection(asyncio.Protocol):
         return format_host_port(name[0], name[1]) if name else "unknown"
 
     def _continue_handshake(self, channel: int, payload: bytes) -> None:
+        """Answers one frame of the handshake, and admits the peer once the handshake is complete."""
         assert self._handshake is not None and self._transport is not None  # noqa: PT018
         reply = self._handshake.received(channel, payload)
         hello = self._handshake.peer
@@ -113,6 +118,7 @@ class IncomingConnection(asyncio.Protocol):
         self._transport.write(reply)
 
     def _refuse(self, error: ProtocolError) -> None:
+        """Reports a protocol error to the handler, sends the refusal and closes the connection."""
         self._handler.on_refused(error, self.describe_peer())
         self._ended_here = True
         if self._transport is not None and self._handshake is not None:
@@ -120,6 +126,7 @@ class IncomingConnection(asyncio.Protocol):
             self._transport.close()
 
     def _on_handshake_timeout(self) -> None:
+        """Aborts the connection, and reports a refusal if it was still waiting for the handshake."""
         if self.peer is None and not self._ended_here:
             self._handler.on_refused(
                 Refusal("timeout", f"no handshake within {HANDSHAKE_TIMEOUT_S:.0f} s"), self.describe_peer()

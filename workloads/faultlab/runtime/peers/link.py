@@ -235,10 +235,12 @@ class PeerLink:
         return None if transport is None or transport.is_closing() else transport
 
     async def _run(self) -> None:
+        """Keeps the link connected until the task is cancelled, and then closes the connector."""
         with contextlib.closing(Connector()) as connector:
             await self._keep_connected(connector)
 
     async def _keep_connected(self, connector: Connector) -> None:
+        """Dials the peer and uses the connection, forever. Backs off with jitter after a failed attempt."""
         delay_s = self._times.retry_min_s
         while True:
             try:
@@ -370,6 +372,7 @@ class _OutgoingConnection(asyncio.Protocol):
         self.transport = cast(asyncio.Transport, transport)
 
     def data_received(self, data: bytes) -> None:
+        """Answers the peer's handshake frames, and resolves `welcome` when the handshake is complete."""
         if self.transport.is_closing():
             return
         try:
@@ -384,6 +387,7 @@ class _OutgoingConnection(asyncio.Protocol):
             self._fail(error)
 
     def connection_lost(self, exc: Exception | None) -> None:
+        """Records the reason, fails a handshake that is still open, and resolves `lost`."""
         if exc is not None:
             self.reason = str(exc)
         self._fail(exc or ConnectionResetError(self.reason))
@@ -391,12 +395,15 @@ class _OutgoingConnection(asyncio.Protocol):
             self.lost.set_result(None)
 
     def pause_writing(self) -> None:
+        """Marks the link as not writable, because the socket's send buffer is full."""
         self._link.set_writable(False)
 
     def resume_writing(self) -> None:
+        """Marks the link as writable again, because the socket's send buffer has drained."""
         self._link.set_writable(True)
 
     def _fail(self, error: Exception) -> None:
+        """Aborts the connection, and sets the error on `welcome` if the handshake is still open."""
         if not self.welcome.done():
             self.welcome.set_exception(error)
         self.transport.abort()

@@ -244,11 +244,13 @@ class PeerTransport:
             self._on_incoming_lost(peer)
 
     def _add_link(self, peer: str, address: tuple[str, int]) -> None:
+        """Creates the outgoing link to a peer, and starts the link if the transport is running."""
         link = self.links[peer] = PeerLink(peer, address, self._times, self._rng, self, self._clocks)
         if self._running:
             link.start()
 
     def _remove_link(self, peer: str) -> None:
+        """Forgets the link to a peer, and stops the link in the background if the transport is running."""
         link = self.links.pop(peer, None)
         if link is not None and self._running:
             task = asyncio.get_running_loop().create_task(link.stop(), name=f"close the link to {peer}")
@@ -256,6 +258,7 @@ class PeerTransport:
             task.add_done_callback(self._closing.discard)
 
     def _check_links(self, loop: asyncio.AbstractEventLoop) -> None:
+        """Runs each link's periodic check, and schedules the next round of checks."""
         now_s = loop.time()
         for link in self.links.values():
             link.check(now_s)

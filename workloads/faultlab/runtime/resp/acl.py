@@ -134,6 +134,10 @@ class AccessControl:
         return NO_PERM
 
     def _reload_if_due(self) -> None:
+        """Reads the users again if the interval has passed and the file has changed.
+
+        If the new file is invalid, logs an error and keeps the old users.
+        """
         now_s = self._time_s()
         if now_s < self._checked_at_s + _RELOAD_INTERVAL_S:
             return
@@ -158,6 +162,7 @@ def _fingerprint(path: Path) -> tuple[int, int, int] | None:
 
 
 def _read_users(path: Path) -> dict[str, User]:
+    """Returns the users in a JSON file by name. Raises ConfigError if it is unreadable or invalid."""
     try:
         with path.open("rb") as file:
             data = file.read(MAX_FILE_BYTES + 1)

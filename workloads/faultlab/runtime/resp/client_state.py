@@ -50,4 +50,5 @@ class ClientState:
 
 
 def _decode_name(name: bytes) -> str:
+    """Decodes a name as UTF-8, and replaces invalid bytes."""
     return name.decode("utf-8", "replace")

@@ -83,6 +83,7 @@ class ReplySlot:
         self.reply: bytes | None = None
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
+        """Hands the result, with the member and term that produced it, to the slot's connection."""
         self._connection.on_resolved(self, result, member, term)
 
 
@@ -122,6 +123,7 @@ class RespConnection(asyncio.Protocol):
         self._eof = False
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        """Records both addresses and registers with the server, or refuses the client if it is full."""
         self._transport = transport = cast(asyncio.Transport, transport)
         self.client.peer = _format_address(transport.get_extra_info("peername"))
         self.client.local = _format_address(transport.get_extra_info("sockname"))
@@ -131,6 +133,7 @@ class RespConnection(asyncio.Protocol):
             transport.close()
 
     def connection_lost(self, _exc: Exception | None) -> None:
+        """Unregisters the connection from the server, and drops the client's watches."""
         self._closing = True
         self._server.forget(self)
         self._forget_watches(self.client.watches)
@@ -141,13 +144,16 @@ class RespConnection(asyncio.Protocol):
         return bool(self._slots)
 
     def pause_writing(self) -> None:
+        """Marks the connection as not writable, because the socket's send buffer is full."""
         self._writable = False
 
     def resume_writing(self) -> None:
+        """Marks the connection as writable again, and dispatches the requests that have waited."""
         self._writable = True
         self._dispatch()
 
     def data_received(self, data: bytes) -> None:
+        """Parses and dispatches requests, and pauses reading if too many bytes are waiting."""
         if self._closing or self._refused:
             return
         self._parser.feed(data)
@@ -390,6 +396,7 @@ class RespConnection(asyncio.Protocol):
                 self._handler.submit(Kind.WRITE, command, DiscardedSlot())
 
     def _user_name(self) -> str:
+        """Returns the name of the logged-in user, or an empty string if nobody is logged in."""
         return "" if self.client.user is None else self.client.user.name
 
     def _answer_locally(self, spec: CommandSpec, args: list[bytes]) -> None:
@@ -416,6 +423,7 @@ class RespConnection(asyncio.Protocol):
         return slot
 
     def _reply_with_error(self, message: str, cost: int) -> None:
+        """Queues an error as the next reply in the pipeline."""
         self._open_slot(cost).resolve(error_line(message), None, None)
 
     def _refuse(self, error: ProtocolError) -> None:

@@ -68,6 +68,10 @@ def encode(result: Result, resp3: bool) -> bytes:
 
 
 def _encode_map(result: "dict[bytes | str, Result]", resp3: bool) -> bytes:
+    """Encodes a dict as a RESP3 map, or as a set if its values are None, or as pairs if they are floats.
+
+    In RESP2, each of these is a flat array.
+    """
     keys = [encode(key.encode() if isinstance(key, str) else key, resp3) for key in result]
     first = next(iter(result.values()), b"")
     if first is None:

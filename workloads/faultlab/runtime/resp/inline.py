@@ -37,6 +37,7 @@ def split_words(line: bytes) -> list[bytes]:
 
 
 def _split_quoted(line: bytes) -> list[bytes]:
+    """Splits a line into words with quotes and escapes. Raises ProtocolError for unbalanced quotes."""
     words = []
     offset = 0
     while offset < len(line):
@@ -54,5 +55,6 @@ def _split_quoted(line: bytes) -> list[bytes]:
 
 
 def _unescape(escape: re.Match[bytes]) -> bytes:
+    """Returns the byte that a matched backslash escape, hexadecimal or not, stands for."""
     digits, character = escape.groups()
     return bytes.fromhex(digits.decode()) if digits else _ESCAPED_BYTES.get(character, character)

@@ -34,26 +34,31 @@ def run_local(client: ClientState, server: ServerInfo, spec: CommandSpec, args: 
 
 
 def _ping(_state: ClientState, _server: ServerInfo, args: list[bytes]) -> Result:
+    """Answers PING with PONG, or with its argument if it has one."""
     if len(args) > 2:
         return error_line("ERR wrong number of arguments for 'ping' command")
     return args[1] if len(args) == 2 else "+PONG"
 
 
 def _echo(_state: ClientState, _server: ServerInfo, args: list[bytes]) -> Result:
+    """Answers ECHO with its argument."""
     return args[1]
 
 
 def _quit(client: ClientState, _server: ServerInfo, _args: list[bytes]) -> Result:
+    """Answers QUIT, and marks the client's connection for closing."""
     client.quitting = True
     return "+OK"
 
 
 def _reset(client: ClientState, _server: ServerInfo, _args: list[bytes]) -> Result:
+    """Answers RESET, and resets the state of the client's connection."""
     client.reset()
     return "+RESET"
 
 
 def _multi(client: ClientState, _server: ServerInfo, _args: list[bytes]) -> Result:
+    """Answers MULTI by opening a transaction, or with an error if one is open already."""
     if client.transaction is not None:
         return NESTED
     client.transaction = Transaction()
@@ -69,6 +74,7 @@ def _abort(client: ClientState, _server: ServerInfo, _args: list[bytes]) -> Resu
 
 
 def _discard(client: ClientState, _server: ServerInfo, _args: list[bytes]) -> Result:
+    """Answers DISCARD by dropping the open transaction and the watches, or with an error if none."""
     if client.transaction is None:
         return error_line("ERR DISCARD without MULTI")
     client.transaction, client.watches = None, []
@@ -76,11 +82,13 @@ def _discard(client: ClientState, _server: ServerInfo, _args: list[bytes]) -> Re
 
 
 def _unwatch(client: ClientState, _server: ServerInfo, _args: list[bytes]) -> Result:
+    """Answers UNWATCH by dropping all of the client's watches."""
     client.watches = []
     return "+OK"
 
 
 def _select(_state: ClientState, _server: ServerInfo, args: list[bytes]) -> Result:
+    """Answers SELECT with OK for database 0, and with an error for any other."""
     return "+OK" if args[1] == b"0" else error_line("ERR DB index is out of range: there is only database 0")
 
 
@@ -98,6 +106,7 @@ def _log_in(client: ClientState, server: ServerInfo, name: bytes, password: byte
 
 
 def _auth(client: ClientState, server: ServerInfo, args: list[bytes]) -> Result:
+    """Answers AUTH by logging in as the named user, or as the default user if none is named."""
     if len(args) > 3:
         return error_line("ERR syntax error")
     if len(args) == 2 and server.access is None:
@@ -111,12 +120,14 @@ def _auth(client: ClientState, server: ServerInfo, args: list[bytes]) -> Result:
 
 
 def _acl(client: ClientState, _server: ServerInfo, args: list[bytes]) -> Result:
+    """Answers ACL WHOAMI with the client's user name, and any other subcommand with an error."""
     if args[1].upper() == b"WHOAMI" and len(args) == 2:
         return (client.user.name if client.user is not None else DEFAULT_USER).encode()
     return error_line("ERR ACL knows WHOAMI; users and their rules are in the member's file")
 
 
 def _hello(client: ClientState, server: ServerInfo, args: list[bytes]) -> Result:
+    """Answers HELLO with the server's details, after applying the protocol version, login and name."""
     resp3, name = client.resp3, client.name
     login: tuple[bytes, bytes] | None = None
     if len(args) > 1:
@@ -175,6 +186,7 @@ def _check_name(name: bytes) -> str | None:
 
 
 def _client(client: ClientState, _server: ServerInfo, args: list[bytes]) -> Result:
+    """Runs a subcommand of CLIENT, or returns an error that lists the known subcommands."""
     subcommand = args[1].upper()
     run = _CLIENT_SUBCOMMANDS.get((subcommand, len(args)))
     if run is not None:
@@ -188,6 +200,7 @@ def _client(client: ClientState, _server: ServerInfo, args: list[bytes]) -> Resu
 
 
 def _client_setname(client: ClientState, args: list[bytes]) -> Result:
+    """Answers CLIENT SETNAME by naming the connection, or with an error if the name is invalid."""
     if (problem := _check_name(args[2])) is not None:
         return problem
     client.name = args[2]
@@ -195,6 +208,7 @@ def _client_setname(client: ClientState, args: list[bytes]) -> Result:
 
 
 def _client_setinfo(client: ClientState, args: list[bytes]) -> Result:
+    """Answers CLIENT SETINFO by storing the name or version of the client's library."""
     if (problem := _check_name(args[3])) is not None:
         return problem
     attribute = args[2].upper()
@@ -208,6 +222,7 @@ def _client_setinfo(client: ClientState, args: list[bytes]) -> Result:
 
 
 def _client_meta(client: ClientState, args: list[bytes]) -> Result:
+    """Answers CLIENT META ON or OFF, which sets whether replies name their member and term."""
     switch = args[2].upper()
     if switch not in (b"ON", b"OFF"):
         return error_line("ERR CLIENT META is ON or OFF")
@@ -236,6 +251,7 @@ _CLIENT_SUBCOMMANDS: dict[tuple[bytes, int], Callable[[ClientState, list[bytes]]
 
 
 def _command(_state: ClientState, server: ServerInfo, args: list[bytes]) -> Result:
+    """Answers COMMAND and its subcommands COUNT, LIST, INFO and DOCS for all known commands."""
     commands = {**LOCAL_COMMANDS, **server.handler.commands}
     if len(args) == 1:
         return [_describe_command(spec) for spec in commands.values()]
@@ -279,6 +295,7 @@ def _describe_command(spec: CommandSpec) -> Result:
 
 
 def _info(_state: ClientState, server: ServerInfo, args: list[bytes]) -> Result:
+    """Answers INFO with the requested sections, or all of them, as `key:value` lines."""
     requested_sections = {arg.decode("latin-1").lower() for arg in args[1:]} - {
         "all",
         "default",
@@ -304,6 +321,7 @@ _SETTINGS = {
 
 
 def _config(_state: ClientState, server: ServerInfo, args: list[bytes]) -> Result:
+    """Answers CONFIG GET with the settings that match the glob patterns. Nothing can be set."""
     if args[1].upper() != b"GET" or len(args) < 3:
         return error_line(
             "ERR CONFIG knows GET NAME ...; what a member runs with is in its configuration file"
@@ -318,6 +336,7 @@ def _config(_state: ClientState, server: ServerInfo, args: list[bytes]) -> Resul
 
 
 def _build_local_spec(name: str, arity: int, summary: str, *flags: str) -> CommandSpec:
+    """Returns the spec of a command that the server answers itself, with the flag `fast`."""
     return CommandSpec(name, arity, Kind.LOCAL, summary, ("fast", *flags))
 
 

@@ -119,6 +119,7 @@ class RespServer:
         }
 
     def _flush(self) -> None:
+        """Writes the pending replies of each connection that was marked since the last flush."""
         dirty, self._dirty = self._dirty, []
         for connection in dirty:
             connection.flush()

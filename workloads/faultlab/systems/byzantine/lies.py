@@ -75,6 +75,7 @@ class Member(Witness):
         return Ready(state, messages, events)
 
     def _update_lie(self) -> None:
+        """Adopts the lie from the settings or else from the fault, and emits an event if it has changed."""
         lie = self._permanent_lie or self._switch.current()
         if lie != self._lie:
             self._lie, self._lying_since = lie, self._ticks

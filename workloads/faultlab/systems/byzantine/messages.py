@@ -40,6 +40,7 @@ class Signed(msgspec.Struct, frozen=True, array_like=True):
 
     @property
     def _about(self) -> str:
+        """The statement's value as text. For a VIEW-CHANGE, the prepared value and its view, if any."""
         if self.kind != "VIEW-CHANGE":
             return quote_value(self.value)
         if self.prepared_in == NEVER:

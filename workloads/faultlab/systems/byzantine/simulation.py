@@ -46,6 +46,7 @@ class Invariants(Observer):
     """
 
     def configured(self, settings: Settings, rules: Mapping[str, str]) -> None:
+        """Selects the liars, and works out how many honest COMMITs could lead to a decision."""
         del rules
         self._liars, self._lie = settings.select_liars(tuple(self.members)), settings.lie
         self._signed: dict[str, list[Signed]] = {name: [] for name in self.members}
@@ -57,6 +58,7 @@ class Invariants(Observer):
         self._decided: tuple[str, bytes] | None = None
 
     def started(self, member: str, state: DurableState, life: int) -> None:
+        """Marks that a member has restarted with a prepared value and no decision."""
         del member
         if life > 1 and state.prepared and not state.committed:
             self.reached("member back while prepared")
@@ -68,6 +70,10 @@ class Invariants(Observer):
             self._check_statement(message.statement)
 
     def on_send(self, member: str, ready: Ready) -> None:
+        """Reports a violation if an honest member proves an honest member a liar.
+
+        Marks lies and suspicions as situations reached.
+        """
         if member in self._liars:
             if self._lie == "wrongValue" and any(isinstance(message, Answer) for message in ready.messages):
                 self.reached("wrong answer given")
@@ -84,6 +90,7 @@ class Invariants(Observer):
                     self.reached("silent member suspected")
 
     def durable(self, member: str, state: DurableState) -> None:
+        """Records the first honest decision, and reports a violation if an honest member's differs."""
         if not state.committed or member in self._liars:
             return
         commit = state.committed[0]
@@ -97,9 +104,14 @@ class Invariants(Observer):
             )
 
     def asked(self) -> bytes | None:
+        """Returns the value that is decided so far, or None.
+
+        A request's reply is later checked against it.
+        """
         return self._decided and self._decided[1]
 
     def replied(self, reply: Reply) -> None:
+        """Reports a violation if a client believes an undecided value, or misses an earlier decision."""
         decided = reply.remembered if reply.result is None else self.asked()
         if reply.result != decided:
             believed, truth = (
@@ -108,11 +120,17 @@ class Invariants(Observer):
             self.violated(reply.member, f"answers: a client believed {believed}, and {truth} was decided")
 
     def calm(self, states: Mapping[str, FinalState]) -> None:
+        """Reports a violation of liveness for each honest member that has not decided by the end."""
         for member, state in states.items():
             if member not in self._liars and not state.durable.committed:
                 self.violated(member, f"liveness: {member} has not decided")
 
     def _check_statement(self, statement: Signed) -> None:
+        """Records an honest member's statement.
+
+        Reports a violation if it contradicts the member's earlier statements, or prepares a rival to a value
+        that may be decided.
+        """
         member, signed = statement.member, self._signed[statement.member]
         for earlier in signed:
             if find_contradiction(earlier, statement):
@@ -144,16 +162,19 @@ class BroadcastingClient(Client):
     _members = 0
 
     def draw(self, rng: Random, number: int, last: Reply | None) -> list[bytes]:
+        """Returns a PROPOSE of a new value or, among the early requests, sometimes a CHOSEN."""
         del last
         reads = number <= _LAST_READ_NUMBER and rng.random() < 0.4
         return [b"CHOSEN"] if reads else [b"PROPOSE", b"v%d" % number]
 
     def targets(self, rng: Random, members: Sequence[str]) -> Sequence[str]:
+        """Returns all members, and remembers their number for `accepts`."""
         del rng
         self._members = len(members)
         return members
 
     def accepts(self, result: Result, results: Mapping[str, Result]) -> bool:
+        """Returns whether enough members have given this same result for the client to believe it."""
         return is_convincing(result, results.values(), self._members)
 
 

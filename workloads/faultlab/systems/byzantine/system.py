@@ -12,6 +12,7 @@ from .rules import BrokenRule
 
 
 def _check_settings(settings: Settings, group: Group) -> None:
+    """Raises ValueError if the quorum is no possible majority, or the liars do not fit the group."""
     members = len(group["member"])
     if settings.quorum and not members // 2 < settings.quorum <= members:
         raise ValueError(f"quorum is {settings.quorum}; it must be {members // 2 + 1} to {members}")

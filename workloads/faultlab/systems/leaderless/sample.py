@@ -131,6 +131,7 @@ class Sampler:
 
 
 def _sample_request(answered: _AnsweredRequest | None, now_ms: int) -> RequestSample | None:
+    """Returns a request's age, outcome and each replica's reply, or None if it is absent or too old."""
     if answered is None or now_ms - answered.at_ms > FORGET_MS:
         return None
     op, asked = answered.op, []
@@ -141,6 +142,7 @@ def _sample_request(answered: _AnsweredRequest | None, now_ms: int) -> RequestSa
 
 
 def _shorten(data: bytes | None) -> str | None:
+    """Returns the data as text, cut off with an ellipsis if it is too long. None stays None."""
     if data is None:
         return None
     return data[:MAX_TEXT_BYTES].decode(errors="replace") + ("…" if len(data) > MAX_TEXT_BYTES else "")

@@ -38,6 +38,7 @@ class User(Client):
     """
 
     def draw(self, rng: Random, number: int, last: Reply | None) -> list[bytes]:
+        """Returns a random GET, SET or DEL or, with vector clocks, an MVGET or the MVSET that follows it."""
         # Some keys are used only briefly, so that later writes do not hide a loss.
         key, value = rng.choice((*_KEYS, *[b"k%d" % (number // 8)] * 3)), b"v%d" % number
         if self.settings.versions == "lastWriterWins":
@@ -54,6 +55,7 @@ class KeyKnowledge(NamedTuple):
     values: frozenset[bytes] = frozenset()
 
     def merge(self, other: "KeyKnowledge") -> "KeyKnowledge":
+        """Returns the later of the two timestamps with the union of the values."""
         return KeyKnowledge(max(self.timestamp, other.timestamp), self.values | other.values)
 
 
@@ -61,6 +63,7 @@ class Invariants(Observer):
     """Checks what the run's settings guarantee, and marks the anomalies that they allow."""
 
     def configured(self, settings: Settings, rules: Mapping[str, str]) -> None:
+        """Works out from the quorums whether reads must overlap writes and each other."""
         del rules
         self._settings = settings
         needed = settings.copies - settings.read_quorum
@@ -73,6 +76,7 @@ class Invariants(Observer):
         self._deletes: set[int] = set()
 
     def on_receive(self, member: str, message: Message) -> None:
+        """Marks a write to a substitute, a delivered hint or a repair as a situation reached."""
         match message:
             case Put(owner=owner) if owner != member:
                 self.reached("substitute")
@@ -82,11 +86,13 @@ class Invariants(Observer):
                 self.reached("anti-entropy")
 
     def requested(self, client: int, request: list[bytes]) -> Any:
+        """Returns what has been written and read of the key so far, and records what an MVSET replaces."""
         if request[0] == b"MVSET":
             self._replaced.update(self._last_read.get(client, ()))
         return self._written[request[1]], self._read[request[1]]
 
     def replied(self, reply: Reply) -> None:
+        """Checks a read, and adds the read or acknowledged write to what is known of its key."""
         command, key, *args = reply.request
         values = reply.result[1] if command == b"MVGET" else args[1:]
         observed = KeyKnowledge(reply.version or 0, frozenset(values))
@@ -103,6 +109,7 @@ class Invariants(Observer):
         self._written[key] = self._written[key].merge(observed)
 
     def calm(self, states: Mapping[str, FinalState]) -> None:
+        """Reports a violation if a key's owners have lost a write, or differ despite anti-entropy."""
         for key, written in self._written.items():
             owners = preference_list(key, tuple(self.members))[: self._settings.copies]
             copies = [states[owner].table.get((owner, key), Row()).record for owner in owners]
@@ -116,6 +123,7 @@ class Invariants(Observer):
                 self.violated("", f"convergence: {', '.join(owners)} end with different {key.decode()}")
 
     def _check_read(self, reply: Reply, key: bytes, observed: KeyKnowledge) -> None:
+        """Marks a read that is stale or goes back, and reports a violation if the settings rule that out."""
         written, read = reply.remembered
         repair, subject = self._settings.read_repair, f"a read of {key.decode()} at {reply.member}"
         if len(observed.values) > 1:

@@ -18,6 +18,7 @@ _COMMANDS = (
 
 
 def _check_settings(settings: Settings, group: Group) -> None:
+    """Raises ValueError for too many copies, a quorum above the copies, or `sloppy` without hints."""
     if settings.copies > len(group["node"]):
         raise ValueError(f"copies is {settings.copies}, which is more than there are members")
     if max(settings.write_quorum, settings.read_quorum) > settings.copies:

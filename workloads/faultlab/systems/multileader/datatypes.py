@@ -191,12 +191,14 @@ class Item:
         return required
 
     def _list_values(self) -> list[bytes]:
+        """Returns all concurrent values with `keepBoth`, and otherwise the last writer's, unless deleted."""
         register = self.register("value")
         if self.settings.conflicts == "keepBoth":
             return _get_live_values(register)
         return _get_live_values(Register(register.versions[-1:]))  # The last writer wins.
 
     def _list_elements(self, type_: DataType) -> list[bytes]:
+        """Returns the latest live value of each register of a data type, in order of register ID."""
         registers = self.registers.get(type_, {})
         return [
             values[-1]
@@ -205,20 +207,24 @@ class Item:
         ]
 
     def _sum_counter(self) -> int:
+        """Returns the counter's value, which is the sum of the sites' own counts."""
         return sum(map(int, self._list_elements("counter")))
 
 
 def _get_live_values(register: Register) -> list[bytes]:
+    """Returns the values of a register's versions, without the deletions."""
     return [version.value for version in register.versions if version.value is not None]
 
 
 def _parse_integer(text: bytes) -> int:
+    """Parses a signed 64-bit integer, and raises CommandRefused if the text is not one."""
     if not re.fullmatch(rb"-?\d{1,19}", text) or abs(int(text)) >= 2**63:
         raise CommandRefused("-ERR value is not an integer or out of range")
     return int(text)
 
 
 def _parse_context(text: bytes) -> Clock:
+    """Decodes the context from an MVGET, which may be empty. Raises CommandRefused if it is invalid."""
     try:
         return msgspec.json.decode(text or b"{}", type=Clock)
     except (msgspec.MsgspecError, UnicodeError) as error:

@@ -37,6 +37,7 @@ class User(Client):
     """A client that uses each data type that the store's conflict setting offers."""
 
     def draw(self, rng: Random, number: int, last: Reply | None) -> list[bytes]:
+        """Returns a random request among those that the store's conflict setting supports."""
         # Some keys are used only briefly, so that later writes do not hide a loss.
         key, value = rng.choice((b"a", b"b", b"d", b"k%d" % (number // 8))), b"v%d" % number
         if self.settings.conflicts == "keepBoth":
@@ -55,6 +56,7 @@ class Invariants(Observer):
     """Checks what the run's settings guarantee, and marks the anomalies that they allow."""
 
     def configured(self, settings: Settings, rules: Mapping[str, str]) -> None:
+        """Stores the settings, and starts empty records of what the sites show and the clients request."""
         del rules
         self._settings = settings
         self._shown: dict[str, frozenset[Fact]] = dict.fromkeys(self.members, frozenset())
@@ -70,6 +72,7 @@ class Invariants(Observer):
         self._acknowledged: list[Reply] = []
 
     def on_receive(self, member: str, message: Message) -> None:
+        """Records the causes of a client's write, and marks a batch that is repeated or comes too early."""
         match message:
             case Request(command="SET" | "MVSET" | "RPUSH", args=args):
                 self._causes[args[-1]] = self._implied[member]
@@ -82,18 +85,21 @@ class Invariants(Observer):
                     self.reached("arrived before its cause")
 
     def on_send(self, member: str, ready: Ready) -> None:
+        """Records how far a site has applied the others' writes, and marks a conflict that it reports."""
         if durable := ready.state:
             self._applied[member], self._positions[member] = durable.applied, durable.positions  # type: ignore[attr-defined]
         if any(event.type == "Conflicts" for event in ready.events):
             self.reached("conflict")
 
     def requested(self, client: int, request: list[bytes]) -> Any:
+        """Counts a request, and returns what each site has shown and implied so far, to check the reply."""
         if request[0] == b"MVSET":
             self._replaced.update(self._last_read[client])
         self._requested[tuple(request)] += 1
         return dict(self._shown), dict(self._implied)
 
     def replied(self, reply: Reply) -> None:
+        """Checks a read or records an acknowledged write, and adds it to what the site has shown."""
         command, key, *args = reply.request
         values = args[-1:]
         if command in (b"GET", b"MVGET", b"LRANGE"):
@@ -110,6 +116,7 @@ class Invariants(Observer):
         self._implied[reply.member] |= facts.union(*(self._causes.get(value, ()) for value in values))
 
     def _check_read(self, reply: Reply, values: list[bytes]) -> None:
+        """Reports a read that misses what its site has shown or, with causal delivery, a cause of that."""
         command, key = reply.request[:2]
         if command == b"MVGET":
             if len(values) > 1:
@@ -136,6 +143,7 @@ class Invariants(Observer):
             self.reached("effect before cause")
 
     def calm(self, states: Mapping[str, FinalState]) -> None:
+        """Reports a violation if the sites differ at the end, or an acknowledged write left no trace."""
         copies: dict[str, dict[Any, Register]] = {}
         for site, state in states.items():
             copies[site] = {name: row for name, row in state.table.items() if isinstance(row, Register)}
@@ -154,6 +162,7 @@ class Invariants(Observer):
                 return
 
     def _check_counter(self, item: Item) -> None:
+        """Reports a counter above the increments requested or, with `merge`, below those acknowledged."""
         result: Any = item.read("GET", [])[0]
         total, acknowledged = (
             int(result or 0),
@@ -169,6 +178,7 @@ class Invariants(Observer):
             self.reached("increment lost")
 
     def _is_lost(self, write: Reply, item: Item) -> bool:
+        """Returns whether the final item lacks an acknowledged write that nothing replaced or removed."""
         command, key, value = write.request[0], write.request[1], write.request[-1]
         stored: Any
         match command:

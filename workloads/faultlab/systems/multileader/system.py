@@ -25,6 +25,7 @@ _COMMANDS = {
 
 
 def _define_command(name: str, arity: int, summary: str) -> Command:
+    """Returns a read or write command that any site accepts, with its key as the first argument."""
     kind = Kind.READ if name in READS else Kind.WRITE
     return Command(
         CommandSpec(name.lower(), arity, kind, summary, first_key=1, last_key=1, step=1), ("site",)

@@ -94,6 +94,7 @@ class OneValue(Observer):
             )
 
     def _choose(self, member: str, value: bytes, evidence: str) -> None:
+        """Records the first chosen value, and reports a violation with `evidence` if a later one differs."""
         if self._chosen is None:
             self._chosen = value
         elif value != self._chosen:

@@ -86,6 +86,7 @@ class EventReporter:
             self._emit(REPLICA_STATE, f"has {progress.writes} writes", "checkpoint", facts=facts)
 
     def _emit_role_change(self) -> None:
+        """Emits RoleChanged for the agent's new role, and also LeaderElected if it is the leader."""
         agent = self._agent
         if agent.role == "leader":
             self._emit("RoleChanged", "is promoted", "detail", role="leader", leader=agent.name)

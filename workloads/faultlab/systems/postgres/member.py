@@ -80,6 +80,7 @@ class FailoverAgentMember:
         self._ticking: asyncio.Task[None] | None = None
 
     async def start(self) -> None:
+        """Opens the peer port and the admin port, and starts the task that ticks the agent."""
         await self._transport.start(self._listen, self._address.peer_port)
         await self._admin.start(self._listen, self._address.admin_port)
         self._ticking = asyncio.create_task(self._run())
@@ -88,6 +89,7 @@ class FailoverAgentMember:
         """Does nothing: a leader that stops is replaced like one that fails."""
 
     async def stop(self) -> None:
+        """Cancels the ticks, and closes both ports and the session with the server."""
         if self._ticking is not None:
             self._ticking.cancel()
         await self._admin.stop()
@@ -95,6 +97,7 @@ class FailoverAgentMember:
         await self._server.close()
 
     async def _run(self) -> None:
+        """Ticks the agent forever, and ends the process on an unexpected exception."""
         try:
             while True:
                 await self._tick()
@@ -137,6 +140,7 @@ class FailoverAgentMember:
         return task.result() if task.done() else None
 
     async def _log_failure_of(self, call: Coroutine[Any, Any, ResultT]) -> ResultT | None:
+        """Awaits a call to the server. On an error, returns None and logs it unless it is a repeat."""
         try:
             return await call
         except (psycopg.Error, OSError) as error:
@@ -147,6 +151,7 @@ class FailoverAgentMember:
             return None
 
     def _on_frame(self, peer: str, _channel: int, payload: bytes) -> None:
+        """Passes a peer's report to the agent, unless it is malformed or not that member's own."""
         try:
             report = msgspec.msgpack.decode(payload, type=Report)
         except msgspec.DecodeError as error:
@@ -156,11 +161,13 @@ class FailoverAgentMember:
             self._agent.receive_report(report, time.monotonic())
 
     async def _handle_fenced(self, body: bytes) -> tuple[int, msgspec.Struct]:
+        """Tells the agent that the fence in the request's body is complete, and echoes the fence."""
         fence = msgspec.json.decode(body, type=Fence)
         self._agent.confirm_fence(fence)
         return 200, fence
 
     def _read_state(self) -> DurableState:
+        """Returns the agent's saved state, or a new state. Raises _DamagedStateError if it is unreadable."""
         try:
             return msgspec.json.decode(self._state_file.read_bytes(), type=DurableState)
         except FileNotFoundError:
@@ -171,6 +178,7 @@ class FailoverAgentMember:
             ) from error
 
     def status(self) -> FailoverAgentStatus:
+        """Returns the agent's role, term, leader and fence, with the server's position in its log."""
         return FailoverAgentStatus(
             system="postgres",
             cluster=self._config.cluster,
@@ -188,6 +196,7 @@ class FailoverAgentMember:
         )
 
     def not_ready(self) -> str | None:
+        """Returns why the member is not ready, or None if its server leads or streams from the leader."""
         if self._observed is None:
             return "the server is not running"
         if self._agent.leader is None:
@@ -197,6 +206,7 @@ class FailoverAgentMember:
         return None
 
     async def metrics(self) -> bytes:
+        """Returns the number of connected peers in Prometheus's text format."""
         connected = sum(link.connected for link in self._transport.links.values())
         gauges = {"peers_connected": ("Peers that this member has a connection to.", connected)}
         return metrics.render(gauges, {}, {})

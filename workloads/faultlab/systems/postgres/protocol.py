@@ -74,6 +74,7 @@ def is_prefix(server: Server, history: History) -> bool:
 
 
 def _get_settled_positions(peers: list[Report]) -> dict[str, tuple[int, int]]:
+    """Returns the log position of each peer whose server is running and settled, by member."""
     return {peer.member: peer.server.position for peer in peers if peer.server and peer.server.settled}
 
 
@@ -144,6 +145,7 @@ class FailoverAgent:
         return None
 
     def report(self, now: float) -> Report:
+        """Returns the report for the peers: this member's role, durable state and server at `now`."""
         silence_s = now - self._backed_at
         return Report(
             self.name, self.role, self.durable, self._server, self._empty, silence_s, now, self._echo
@@ -152,6 +154,10 @@ class FailoverAgent:
     # A replica follows the latest leader that it hears. Without one it votes, or campaigns.
 
     def _step_replica(self, now: float, peers: list[Report]) -> Action | None:
+        """Follows the latest leader, or else backs a candidate or seeks a leader.
+
+        Returns the server's next action, or None.
+        """
         leaders = [peer for peer in peers if peer.role == "leader" and peer.kept.term >= self.durable.term]
         if leaders:
             leader = max(leaders, key=lambda peer: (peer.kept.term, peer.member))
@@ -267,11 +273,15 @@ class FailoverAgent:
         )
 
     def _promise(self, term: int, member: str) -> None:
+        """Records in the durable state that this member backs `member` in `term`, and adds it to the
+        suspects.
+        """
         self.durable = DurableState(term, member, tuple(sorted({*self.durable.suspects, member})))
 
     # A candidate collects votes, waits for the fencing, and promotes its server.
 
     def _campaign(self, now: float, server: Server, peers: list[Report], *, unopposed: bool) -> None:
+        """Becomes a candidate in a term above all known terms. If `unopposed`, wins without votes."""
         terms = [self.durable.term]
         terms += [epoch.term for epoch in server.history]
         terms += [peer.kept.term for peer in peers]
@@ -282,6 +292,7 @@ class FailoverAgent:
         self._won = self._build_next_history(server) if unopposed else None
 
     def _step_candidate(self, server: Server, peers: list[Report]) -> Action | None:
+        """Waits for enough votes and for any fence, then returns Promote, and leads once it is primary."""
         if self._won is None:
             voters = [peer for peer in peers if self._is_backing(peer.kept, self.name, self.durable.term)]
             if 1 + len(voters) < votes_needed(len(self._members), self._settings.acks):
@@ -300,6 +311,7 @@ class FailoverAgent:
         return None
 
     def _build_next_history(self, server: Server) -> History:
+        """Returns the server's history with a new epoch of this member, from its current log position."""
         return (*server.written, Epoch(self.durable.term, self.name, server.lsn))
 
     def _renew_lease(self, now: float) -> bool:
@@ -316,10 +328,12 @@ class FailoverAgent:
         return now < self.lease_until
 
     def _resign(self, now: float, reason: str) -> None:
+        """Becomes a replica with no leader, lease or fence, and records the reason."""
         self.role, self.leader, self.resigned_because = "replica", None, reason
         self.lease_until, self._backed_at = -math.inf, now
         self.fence = self._won = None
 
     @staticmethod
     def _is_backing(durable: DurableState, member: str, term: int) -> bool:
+        """Returns whether a durable state backs the given member in exactly the given term."""
         return (durable.term, durable.backs) == (term, member)

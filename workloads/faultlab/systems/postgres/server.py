@@ -76,6 +76,7 @@ class LocalServer:
 
     @property
     def empty(self) -> bool:
+        """Whether the member has neither a data directory nor a new copy of one."""
         return not self._data.with_suffix(".new").exists() and not self._data.exists()
 
     @property
@@ -134,6 +135,7 @@ class LocalServer:
                 await self._execute("SELECT pg_promote(wait => false) WHERE pg_is_in_recovery()")
 
     async def close(self) -> None:
+        """Closes the agent's session with the server, if any. The server keeps running."""
         session, self._session, self._idle_since = self._session, None, None
         if session is not None:
             await session.close()
@@ -150,6 +152,7 @@ class LocalServer:
         return received <= lsn or time.monotonic() - self._idle_since[1] > 2 * self._retry_s
 
     def _build_conninfo(self, leader: PeerAddress) -> str:
+        """Returns the connection string with which this server replicates from the leader."""
         # Without the timeout, a connection attempt during a partition would outlast the partition.
         return make_conninfo(
             host=leader.host,
@@ -160,20 +163,24 @@ class LocalServer:
         )
 
     def _slot_name(self, member: str, history: History) -> str:
+        """Returns the name of a member's replication slot in the latest term of the history."""
         return f"member_{list(self._members).index(member)}_term_{history[-1].term}"
 
     async def _reconcile_slots(self, history: History) -> None:
+        """Creates the other members' replication slots for the latest term, and drops outdated slots."""
         slots = [self._slot_name(name, history) for name in self._members if name != self._member.name]
         await self._execute(_DROP_SLOTS, slots)
         await self._execute(_CREATE_SLOTS, slots)
         self._slots_due = time.monotonic() + _SLOTS_EVERY_S
 
     async def _configure(self, **settings: str) -> None:
+        """Sets the server's settings with ALTER SYSTEM, and reloads its configuration."""
         for name, value in settings.items():
             await self._execute(sql.SQL("ALTER SYSTEM SET {} = {}").format(sql.Identifier(name), value))
         await self._execute("SELECT pg_reload_conf()")
 
     async def _execute(self, statement: str | sql.Composed, *values: object) -> psycopg.AsyncCursor[Any]:
+        """Runs a statement on the local server, and first opens a session if none is open."""
         if self._session is None or self._session.closed:
             self._idle_since = None
             self._session = await psycopg.AsyncConnection.connect(
@@ -186,16 +193,19 @@ class LocalServer:
         return await self._session.execute(statement, values or None)
 
     def _write_order(self, order: str) -> None:
+        """Writes an order for `server.sh` to the `order` file, unless an order is there already."""
         if not (self._run_dir / "order").exists():
             _replace_text(self._run_dir / "order", f"{order}\n")
 
     def _read_history(self) -> History:
+        """Returns the history of epochs from its file, or an empty history if there is no file."""
         try:
             return msgspec.json.decode(self._history_file.read_bytes(), type=History)
         except FileNotFoundError:
             return ()
 
     def _store_history(self, history: History) -> None:
+        """Saves the history of epochs to its file, unless the file has that history already."""
         if history != self._read_history():
             store_json(self._history_file, history)
 
@@ -206,6 +216,7 @@ def store_json(path: Path, value: object) -> None:
 
 
 def _replace_text(path: Path, text: str) -> None:
+    """Replaces a file's content atomically through a temporary file, without syncing it."""
     temporary = path.with_suffix(".tmp")
     temporary.write_text(text)
     temporary.replace(path)

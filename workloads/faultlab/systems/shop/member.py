@@ -58,6 +58,7 @@ class Member(ProtocolRole[DurableState]):
         self._idle_polls: dict[str, int] = {}
 
     def step(self, message: Message) -> None:
+        """Wakes the task that awaits a result or reply, or calls the message's handler, then runs tasks."""
         if isinstance(message, CallResult):
             self.tasks.wake(("call", message.number), message)
         elif isinstance(message, Reply):
@@ -69,6 +70,7 @@ class Member(ProtocolRole[DurableState]):
         self.tasks.run()
 
     def tick(self) -> None:
+        """Advances the tasks' timers, runs the tasks, and emits a summary of the work when one is due."""
         self.tasks.tick()
         self.tasks.run()
         if work := self.work.tick():
@@ -76,6 +78,7 @@ class Member(ProtocolRole[DurableState]):
             self.emit("Worked", "reports its latest steps and messages", facts=work, weight="detail")
 
     def why_not_ready(self, reachable: Set[str]) -> str | None:
+        """Returns what the member still waits for, or which peers it has never reached, or else None."""
         if self.waits_for:
             return f"waits for {' and '.join(sorted(self.waits_for))}"
         # Only at the start: a shop that has lost a member still serves.
@@ -151,9 +154,11 @@ class Member(ProtocolRole[DurableState]):
             await self.tasks.sleep(self.settings.poll_ms)
 
     async def _is_idle(self) -> bool:
+        """Returns whether the member waits for nothing, and all its pollers have been idle for a while."""
         return not self.waits_for and all(polls >= _IDLE_POLLS for polls in self._idle_polls.values())
 
     async def _serve(self, request: Ask) -> None:
+        """Runs the procedure that another member asks for, and replies unless it raises Unavailable."""
         try:
             value = await self._procedures[request.procedure](*request.arguments)
         except Unavailable:

@@ -69,6 +69,7 @@ class Invariants(Observer):
     """Collects the replies that customers got, and audits the books at the end."""
 
     def configured(self, settings: Any, rules: Mapping[str, str]) -> None:
+        """Stores the shop's settings, and starts empty records of replies and of gaps in the logs."""
         del rules
         self._settings: Settings = settings
         self._replies: dict[str, list[ReportedState]] = defaultdict(list)
@@ -76,12 +77,14 @@ class Invariants(Observer):
         """The members that have finished a message of their log, and not all earlier ones."""
 
     def started(self, member: str, durable: Any, life: int) -> None:
+        """Marks that a member has restarted while it had a gap among its finished messages."""
         del durable, life
         if member in self._with_gap:
             self._with_gap.remove(member)
             self.reached("crash with a gap")
 
     def on_send(self, member: str, ready: Ready) -> None:
+        """Tracks gaps among a member's finished messages, and marks the situations that its events show."""
         for message in ready.messages:
             self._note_gap(member, message)
         for event in ready.events:
@@ -104,6 +107,10 @@ class Invariants(Observer):
                 self._with_gap.discard(member)
 
     def replied(self, reply: Reply) -> None:
+        """Records the order states that a customer was told.
+
+        With `wait_for_position`, reports a violation if a read lacks the customer's own order.
+        """
         command, customer, *arguments = (word.decode() for word in reply.request)
         if command != "ORDERS":
             if reply.result != b"declined":
@@ -115,6 +122,7 @@ class Invariants(Observer):
             self.violated(reply.member, f"ownOrdersSeen: {customer} does not see {arguments[0]}")
 
     def calm(self, states: Mapping[str, FinalState]) -> None:
+        """Audits the books at the end, and reports transactions still prepared and the first broken rule."""
         databases: dict[str, Any] = {service: states[f"{service}-db-0"].fake for service in SERVICES}
         for service, database in databases.items():
             for name in database.prepared:
@@ -188,6 +196,7 @@ class Customer(Client):
         self._placed: list[tuple[bytes, bytes]] = []
 
     def draw(self, rng: Random, number: int, last: Reply | None) -> list[bytes]:
+        """Returns a random new order, a read of the order just placed, or a cancellation of the oldest."""
         if last is not None and last.request[0] == b"ORDER" and last.result != b"rejected":
             self._placed.append((last.request[1], last.request[2]))
             if rng.random() < 0.3:

@@ -53,6 +53,7 @@ class Storefront:
         member.on(Request, self._serve)
 
     async def _serve(self, request: Request) -> None:
+        """Validates the arguments of a customer's request, runs it, and answers with a result or error."""
         result: bytes | str = "-ERR write each argument with at most 80 letters, digits and _.:-"
         if all(map(_NAME.fullmatch, request.args)):
             try:
@@ -64,6 +65,7 @@ class Storefront:
         self._member.send(request.sender, Answer, result)
 
     async def _handle_order(self, *arguments: str) -> bytes | str:
+        """Validates the item and units of an ORDER, places the order, and returns the reply."""
         customer, name, item, units = arguments
         if item not in PRICES:
             return f"-ERR there is no {item}; the shop has {', '.join(PRICES)}"
@@ -72,6 +74,7 @@ class Storefront:
         return _format_reply(await self._transactions.place(Order(name, customer, item, int(units))))
 
     async def _cancel(self, *arguments: str) -> bytes | str:
+        """Cancels a customer's order, and returns the reply. An order that is not found is too late."""
         customer, name = arguments
         rows = await self._database.query(FIND, id=name, customer=customer)
         return _format_reply(await self._transactions.cancel(Order(*rows[0])) if rows else TOO_LATE)
@@ -107,6 +110,7 @@ class Storefront:
         return msgspec.json.encode(combine_books(found, projected))
 
     async def _find_busy(self) -> str | None:
+        """Asks each service, coordinator and projector, and returns the first that is not idle, or None."""
         for role in (*SERVICES, "coordinator", "projector"):
             for name in self._member.group[role]:
                 if not await self._member.call_procedure(name, "idle"):
@@ -137,4 +141,5 @@ def combine_books(services: dict[str, Any], projectors: dict[str, Any]) -> Books
 
 
 def _format_reply(result: str) -> bytes | str:
+    """Returns the customer's reply for a result. Any unknown result becomes a TRYAGAIN error."""
     return _REPLIES.get(result, "-TRYAGAIN the transaction was aborted; nothing happened")

@@ -43,6 +43,7 @@ _COMPONENTS: Final = {
 
 
 def get_service(role: str, settings: Settings) -> Service:
+    """Returns the definition of a role's service. For `orders`, the settings choose events or rows."""
     orders = EVENT_SOURCED if settings.orders == "eventSourced" else ROWS
     return next(service for service in (orders, INVENTORY, PAYMENTS, SHIPPING) if service.name == role)
 
@@ -63,6 +64,7 @@ def add_role(member: Member, role: str) -> None:
 
 
 def _assemble(role: str, context: MemberContext, durable: DurableState) -> Member:
+    """Creates a member with the components of its role, and starts its tasks."""
     member = Member(context, durable)
     add_role(member, role)
     member.tasks.run()
@@ -70,6 +72,7 @@ def _assemble(role: str, context: MemberContext, durable: DurableState) -> Membe
 
 
 def _check_settings(settings: Settings, group: Group) -> None:
+    """Raises ValueError if the members' roles do not fit the settings, or the settings conflict."""
     is_saga = settings.transactions == "saga"
     needed = {"coordinator": settings.has_coordinator, "broker": is_saga, "projector": settings.read_model}
     for role, is_needed in needed.items():
@@ -85,22 +88,26 @@ def _check_settings(settings: Settings, group: Group) -> None:
 
 
 def _create_postgres_driver(server: GroupMember) -> Driver:
+    """Returns the driver of a PostgreSQL server, and imports its library only now."""
     from .servers.postgres import Postgres
 
     return Postgres(server)
 
 
 def _create_rabbitmq_driver(server: GroupMember) -> Driver:
+    """Returns the driver of a RabbitMQ server, and imports its library only now."""
     from .servers.rabbitmq import RabbitMQ
 
     return RabbitMQ(server)
 
 
 def _define_command(name: str, arity: int, kind: Kind, summary: str) -> tuple[str, Command]:
+    """Returns the upper-case name and the definition of a command that the orders service accepts."""
     return name.upper(), Command(CommandSpec(name, arity, kind, summary), ("orders",))
 
 
 def _list_action_failpoints() -> list[str]:
+    """Returns the names of the failpoints before each step's action and before its compensation."""
     names: list[str] = []
     for step in STEPS:
         names += [failpoint_before(step.action), failpoint_before(step.compensation)]

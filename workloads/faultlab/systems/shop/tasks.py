@@ -47,6 +47,7 @@ class Tasks:
         return await _Wait(key, timeout_ms)
 
     async def sleep(self, duration_ms: int) -> None:
+        """Suspends the calling task for a duration, which is measured in the member's ticks."""
         await _Wait(object(), duration_ms)
 
     def wake(self, key: Hashable, value: Any = True) -> None:
@@ -55,6 +56,7 @@ class Tasks:
             self._resume(wait, value)
 
     def tick(self) -> None:
+        """Advances the time by one tick, and makes each task whose wait has timed out runnable."""
         self.now_ms += TICK_MS
         while self._timers and self._timers[0][0] <= self.now_ms:
             wait = heapq.heappop(self._timers)[2]
@@ -88,6 +90,7 @@ class Tasks:
                 task.close()
 
     def _resume(self, wait: _Wait, value: Any) -> None:
+        """Makes a waiting task runnable, with `value` as the result of its wait."""
         assert wait.task is not None
         self._runnable.append((wait.task, value))
         wait.task = None

@@ -26,6 +26,7 @@ class WorkLog:
         self._reset()
 
     def _reset(self) -> None:
+        """Clears the steps and counts, to begin the next summary."""
         self._steps: list[Progress] = []
         self._published = Counter[str]()
         self._skipped = self._taken = self._ticks = self._waiting_ticks = 0

@@ -38,6 +38,7 @@ class _ClockHarness(Harness):
 
     @classmethod
     def schedule(cls, rng: Random) -> list[Move]:
+        """Returns 20 random moves, in each of which a process works, sends or receives."""
         moves: list[Move] = []
         for kind in rng.choices(("work", "send", "receive"), (1, 3, 4), k=20):
             member, other = rng.sample(_NAMES, 2)
@@ -45,6 +46,7 @@ class _ClockHarness(Harness):
         return moves
 
     def play(self, move: Move) -> None:
+        """Lets a process work, send or receive, and checks the new event. Skips a receive with no message."""
         member, clocks = move.member, self.clocks[move.member]
         waiting = [pending for pending in self._in_flight if pending[0] == member]
         if move.kind == "work":
@@ -67,6 +69,7 @@ class _ClockHarness(Harness):
         self.end_step(f"{member} {action}. That is event {event.name}, with {self.format_time(event.stamp)}.")
 
     def describe_members(self) -> list[Member]:
+        """Returns the processes for the diagram, each with its logical time as the caption."""
         return [
             Member(name=name, role="process", caption=self.format_time(self.clocks[name].now()))
             for name in _NAMES
@@ -81,6 +84,7 @@ class _ClockHarness(Harness):
         raise NotImplementedError
 
     def _record(self, member: str) -> _Event:
+        """Adds and returns an event with the member's current stamp and all the events that led to it."""
         stamp = self.clocks[member].now()
         event = _Event(f"{member.lower()}{stamp.step}", stamp, self._pasts[member])
         self._pasts[member] |= {event.name}
@@ -92,9 +96,11 @@ class LamportClocks(_ClockHarness):
     """Lamport, "Time, Clocks, and the Ordering of Events in a Distributed System", 1978."""
 
     def format_time(self, stamp: Stamp) -> str:
+        """Returns the stamp's Lamport time, such as `time 3`."""
         return f"time {stamp.lamport}"
 
     def check(self, event: _Event) -> None:
+        """Reports a violation unless the event's Lamport time is one more than that of its latest cause."""
         if not event.causes:
             return
         causes = [earlier for earlier in self.events if earlier.name in event.causes]
@@ -112,9 +118,11 @@ class VectorClocks(_ClockHarness):
     """Fidge 1988; Mattern 1989."""
 
     def format_time(self, stamp: Stamp) -> str:
+        """Returns the stamp's vector, such as `{A:2 B:1}`."""
         return "{" + " ".join(f"{host}:{count}" for host, count in sorted(stamp.vector.items())) + "}"
 
     def check(self, event: _Event) -> None:
+        """Checks the event's vector against the vector of every recorded event, in both directions."""
         for earlier in self.events:
             self._compare(earlier, event)
             self._compare(event, earlier)

@@ -78,6 +78,7 @@ class Harness:
 
     @property
     def is_drawing(self) -> bool:
+        """Whether this run records its steps as diagrams."""
         return self._steps is not None
 
     def begin_drawing(self) -> None:
@@ -140,6 +141,7 @@ class NetworkHarness(Harness):
         return [message for message in self.in_flight if message.sender == sender and message.to == to]
 
     def deliver(self, message: Any) -> None:
+        """Takes a message off the network, draws its arrow if drawing, and lets its receiver handle it."""
         self.in_flight = [other for other in self.in_flight if other is not message]
         if self.is_drawing:
             self.add_arrow(message.sender, message.to, self.format_label(message))

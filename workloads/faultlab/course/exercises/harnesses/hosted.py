@@ -56,13 +56,16 @@ class HostedHarness(NetworkHarness):
         return f"{CLIENT}/{self._requests}"
 
     def request(self, client: str, member: str, command: str, *args: str) -> None:
+        """Hands a client's command to a member at once, without passing through the network."""
         self.handle(Request(client, member, command, tuple(arg.encode() for arg in args)))
 
     def handle(self, message: Message) -> None:
+        """Passes a message to its receiver's protocol, and processes the protocol's output."""
         self.running[message.to].step(message)
         self.flush(message.to)
 
     def tick(self, name: str) -> None:
+        """Advances a member's protocol by one tick, and processes the protocol's output."""
         self.running[name].tick()
         self.flush(name)
 
@@ -79,6 +82,7 @@ class HostedHarness(NetworkHarness):
                 self.send(message)
 
     def send(self, message: Message) -> None:
+        """Puts a message in flight, or handles it at once if a member sends it to itself."""
         if message.to == message.sender:
             self.handle(message)
         else:

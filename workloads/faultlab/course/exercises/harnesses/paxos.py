@@ -47,6 +47,7 @@ class ThreeAcceptors(HostedHarness):
 
     @classmethod
     def schedule(cls, rng: Random) -> list[Move]:
+        """Returns three or four ballots by alternating proposers, with some accepts late or lost."""
         majority = len(cls.acceptors) // 2 + 1
         moves: list[Move] = []
         late: list[Move] = []
@@ -74,6 +75,7 @@ class ThreeAcceptors(HostedHarness):
         return moves
 
     def play(self, move: Move) -> None:
+        """Begins a ballot, or exchanges the proposer's latest Prepare or Accept with an acceptor."""
         if move.kind == "begin":
             self._begin(move.member)
             return
@@ -84,6 +86,7 @@ class ThreeAcceptors(HostedHarness):
             self.exchange(waiting[-1])
 
     def finish(self) -> None:
+        """Lets P1 propose with no rival and no loss, and raises Disaster if it gets no value chosen."""
         self.in_flight.clear()
         for _ in range(_CALM_BALLOTS):
             self._begin("P1")
@@ -95,12 +98,14 @@ class ThreeAcceptors(HostedHarness):
         )
 
     def send(self, message: Message) -> None:
+        """Sends a message, but drops every Ask, and every Accepted that is not for the ballot's proposer."""
         # Only a ballot's own proposer hears how it goes. The copies for its rival are lost.
         for_rival = isinstance(message, Accepted) and message.to != message.ballot[1]
         if not for_rival and not isinstance(message, Ask):
             super().send(message)
 
     def observe(self, name: str, ready: Ready) -> None:
+        """Counts the acceptors that have accepted each ballot, and checks the value at a majority."""
         del name
         for message in ready.messages:
             if isinstance(message, Accepted) and message.to == message.ballot[1]:
@@ -110,6 +115,7 @@ class ThreeAcceptors(HostedHarness):
                     self._on_chosen(message.value, voters)
 
     def on_answer(self, answer: Answer) -> None:
+        """Marks the proposer as having answered, and reports a violation if the answer has no value."""
         self._unanswered.discard(answer.sender)
         if answer.result is None:
             description = (
@@ -118,6 +124,7 @@ class ThreeAcceptors(HostedHarness):
             self.report_violation(_LIVENESS, description, answer.sender)
 
     def format_label(self, message: Message) -> str:
+        """Returns the text on a message's arrow, such as `prepare` with its ballot."""
         match message:
             case Prepare(ballot=ballot):
                 return f"prepare {_format_ballot(ballot)}"
@@ -132,6 +139,7 @@ class ThreeAcceptors(HostedHarness):
         return "refused"
 
     def describe_members(self) -> list[Member]:
+        """Returns each proposer with its own value, and each acceptor with what it promised and accepted."""
         members = [
             Member(name=name, role="proposer", caption=f"wants {value}", tone="main")
             for name, value in _VALUES.items()
@@ -148,6 +156,7 @@ class ThreeAcceptors(HostedHarness):
         return members
 
     def _begin(self, proposer: str) -> None:
+        """Gives a proposer a client's request if it has none, and ticks it until it begins a new ballot."""
         before = self.states[proposer].ballot
         if proposer not in self._unanswered:
             self._unanswered.add(proposer)
@@ -159,6 +168,7 @@ class ThreeAcceptors(HostedHarness):
         self.end_step(f"{proposer} begins ballot {_format_ballot(self.states[proposer].ballot)}.")
 
     def _on_chosen(self, value: bytes, voters: set[str]) -> None:
+        """Records a chosen value, and reports a violation if nobody proposed it or another was chosen."""
         if value != self._chosen:
             self.add_consequence(f"A majority has accepted {_format_value(value)}, so it is chosen.")
         if _format_value(value) not in _VALUES.values():
@@ -196,4 +206,5 @@ def _format_ballot(ballot: Ballot) -> str:
 
 
 def _format_value(value: bytes) -> str:
+    """Returns the first 20 bytes of a value as printable text, without quotes."""
     return repr(value[:20])[2:-1]

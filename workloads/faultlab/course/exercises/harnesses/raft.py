@@ -49,6 +49,7 @@ class _RaftHarness(NetworkHarness):
         self._down = ""
 
     def play(self, move: Move) -> None:
+        """Plays one move: a member campaigns, asks for a vote, writes, replicates or crashes."""
         name, core = move.member, self._cores[move.member]
         if move.kind == "stand":
             self._campaign(name, overtakes=bool(move.number))
@@ -66,6 +67,7 @@ class _RaftHarness(NetworkHarness):
             self.end_step(f"{name} crashes, and stays down.")
 
     def finish(self) -> None:
+        """Raises Disaster unless the members that are up can elect a leader and commit a write."""
         up = [name for name in _NAMES if name != self._down]
         for name in up:
             others = [other for other in up if other != name]
@@ -87,10 +89,12 @@ class _RaftHarness(NetworkHarness):
             )
 
     def handle(self, message: Message) -> None:
+        """Passes a message to its receiver's Raft core, and processes the core's output."""
         self._cores[message.to].step(message)
         self._flush(message.to)
 
     def format_label(self, message: Message) -> str:
+        """Returns the text on a message's arrow, such as `vote for me in term 2?`."""
         match message:
             case VoteRequest(term=term):
                 return f"vote for me in term {term}?"
@@ -103,6 +107,10 @@ class _RaftHarness(NetworkHarness):
         return "refused"
 
     def describe_members(self) -> list[Member]:
+        """Returns each member with its role, its term and the terms in its log.
+
+        `|` marks the commit index.
+        """
         members: list[Member] = []
         for name, core in self._cores.items():
             terms = [str(entry.term) for entry in self._logs[name]]
@@ -121,6 +129,7 @@ class _RaftHarness(NetworkHarness):
         return members
 
     def _start(self, name: str) -> Raft:
+        """Returns a new Raft core for a member, with the member's saved hard state and log."""
         config = CoreConfig(
             id=name,
             election_ticks=_ELECTION_TICKS,
@@ -149,6 +158,7 @@ class _RaftHarness(NetworkHarness):
         self.end_step(f"{name} {action} and stands for election in term {term}.")
 
     def _write(self, leader: str) -> int:
+        """Appends a client's write to the leader's log as one step, and returns the entry's index."""
         index, _ = self._cores[leader].propose([b"write"])
         self._flush(leader)
         self.end_step(f"A client writes, and {leader} appends that to its own log as entry {index}.")
@@ -200,6 +210,7 @@ class _RaftHarness(NetworkHarness):
             self.add_consequence(f"{name} commits up to entry {len(self._committed)}.")
 
     def _on_elected(self, name: str, term: int) -> None:
+        """Reports a violation if the term has another leader, or the new leader lacks a committed entry."""
         self.add_consequence(f"{name} is leader, and appends an empty entry.")
         if (first := self._leaders.setdefault(term, name)) != name:
             self.report_violation(
@@ -215,6 +226,7 @@ class _RaftHarness(NetworkHarness):
                 )
 
     def _on_committed(self, name: str, entry: Entry) -> None:
+        """Records the first commit of an index, and reports a violation if no majority has the entry."""
         if entry.index not in self._committed:
             self._committed[entry.index] = entry, self._cores[name].term
             if sum(entry in log for log in self._logs.values()) <= len(_NAMES) // 2:
@@ -230,6 +242,7 @@ class Elections(_RaftHarness):
 
     @classmethod
     def schedule(cls, rng: Random) -> list[Move]:
+        """Returns random moves in which two members campaign and write in turns, followed by a crash."""
         first, second, third = rng.sample(_NAMES, 3)
         moves: list[Move] = []
         if rng.random() < 0.15:
@@ -260,6 +273,7 @@ class Commits(_RaftHarness):
 
     @classmethod
     def schedule(cls, rng: Random) -> list[Move]:
+        """Returns four rounds in which two rivals campaign in turns and may replicate, then a crash."""
         *rivals, third = rng.sample(_NAMES, 3)
         moves: list[Move] = []
         for round_number in range(4):

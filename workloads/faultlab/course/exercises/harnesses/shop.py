@@ -38,6 +38,7 @@ class _ShopHarness(HostedHarness):
         self._pending: list[Message] = []
 
     def send(self, message: Message) -> None:
+        """Puts the messages of two-phase commit in flight, and queues all others for `drain_pending`."""
         if isinstance(message, Prepare | Vote | Decision):
             self.in_flight.append(message)
         else:
@@ -60,10 +61,12 @@ class _ShopHarness(HostedHarness):
         return call.returned(self.servers[call.to].execute(call.sender, call.command))
 
     def handle(self, message: Message) -> None:
+        """Passes a message to its receiver, and then processes all the pending messages."""
         super().handle(message)
         self.drain_pending()
 
     def query(self, service: str, text: str) -> list[tuple[Any, ...]]:
+        """Runs an SQL query on a service's fake database, and returns the rows."""
         return list(self.servers[f"{service}-db"].execute("world", Transaction([Sql(text)])).rows)
 
 
@@ -89,11 +92,13 @@ class TwoPhaseCommit(_ShopHarness):
 
     @classmethod
     def schedule(cls, rng: Random) -> list[Move]:
+        """Returns one random order, followed by the loss of the Prepare to none, one or all services."""
         moves = [Move("order", number=rng.choice((0, 0, 0, 1, 2, 3)))]
         unreached = rng.sample(SERVICES, rng.choice((0, 0, 1, 1, 1, 4)))
         return moves + [Move("lose", service) for service in unreached]
 
     def play(self, move: Move) -> None:
+        """Places Ann's order, or drops the coordinator's waiting message to one service."""
         if move.kind == "order":
             (item, units), self._ordered = self._ORDERS[move.number], True
             self.add_arrow(CLIENT, "orders", "order")
@@ -106,6 +111,7 @@ class TwoPhaseCommit(_ShopHarness):
             self.end_step(f"The coordinator's “prepare” to {move.member} is lost.")
 
     def finish(self) -> None:
+        """Runs the order to its end. Raises Disaster if it is not atomic, or aborts though all voted yes."""
         if not self._ordered:
             return
         self.deliver_all()
@@ -133,6 +139,7 @@ class TwoPhaseCommit(_ShopHarness):
             )
 
     def send(self, message: Message) -> None:
+        """Sends a message, and records each vote and the coordinator's first decision."""
         if isinstance(message, Vote):
             self._votes[message.sender] = message.refusal is None
         elif isinstance(message, Decision) and not self._decision:
@@ -141,9 +148,11 @@ class TwoPhaseCommit(_ShopHarness):
         super().send(message)
 
     def on_answer(self, answer: Answer) -> None:
+        """Records the result that the client gets for its order."""
         self._client_result = answer.result
 
     def format_label(self, message: Message) -> str:
+        """Returns the text on a message's arrow: `prepare`, `yes`, `no`, `commit` or `abort`."""
         if isinstance(message, Vote):
             return "yes" if message.refusal is None else "no"
         if isinstance(message, Decision):
@@ -151,6 +160,7 @@ class TwoPhaseCommit(_ShopHarness):
         return "prepare"
 
     def describe_members(self) -> list[Member]:
+        """Returns the coordinator with its decision, each service with its vote or commit, and the client."""
         members = [Member(name="coordinator", role="coordinator", caption=self._decision, tone="main")]
         for service in SERVICES:
             vote = {None: "", True: "voted yes", False: "voted no"}[self._votes.get(service)]
@@ -164,6 +174,7 @@ class TwoPhaseCommit(_ShopHarness):
         return [*members, Member(name=CLIENT, role="client")]
 
     def _has_committed(self, service: str) -> bool:
+        """Returns whether the service's database shows a committed row for the order."""
         return bool(self.query(service, f"SELECT 1 FROM {'orders' if service == 'orders' else 'ledger'}"))
 
 
@@ -186,6 +197,7 @@ class IdempotentConsumer(_ShopHarness):
 
     @classmethod
     def schedule(cls, rng: Random) -> list[Move]:
+        """Returns five random charges and refunds of two orders, some with a crash of the service."""
         return [
             Move(
                 rng.choice(("charge", "charge", "refund")),
@@ -196,6 +208,7 @@ class IdempotentConsumer(_ShopHarness):
         ]
 
     def play(self, move: Move) -> None:
+        """Delivers a charge or refund, again after a crash, and raises Disaster if the ledger is wrong."""
         action, order = move.kind, move.member
         if action == "refund" and (order, "charge") not in self._sent:
             return
@@ -219,6 +232,7 @@ class IdempotentConsumer(_ShopHarness):
         self._check_account()
 
     def execute(self, call: Call) -> Message | None:
+        """Runs a call on a fake server, and crashes the service where the move says. Returns None if down."""
         if self._is_down:
             return None
         if self._transactions_left is None:
@@ -235,6 +249,7 @@ class IdempotentConsumer(_ShopHarness):
         return result
 
     def describe_members(self) -> list[Member]:
+        """Returns the broker, the payments service, and the database with its charges and refunds."""
         ledger = self._read_ledger()
         count = Counter(effect for _, effect in ledger.elements())
         return [
@@ -255,6 +270,7 @@ class IdempotentConsumer(_ShopHarness):
             raise Disaster(_ALL_EFFECTS, description, "database")
 
     def _crash(self, when: str) -> None:
+        """Marks the payments service as down, and adds the crash to the narration."""
         self._is_down = True
         self.add_consequence(f"The service crashes {when}.")
 
@@ -283,4 +299,5 @@ class IdempotentConsumer(_ShopHarness):
         self.end_step(text)
 
     def _read_ledger(self) -> Counter[tuple[Any, ...]]:
+        """Returns how often each pair of order ID and effect occurs in the ledger of the payments service."""
         return Counter(self.query("payments", "SELECT id, effect FROM ledger"))

@@ -40,10 +40,12 @@ class _ReplicaHarness(HostedHarness):
         super().__init__(forget, LEADERLESS, {"node": _NAMES}, settings)
 
     def copy(self, name: str) -> Record:
+        """Returns the record that a replica holds for the harness's only key."""
         record: Record = self.running[name].read(_KEY.encode())
         return record
 
     def format_label(self, message: Message) -> str:
+        """Returns the text on a message's arrow: `read`, `stored`, or the record that the message carries."""
         match message:
             case leaderless.Put(record=record):
                 return f"store {_format_record(record)}"
@@ -54,6 +56,7 @@ class _ReplicaHarness(HostedHarness):
         return "stored"
 
     def describe_members(self) -> list[Member]:
+        """Returns each replica with its copy of the key as the caption, and the client."""
         replicas = [
             Member(name=name, role="replica", caption=_format_record(self.copy(name))[:16]) for name in _NAMES
         ]
@@ -77,6 +80,7 @@ class QuorumReads(_ReplicaHarness):
 
     @classmethod
     def schedule(cls, rng: Random) -> list[Move]:
+        """Returns random writes, deletes and reads, each delivered to one or two of the other replicas."""
         moves: list[Move] = []
         for kind in rng.choices(("SET", "DEL", "GET"), (4, 1, 4), k=len(_VALUES)):
             coordinator, other, third = rng.sample(_NAMES, 3)
@@ -86,6 +90,7 @@ class QuorumReads(_ReplicaHarness):
         return moves
 
     def play(self, move: Move) -> None:
+        """Begins a client's read, write or delete, or exchanges a coordinator's latest waiting message."""
         if move.kind == "deliver":
             if waiting := self.list_waiting(move.member, move.other):
                 self.exchange(waiting[-1])
@@ -104,6 +109,7 @@ class QuorumReads(_ReplicaHarness):
             self.end_step(f"At time {self.clock_us} the client asks {move.member} to {request_text}.")
 
     def finish(self) -> None:
+        """Makes two last reads that each reach two replicas, and raises Disaster if either gets no answer."""
         self.in_flight.clear()
         self._reads.clear()
         for coordinator, other in (("A", "B"), ("C", "A")):
@@ -114,6 +120,7 @@ class QuorumReads(_ReplicaHarness):
                 raise Disaster(_AVAILABLE, description, coordinator)
 
     def on_answer(self, answer: Answer) -> None:
+        """Records an acknowledged write, or reports a violation if a read returns a stale value."""
         if answer.to in self._writes:
             self._acknowledged = max(self._acknowledged, self._writes[answer.to])
             self.add_arrow(answer.sender, CLIENT, "OK")
@@ -131,6 +138,7 @@ class QuorumReads(_ReplicaHarness):
             self.report_violation(_FRESH_READS, description, coordinator)
 
     def _read(self, coordinator: str) -> None:
+        """Begins a read at the coordinator, and records the latest write that was acknowledged before it."""
         client = self.make_client()
         self._reads[client] = coordinator, self._acknowledged
         self.add_arrow(CLIENT, coordinator, "read x")
@@ -151,6 +159,7 @@ class Convergence(_ReplicaHarness):
 
     @classmethod
     def schedule(cls, rng: Random) -> list[Move]:
+        """Returns two to four writes at random replicas, each followed by up to two deliveries."""
         moves: list[Move] = []
         for _ in range(rng.randint(2, 4)):
             moves.append(Move("write", rng.choice(_NAMES), number=rng.randint(1, 2)))
@@ -160,6 +169,7 @@ class Convergence(_ReplicaHarness):
         return moves
 
     def play(self, move: Move) -> None:
+        """Writes at a replica after advancing its clock, or exchanges its latest waiting message."""
         if move.kind == "write":
             self._clocks[move.member] += move.number
             self.clock_us, value = self._clocks[move.member], _VALUES[len(self._writes)]
@@ -173,10 +183,12 @@ class Convergence(_ReplicaHarness):
             self.exchange(waiting[-1])
 
     def send(self, message: Message) -> None:
+        """Sends a message unless it is the confirmation of a write."""
         if not isinstance(message, leaderless.Stored):  # With W = 1 nobody waits for it.
             super().send(message)
 
     def finish(self) -> None:
+        """Delivers all messages, and raises Disaster unless all replicas keep the same, latest write."""
         self.deliver_all()
         copies = {name: self.copy(name) for name in _NAMES}
         if len({tuple(copy.values) for copy in copies.values()}) > 1:
@@ -206,6 +218,7 @@ class CausalDelivery(HostedHarness):
 
     @classmethod
     def schedule(cls, rng: Random) -> list[Move]:
+        """Returns five posts at random sites, each followed by up to three deliveries."""
         moves: list[Move] = []
         for _ in range(5):
             author = rng.choice(_NAMES)
@@ -224,6 +237,7 @@ class CausalDelivery(HostedHarness):
         return moves
 
     def play(self, move: Move) -> None:
+        """Writes a post that depends on all that its site shows, or delivers the oldest or newest batch."""
         if move.kind == "post":
             post, causes = len(self._causes) + 1, set(self._visible[move.member])
             self._causes[post], self.clock_us = causes, move.number
@@ -236,6 +250,7 @@ class CausalDelivery(HostedHarness):
             self.exchange(waiting[-1 if move.number else 0])
 
     def finish(self) -> None:
+        """Delivers all messages, and raises Disaster if a site still lacks a post."""
         self.deliver_all()
         for name, visible in self._visible.items():
             if missing := self._causes.keys() - visible:
@@ -246,6 +261,7 @@ class CausalDelivery(HostedHarness):
                 )
 
     def observe(self, name: str, ready: Ready) -> None:
+        """Records the posts that a site shows, and reports a violation if a new post lacks a cause."""
         del ready
         visible = {int(key) for key, stored in self.running[name].items.items() if stored.registers}
         for post in sorted(visible - self._visible[name]):
@@ -257,6 +273,7 @@ class CausalDelivery(HostedHarness):
         self._visible[name] = visible
 
     def format_label(self, message: Any) -> str:
+        """Returns the text on a message's arrow: the posts of a batch, or else `applied`."""
         return (
             _format_posts({int(write.key) for write in message.writes})
             if isinstance(message, Batch)
@@ -264,6 +281,7 @@ class CausalDelivery(HostedHarness):
         )
 
     def describe_members(self) -> list[Member]:
+        """Returns each site with the posts that it shows as the caption."""
         return [
             Member(
                 name=name, role="site", caption=f"shows {' '.join(map(str, sorted(visible))) or 'nothing'}"
@@ -273,6 +291,7 @@ class CausalDelivery(HostedHarness):
 
 
 def _format_record(record: Record) -> str:
+    """Returns a record's last value and its timestamp, such as `deleted @3`, or `nothing` if empty."""
     if not record.versions:
         return "nothing"
     value = record.versions[-1].value
@@ -280,4 +299,5 @@ def _format_record(record: Record) -> str:
 
 
 def _format_posts(posts: set[int]) -> str:
+    """Returns the numbers of the posts as a phrase, such as `posts 1 and 2`."""
     return f"{pluralize(len(posts), 'post')} {join_names(sorted(posts))}"

@@ -17,6 +17,7 @@ class ByzantineAdapter(HostedAdapter):
         return liars
 
     def describe_member(self, name: str) -> Member:
+        """Returns a member as primary or replica, captioned as a liar or with its decision or vote."""
         protocol = self.simulation.protocols[name]
         durable = protocol.durable
         role = "primary" if protocol.primary(durable.view) == name else "replica"
@@ -29,4 +30,5 @@ class ByzantineAdapter(HostedAdapter):
         return Member(name=name, role=role, caption=f"for {votes[0]}" if votes else "")
 
     def build_panels(self) -> tuple[Panel, ...]:
+        """Returns the panels that show what each honest member received, and the quorum that it has."""
         return build_byzantine_panels(self.simulation)

@@ -51,14 +51,17 @@ class HostedAdapter(Adapter):
         return self._system.roles[role](context, durable)
 
     def check_command(self, words: Sequence[str]) -> None:
+        """Raises ExperimentError if the system has no command of that name."""
         if words[0] not in self._system.commands:
             raise ExperimentError(f"the {self._system.name} store has no command {words[0]}")
 
     def submit(self, member: str, words: Sequence[str], slot: Slot) -> None:
+        """Passes a client's command to a member, whose answer goes to `slot`. Does nothing if it is down."""
         if process := self.simulation.machines[member].process:
             request = encode_request([word.encode() for word in words])
             process.enter(process.node.submit, Kind.WRITE, request, slot)
 
     def decode_frame(self, channel: int, payload: bytes) -> Sequence[Any]:
+        """Returns the protocol messages in a frame, whatever its channel."""
         del channel
         return self._decoder.decode(payload)

@@ -26,9 +26,11 @@ class RepairObserver(Observer):
     """Keeps the members' reports of their repairs, and checks no invariant."""
 
     def configured(self, *_: object) -> None:
+        """Starts an empty list of repairs, and ignores the configuration."""
         self.repairs: list[Repairs] = []
 
     def on_send(self, member: str, ready: Ready) -> None:
+        """Collects the reports of repairs among a member's events."""
         del member
         self.repairs += [event.facts for event in ready.events if isinstance(event.facts, Repairs)]
 
@@ -58,10 +60,12 @@ class LeaderlessAdapter(HostedAdapter):
         self._tracker = QuorumTracker()
 
     def create_protocol(self, role: str, context: MemberContext, durable: Any) -> Protocol:
+        """Returns a member that also tracks the requests that it coordinates, for the panels."""
         del role
         return self._tracker.create_node(context, durable)
 
     def describe_member(self, name: str) -> Member:
+        """Returns a member with its values of the watched keys, or its number of keys if none is watched."""
         if not self._keys:
             rows = self.simulation.protocols[name].table
             return Member(name=name, role="replica", caption=format_count(len(rows), "key"))
@@ -73,9 +77,11 @@ class LeaderlessAdapter(HostedAdapter):
         return Member(name=name, role=role, caption=format_caption(values))
 
     def build_panels(self) -> tuple[Panel, ...]:
+        """Returns the panels that show the copies of the watched keys, and the latest quorums."""
         return self._tracker.build_panels(self.simulation, self._keys, clocks=self._shows_clocks)
 
     def describe_message(self, message: Message) -> MessageContent:
+        """Returns the label and description of any message. Pings and Merkle roots count as routine."""
         match message:
             case messages.Put(key=key, record=record):
                 return MessageContent(
@@ -108,6 +114,7 @@ class LeaderlessAdapter(HostedAdapter):
         return MessageContent("", "a ping", routine=True)
 
     def summarize_message(self, message: Message) -> MessageContent | None:
+        """Returns the label and description of a message about keys or repairs, or None for any other."""
         match message:
             case messages.Put(key=key, record=record):
                 value = f"{key.decode()} = {format_values(record.values)}"
@@ -133,5 +140,6 @@ class LeaderlessAdapter(HostedAdapter):
         return None
 
     def compute_facts(self) -> dict[str, Value]:
+        """Returns the facts about the members' repairs, or no facts if repairs were not observed."""
         observer = self.simulation.observer
         return compute_repair_facts(observer.repairs) if isinstance(observer, RepairObserver) else {}

@@ -28,13 +28,16 @@ class MultiLeaderAdapter(HostedAdapter):
         self._keys = keys
 
     def describe_member(self, name: str) -> Member:
+        """Returns a site as a leader, with its values of the watched keys as the caption."""
         values = {key: format_value_at(self.simulation.protocols[name], key) for key in self._keys}
         return Member(name=name, role="leader", caption=format_caption(values))
 
     def build_panels(self) -> tuple[Panel, ...]:
+        """Returns the panels that show each site's copies, and the writes that are still on their way."""
         return build_multileader_panels(self.simulation, self._keys)
 
     def summarize_message(self, message: Message) -> MessageContent | None:
+        """Describes a batch by its last write, and returns None for any other message."""
         if not isinstance(message, Batch):
             return None
         write = message.writes[-1]

@@ -23,6 +23,7 @@ class _PacedProposer(Proposer):
     """The shortest and the longest pause, in ticks."""
 
     def prepare(self) -> None:
+        """Prepares as usual, and draws the pause from `pause_ticks` if a new ballot began."""
         before = self.durable.ballot
         super().prepare()
         if self.durable.ballot != before:
@@ -46,6 +47,7 @@ class PaxosAdapter(HostedAdapter):
         self._pause_ticks = pause_ticks
 
     def create_protocol(self, role: str, context: MemberContext, durable: Any) -> Protocol:
+        """Returns the role's usual protocol, or a paced proposer if a pause between ballots is set."""
         if role != "proposer" or self._pause_ticks is None:
             return super().create_protocol(role, context, durable)
         proposer = _PacedProposer(context, durable)
@@ -53,6 +55,7 @@ class PaxosAdapter(HostedAdapter):
         return proposer
 
     def describe_member(self, name: str) -> Member:
+        """Returns a member with its accepted or chosen value as the caption, or else its ballot."""
         protocol, role = self.simulation.protocols[name], self.simulation.roles[name]
         durable = protocol.durable
         if role == "acceptor" and durable.value is not None:
@@ -64,9 +67,11 @@ class PaxosAdapter(HostedAdapter):
         return Member(name=name, role=role, caption=caption)
 
     def build_panels(self) -> tuple[Panel, ...]:
+        """Returns the panels that show the promised and accepted ballots, and the proposers' majorities."""
         return build_paxos_panels(self.simulation)
 
     def describe_message(self, message: Message) -> MessageContent:
+        """Returns the label and description of a message. An Ask or a repeated Accepted counts as routine."""
         text = format_label(message)
         match message:
             case Prepare():

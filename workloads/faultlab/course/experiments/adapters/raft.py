@@ -33,6 +33,7 @@ class _FixedRandom(Random):
     share = 0.0
 
     def randrange(self, start: int, *_: Any, **__: Any) -> int:
+        """Returns `start` times the fixed share, and ignores all other arguments."""
         return int(start * self.share)
 
 
@@ -44,6 +45,7 @@ class _FixedTimeoutStreams(RandomStreams):
         super().__init__(seed)
 
     def stream(self, name: str) -> Random:
+        """Returns the named random stream, with a fixed `randrange` if its member's timeout is fixed."""
         share = self._fixed.get(name.rpartition("/")[0])
         if share is None:
             return super().stream(name)
@@ -83,14 +85,17 @@ class RaftAdapter(Adapter):
         self._reported_leader = f"{options.prefix}0"
 
     def wait_until_serving(self) -> None:
+        """Makes the first member campaign early, and runs the simulation until there is a leader."""
         self.simulation.list_processes()[0].node.core.campaign_early()
         self.wait_for(self.simulation.find_leader, "a leader")
 
     def check_command(self, words: Sequence[str]) -> None:
+        """Raises ExperimentError if the command is unknown or its arguments are invalid."""
         if words[0] not in COMMANDS or isinstance(prepare_command(words), str):
             raise ExperimentError(f"the Raft store does not accept {' '.join(words)}")
 
     def submit(self, member: str, words: Sequence[str], slot: Slot) -> None:
+        """Submits a client's command to a member, or resolves `slot` with the error if it is invalid."""
         command = prepare_command(words)
         if isinstance(command, bytes):
             self.simulation.submit(member, COMMANDS[words[0]].kind, command, slot)
@@ -98,6 +103,10 @@ class RaftAdapter(Adapter):
             slot.resolve(command, None, None)
 
     def describe_member(self, name: str) -> Member:
+        """Returns a running member with its Raft role.
+
+        A follower without a vote may be shown as a learner.
+        """
         process = self.simulation.machines[name].process
         assert process is not None
         node, role = process.node, get_role(process.node)
@@ -113,6 +122,7 @@ class RaftAdapter(Adapter):
         return build_raft_panels(self.simulation, names, self.labels)
 
     def describe_changes(self) -> str:
+        """Returns a sentence that names a newly elected leader, once, and otherwise an empty string."""
         leader = self.simulation.find_leader()
         if leader is None or leader.machine.name == self._reported_leader:
             return ""
@@ -120,9 +130,11 @@ class RaftAdapter(Adapter):
         return f"{self._reported_leader} is elected leader."
 
     def decode_frame(self, channel: int, payload: bytes) -> Sequence[messages.Message]:
+        """Returns the Raft messages in a frame, or none if the frame is on another channel."""
         return messages.decode(payload) if channel == RAFT_CHANNEL else ()
 
     def describe_frame(self, channel: int, payload: bytes) -> MessageContent:
+        """Describes a frame as a client's request, as an answer, or by the Raft messages in it."""
         if channel == REQUEST_CHANNEL:
             return MessageContent("request", "a client's request")
         if channel != RAFT_CHANNEL:
@@ -130,6 +142,10 @@ class RaftAdapter(Adapter):
         return super().describe_frame(channel, payload)
 
     def describe_message(self, message: messages.Message) -> MessageContent:
+        """Returns the label and description of a message, in the paper's terms.
+
+        Heartbeats count as routine.
+        """
         match message:
             case messages.VoteRequest(pre_vote=True):
                 return MessageContent("pre-vote?", f"PreVote for term {message.term}", "warn")
@@ -162,6 +178,7 @@ class RaftAdapter(Adapter):
         return MessageContent(type(message).__name__, type(message).__name__)
 
     def summarize_message(self, message: messages.Message) -> MessageContent | None:
+        """Describes an Append that carries data, and returns None for any other message."""
         if isinstance(message, messages.Append) and any(entry.data for entry in message.entries):
             return MessageContent("AppendEntries", "the write (AppendEntries)")
         return None

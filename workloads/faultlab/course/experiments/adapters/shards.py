@@ -54,6 +54,7 @@ class _HotKeySimulation(ShardsSimulation):
     """A simulation whose nodes apply the hot-key rules from their start, as real processes do."""
 
     def start(self, name: str) -> bool:
+        """Starts a node, and enables the hot-key rules if its process is new."""
         is_new = self.machines[name].process is None
         started = super().start(name)
         if is_new and (process := self.machines[name].process):
@@ -64,6 +65,7 @@ class _HotKeySimulation(ShardsSimulation):
 class _Options(Options, frozen=True, kw_only=True):
     @property
     def names(self) -> tuple[str, ...]:
+        """The names of the nodes: `node-0`, `node-1` and so on."""
         return tuple(f"node-{number}" for number in range(self.nodes))
 
 
@@ -117,21 +119,26 @@ class ShardsAdapter(Adapter):
 
     @property
     def _map(self) -> ShardMap:
+        """The shard map that the observer has seen last, or the initial map if it has seen none."""
         return self.simulation.observer.map or self._initial_map
 
     @property
     def names(self) -> tuple[str, ...]:
+        """The names of the store's nodes, which include the spare only once it has joined."""
         return self._names
 
     def wait_until_serving(self) -> None:
+        """Makes the first node campaign for the directory, and runs until every shard has a leader."""
         self.simulation.list_processes()[0].node.groups[DIRECTORY].node.core.campaign_early()
         self.wait_for(lambda: describe_unfinished_work(self.simulation) is None, "a leader for every shard")
 
     def check_command(self, words: Sequence[str]) -> None:
+        """Raises ExperimentError if the command's arguments are invalid."""
         if isinstance(prepare(COMMANDS[words[0]], [word.encode() for word in words]), str):
             raise ExperimentError(f"the sharded store does not accept {' '.join(words)}")
 
     def submit(self, member: str, words: Sequence[str], slot: Slot) -> None:
+        """Counts a request for its key, and routes it through the given node unless that node is down."""
         args = [word.encode() for word in words]
         if words[0] in ("GET", "SET"):
             self._requests[args[1]] += 1
@@ -149,6 +156,7 @@ class ShardsAdapter(Adapter):
         return ()
 
     def describe_member(self, name: str) -> Member:
+        """Returns a running node with the number of shards that it leads, and their keys or its load."""
         process = self.simulation.machines[name].process
         assert process is not None
         led, keys = 0, 0
@@ -165,6 +173,7 @@ class ShardsAdapter(Adapter):
         return Member(name=name, role=format_count(led, "shard"), caption=text)
 
     def build_panels(self) -> tuple[Panel, ...]:
+        """Returns the panels that show where the keys are, which have moved, and the load."""
         load = None
         if self._settings.shows == "load":
             load = self._load.nodes if self._load else {}
@@ -173,13 +182,18 @@ class ShardsAdapter(Adapter):
         )
 
     def on_traffic_start(self) -> None:
+        """Resets the counts of requests, so that the panels show only the new traffic."""
         self._requests.clear()
 
     def on_traffic_end(self) -> None:
+        """Saves the load that the directory's leader has measured, if there is a leader."""
         if director := self.simulation.find_leader():
             self._load = director.node.loads.to_heat_map_column(director.node.now_s())
 
     def describe_changes(self) -> str:
+        """Returns sentences on moved shards, newly cached keys and a new directory leader since the last
+        call.
+        """
         before, now = self._reported, self._map
         self._reported = now
         sentences: list[str] = []
@@ -197,6 +211,10 @@ class ShardsAdapter(Adapter):
         return " ".join(sentences)
 
     def resize(self, by: int) -> str:
+        """Adds or removes a node, and returns a sentence that says so.
+
+        Raises ExperimentError if it cannot.
+        """
         director = self.simulation.find_leader()
         if director is None or not self._settings.directory <= self._size + by <= len(self._nodes):
             raise ExperimentError("a store can gain only one node, and cannot lose one of its directory")
@@ -214,6 +232,7 @@ class ShardsAdapter(Adapter):
         return f"{changed} joins the store." if by > 0 else f"{changed} is told to leave the store."
 
     def compute_facts(self) -> dict[str, Value]:
+        """Returns the number of directory elections and, where they apply, facts on load and moved keys."""
         first, last = self._initial_map, self._map
         facts: dict[str, Value] = {"directory_elections": self._elections}
         if self._load is not None:

@@ -43,6 +43,7 @@ class ShopAdapter(HostedAdapter):
         self.customers: list[str] = []
 
     def describe_member(self, name: str) -> Member:
+        """Returns a member with a caption for its role, such as a service's prepared transactions."""
         role = self.simulation.roles[name]
         if role in SERVICES:
             if prepared := self._get_fake(f"{role}-db-0").prepared:
@@ -57,9 +58,11 @@ class ShopAdapter(HostedAdapter):
         return Member(name=name, role=role if role == "broker" else "database")
 
     def build_panels(self) -> tuple[Panel, ...]:
+        """Returns the tracker's panels, with the current read model of each projector."""
         return self.tracker.build_panels({name: self.get_read_model(name) for name in self.projectors})
 
     def _describe_log(self, coordinator: str) -> str:
+        """Returns the latest entry of a coordinator's log as a caption, or `log: empty`."""
         rows: Mapping[str, Envelope] = self.simulation.protocols[coordinator].table
         if not rows:
             return "log: empty"
@@ -83,6 +86,7 @@ class ShopAdapter(HostedAdapter):
         return [Audit(customer, read_books(states, settings, customer)) for customer in self.customers]
 
     def _get_fake(self, name: str) -> Any:
+        """Returns the fake database or broker behind the member of that name."""
         return self.simulation.get_final_states()[name].fake
 
 

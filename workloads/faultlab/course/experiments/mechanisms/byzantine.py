@@ -31,6 +31,7 @@ def _get_signed_values(replica: Replica, kind: Kind, view: int, signer: str) -> 
 
 
 def _build_member_row(replica: Replica) -> Row:
+    """Returns a row with a replica's view, the primary's proposals, and its prepared and decided values."""
     durable = replica.durable
     proposals = _get_signed_values(replica, "PRE-PREPARE", durable.view, replica.primary(durable.view))
     prepared = durable.prepared[0].value.decode() if durable.prepared else "no"

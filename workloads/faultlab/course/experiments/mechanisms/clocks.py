@@ -44,6 +44,7 @@ def format_vector(vector: Mapping[str, int], names: Iterable[str]) -> str:
 
 
 def _build_lamport_table(writes: Sequence[StampedWrite]) -> Table:
+    """Returns a table of the writes' wall and Lamport times, which marks a wall time before its cause."""
     rows = []
     for index, (text, stamp) in enumerate(writes):
         wall = Cell(text=stamp.wall_time[11:23])
@@ -56,6 +57,7 @@ def _build_lamport_table(writes: Sequence[StampedWrite]) -> Table:
 
 
 def _build_vector_table(writes: Sequence[StampedWrite], names: Sequence[str]) -> Table:
+    """Returns a table of the writes' vectors, which names the earlier writes concurrent with each."""
     rows = []
     for index, (text, stamp) in enumerate(writes):
         unseen = [earlier.text for earlier in writes[:index] if not _precedes(earlier.stamp, stamp)]
@@ -74,10 +76,12 @@ def _build_vector_table(writes: Sequence[StampedWrite], names: Sequence[str]) ->
 
 
 def _precedes(earlier: Stamp, later: Stamp) -> bool:
+    """Returns whether no entry of the first stamp's vector is greater than in the second's."""
     return all(count <= later.vector.get(host, 0) for host, count in earlier.vector.items())
 
 
 def _build_entries_table(now: Mapping[str, Stamp]) -> Table:
+    """Returns a table with each member's vector as a column, which marks entries of replaced processes."""
     running = {stamp.host for stamp in now.values()}
     rows = []
     hosts: set[str] = set()

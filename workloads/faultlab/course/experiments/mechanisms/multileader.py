@@ -42,10 +42,12 @@ def format_value_at(site: Site, key: str) -> str:
 
 
 def _get_item(site: Site, key: str) -> Item:
+    """Returns what a site stores for a key, or an empty item if it has nothing."""
     return site.items.get(key.encode()) or Item(site.settings)
 
 
 def _build_copy_cell(site: Site, key: str) -> Cell:
+    """Returns a cell with a site's value of a key, and the versions or per-site counts behind the value."""
     item, text = _get_item(site, key), format_value_at(site, key)
     if counts := item.registers.get("counter"):
         shares = [
@@ -64,12 +66,14 @@ def _build_copy_cell(site: Site, key: str) -> Cell:
 
 
 def _format_writes(writes: Iterable[Write]) -> str:
+    """Returns the writes as a list of `key = value`, without duplicates."""
     return ", ".join(
         dict.fromkeys(f"{write.key.decode()} = {format_values([write.version.value])}" for write in writes)
     )
 
 
 def _build_unconfirmed_cell(site: Site) -> Cell:
+    """Returns a cell with a site's outgoing writes, and the peers that have yet to confirm them."""
     peers = dict.fromkeys(peer for (peer, _), queue in site.outgoing.items() if queue)
     if not peers:
         return Cell(text="-")
@@ -78,6 +82,7 @@ def _build_unconfirmed_cell(site: Site) -> Cell:
 
 
 def _build_held_back_cell(site: Site) -> Cell:
+    """Returns a cell with the writes that a site holds back, and the sites whose writes they wait for."""
     writes = list(chain.from_iterable(site.held.values()))
     if not writes:
         return Cell(text="-")

@@ -44,15 +44,18 @@ def format_ballot(ballot: Ballot) -> str:
 
 
 def _format_value(value: bytes | None) -> str:
+    """Returns a value as text, or a placeholder for None."""
     return _NONE if value is None else value.decode(errors="replace")
 
 
 def _build_acceptor_row(name: str, durable: DurableState) -> Row:
+    """Returns a row with an acceptor's promised ballot, accepted ballot and accepted value."""
     value = Cell(text=_format_value(durable.value), tone="plain" if durable.value is None else "main")
     return make_row(name, format_ballot(durable.ballot), format_ballot(durable.accepted), value)
 
 
 def _build_proposer_row(proposer: Proposer) -> Row:
+    """Returns a row with a proposer's ballot, any higher ballot, and its proposed and chosen values."""
     ballot = Cell(text=format_ballot(proposer.durable.ballot))
     if proposer.highest > proposer.durable.ballot:
         ballot = Cell(text=ballot.text, detail=f"outbid by {format_ballot(proposer.highest)}", tone="warn")

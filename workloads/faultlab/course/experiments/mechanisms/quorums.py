@@ -65,6 +65,7 @@ class _TrackedNode(Node):
         self._latest = latest
 
     def begin(self, client: str, command: Command) -> None:
+        """Begins a client's operation, and records it as the latest read or the latest write."""
         super().begin(client, command)
         operation = next(reversed(self.operations.values()))
         kind = "read" if command.reads else "write"
@@ -74,6 +75,7 @@ class _TrackedNode(Node):
             request.counted, request.failed = frozenset(), True
 
     def answer(self, op: Operation, error: str = "") -> None:
+        """Answers the client, after recording who had responded by then and whether the request failed."""
         for request in self._latest.values():
             if request.operation is op and request.counted is None:
                 request.counted, request.failed = _get_responders(op), bool(error)
@@ -81,10 +83,12 @@ class _TrackedNode(Node):
 
 
 def _get_responders(operation: Operation) -> frozenset[str]:
+    """Returns the members that have replied to a read, or have stored a write."""
     return frozenset(operation.replies if operation.command.reads else operation.stored)
 
 
 def _build_quorum(request: _Request) -> Quorum:
+    """Returns a request's quorum for the panel: which replicas counted, came later or did not answer."""
     operation, command = request.operation, request.operation.command
     answered = _get_responders(operation)
     counted = answered if request.counted is None else request.counted
@@ -109,6 +113,7 @@ def _build_quorum(request: _Request) -> Quorum:
 
 
 def _describe_overlap(settings: messages.Settings) -> str:
+    """Returns sentences that give N, W and R, and say whether every read meets each acknowledged write."""
     copies, writes, reads = settings.copies, settings.write_quorum, settings.read_quorum
     numbers = f"Of N = {copies} copies, a write waits for W = {writes} and a read for R = {reads}."
     if settings.sloppy:
@@ -137,6 +142,7 @@ def merge_records(records: Iterable[Record]) -> Record:
 def _build_copies_table(
     simulation: HostedSimulation, key: str, write: _Request | None, *, clocks: bool
 ) -> Table:
+    """Returns a table of each member's copy of a key, which marks hints, stale copies and ignored writes."""
     records_by_member = {member: get_records(simulation, member, key) for member in simulation.protocols}
     all_records: list[Record] = []
     for records in records_by_member.values():

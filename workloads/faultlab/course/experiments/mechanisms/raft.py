@@ -79,6 +79,7 @@ def get_role(node: RaftNode) -> str:
 
 
 def _build_member_row(process: Process[RaftNode], simulation: RaftSimulation) -> Row:
+    """Returns a row with a member's role, term and vote, and its election timer or lease."""
     core, name = process.node.core, process.machine.name
     voted_for = "nobody" if core.vote is None else name_of(core.vote)
     if process.ended:
@@ -103,6 +104,7 @@ def _build_member_row(process: Process[RaftNode], simulation: RaftSimulation) ->
 
 
 def _build_log(process: Process[RaftNode], describe: Callable[[messages.Entry], str]) -> Log:
+    """Returns a member's log for the panel. For a member that is down, it has only the synced entries."""
     core = process.node.core
     commit, last_shown = core.commit, core.synced_index if process.ended else core.last_index
     entries = tuple(
@@ -120,6 +122,7 @@ def _build_log(process: Process[RaftNode], describe: Callable[[messages.Entry], 
 
 
 def _format_entry(entry: messages.Entry, labels: Mapping[str, str]) -> str:
+    """Returns a short label for a log entry: its command, `members` or `no-op`."""
     if entry.kind == messages.EntryKind.CONFIGURATION:
         return "members"
     text = _format_command(entry.data, labels) if entry.data else "no-op"
@@ -127,6 +130,7 @@ def _format_entry(entry: messages.Entry, labels: Mapping[str, str]) -> str:
 
 
 def _format_command(command: bytes, labels: Mapping[str, str]) -> str:
+    """Returns an encoded command as a label such as `x=1`. A SET of a key in `labels` gets that label."""
     match msgspec.msgpack.decode(command):
         case [Op.SET, key, *_] if label := labels.get(key.decode(errors="replace")):
             return label

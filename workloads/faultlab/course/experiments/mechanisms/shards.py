@@ -64,6 +64,7 @@ def _get_shard_keys(simulation: ShardsSimulation, shard_map: ShardMap, shard: Sh
 
 
 def _build_ring(initial_map: ShardMap, current_map: ShardMap, keys: Sequence[bytes]) -> Ring:
+    """Returns the hash ring with each arc's owner and the keys, and marks the arcs that have moved."""
     before, after = list_nodes_by_slot(initial_map), list_nodes_by_slot(current_map)
     arcs, start = [], 0
     for (old, new), run in groupby(zip(before, after, strict=True)):
@@ -91,6 +92,7 @@ def _build_ring(initial_map: ShardMap, current_map: ShardMap, keys: Sequence[byt
 def _build_shards_table(
     simulation: ShardsSimulation, current_map: ShardMap, keys: _Keys, requests: _Requests
 ) -> Table:
+    """Returns a table with each shard's range, leader, keys and share of the latest requests."""
     total, rows = sum(counts.total() for counts in requests.values()), []
     for number, shard in current_map.shards.items():
         share = _build_share_cell(requests[number].total(), total)
@@ -120,6 +122,7 @@ def _build_shards_table(
 
 
 def _build_range_cell(shard_map: ShardMap, shard: ShardId) -> Cell:
+    """Returns a cell with the range of keys or hashes that a shard owns, or its number of ranges."""
     first, *others = shard_map.ranges_of(shard)
     if others:
         return Cell(text=f"{1 + len(others)} ranges", detail="of hashes")
@@ -134,6 +137,7 @@ def _build_range_cell(shard_map: ShardMap, shard: ShardId) -> Cell:
 
 
 def _build_leader_cell(simulation: ShardsSimulation, group: GroupId, nodes: Sequence[str]) -> Cell:
+    """Returns a cell with the running leaders of a Raft group, and how many of its copies are up."""
     running = [process for process in simulation.list_processes() if process.machine.name in nodes]
     leaders = [
         process.machine.name
@@ -156,6 +160,7 @@ def _summarize_keys(keys: Sequence[bytes]) -> str:
 
 
 def _build_share_cell(amount: float, total: float) -> Cell:
+    """Returns a cell with `amount` as a percentage of `total`, or an empty cell if the total is 0."""
     return Cell(text=f"{amount / total:.0%}", share=round(amount / total, 2)) if total else Cell()
 
 
@@ -166,6 +171,7 @@ def _build_nodes_table(
     requests: _Requests,
     load: Mapping[str, float] | None,
 ) -> Table:
+    """Returns a table of each node's shards, keys and load. Without `load`, it counts the requests."""
     led = {
         process.machine.name: _get_led_shards(process.node, current_map)
         for process in simulation.list_processes()
@@ -198,5 +204,6 @@ def _build_nodes_table(
 
 
 def _get_led_shards(node: ShardNode, shard_map: ShardMap) -> list[ShardId]:
+    """Returns the shards of the map whose Raft groups the node leads."""
     leading = {group for group, member in node.groups.items() if member.is_leader}
     return [number for number, shard in shard_map.shards.items() if shard.group in leading]

@@ -92,11 +92,16 @@ class ShopTracker:
     # The databases.
 
     def _get_database(self, service: str) -> FakePostgres:
+        """Returns the fake PostgreSQL server of a service."""
         fake = self._simulation.get_final_states()[f"{service}-db-0"].fake
         assert isinstance(fake, FakePostgres)
         return fake
 
     def _select(self, service: str, query: str, order: str = "") -> list[Sequence[Any]]:
+        """Runs a query on a service's database with `order` as `id`.
+
+        Returns no rows before the schema exists.
+        """
         database = self._get_database(service)
         if not database.installed:
             return []
@@ -115,6 +120,7 @@ class ShopTracker:
     # Two-phase commit.
 
     def _build_locks_table(self) -> Table:
+        """Returns a table of each order's transaction at each service, and its awaited coordinator."""
         rows: list[Row] = []
         for service in SERVICES:
             cells = [self._build_transaction_cell(service, order) for order in self._orders]
@@ -147,6 +153,7 @@ class ShopTracker:
         return Cell(text="refused", detail=_describe_refusal(refusal), tone="bad")
 
     def _build_awaited_cell(self, order: str) -> Cell:
+        """Returns a cell with the coordinator that an order's prepared transaction waits for, or `-`."""
         for service in SERVICES:
             for name in self._get_database(service).prepared:
                 if parse_order_id(name) == order:
@@ -157,6 +164,7 @@ class ShopTracker:
         return Cell(text="-")
 
     def _build_decisions_table(self) -> Table:
+        """Returns a table of the decisions to commit that each coordinator has on its disk."""
         rows = []
         for name in self._simulation.options.group.get("coordinator", ()):
             on_disk = self._simulation.get_final_states()[name].table
@@ -173,6 +181,7 @@ class ShopTracker:
         )
 
     def _build_votes_panel(self) -> Quorums:
+        """Returns a panel with the services' votes on the latest transaction of each order."""
         latest = {parse_order_id(name): name for name in self._votes}
         quorums = []
         for order in self._orders:
@@ -184,6 +193,7 @@ class ShopTracker:
         return Quorums(title="Votes", quorums=tuple(quorums))
 
     def _build_vote(self, service: str, transaction: str) -> Vote:
+        """Returns a service's vote on a transaction for the panel: yes, no with its reason, or none yet."""
         votes, voter = self._votes[transaction], f"{service}-0"
         if voter not in votes:
             return Vote(member=service, answer="none")
@@ -195,6 +205,7 @@ class ShopTracker:
     # Sagas and messages.
 
     def _build_steps_table(self) -> Table:
+        """Returns a table of each service's committed steps by order, with outbox and inbox if shown."""
         columns = ["service", *self._orders]
         cells: dict[str, list[Cell]] = {}
         for service in SERVICES:
@@ -216,6 +227,9 @@ class ShopTracker:
         )
 
     def _build_step_cell(self, service: str, order: str) -> Cell:
+        """Returns a cell with a service's refusal of an order, or its effects, marking repeats and
+        compensations.
+        """
         effects = Counter(self._list_effects(service, order))
         if refusal := self._refused.get((f"{service}-0", order)):
             return Cell(text=refusal, tone="bad")
@@ -229,6 +243,7 @@ class ShopTracker:
         return Cell(text=text or "-")
 
     def _build_outbox_cell(self, service: str) -> Cell:
+        """Returns a cell with the latest messages in a service's outbox, and whether they are sent."""
         rows = self._select(service, "SELECT envelope, sent FROM outbox ORDER BY number")[-_MAX_MESSAGES:]
         messages = [self._format_label(msgspec.json.decode(envelope, type=Envelope)) for envelope, _ in rows]
         if all(sent for _, sent in rows):
@@ -236,6 +251,7 @@ class ShopTracker:
         return Cell(text=", ".join(messages), detail="not yet sent", tone="warn")
 
     def _build_read_models_table(self, models: Mapping[str, Mapping[str, str]]) -> Table:
+        """Returns a table that compares each order's true state with its state in each read model."""
         truth = {order: "".join(self._list_effects("orders", order)) for order in self._orders}
         rows = [make_row("orders-0", *(state or "-" for state in truth.values()), "")]
         for name, model in models.items():
@@ -256,6 +272,7 @@ class ShopTracker:
 
     @property
     def _broker(self) -> FakeRabbitMQ:
+        """The fake RabbitMQ server of the simulation."""
         fake = self._simulation.get_final_states()["broker-0"].fake
         assert isinstance(fake, FakeRabbitMQ)
         return fake
@@ -272,10 +289,12 @@ class ShopTracker:
         ]
 
     def _format_label(self, envelope: Envelope) -> str:
+        """Returns a message's kind, preceded by its order's ID unless that is the only order."""
         kind = envelope.kind.removeprefix("order.")
         return kind if self._orders == [envelope.order.id] else f"{envelope.order.id} {kind}"
 
     def _build_logs(self, readers: Sequence[str]) -> Logs:
+        """Returns a panel with the broker's log for each reader, and the reader's offset in the log."""
         logs = []
         for reader in readers:
             role = self._simulation.roles[reader]
@@ -300,6 +319,7 @@ class ShopTracker:
         )
 
     def _build_queues_table(self, readers: Sequence[str]) -> Table:
+        """Returns a table of the waiting, unacknowledged and acknowledged messages of the readers' queues."""
         rows = []
         for role in dict.fromkeys(self._simulation.roles[reader] for reader in readers):
             held = self._broker.list_unacknowledged(role)
@@ -327,10 +347,12 @@ class ShopTracker:
         )
 
     def _format_messages(self, envelopes: Sequence[Envelope]) -> str:
+        """Returns the labels of the last few messages, after an ellipsis if there are more, or `-`."""
         labels = [self._format_label(envelope) for envelope in envelopes[-_MAX_MESSAGES:]]
         omitted = "…, " if len(envelopes) > _MAX_MESSAGES else ""
         return (omitted + ", ".join(labels)) or "-"
 
 
 def _describe_refusal(refusal: str) -> str:
+    """Returns the reason for a no vote, with the code for a locked row put into words."""
     return "its row is locked" if refusal == LOCKED else refusal

@@ -59,9 +59,14 @@ class ScriptStage(Engine):
         self._facts: dict[str, Value] = {}
 
     def build_adapter(self, seed: int, trace: Trace) -> Adapter:
+        """Builds the simulated store that the experiment names, and returns its adapter."""
         return build_store(self._experiment, seed, trace)
 
     def perform(self) -> Sequence[Operation]:
+        """Starts the store, runs the script and returns the history's operations.
+
+        Raises ExperimentError if a member breaks an invariant or crashes by itself.
+        """
         # Only messages and writes count as events here, and not the notes of the simulator's trace.
         self.simulation.recorder.clocks = {}
         self.adapter.start()
@@ -78,10 +83,14 @@ class ScriptStage(Engine):
         return pair_events(self._clients.history, ignore=("query",))
 
     def on_frame(self, channel: int, payload: bytes, arrow: Message) -> None:
+        """Adds a frame's arrival to the story if the adapter has a summary for the frame."""
         if content := self.adapter.summarize_frame(channel, payload):
             self._story.add_arrival(arrow, content)
 
     def show_member(self, name: str) -> Member:
+        """Returns a member for the diagram, colored if down or paused, with its logical clock if clocks are
+        shown.
+        """
         member = super().show_member(name)
         if member.state == "down":
             return replace(member, tone="bad")
@@ -98,17 +107,21 @@ class ScriptStage(Engine):
         return member
 
     def show_clients(self) -> list[Member]:
+        """Returns the clients that the story shows in the diagram."""
         return self._story.list_clients()
 
     def build_panels(self) -> tuple[Panel, ...]:
+        """Returns the clocks' panels if the experiment shows clocks, and otherwise the store's."""
         if self._experiment.clocks == "none":
             return super().build_panels()
         return build_clock_panels(self.simulation, self._experiment.clocks, self._writes)
 
     def list_steps(self) -> tuple[Step, ...]:
+        """Returns the steps that the story has recorded while the script ran."""
         return tuple(self._story.steps)
 
     def compute_facts(self, operations: Sequence[Operation]) -> dict[str, Value]:
+        """Returns the facts on requests and copies, and on any partition, consistency and clocks."""
         fault = None
         if self._fault_began_ns is not None:
             fault = self._fault_began_ns, self._fault_ended_ns or self._loop.now
@@ -124,6 +137,7 @@ class ScriptStage(Engine):
         return facts | self._facts | self.adapter.compute_facts()
 
     def _perform_action(self, action: s.Line) -> None:
+        """Performs one line of the script, and records when the first fault begins and when a fault ends."""
         match action:
             case s.Read() | s.Write() | s.Increment() | s.Query():
                 self._send_request(action)
@@ -147,6 +161,7 @@ class ScriptStage(Engine):
                 self._story.add_step(self._inject(action))
 
     def _get_member_name(self, number: int) -> str:
+        """Returns the name of the member with that index, and raises ExperimentError if there is none."""
         if number >= len(self.adapter.names):
             raise ExperimentError(f"there is no member {number}; they are 0 to {len(self.adapter.names) - 1}")
         return self.adapter.names[number]
@@ -311,6 +326,7 @@ def _format_reply(call: Call) -> str:
 
 
 def _join_sorted(names: Iterable[str]) -> str:
+    """Returns the distinct names in alphabetical order, as a phrase such as `A, B and C`."""
     return join_names(sorted(set(names)))
 
 

@@ -44,6 +44,7 @@ def build_store(experiment: Experiment, seed: int, trace: Trace) -> Adapter:
 
 
 def _build_raft(experiment: Experiment, seed: int, trace: Trace) -> Adapter:
+    """Returns the adapter of a Raft cluster whose captions show the values of the watched keys."""
     from faultlab.systems.raft.node.raft_node import RaftNode
     from faultlab.systems.raft.simulation.options import Options as RaftOptions
 
@@ -66,6 +67,7 @@ def _build_raft(experiment: Experiment, seed: int, trace: Trace) -> Adapter:
 
 
 def _build_shards(experiment: Experiment, seed: int, trace: Trace) -> Adapter:
+    """Returns the adapter of a sharded store with the experiment's settings and number of nodes."""
     from ..adapters.shards import Settings, ShardsAdapter
 
     settings = decode(experiment.settings, Settings, "simulated.settings")
@@ -73,6 +75,7 @@ def _build_shards(experiment: Experiment, seed: int, trace: Trace) -> Adapter:
 
 
 def _build_leaderless(experiment: Experiment, seed: int, trace: Trace) -> Adapter:
+    """Returns the adapter of a leaderless store, which shows the clocks if the script sets one."""
     from faultlab.sim.hosted.run import Simulated
     from faultlab.systems.leaderless.system import SYSTEM
 
@@ -85,6 +88,7 @@ def _build_leaderless(experiment: Experiment, seed: int, trace: Trace) -> Adapte
 
 
 def _build_multileader(experiment: Experiment, seed: int, trace: Trace) -> Adapter:
+    """Returns the adapter of a multi-leader store whose observer checks no invariant."""
     from faultlab.sim.hosted.observer import Observer
     from faultlab.sim.hosted.run import Simulated
     from faultlab.systems.multileader.system import SYSTEM
@@ -97,6 +101,7 @@ def _build_multileader(experiment: Experiment, seed: int, trace: Trace) -> Adapt
 
 
 def _build_hosted_options(experiment: Experiment, roles: Iterable[str]) -> Options:
+    """Returns simulation options in which each role has the experiment's number of members."""
     counts = dict.fromkeys(roles, experiment.members)
     # Disks take no time, so the step that shows a message also shows what it has changed.
     return Options(roles=counts, network=_NETWORK, disk_ns=1, settings=experiment.settings)

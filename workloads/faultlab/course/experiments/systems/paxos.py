@@ -49,6 +49,7 @@ class _Scheduler(Transport):
         self.target: FaultTarget | None = None
 
     def send(self, link: SimLink, channel: int, payload: bytes) -> None:
+        """Holds back a frame with an Accept for a targeted member, and sends any other frame at once."""
         messages = self._stage.adapter.decode_frame(channel, payload)
         accepts = [message for message in messages if isinstance(message, Accept)]
         if self.target is None or not accepts or link.target not in self.target.members:
@@ -76,6 +77,7 @@ class _Scheduler(Transport):
             self._release(held)
 
     def _release(self, held: tuple[Ballot, SimLink, int, bytes]) -> None:
+        """Sends a frame that was held back, unless it has been released already."""
         if held in self._held:
             self._held.remove(held)
             super().send(*held[1:])
@@ -88,12 +90,14 @@ class PaxosStage(HostedStage):
     own_faults = ("scheduler",)
 
     def build_adapter(self, seed: int, trace: Trace) -> PaxosAdapter:
+        """Returns the adapter of a Paxos group, with the proposers' pause from the settings."""
         options = self.build_options(SIMULATED, settings={})
         pause_ms = decode(self.experiment.settings, _Settings, "simulated.settings").pause_ms
         pause_ticks = None if pause_ms is None else sorted(ms_to_ns(pause) // TICK_NS for pause in pause_ms)
         return PaxosAdapter(options, seed, trace, rule=self.rule, pause_ticks=pause_ticks)
 
     def start(self) -> None:
+        """Installs the scheduler as the network's transport, and then starts the members."""
         self._ballots: list[Ballot] = []
         self._decided_ns: int | None = None
         self._lost = 0
@@ -101,6 +105,7 @@ class PaxosStage(HostedStage):
         super().start()
 
     def to_history_operation(self, words: list[str]) -> HistoryOperation:
+        """Returns a proposal if the command has a value, and otherwise a read of the decision."""
         return (
             HistoryOperation("propose", "decision", words[1])
             if len(words) > 1
@@ -108,12 +113,15 @@ class PaxosStage(HostedStage):
         )
 
     def describe_opening(self) -> str:
+        """Returns the first step's text, which says that nothing is proposed yet."""
         return "Nobody has proposed a value yet."
 
     def describe_closing(self) -> str:
+        """Returns the last step's text, which gives the number of ballots."""
         return f"The run ends after {format_count(len(self._ballots), 'ballot')}."
 
     def inject(self, target: FaultTarget) -> ActiveFault:
+        """Lets the scheduler hold back messages for a `scheduler` fault, and injects others as usual."""
         if target.fault.kind != "scheduler":
             return super().inject(target)
         self._scheduler.target = target
@@ -131,6 +139,10 @@ class PaxosStage(HostedStage):
             )
 
     def on_message(self, message: Any, arrow: Message) -> None:
+        """Counts ballots and lost messages, and adds the message to a step if its ballot is shown.
+
+        After a Prepare, the scheduler releases the messages that it has outbid.
+        """
         self._lost += arrow.lost
         if isinstance(message, Prepare):
             self.simulation.loop.after(0, self._scheduler.release_outbid)
@@ -142,12 +154,14 @@ class PaxosStage(HostedStage):
             self.story.add_to_round(label, msgspec.structs.replace(arrow, label=label), sentence)
 
     def on_event(self, event: MemberEvent) -> None:
+        """Adds a step when a member learns the chosen value, and records when that first happened."""
         if event.type == "ValueChosen":
             self._decided_ns = self._decided_ns or self.simulation.loop.now
             chosen = self.simulation.protocols[event.member].chosen.decode()
             self.story.add(f"{event.member} learns that {chosen} is chosen.")
 
     def compute_facts(self, operations: Sequence[Operation]) -> dict[str, Value]:
+        """Returns the general facts, and those on decisions, ballots, lost messages and time to decide."""
         facts = super().compute_facts(operations) | compute_decision_facts(operations)
         facts["ballots"] = len(self._ballots)
         facts["messages_lost"] = self._lost
@@ -157,6 +171,7 @@ class PaxosStage(HostedStage):
         return facts
 
     def _is_shown(self, ballot: Ballot) -> bool:
+        """Returns whether the experiment shows messages, and the ballot is among the first few."""
         return "messages" in self.experiment.show and ballot in self._ballots[:_BALLOTS_SHOWN]
 
 

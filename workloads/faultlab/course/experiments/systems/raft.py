@@ -73,6 +73,7 @@ class RaftStage(Stage):
     simulation: RaftSimulation
 
     def build_adapter(self, seed: int, trace: Trace) -> RaftAdapter:
+        """Returns the adapter of a Raft cluster. Raises ValueError for invalid members or settings."""
         experiment = self.experiment
         settings = self._settings = decode(experiment.settings, _Settings, "simulated.settings")
         if list(experiment.members) != ["node"]:
@@ -104,6 +105,7 @@ class RaftStage(Stage):
         )
 
     def start(self) -> None:
+        """Starts the members, and schedules the first member's election timer to run out early."""
         self.adapter.labels = self.clients.labels
         self._session_id = 0
         """The session that numbered requests use; 0 until it is open."""
@@ -122,11 +124,13 @@ class RaftStage(Stage):
     # Clients.
 
     def get_serving_members(self, words: list[str]) -> Sequence[str]:
+        """Returns all members. Raises ExperimentError unless the command is a valid GET, SET or INCR."""
         if _ARITY.get(words[0]) != len(_strip_request_number(words)):
             raise ExperimentError(f"{' '.join(words)!r} is none of GET KEY, SET KEY VALUE and INCR KEY")
         return self.names
 
     def to_history_operation(self, words: list[str]) -> HistoryOperation:
+        """Returns the history's operation for a command, INCR included, without its request number."""
         return (
             HistoryOperation("incr", words[1])
             if words[0] == "INCR"
@@ -134,6 +138,7 @@ class RaftStage(Stage):
         )
 
     def submit(self, member: str, words: list[str], slot: Slot) -> None:
+        """Submits a command, with a SET's value padded and a numbered request wrapped in REQ."""
         command = list(_strip_request_number(words))
         if words[0] == "SET":
             command[2] = command[2].encode().ljust(self._settings.value_bytes).decode()
@@ -142,10 +147,12 @@ class RaftStage(Stage):
         super().submit(member, command, slot)
 
     def _on_session_opened(self, result: Result) -> None:
+        """Stores the ID of the new session for numbered requests, and ignores an error."""
         if isinstance(result, int):
             self._session_id = result
 
     def on_answer(self, call: Call) -> None:
+        """Handles an answer, tracks the greatest lag, and may show a repeated request's outcome."""
         super().on_answer(call)
         commit = max((process.node.core.commit for process in self.simulation.list_processes()), default=0)
         for process in self.simulation.list_processes():
@@ -180,6 +187,7 @@ class RaftStage(Stage):
     # Members.
 
     def _format_caption(self, node: RaftNode) -> str:
+        """Returns a member's caption: its log position, its value of x or its term, as the topics say."""
         core = node.core
         if self._is_topic_shown("logs"):
             return (
@@ -193,11 +201,13 @@ class RaftStage(Stage):
         return f"term {core.term}"
 
     def describe_opening(self) -> str:
+        """Returns the first step's text, which names the leader if there is one and it has followers."""
         if self.simulation.find_leader() is None or len(self.names) == 1:
             return super().describe_opening()
         return f"{self.resolve('leader')} is the leader. The others are followers."
 
     def describe_closing(self) -> str:
+        """Returns the last step's text, which names each member that believes that it leads."""
         leaders = [
             process.machine.name
             for process in self.simulation.list_processes()
@@ -212,6 +222,7 @@ class RaftStage(Stage):
         )
 
     def inject(self, target: FaultTarget) -> ActiveFault:
+        """Lets election timers run out for a `timeout` fault, and injects other faults as usual."""
         if target.fault.kind != "timeout":
             return super().inject(target)
         for member in target.members:
@@ -219,12 +230,17 @@ class RaftStage(Stage):
         return ActiveFault(f"The election timer of {target.format_members()} runs out.")
 
     def _expire_election_timer(self, name: str) -> None:
+        """Ticks a running follower until its election timeout has passed or its role changes."""
         process = self.simulation.machines[name].process
         for _ in range(2 * _ELECTION_TICKS):
             if process is not None and process.node.core.role == "follower":
                 process.enter(process.node.ticks, 1)
 
     def on_event(self, event: MemberEvent) -> None:
+        """Tracks campaigns and leaders, and adds steps for them if the experiment shows elections.
+
+        After an election, opens a session if the scripts have numbered requests and none is open.
+        """
         member, term, text = event.member, event.term or 0, ""
         campaign = facts_of(event, Campaign)
         if self.fault_ns is not None:
@@ -254,6 +270,7 @@ class RaftStage(Stage):
             self.story.add(text)
 
     def _explain_step_down(self, member: str, term: int) -> str:
+        """Returns why a leader has stepped down, as a clause to follow "because"."""
         if term > self._leading[member]:
             return f"it has learnt of the later term {term}"
         process = self.simulation.find_latest_process(member)
@@ -262,10 +279,12 @@ class RaftStage(Stage):
         return "it no longer hears from a majority"
 
     def on_frame(self, channel: int, payload: bytes, arrow: Message) -> None:
+        """Adds a frame's size to the bytes that the members have exchanged, and handles its messages."""
         self._peer_bytes += len(payload)
         super().on_frame(channel, payload, arrow)
 
     def on_message(self, message: Any, arrow: Message) -> None:
+        """Adds votes, heartbeats and appends to the story if the experiment shows their topic."""
         match message:
             case VoteRequest(pre_vote=False) if self._is_early(message.term):
                 phrase = "a vote request (RequestVote)"
@@ -297,6 +316,7 @@ class RaftStage(Stage):
             self.story.add_to_round((label, round_), labelled, describe, routine=topic == "heartbeats")
 
     def _show_vote(self, vote: VoteResponse, arrow: Message) -> None:
+        """Adds a step in which a member grants or refuses its vote, and says if the answer is lost."""
         text = (
             f"{vote.sender} gives its vote to {vote.to}."
             if vote.granted
@@ -316,11 +336,13 @@ class RaftStage(Stage):
         return term <= self._latest_won + 2
 
     def _is_first_of_its_kind(self, heartbeat: Heartbeat, arrow: Message) -> bool:
+        """Counts a heartbeat, and returns whether it is new for its arrow, term and state of faults."""
         return self.story.count_occurrence((arrow, len(self.changes_ns), heartbeat.term))
 
     # Facts.
 
     def compute_facts(self, operations: Sequence[Operation]) -> dict[str, Value]:
+        """Returns the general facts, and those on counters, lost writes, elections, lag and traffic."""
         known = [operation for operation in operations if operation.session not in self._settings.strangers]
         facts = super().compute_facts(known) | compute_counter_facts(known) | compute_foreign_facts(known)
         facts["lost_writes"] = compute_client_facts([*known, *self._make_final_reads(known)], None)[
@@ -337,6 +359,7 @@ class RaftStage(Stage):
         return facts
 
     def compute_series(self, operations: Sequence[Operation]) -> tuple[Series, ...]:
+        """Returns the write rate over time if a client repeats requests and outcomes are shown."""
         repeats = any(client.repeat for client in self.experiment.clients.values())
         return (compute_write_rate(operations),) if repeats and self._is_topic_shown("outcomes") else ()
 
@@ -354,14 +377,17 @@ class RaftStage(Stage):
         return pair_events(events)
 
     def _is_topic_shown(self, topic: str) -> bool:
+        """Returns whether the experiment's `show` lists the topic."""
         return topic in self.experiment.show
 
     def _has_numbered_requests(self) -> bool:
+        """Returns whether any client's script has a request with a number such as `#1`."""
         scripts = (client.script for client in self.experiment.clients.values())
         return any("#" in request.send for request in chain.from_iterable(scripts))
 
 
 def _strip_request_number(words: list[str]) -> list[str]:
+    """Returns a command's words without a trailing request number such as `#1`."""
     return words[:-1] if words[-1].startswith("#") else words
 
 

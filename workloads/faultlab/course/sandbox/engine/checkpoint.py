@@ -57,6 +57,7 @@ class _Pickler(pickle.Pickler):
         self.shared: list[object] = []
 
     def reducer_override(self, value: Any) -> Any:
+        """Reduces a value with the reducer for its type, or returns NotImplemented if there is none."""
         kind: type = type(value)
         reduce = _find_reducer(kind)
         return NotImplemented if reduce is None else reduce(self, value)
@@ -67,6 +68,7 @@ class _Pickler(pickle.Pickler):
         return _get_shared, (len(self.shared) - 1,)
 
     def reduce_function(self, function: FunctionType) -> Any:
+        """Shares a function that has no closure, and otherwise rebuilds it with a copy of its closure."""
         if function is _get_shared:
             return NotImplemented
         if function.__closure__ is None:
@@ -75,23 +77,29 @@ class _Pickler(pickle.Pickler):
         return FunctionType, (function.__code__, scope, None, function.__defaults__, function.__closure__)
 
     def reduce_reference(self, reference: "_Reference") -> Any:
+        """Pickles a reference as the shared object that it points to, which is not copied."""
         return self.share(reference.value)
 
     def reduce_cell(self, cell: CellType) -> Any:
+        """Pickles a closure's cell as an empty cell that is filled afterwards."""
         # Filled afterwards, because the content often refers back to the closure.
         return CellType, (), (cell.cell_contents,), None, None, _fill_cell
 
     def reduce_method(self, method: MethodType) -> Any:
+        """Pickles a bound method as its function and its instance."""
         return MethodType, (method.__func__, method.__self__)
 
     def reduce_proxy(self, proxy: object) -> Any:
+        """Pickles an object that has `__getattr__` as an empty instance and its attributes."""
         # Pickle would look for `__setstate__` on the empty object, whose `__getattr__` then never returns.
         return _create_empty, (type(proxy),), vars(proxy), None, None, _fill_object
 
     def reduce_digest(self, digest: "hashlib.blake2b") -> Any:
+        """Pickles a hash as a shared copy of its state, which is copied again when it is loaded."""
         return _copy_digest, (_Reference(digest.copy()),)
 
     def reduce_file(self, file: Inode) -> Any:
+        """Pickles a simulated file so that checkpoints share its content while that is unchanged."""
         # The disks are most of a simulation's size, and most files are the same in consecutive checkpoints.
         data = _intern(bytes(file.data))
         durable = data if file.durable == file.data else _intern(bytes(file.durable))
@@ -114,6 +122,7 @@ def _intern(content: Content) -> Content:
 
 @cache
 def _find_reducer(kind: type) -> Callable[[_Pickler, Any], Any] | None:
+    """Returns the `_Pickler` method that copies or shares a type, or None for normal pickling."""
     if issubclass(kind, _IMMUTABLE_TYPES) or (
         issubclass(kind, msgspec.Struct) and kind.__struct_config__.frozen
     ):
@@ -137,6 +146,7 @@ class _Unpickler(pickle.Unpickler):
         self._shared = shared
 
     def find_class(self, module: str, name: str) -> Any:
+        """Resolves a pickled name as usual, but `_get_shared` to a lookup among the shared objects."""
         if (module, name) == (__name__, _get_shared.__name__):
             return self._shared.__getitem__
         return super().find_class(module, name)
@@ -148,18 +158,22 @@ def _get_shared(number: int) -> object:
 
 
 def _fill_cell(cell: CellType, content: tuple[object]) -> None:
+    """Puts the only element of `content` into a closure's cell during unpickling."""
     (cell.cell_contents,) = content
 
 
 def _create_empty(kind: type) -> object:
+    """Returns an instance of the class without calling its `__init__`."""
     return object.__new__(kind)
 
 
 def _fill_object(empty: object, attributes: dict[str, Any]) -> None:
+    """Restores an unpickled object's attributes directly in its `__dict__`."""
     vars(empty).update(attributes)
 
 
 def _create_file(content: tuple[bytes, bytes, tuple[Any, ...]], pending: list[Any]) -> Inode:
+    """Rebuilds a simulated file from its data, durable data, synced writes and pending writes."""
     data, durable, synced_writes = content
     file = Inode()
     file.data, file.durable = bytearray(data), bytearray(durable)
@@ -168,4 +182,5 @@ def _create_file(content: tuple[bytes, bytes, tuple[Any, ...]], pending: list[An
 
 
 def _copy_digest(digest: "hashlib.blake2b") -> "hashlib.blake2b":
+    """Returns a copy of a hash's state, so that each restored simulation has its own."""
     return digest.copy()

@@ -125,5 +125,6 @@ class History:
         )
 
     def _record(self, call: Call, value: Any) -> None:
+        """Appends an event with the call's current outcome, the value and the time to the history."""
         # Requests may overlap, so each is a process of its own.
         self._events.append((call.number, call.outcome, call.f, KEY, value, self._loop.now))

@@ -22,10 +22,12 @@ class HostedPlayground(Playground):
         return Options(roles=roles, network=NO_LATENCY, disk_ns=1, settings=settings)
 
     def on_request(self, call: Call) -> None:
+        """Reports a request to the observer, and saves the observer's context on the call."""
         client = self._get_client_number(call)
         call.observer_context = self.simulation.observer.requested(client, _encode_words(call))
 
     def on_success(self, call: Call, result: Result, term: int | None) -> Any:
+        """Reports a reply to the observer, and then handles the result without its version."""
         observer, request = self.simulation.observer, _encode_words(call)
         answer, version = result if isinstance(result, Versioned) else (result, None)
         if not isinstance(answer, str):
@@ -44,6 +46,7 @@ class HostedPlayground(Playground):
         return super().on_success(call, answer, term)
 
     def _get_client_number(self, call: Call) -> int:
+        """Returns the index of the call's member, which is also the number of that member's client."""
         return self.list_names().index(call.member)
 
 

@@ -114,6 +114,7 @@ class DelayingTransport(Transport):
         self._on_arrival(frame, self._last_dropped == frame.number)
 
     def _drop(self, link: SimLink, number: int, channel: int) -> None:
+        """Drops a frame, and remembers its number as the last that was dropped."""
         self._last_dropped = number
         super()._drop(link, number, channel)
 
@@ -166,4 +167,5 @@ class Links:
             self.mend(*pair)
 
     def _set(self, first: str, second: str, cuts: int) -> None:
+        """Sets the number of cuts on both channels between two members. Zero restores the link."""
         self._network.get_channel(first, second).cuts = self._network.get_channel(second, first).cuts = cuts

@@ -26,9 +26,11 @@ class PaxosPlayground(HostedPlayground):
 
     @property
     def model(self) -> str:
+        """The consistency model that the history is checked against: a write-once register."""
         return "write-once"
 
     def build_adapter(self, seed: int, trace: Trace) -> PaxosAdapter:
+        """Returns the adapter of a Paxos group with paced proposers and the chosen number of acceptors."""
         self._known: dict[str, bytes] = {}
         """What each member was last reported to have learned."""
         roles = {"proposer": PROPOSERS, "acceptor": int(self.settings["acceptors"]), "learner": 0}
@@ -36,6 +38,10 @@ class PaxosPlayground(HostedPlayground):
         return PaxosAdapter(options, seed, trace, rule=self.rule, pause_ticks=_PAUSE_TICKS)
 
     def find_obstacle(self, action: Action) -> str:
+        """Returns why an action is impossible, or an empty string.
+
+        Only proposers can write, read or time out, and a timeout needs a ballot under way.
+        """
         match action:
             case Action("write" | "read" | "timeout", (name,)) if self.simulation.roles[name] != "proposer":
                 return f"{name} is not a proposer"
@@ -44,6 +50,7 @@ class PaxosPlayground(HostedPlayground):
         return super().find_obstacle(action)
 
     def perform(self, action: Action) -> str:
+        """Performs an action, and returns its description. A timeout makes a proposer try again."""
         if action.verb != "timeout":
             return super().perform(action)
         (name,) = action.members
@@ -53,17 +60,21 @@ class PaxosPlayground(HostedPlayground):
         return f"You let the timer of {name} run out, so it tries a higher ballot."
 
     def make_write_call(self, name: str) -> Call:
+        """Returns a PROPOSE of the next unused value: A to Z, then AA, BB and so on."""
         rounds, letter = divmod(len(self.history.writes), len(ascii_uppercase))
         value = ascii_uppercase[letter] * (rounds + 1)
         return Call(name, f"propose {value}", ["PROPOSE", value], "propose", value)
 
     def make_read_call(self, name: str) -> Call:
+        """Returns a CHOSEN request, which asks the member for the chosen value."""
         return Call(name, "read the chosen value", ["CHOSEN"], "read")
 
     def get_left_column(self) -> tuple[str, ...]:
+        """Returns the proposers, which the diagram shows opposite the acceptors."""
         return self.simulation.options.group["proposer"]
 
     def on_event(self, event: TraceEvent) -> None:
+        """Adds a note when a member learns a chosen value, and forgets what a crashed member knew."""
         if event.kind == "crashed":
             self._known.pop(event.member, None)
         elif event.kind == "told":
@@ -73,6 +84,7 @@ class PaxosPlayground(HostedPlayground):
                 self.add_note(f"{event.member} learns that {chosen.decode()} is chosen.", "main")
 
     def update_outcomes(self) -> None:
+        """Updates the outcomes, including whether a value was learned and whether two were chosen."""
         super().update_outcomes()
         if self._known:
             self.outcomes.add("value chosen")

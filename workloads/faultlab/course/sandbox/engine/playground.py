@@ -203,6 +203,7 @@ class Playground:
         return self._act_on_links(action)
 
     def _find_process_obstacle(self, verb: str, name: str) -> str:
+        """Returns why the state of a member's process rules out an action, or an empty string."""
         machine = self.simulation.machines[name]
         if verb == "restart":
             return "" if machine.down_reasons else f"{name} has not crashed"
@@ -276,6 +277,7 @@ class Playground:
         return self.now_ms >= MAX_TIME_MS
 
     def _advance(self, duration_ns: int) -> None:
+        """Runs the simulation for a duration, but not beyond the sandbox's time limit."""
         self.adapter.run_until(min(self.simulation.loop.now + duration_ns, self.origin_ns + MAX_TIME_MS * MS))
 
     def _step(self) -> None:
@@ -302,6 +304,7 @@ class Playground:
             self.add_note(f"This breaks “{invariant}”: {description}.", "bad")
 
     def _on_trace_event(self, event: TraceEvent) -> None:
+        """Reports a violation, fails a crashed member's calls, and calls `on_send` or `on_event`."""
         if event.kind == "sent":
             self.on_send(event.member)
         if event.kind in ("sent", "received", "dropped"):
@@ -315,11 +318,13 @@ class Playground:
         self.on_event(event)
 
     def _fail_open_calls(self, name: str) -> None:
+        """Ends a member's unanswered calls as `connection lost`, with an uncertain outcome."""
         for call in self.history.calls:
             if call.member == name and call.outcome == "invoke":
                 self._fail(call, "connection lost", certain=False)
 
     def _on_arrival(self, frame: Frame, lost: bool) -> None:
+        """Records whether a frame was received, lost, queued or ignored, unless it is routine."""
         if frame.content.routine:
             return
         fate: Fate = "received"
@@ -334,6 +339,7 @@ class Playground:
     # Clients.
 
     def _send(self, call: Call) -> str:
+        """Submits a call to its member, adds it to the history, and returns the action's description."""
         self.history.begin(call)
         self.on_request(call)
         self.adapter.submit(call.member, call.words, _Slot(self, call))
@@ -393,5 +399,6 @@ class _Slot(NamedTuple):
     call: Call
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
+        """Passes a member's result for the call to the playground's `on_answer`."""
         del member
         self.playground.on_answer(self.call, result, term)

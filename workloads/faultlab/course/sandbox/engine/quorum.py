@@ -37,6 +37,7 @@ class QuorumPlayground(HostedPlayground):
     }
 
     def build_adapter(self, seed: int, trace: Trace) -> LeaderlessAdapter:
+        """Returns the adapter of a leaderless store with the student's quorums and repair settings."""
         chosen = self.settings
         settings = {
             "copies": chosen["n"],
@@ -60,6 +61,7 @@ class QuorumPlayground(HostedPlayground):
         )
 
     def perform(self, action: Action) -> str:
+        """Performs an action, and returns its description. `clock` moves a member's clock."""
         if action.verb != "clock":
             return super().perform(action)
         (name,), by_ms = action.members, action.number or 0
@@ -67,6 +69,7 @@ class QuorumPlayground(HostedPlayground):
         return f"You set the clock of {name} {abs(by_ms)} ms {'back' if by_ms < 0 else 'ahead'}."
 
     def on_event(self, event: TraceEvent) -> None:
+        """Reports the broken invariant that a mark stands for, and records a discarded write."""
         if event.kind == "mark" and event.text in _BROKEN_BY_MARK:
             self.report_broken(*_BROKEN_BY_MARK[event.text])
             if event.text == _DISCARDED:

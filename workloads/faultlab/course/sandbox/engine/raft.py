@@ -51,6 +51,7 @@ class RaftPlayground(Playground):
     simulation: RaftSimulation
 
     def build_adapter(self, seed: int, trace: Trace) -> RaftAdapter:
+        """Returns the adapter of a Raft cluster with the student's settings and spare machines."""
         settings = self.settings
         election_ms = int(settings["election_timeout_ms"])
         options = Options(
@@ -74,6 +75,7 @@ class RaftPlayground(Playground):
         return RaftAdapter(options, seed, trace, format_caption=_format_caption, rule=self.rule)
 
     def start(self) -> None:
+        """Starts the supervisor, and runs the simulation until the first member has been elected."""
         self._roles: dict[str, str] = {}
         self._campaigns: dict[str, int] = {}
         """The term of each member's latest election."""
@@ -92,6 +94,10 @@ class RaftPlayground(Playground):
     # Actions.
 
     def find_obstacle(self, action: Action) -> str:
+        """Returns why an action is impossible, or an empty string.
+
+        Adds Raft's rules for `add`, `remove` and `timeout`.
+        """
         desired_members = self._supervisor.desired_voters
         match action:
             case Action("add", (name,)):
@@ -108,6 +114,7 @@ class RaftPlayground(Playground):
         return super().find_obstacle(action)
 
     def perform(self, action: Action) -> str:
+        """Performs an action, including `timeout`, `add` and `remove`, and returns its description."""
         desired_members = self._supervisor.desired_voters
         match action:
             case Action("timeout", (name,)):
@@ -123,6 +130,7 @@ class RaftPlayground(Playground):
         return super().perform(action)
 
     def _expire_election_timer(self, name: str) -> None:
+        """Gives a running member as many ticks as its election timer has left, and at least one."""
         process = self.simulation.machines[name].process
         assert process is not None
         elapsed, timeout = process.node.core.election_timer
@@ -131,6 +139,7 @@ class RaftPlayground(Playground):
     # Clients.
 
     def on_success(self, call: Call, result: Result, term: int | None) -> Any:
+        """Handles a result, remembers an acknowledged write, and records if its term is an old one."""
         if call.f == "write":
             current_term = self._get_core(call.member).term
             command = prepare_command(call.words)
@@ -143,6 +152,7 @@ class RaftPlayground(Playground):
     # What a student sees.
 
     def list_names(self) -> list[str]:
+        """Returns the members that are running, are in the configuration, or are meant to be voters."""
         in_use = {
             *self._supervisor.desired_voters,
             *map(name_of, self.simulation.observer.configuration.members),
@@ -152,12 +162,14 @@ class RaftPlayground(Playground):
         ]
 
     def show_member(self, name: str) -> Member:
+        """Returns a member for the diagram, as `to be added` if it is neither running nor crashed."""
         machine = self.simulation.machines[name]
         if machine.process is None and not machine.down_reasons:
             return Member(name=name, role="to be added")
         return super().show_member(name)
 
     def read_timers(self) -> dict[str, float]:
+        """Returns the share of the election timeout that is left at each running member but leaders."""
         timers: dict[str, float] = {}
         for process in self.simulation.list_processes():
             if process.node.core.role != "leader":
@@ -166,12 +178,14 @@ class RaftPlayground(Playground):
         return timers
 
     def build_panels(self) -> tuple[Panel, ...]:
+        """Returns the adapter's panels with the logs first, and their earlier columns folded."""
         # The diagram beside the panels has the terms and timers too, so the logs come first.
         panels = self.adapter.build_panels(self.list_names())
         logs = [_fold_earlier_columns(panel) for panel in panels if isinstance(panel, Logs)]
         return (*logs, *(panel for panel in panels if not isinstance(panel, Logs)))
 
     def was_ignored(self, frame: Frame) -> bool:
+        """Returns whether the frame is a vote request of a later term that its receiver ignores."""
         process = self.simulation.machines[frame.target].process
         if process is None or frame.channel != RAFT_CHANNEL:
             return False
@@ -182,6 +196,7 @@ class RaftPlayground(Playground):
         )
 
     def on_event(self, event: TraceEvent) -> None:
+        """Adds notes on roles, commits and membership, and forgets a crashed member's role."""
         name = event.member
         if event.kind == "role":
             self._on_role_changed(name, event.text, event.term)
@@ -200,16 +215,19 @@ class RaftPlayground(Playground):
                 self.add_note(f"{name} is no longer a member, and is shut down.")
 
     def on_send(self, name: str) -> None:
+        """Checks whether a candidate that is sending has begun another election."""
         # A candidate that tries again keeps its role, so no event reports its new term.
         if self._roles.get(name) == "candidate" and self._get_core(name).role == "candidate":
             self._on_campaign(name, self._get_core(name).term)
 
     def _on_campaign(self, name: str, term: int) -> None:
+        """Adds a note that a member starts an election, once for each term."""
         if self._campaigns.get(name) != term:
             self._campaigns[name] = term
             self.add_note(f"{name} starts an election for term {term}, and sends RequestVote.")
 
     def _on_role_changed(self, name: str, role: str, term: int) -> None:
+        """Records a member's new role with a note, and detects when a healthy leader is deposed."""
         before, self._roles[name] = self._roles.get(name), role
         if role == "leader":
             self._always_connected[name] = {
@@ -230,6 +248,7 @@ class RaftPlayground(Playground):
     # Outcomes.
 
     def update_outcomes(self) -> None:
+        """Updates the outcomes, including rival log entries, erased writes and two leaders."""
         super().update_outcomes()
         for name, connected in self._always_connected.items():
             connected -= {other for other in connected if self.links.is_cut(name, other)}
@@ -245,6 +264,7 @@ class RaftPlayground(Playground):
             self._update_leader_outcomes(leader.node.core)
 
     def _update_leader_outcomes(self, leader: Raft) -> None:
+        """Records two leaders, a term ahead of the leader's, and an acknowledged write that it lacks."""
         cores = [process.node.core for process in self.simulation.list_processes()]
         if sum(core.role == "leader" for core in cores) > 1:
             self.outcomes.add("two leaders")
@@ -255,12 +275,14 @@ class RaftPlayground(Playground):
             self.outcomes.add("leader lacks a write")
 
     def _get_core(self, name: str) -> Raft:
+        """Returns the Raft core of a member's latest process, even if that process has ended."""
         process = self.simulation.find_latest_process(name)
         assert process is not None
         return process.node.core
 
 
 def _format_caption(node: RaftNode) -> str:
+    """Returns a member's term, followed by its value of the sandbox's key if it has one."""
     value = node.store.value(KEY.encode())
     return f"term {node.core.term}" + ("" if value is None else f", {KEY} = {value.decode()}")
 
@@ -290,6 +312,7 @@ def _have_conflict(log: Sequence[messages.Entry], other: Sequence[messages.Entry
 
 
 def _describe_configuration(leader: str, index: int, core: Raft) -> str:
+    """Returns a sentence on the change of membership that the leader has appended at `index`."""
     configuration = core.configuration
     voters = join_names(sorted(map(name_of, configuration.voters)))
     if configuration.outgoing:

@@ -55,6 +55,7 @@ def _list_possible_verbs(playground: Playground, name: str, verbs: list[str]) ->
 
 
 def _build_wires(playground: Playground) -> tuple[Wire, ...]:
+    """Returns the links to draw: between all members, or only across columns if there are two."""
     left = playground.get_left_column()
     return tuple(
         Wire(one=first, other=second, cut=playground.links.is_cut(first, second))
@@ -64,6 +65,7 @@ def _build_wires(playground: Playground) -> tuple[Wire, ...]:
 
 
 def _build_controls(setup: Setup) -> tuple[Control, ...]:
+    """Returns a control for each of the system's settings, with its options and chosen value."""
     controls: list[Control] = []
     for setting in setup.system.settings:
         options = tuple(
@@ -76,6 +78,7 @@ def _build_controls(setup: Setup) -> tuple[Control, ...]:
 
 
 def _build_task(challenge: Challenge, session: Session, start: Start) -> Task:
+    """Returns a challenge for the page, with the goals reached and links to its variant and solution."""
     outcomes = session.playground.outcomes
     goals = tuple(Progress(text=goal.text, reached=goal.outcome in outcomes) for goal in challenge.goals)
     solution = replace(start, safe=False, replay=True, actions=challenge.solution_actions, at=0)

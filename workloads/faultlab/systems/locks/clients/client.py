@@ -73,6 +73,7 @@ class Client:
 
     @property
     def backend(self) -> str:
+        """The name of the backend that provides this client's lock."""
         return self._config.backend
 
     @property
@@ -146,6 +147,7 @@ class Client:
         return tenure
 
     def _report(self, name: CallName, began: float, outcome: CallOutcome = "ok", error: str = "") -> None:
+        """Passes a finished call to `on_call`, with its outcome and the seconds since `began`."""
         self.on_call(name, time.monotonic() - began, outcome, error)
 
     def _wait_for_lock(self, locker: Locker, wait_s: float) -> Hold:

@@ -84,6 +84,7 @@ class LockClientsProcess:
         self._runner: web.AppRunner | None = None
 
     def _make_locker(self) -> Any:
+        """Returns a new locker for the configured URL and lease."""
         return locker(self._config.url, self._config.lease_ms / 1000)
 
     async def start(self) -> None:
@@ -123,6 +124,7 @@ class LockClientsProcess:
             threading.Thread(target=self._reporter.run, name="reporter", daemon=True).start()
 
     def _run_user(self, user: "User") -> None:
+        """Runs a Locust user. When a run finishes, the last user waits until the reports are delivered."""
         try:
             user.run()
         finally:
@@ -200,11 +202,13 @@ class LockClientsProcess:
             raise ListenError(f"cannot listen on port {self._ports[1]}: {error.strerror}") from error
 
     async def _load_status(self, _request: "web.Request") -> "web.Response":
+        """Answers an HTTP request with the status of the load as JSON."""
         from aiohttp import web
 
         return web.Response(body=msgspec.json.encode(self.load_status()), content_type="application/json")
 
     async def _finish(self, _request: "web.Request") -> "web.Response":
+        """Tells the clients to stop because the run is finishing, and answers 202 without waiting."""
         from aiohttp import web
 
         self._finish_requested = True
@@ -212,6 +216,7 @@ class LockClientsProcess:
         return web.Response(status=202, text="{}")
 
     async def _handle_history(self, _request: "web.Request") -> "web.Response":
+        """Answers with the recorded history, as one JSON document on each line."""
         from aiohttp import web
 
         lines = await asyncio.to_thread(self._recorder.history)
@@ -240,12 +245,14 @@ class LockClientsProcess:
         )
 
     def _join_threads(self) -> None:
+        """Waits for the clients' threads to end, for at most STOP_TIMEOUT_S in total."""
         deadline = time.monotonic() + STOP_TIMEOUT_S
         for thread in self._threads:
             thread.join(max(0.0, deadline - time.monotonic()))
 
 
 def _parse_address(setting: str, address: str) -> tuple[str, int]:
+    """Splits HOST:PORT into host and port. Raises ConfigError, naming `setting`, if it is invalid."""
     host, _, port = address.rpartition(":")
     if not host or not re.fullmatch(r"[0-9]{1,5}", port) or int(port) > 65535:
         raise ConfigError(f"{setting}: {address!r} is no address; write HOST:PORT")

@@ -147,4 +147,5 @@ class Attempt:
 
 
 def _to_monotonic_ns(at: float | None) -> int:
+    """Converts a monotonic time from seconds to nanoseconds. None means now."""
     return time.monotonic_ns() if at is None else int(at * 1e9)

@@ -19,6 +19,7 @@ class LockUser(User):  # type: ignore[misc]
         client.on_call = functools.partial(_fire_request, environment, client.backend)
 
     def on_start(self) -> None:
+        """Opens the lock client when Locust starts this user."""
         self.client.open()
 
     @task  # type: ignore[untyped-decorator]
@@ -31,6 +32,7 @@ class LockUser(User):  # type: ignore[misc]
         raise RescheduleTaskImmediately
 
     def on_stop(self) -> None:
+        """Closes the lock client when Locust stops this user."""
         self.client.close()
 
 
@@ -42,6 +44,7 @@ def _fire_request(
     outcome: CallOutcome,
     error: str,
 ) -> None:
+    """Fires Locust's `request` event for a call. Any outcome but `ok` counts as a failure."""
     environment.events.request.fire(
         request_type=backend,
         name=name,

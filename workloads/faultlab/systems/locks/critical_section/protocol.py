@@ -68,11 +68,13 @@ class Register:
         self._ledger: deque[str] = deque(maxlen=MAX_LEDGER)
 
     def write(self, writer: str, value: str) -> None:
+        """Stores the value, counts the write, and adds the writer to the ledger."""
         self.value = value
         self._writes += 1
         self._ledger.append(writer)
 
     def snapshot(self) -> GuardedRegister:
+        """Returns a copy of the value, the number of writes and the ledger of writers."""
         return GuardedRegister(self.value, self._writes, tuple(self._ledger))
 
 
@@ -182,10 +184,12 @@ class Guard(ProtocolRole[NoState]):
         }
 
     def _collect_counts(self) -> dict[str, LockCounts]:
+        """Returns the current counts of each critical section, by the name of its lock."""
         now_ms = self._now_ms
         return {lock: section.get_counts(now_ms) for lock, section in self._sections.items()}
 
     def _run_command(self, command: str, args: list[str]) -> object:
+        """Executes a client's command and returns the reply. Raises ValueError beyond MAX_LOCKS locks."""
         if command == "CLOCK":
             return self._now_ms
         if command == "COUNTS":
@@ -211,6 +215,7 @@ class Guard(ProtocolRole[NoState]):
         return "+OK"
 
     def _end_overlaps(self, lock: str, section: Section) -> None:
+        """Removes each overlap whose clients no longer both hold the lock, and emits an event for it."""
         if not section.overlaps:
             return
         holders = section.holders(self._now_ms)
@@ -287,6 +292,10 @@ class Guard(ProtocolRole[NoState]):
     def _report_stale_write(
         self, lock: str, section: Section, name: str, before: str | None, *, taken: bool
     ) -> None:
+        """Counts and reports a write that came after another client entered.
+
+        `taken` says whether the fenced register accepted the write.
+        """
         counts = section.counts
         section.counts = msgspec.structs.replace(
             counts,

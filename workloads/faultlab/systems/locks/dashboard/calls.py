@@ -53,6 +53,7 @@ class CallCounts:
 
 
 def _build_tick(end_ms: int, calls: list[tuple[str, Call]]) -> Tick:
+    """Returns one interval's outcomes by pod, with the p50 and p99 latency of its successful calls."""
     counts = Counter((pod, call.outcome) for pod, call in calls)
     latencies = sorted(call.latency_ms for _, call in calls if call.outcome == "ok")
     return Tick(

@@ -72,10 +72,12 @@ class Dashboard:
 
     @property
     def phase(self) -> LoadPhase:
+        """The load's phase that matches the Locust master's state, or `starting` if none matches."""
         return _PHASES.get(self._master.state, "starting")
 
     @property
     def users(self) -> int:
+        """The number of users that the Locust master counts across all pods."""
         return int(self._master.user_count)
 
     def ticks(self) -> list[Tick]:
@@ -109,6 +111,7 @@ class Dashboard:
             self._master.update_states(time.time())
 
     def _build_status(self) -> LoadStatus:
+        """Returns the load's phase, users and total outcomes, with an empty window of rates."""
         totals = self._counts.totals
         return LoadStatus(
             name=self._config.comparison,
@@ -126,6 +129,8 @@ class Dashboard:
         )
 
     def _add_page_routes(self, app: Flask) -> None:
+        """Makes Locust's page read-only with a notice, neutralizes CSV formulas, and adds a status route."""
+
         @app.before_request
         def refuse_controls() -> tuple[Response, int] | None:
             if request.path in _CONTROLS:
@@ -146,6 +151,7 @@ class Dashboard:
             return Response(msgspec.json.encode(self._build_status()), mimetype="application/json")
 
     def _create_reports_app(self) -> Flask:
+        """Returns the Flask app that validates the pods' reports and passes them to the Locust master."""
         app = Flask(__name__)
         app.config["MAX_CONTENT_LENGTH"] = MAX_REPORT_BYTES
 

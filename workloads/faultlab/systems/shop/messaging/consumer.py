@@ -62,6 +62,7 @@ class Consumer:
                 await member.tasks.sleep(left_ms)
 
     def _has_room(self) -> bool:
+        """Returns whether the consumer is below its limit of messages, and not too far ahead in its log."""
         if self._position is not None and self._position.is_far_ahead:
             return False
         return len(self._unfinished) < self._limit
@@ -87,6 +88,7 @@ class Consumer:
         return bool(found)
 
     def _take(self, delivery: Delivery) -> None:
+        """Records a delivery as taken and unfinished, and starts a task that processes it."""
         if self._position is not None:
             self._report_jump(self._position.read.offset, delivery.number)
             self._position.take(delivery)
@@ -118,9 +120,14 @@ class Consumer:
         await self._handle(delivery)
 
     def _find_oldest_unfinished(self, order: str) -> Delivery:
+        """Returns the earliest delivery about the order that is not finished. There must be one."""
         return next(taken for taken in self._unfinished if taken.envelope.order.id == order)
 
     async def _acknowledge(self, delivery: Delivery) -> None:
+        """Acknowledges a queue's message to the broker, or a log's message in the reader's position.
+
+        The position is made durable unless the consumer replays its log.
+        """
         if self._position is None:
             await self._member.execute(self._server, Acknowledge(delivery.number))
             return
@@ -129,6 +136,7 @@ class Consumer:
             self._member.durable = self._position.durable
 
     def _report_jump(self, expected: int, actual: int) -> None:
+        """Emits LogTruncated if the log's offset went back, or MessagesMissed if it skipped messages."""
         if actual < expected:
             text = (
                 f"goes back from offset {expected} to {actual}: its log has lost its tail, and reuses offsets"

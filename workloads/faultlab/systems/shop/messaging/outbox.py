@@ -55,6 +55,7 @@ class Relay:
         self._member.tasks.wake(self)
 
     async def _run(self) -> None:
+        """Publishes the outbox's rows forever, and waits for a notification or the next poll when idle."""
         member = self._member
         while True:
             self._notified = False

@@ -93,6 +93,10 @@ class LogPosition:
             self.durable = self._taken.popleft().position
 
     def _may_pass_oldest(self) -> bool:
+        """Returns whether the durable position may move past the oldest message taken.
+
+        That message must be acknowledged or, if unfinished messages are skipped, any message taken.
+        """
         if self._skips_unfinished:
             return any(taken.acknowledged for taken in self._taken)
         return bool(self._taken) and self._taken[0].acknowledged

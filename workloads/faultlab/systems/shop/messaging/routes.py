@@ -36,6 +36,7 @@ ORCHESTRATION: Final[Reactions] = {
 
 
 def get_reactions(settings: Settings) -> Reactions:
+    """Returns the table of reactions to messages, for orchestration or choreography as set."""
     return ORCHESTRATION if settings.coordination == "orchestration" else CHOREOGRAPHY
 
 

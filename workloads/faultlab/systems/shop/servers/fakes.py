@@ -45,6 +45,7 @@ class FakePostgres(Fake):
         self.prepared: dict[str, tuple[Transaction, set[tuple[str, Any]]]] = {}
 
     def execute(self, caller: str, command: Any) -> Any:
+        """Installs the schema, runs a transaction, finishes a prepared one, or lists the prepared ones."""
         del caller
         match command:
             case Install(statements):
@@ -93,6 +94,7 @@ class FakePostgres(Fake):
         self.installed = True
 
     def _transact(self, transaction: Transaction) -> TransactionResult:
+        """Runs a transaction and commits it, unless refused. To prepare, only keeps it with its locks."""
         self._touched, changes = set(), self._db.total_changes
         self._db.execute("BEGIN")
         try:
@@ -107,6 +109,7 @@ class FakePostgres(Fake):
             self._db.rollback()
 
     def _run(self, transaction: Transaction) -> TransactionResult:
+        """Runs the statements and returns the last rows, or a refusal for a locked or missing row."""
         rows: list[Any] = []
         for statement in transaction.statements:
             cursor = self._db.execute(statement.text, {**transaction.values, **statement.values})
@@ -128,9 +131,14 @@ class _Log:
         """The offset before which some reader has finished every message."""
 
     def append(self, envelope: Envelope, origin: str) -> None:
+        """Adds a message at the next offset. The message is not on disk until `write_back`."""
         self._entries.append(Delivery(envelope, len(self._entries), origin))
 
     def read(self, fetch: Fetch) -> list[Delivery] | Diverged:
+        """Returns the messages from the fetch's offset, or Diverged if the origin before it differs.
+
+        Also records how far the reader has finished.
+        """
         offset = fetch.offset or 0
         if fetch.follows is not None and self._get_origin_at(offset - 1) != fetch.follows:
             return Diverged()
@@ -139,12 +147,15 @@ class _Log:
 
     @property
     def envelopes(self) -> list[Envelope]:
+        """All messages in the log, oldest first."""
         return [delivery.envelope for delivery in self._entries]
 
     def _get_origin_at(self, offset: int) -> str | None:
+        """Returns the origin of the message at an offset, or None if the log has no such offset."""
         return self._entries[offset].origin if 0 <= offset < len(self._entries) else None
 
     def write_back(self) -> None:
+        """Marks all messages as being on disk, so that a power failure keeps them."""
         self._on_disk = len(self._entries)
 
     def lose_tail(self) -> list[Envelope]:
@@ -183,6 +194,10 @@ class FakeRabbitMQ(Fake):
         """The messages that each log had stored, and lost before anybody had handled them."""
 
     def execute(self, caller: str, command: Any) -> Any:
+        """Runs a Declare, Publish, Fetch or Acknowledge.
+
+        Only a Fetch has a result. An unconfirmed message is stored only when the next command comes.
+        """
         self._store()
         self._commands += 1
         if not self._commands % _WRITE_BACK_EVERY:
@@ -203,10 +218,12 @@ class FakeRabbitMQ(Fake):
         return None
 
     def write_back(self) -> None:
+        """Marks the messages of all logs as being on disk, as the operating system's write-back would."""
         for log in self._logs.values():
             log.write_back()
 
     def restart(self) -> None:
+        """Loses unstored messages and the logs' unwritten tails, and requeues unacknowledged messages."""
         self._restarts += 1
         self._arriving.clear()
         for name, log in self._logs.items():
@@ -231,6 +248,7 @@ class FakeRabbitMQ(Fake):
         ]
 
     def _declare(self, declare: Declare) -> None:
+        """Creates each subscriber's queue, or its log if there is a retention, and binds its kinds."""
         for name, kinds in declare.subscriptions.items():
             if declare.retention_s is None:
                 self._queues[name] = deque()
@@ -240,6 +258,7 @@ class FakeRabbitMQ(Fake):
                 self._subscribers.setdefault(kind, []).append(name)
 
     def _take(self, caller: str, fetch: Fetch) -> list[Delivery]:
+        """Hands queued messages to a consumer up to its limit, and returns those it is not yet handling."""
         own = [held.delivery for held in self._held.values() if held.consumer == caller]
         queue = self._queues[fetch.source]
         while queue and len(own) < fetch.limit:
@@ -249,6 +268,7 @@ class FakeRabbitMQ(Fake):
         return [delivery for delivery in own if delivery.number not in fetch.unfinished][: fetch.room]
 
     def _store(self) -> None:
+        """Moves the messages that have arrived into the queue or log of each subscriber."""
         for envelope, origin in self._arriving:
             self.writes += 1
             for name in self._subscribers.get(envelope.kind, ()):

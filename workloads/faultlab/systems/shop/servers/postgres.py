@@ -44,6 +44,7 @@ class Postgres:
         self._slots = asyncio.Semaphore(_MAX_CONNECTIONS)
 
     async def execute(self, command: Install | Transaction | Finish | ListPrepared) -> Any:
+        """Runs a command on an idle or new connection. Any error closes it and all idle connections."""
         async with self._slots:
             connection = self._idle.pop() if self._idle else await self._connect()
             try:
@@ -57,10 +58,12 @@ class Postgres:
             return result
 
     async def close(self) -> None:
+        """Closes the idle connections, but not those that are running a command."""
         while self._idle:
             await self._idle.pop().close()
 
     async def _connect(self) -> psycopg.AsyncConnection[tuple[Any, ...]]:
+        """Opens a connection in autocommit mode as the user `shop`, with lock and network timeouts."""
         return await psycopg.AsyncConnection.connect(
             host=self._server.host,
             port=self._server.client_port,
@@ -76,6 +79,7 @@ class Postgres:
 
 
 async def _run(cursor: Cursor, command: Install | Transaction | Finish | ListPrepared) -> Any:
+    """Installs the schema, runs a transaction, finishes a prepared one, or lists the prepared ones."""
     match command:
         case Transaction():
             return await _transact(cursor, command)

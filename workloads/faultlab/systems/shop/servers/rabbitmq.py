@@ -54,11 +54,13 @@ class RabbitMQ:
             raise
 
     async def close(self) -> None:
+        """Drops the current session, and waits until all dropped sessions have closed."""
         if self._session is not None:
             self._drop(self._session)
         await asyncio.gather(*self._closing)
 
     def _drop(self, session: "_Session") -> None:
+        """Forgets a session and closes it in the background, unless it is no longer the current session."""
         if self._session is session:
             self._session = None
             task = asyncio.create_task(session.close())
@@ -80,10 +82,12 @@ class _Session:
         self._arrived = asyncio.Event()
 
     async def close(self) -> None:
+        """Closes the connection, waiting at most two seconds and ignoring any error."""
         with suppress(Exception):
             await asyncio.wait_for(self._connection.close(), 2)
 
     async def run(self, command: Declare | Publish | Fetch | Acknowledge) -> Any:
+        """Runs a Declare, Publish, Acknowledge or Fetch on the broker. Only a Fetch has a result."""
         match command:
             case Declare(subscriptions, retention_s):
                 channel = await self._get_channel()
@@ -109,6 +113,7 @@ class _Session:
         return None
 
     async def _fetch(self, fetch: Fetch) -> list[Delivery] | Diverged:
+        """Subscribes if necessary and waits for deliveries. Returns Diverged if the log cannot be resumed."""
         if self._subscription is None:
             if fetch.offset is None or fetch.follows is None:
                 await self._subscribe(fetch)
@@ -130,6 +135,7 @@ class _Session:
         return False
 
     async def _wait_for_deliveries(self, fetch: Fetch) -> list[Delivery]:
+        """Returns new deliveries, or an empty list if none come within `wait_ms` and the broker answers."""
         while True:
             if fetch.offset is None:
                 new = [tag for tag in self._received if tag not in fetch.unfinished]
@@ -175,6 +181,7 @@ class _Session:
         return channel
 
     async def _round_trip(self) -> None:
+        """Makes a request that the broker must answer, to show that the connection still works."""
         await (await self._get_channel()).get_exchange(_EXCHANGE, ensure=True)
 
     async def _get_channel(self, confirms: bool | None = None) -> AbstractChannel:
@@ -195,10 +202,12 @@ def _get_prefetch_count(fetch: Fetch) -> int:
 
 
 def _decode_delivery(number: int, message: AbstractIncomingMessage) -> Delivery:
+    """Converts an AMQP message to a Delivery with the given number and the origin from its header."""
     return Delivery(_decode(message.body), number, str(message.headers.get(_ORIGIN, "")))
 
 
 def _encode_message(envelope: Envelope, origin: str) -> aio_pika.Message:
+    """Returns a persistent AMQP message with the envelope as JSON, and the origin in a header."""
     return aio_pika.Message(
         msgspec.json.encode(envelope),
         headers={_ORIGIN: origin},
@@ -207,6 +216,7 @@ def _encode_message(envelope: Envelope, origin: str) -> aio_pika.Message:
 
 
 def _build_queue_arguments(retention_s: int | None) -> dict[str, Any]:
+    """Returns the arguments that declare a stream with that retention, or a quorum queue for None."""
     if retention_s is None:
         # By default RabbitMQ drops a message after its 20th delivery.
         return {"x-queue-type": "quorum", "x-delivery-limit": -1}

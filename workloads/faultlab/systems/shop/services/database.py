@@ -50,5 +50,6 @@ class Database:
         return (await self.run(Transaction((statement,), values))).rows
 
     async def _read_books(self, customer: str) -> tuple[Sequence[Sequence[Any]], int]:
+        """Returns the service's entries and its total for a customer, for an audit."""
         entries = await self.query(self.service.entries, customer=customer)
         return entries, (await self.query(self.service.total, customer=customer))[0][0]

@@ -32,6 +32,7 @@ class Coordinators:
         member.on(Alive, self._on_heartbeat)
 
     def _on_heartbeat(self, alive: Alive) -> None:
+        """Records the time at which the sending coordinator was last heard."""
         self._heard_ms[alive.sender] = self._member.tasks.now_ms
 
     def choose(self) -> str:

@@ -45,6 +45,7 @@ class LockView:
             self._preparing.remove(entry)
 
     def on_voted(self, name: str, coordinator: str, order: Order, refusal: str | None) -> None:
+        """Records a yes vote with its row and time, or counts a no that a locked row has caused."""
         if refusal is None:
             self._votes[name] = _Vote(
                 order.id, coordinator, self._describe_row(order), self._member.tasks.now_ms
@@ -57,6 +58,7 @@ class LockView:
         self._votes.setdefault(name, _Vote(order, coordinator, "", self._member.tasks.now_ms))
 
     def on_finished(self, name: str) -> None:
+        """Forgets the vote on a transaction that has been committed or aborted."""
         self._votes.pop(name, None)
 
     def keep_only(self, prepared: Collection[str], asked_ms: int) -> None:
@@ -74,11 +76,16 @@ class LockView:
         return rows.get(self._service, "")
 
     async def _refresh(self) -> None:
+        """Writes a new snapshot to the member's status at a fixed interval, forever."""
         while True:
             self._member.status_fields["picture"] = msgspec.to_builtins(self._take_snapshot())
             await self._member.tasks.sleep(_REFRESH_MS)
 
     def _take_snapshot(self) -> ParticipantSnapshot:
+        """Returns the overdue prepared orders, those waiting for their rows, and how many gave up.
+
+        Resets that count if no order is overdue.
+        """
         now_ms = self._member.tasks.now_ms
         in_doubt = [
             PreparedOrder(vote.order, vote.coordinator, (now_ms - vote.at_ms) // 1000, vote.row)

@@ -29,6 +29,10 @@ class Caller:
         member.tasks.spawn(member.watch_idle("calls", lambda: not self._calls))
 
     async def _place(self, order: object) -> str:
+        """Calls each service in turn, and undoes the earlier steps if one refuses.
+
+        Returns `confirmed`, `rejected` or the orders service's refusal.
+        """
         if refusal := await self._call("orders", "place:pending", order):
             return refusal
         for number, step in enumerate(STEPS):
@@ -40,12 +44,14 @@ class Caller:
         return await self._call("orders", "confirmed", order) or "confirmed"
 
     async def _cancel(self, order: object) -> str:
+        """Undoes all steps of an order, and returns `cancelled` or the orders service's refusal."""
         if refusal := await self._call("orders", "cancelling", order):
             return refusal
         await self._undo(STEPS, order)
         return await self._call("orders", "cancelled", order) or "cancelled"
 
     async def _undo(self, steps: tuple[Step, ...], order: object) -> None:
+        """Calls the compensation of each step in reverse order, and ignores refusals."""
         for step in reversed(steps):
             await self._call(step.service, step.compensation, order)
             if step.compensation == "refund":
@@ -75,6 +81,7 @@ class Callee:
         member.register_procedure("act", self._act)
 
     async def _act(self, action: str, order: object) -> str | None:
+        """Runs an action on an order as a local transaction, and returns the refusal, or None."""
         database = self._database
         if database.service.name != "orders":
             await self._member.reach_failpoints(failpoint_before(action))
@@ -95,7 +102,9 @@ class CallingOrders(Callee):
         self._coordinators = Coordinators(member)
 
     async def place(self, order: Order) -> str:
+        """Asks a coordinator to place the order, and returns the coordinator's result."""
         return str(await self._member.call_procedure(self._coordinators.choose(), "place", order))
 
     async def cancel(self, order: Order) -> str:
+        """Asks a coordinator to cancel the order, and returns the coordinator's result."""
         return str(await self._member.call_procedure(self._coordinators.choose(), "cancel", order))

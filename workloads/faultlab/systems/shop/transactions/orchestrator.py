@@ -67,6 +67,7 @@ class Orchestrator:
         member.tasks.spawn(member.watch_idle("sagas", lambda: not self._running))
 
     async def _handle(self, delivery: Delivery) -> None:
+        """Advances the order's saga with an event, and starts a task to drive the saga if it is new."""
         event = delivery.envelope
         # A cancellation is a saga of its own.
         key = event.order.id + ("/cancel" if event.cancelled else "")
@@ -108,6 +109,7 @@ class Orchestrator:
         self._running -= 1
 
     def _give_up(self, key: str, command: Envelope) -> None:
+        """Times out a saga's command if it is still current, so that compensation begins, and reports it."""
         if self._member.table[key] == command and self._advance(key, command, _TIMEOUT):
             text = f"gives up on {command.kind} for {strip_load_prefix(command.order.id)}, and compensates"
             self._member.report("StepTimedOut", text, SagaAction(command.order.id, command.kind), "detail")

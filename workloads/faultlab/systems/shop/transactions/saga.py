@@ -42,6 +42,7 @@ class _Worker:
         self._relay = Relay(member, database, self._publisher)
 
     async def _handle(self, delivery: Delivery) -> None:
+        """Processes one message from the broker. Each subclass implements this method."""
         raise NotImplementedError
 
     async def commit(self, order: Order, *statements: Sql) -> TransactionResult:
@@ -64,6 +65,7 @@ class SagaStep(_Worker):
         self._step = next(step for step in STEPS if step.service == database.service.name)
 
     async def _handle(self, delivery: Delivery) -> None:
+        """Performs the service's step or its compensation, whichever the message calls for."""
         envelope = delivery.envelope
         action = self._reactions[envelope.kind]
         await self._member.reach_failpoints(failpoint_before(action))
@@ -82,6 +84,10 @@ class SagaStep(_Worker):
         return await self.commit(order, once(key), *effects)
 
     async def _do_step(self, order: Order) -> None:
+        """Commits the step at most once, with a message that says whether it was done or refused.
+
+        Ignores a duplicate, and a step whose compensation came first.
+        """
         step = self._step
         key, result = idempotency_key(order, step.action), step.done
         effects = [*self._actions[step.action], enqueue(Envelope(result, order))]
@@ -127,11 +133,13 @@ class SagaStep(_Worker):
             )
 
     async def _has_note(self, key: str) -> bool:
+        """Returns whether a compensation that came first has left a note for the step with this key."""
         query = Transaction([Sql(_FIND_NOTE)], {"step": key})
         outcome: TransactionResult = await self._member.execute_until_answered(self._database.server, query)
         return bool(outcome.rows)
 
     def _report_duplicate(self, order: Order, action: str) -> None:
+        """Emits DuplicateIgnored for an action that was already done for the order."""
         text = f"ignores a second {action} for {strip_load_prefix(order.id)}"
         self._member.report("DuplicateIgnored", text, SagaAction(order.id, action))
 
@@ -186,6 +194,7 @@ class SagaOrders(_Worker):
         return outcome.refusal
 
     async def _handle(self, delivery: Delivery) -> None:
+        """Moves an order to the state that a message implies, and publishes that for any read model."""
         envelope = delivery.envelope
         state = self._reactions[envelope.kind]
         if state == UNDONE:

@@ -138,12 +138,14 @@ class Coordinator:
         self._member.status_fields["picture"] = msgspec.to_builtins(snapshot)
 
     def _on_vote(self, vote: Vote) -> None:
+        """Records a participant's first vote, and wakes the transaction's task once all have voted."""
         if (votes := self._votes.get(vote.name)) is not None:
             votes.setdefault(vote.sender, vote.refusal)
             if len(votes) == len(SERVICES):
                 self._member.tasks.wake(vote.name)
 
     def _on_finished(self, finished: Finished) -> None:
+        """Records a participant's confirmation of a decision, and wakes the task once all have confirmed."""
         if waiting := self._unconfirmed.get(finished.name):
             waiting.discard(finished.sender)
             if not waiting:
@@ -265,12 +267,18 @@ class CommittingOrders(Participant):
         """Maps each request that a customer waits for to the one transaction that may commit it."""
 
     async def place(self, order: Order) -> str:
+        """Places an order by two-phase commit, and returns `confirmed` or the refusal."""
         return await self._transact("place", order) or "confirmed"
 
     async def cancel(self, order: Order) -> str:
+        """Cancels an order by two-phase commit, and returns `cancelled` or the refusal."""
         return await self._transact("cancel", order) or "cancelled"
 
     async def _transact(self, kind: str, order: Order) -> str | None:
+        """Asks a coordinator to run a transaction, and returns its refusal, or None for a commit.
+
+        Raises Unavailable if no decision comes in time.
+        """
         member = self._member
         request = f"{member.rng.getrandbits(48):x}"
         member.send(self._coordinators.choose(), Begin, request, kind, order)
@@ -293,12 +301,14 @@ class CommittingOrders(Participant):
         return self._requests.get(request) == name
 
     async def _prepare(self, prepare: Prepare) -> None:
+        """Prepares a transaction whose request is still awaited, and votes no on any other."""
         if self._is_awaited(prepare.name):
             await super()._prepare(prepare)
         else:
             self._member.send(prepare.sender, Vote, prepare.name, _ABORTED)
 
     async def _finish(self, decision: Decision) -> None:
+        """Commits or aborts a transaction as decided, and wakes the request that awaits the decision."""
         awaited = self._is_awaited(decision.name)
         await super()._finish(decision)
         if awaited:
@@ -319,6 +329,7 @@ def parse_coordinator(name: str) -> str:
 
 
 def _request_of(name: str) -> str:
+    """Returns the ID of the request that is part of a transaction's name."""
     return name.split(" ")[2]
 
 

@@ -114,6 +114,7 @@ class Narrator:
         )
 
     def _on_event(self, member: str, event: Event) -> None:
+        """Adds a step for a participant in doubt, an ignored duplicate or a saga step that timed out."""
         facts = event.facts
         if isinstance(facts, InDoubt) and facts.order in self._coordinators:
             coordinator = self._coordinators[facts.order]
@@ -127,6 +128,7 @@ class Narrator:
             self._add(facts.order, f"{member} stops waiting for the step {facts.action} of {facts.order}.")
 
     def _on_delivered(self, member: str, delivery: Delivery) -> None:
+        """Adds a step for a delivery if acknowledgements are shown, or else saves it for a later step."""
         envelope = self._tags[delivery.number] = delivery.envelope
         if self._shows_acknowledgements(member):
             text = f'{_BROKER} delivers the message "{envelope.kind}" about {envelope.order.id} to {member}'
@@ -136,6 +138,7 @@ class Narrator:
             self._latest[member, envelope.order.id] = envelope
 
     def _on_acknowledged(self, member: str, envelope: Envelope) -> None:
+        """Tells the tracker that a member has acknowledged a message, and adds a step if that is shown."""
         self._tracker.on_acknowledged(member, envelope)
         if self._shows_acknowledgements(member):
             text = f"{member} acknowledges the message, and {_BROKER} deletes it."
@@ -156,12 +159,15 @@ class Narrator:
         self._add(order, f'{member} gets the {noun} "{kind}" from {publisher}, and {action}.', arrows)
 
     def _shows_acknowledgements(self, member: str) -> bool:
+        """Returns whether acknowledgements are a shown topic, and a fault affects the member."""
         return "acknowledgements" in self._show and member in self._faulty
 
     def _add(self, order: str, text: str, arrows: Sequence[Message] = ()) -> None:
+        """Adds a step to the story, but only if the order is scripted."""
         if order in self.scripted:
             self._story.add(text, arrows)
 
 
 def _label_arrow(arrow: Message, label: str) -> Message:
+    """Returns a new arrow with the given label, and the same ends and loss as the original."""
     return Message(source=arrow.source, target=arrow.target, label=label, lost=arrow.lost)

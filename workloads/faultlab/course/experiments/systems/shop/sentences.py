@@ -35,6 +35,7 @@ def format_services(names: Iterable[str]) -> str:
 
 
 def _format_services_capitalized(names: Iterable[str]) -> str:
+    """Returns the services as `format_services` does, with `All four` capitalized."""
     return format_services(names).replace("all four", "All four")
 
 

@@ -38,6 +38,7 @@ class _NarratedWork(WorkLog):
         self._on_step = on_step
 
     def step(self, order: Order, result: str) -> None:
+        """Passes the result of a service's step on an order to the narrator's callback."""
         self._on_step(order, result)
 
 
@@ -45,11 +46,13 @@ class _NarratedMember(shop.Member):
     stage: "ShopStage"
 
     def step(self, message: protocol.Message) -> None:
+        """Handles a message, after showing it to the narrator if it is the result of a call."""
         if isinstance(message, protocol.CallResult):
             self.stage.narrator.on_result(self.name, message)
         super().step(message)
 
     def ready(self) -> protocol.Ready:
+        """Returns the member's output, after showing it to the stage."""
         ready = super().ready()
         self.stage.on_send(self.name, ready)
         return ready
@@ -61,12 +64,14 @@ class _NarratedProjector(Projector):
         self._host = member
 
     async def handle(self, delivery: Delivery) -> None:
+        """Applies a delivery, and tells the stage about it and whether it caused a mail."""
         member, order = self._host, delivery.envelope.order.id
         mails = member.table.get(order, 0)
         await super().handle(delivery)
         member.stage.on_applied(member.name, delivery, mailed=member.table.get(order, 0) > mails)
 
     async def _read(self, customer: str, unseen: list[str], limit: int) -> dict[str, str]:
+        """Reads a customer's orders, and tells the stage whether and how long the read had to wait."""
         member = self._host
         missing = [order for order in unseen if order not in self.model.get(customer, {})]
         asked_ms, waits = member.tasks.now_ms, bool(missing) and member.settings.wait_for_position
@@ -116,12 +121,14 @@ class ShopStage(HostedStage):
         self._models: list[shop_facts.ModelState] = []
 
     def build_adapter(self, seed: int, trace: Trace) -> ShopAdapter:
+        """Returns the adapter of a shop whose members all report to the narrator."""
         roles = {role: partial(self._create_member, role) for role in SYSTEM.roles}
         narrated = SIMULATED._replace(system=SYSTEM._replace(roles=roles))
         options = self.build_options(narrated, self.experiment.settings)
         return ShopAdapter(narrated, options, seed, trace, rule=self.rule, topics=self.experiment.show)
 
     def _create_member(self, role: str, context: protocol.MemberContext, durable: Any) -> protocol.Protocol:
+        """Creates and starts a member of the given role that reports its work to the narrator."""
         member = _NarratedMember(context, durable)
         member.stage = self
         member.work = _NarratedWork(lambda order, result: self.narrator.on_step(member.name, order, result))
@@ -134,16 +141,19 @@ class ShopStage(HostedStage):
         return member
 
     def play(self) -> Run:
+        """Runs the experiment, and corrects each step that shows a member as down before its crash."""
         run = super().play()
         steps = [_show_up_before_crash(step, following) for step, following in pairwise(run.steps)]
         return replace(run, steps=(*steps, run.steps[-1]))
 
     def describe_opening(self) -> str:
+        """Returns the first step's text, which explains the captions of the services."""
         return (
             "The shop is open. Each service has a database of its own, and its caption says what that holds."
         )
 
     def describe_closing(self) -> str:
+        """Returns the last step's text, which gives the final state of each scripted order."""
         rows = {row.id: row.state for row in list_order_rows(self.adapter.read_audits())}
         scripted = {order: state for order, state in sorted(rows.items()) if order in self.narrator.scripted}
         return f"The run ends. The orders service has {format_states(scripted)}."
@@ -156,6 +166,7 @@ class ShopStage(HostedStage):
         self.narrator.on_send(member, ready)
 
     def on_message(self, message: Any, arrow: Message) -> None:
+        """Passes a message between members on to the narrator."""
         self.narrator.on_message(message, arrow)
 
     def on_applied(self, name: str, delivery: Delivery, *, mailed: bool) -> None:
@@ -189,6 +200,7 @@ class ShopStage(HostedStage):
             self.story.add(text, [Message(source=name, target="orders-0", label="her orders")])
 
     def on_request(self, call: Call) -> None:
+        """Registers a request's customer. For a scripted request, adds a step and tracks a new order."""
         command, customer, *arguments = call.words
         if customer not in self.adapter.customers:
             self.adapter.customers.append(customer)
@@ -202,6 +214,7 @@ class ShopStage(HostedStage):
         self.story.add(sentences.describe_request(call.client, call.words), [arrow])
 
     def on_answer(self, call: Call) -> None:
+        """Records a finished request, and adds a step with its answer, error or timeout if scripted."""
         operation = self._to_operation(call)
         self._operations.append(operation)
         if isinstance(operation.result, dict):
@@ -220,6 +233,7 @@ class ShopStage(HostedStage):
         self.story.add(f"{call.member} answers {call.client}{about}: {call.result}.", [arrow])
 
     def compute_facts(self, operations: Sequence[Operation]) -> dict[str, Value]:
+        """Returns the facts on requests, books, reports and read models, from the stage's own records."""
         del operations  # The general history lacks the errors, and has a read's result as text.
         facts = shop_facts.compute_request_facts(self._operations, self.fault_ns)
         facts |= shop_facts.compute_book_facts(self.adapter.read_audits(), self._operations, self.fault_ns)
