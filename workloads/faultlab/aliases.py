@@ -84,6 +84,7 @@ def _find_current_path(name: str) -> str | None:
 
 class _MovedModuleFinder:
     def find_spec(self, name: str, _path: object = None, _target: object = None, /) -> ModuleSpec | None:
+        """Returns a spec for a moved module's earlier path or for a removed package, otherwise None."""
         if name in REMOVED_PACKAGES:
             return ModuleSpec(name, None, is_package=True)
         current_path = _find_current_path(name)
@@ -109,6 +110,7 @@ class _AliasLoader:
         """Lets Python make an empty module, which `exec_module` replaces."""
 
     def exec_module(self, module: ModuleType) -> None:
+        """Imports the real module, and puts it in place of the alias in `sys.modules`."""
         sys.modules[module.__name__] = import_module(self._real.name)
 
     def get_code(self, _name: str) -> CodeType:

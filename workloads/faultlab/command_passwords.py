@@ -81,5 +81,6 @@ def _split_command(script: str, position: int) -> list[tuple[int, int]]:
 
 
 def _strip_quotes(script: str, start: int, end: int) -> tuple[int, int]:
+    """Returns the span without its enclosing quotes, or unchanged if the span is not quoted."""
     quoted = re.compile(r"""(\\?["'])(.*)\1""").fullmatch(script, start, end)
     return quoted.span(2) if quoted else (start, end)

@@ -33,6 +33,7 @@ def pidfd_open(pid: int) -> int:
 
 
 def _call_libc(function: str, *arguments: int | bytes) -> int:
+    """Returns the result of a C library function. Raises OSError if the call fails, or outside Linux."""
     if sys.platform != "linux":
         raise OSError(errno.ENOSYS, "this system call needs Linux")
     import ctypes  # Imported late, because most builds of Python never get here.

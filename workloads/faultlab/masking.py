@@ -357,6 +357,7 @@ class Masker:
         """Called with each secret that its context reveals. Subclasses override it to collect the secrets."""
 
     def _find_known_values(self, text: str) -> Iterator[Span]:
+        """Yields the spans of known secrets, in any of their encodings, except inside longer words."""
         forms = self._forms
         # With few values, searching for each is faster than a lookup at every position.
         if len(forms) < 100 and not any(map(text.__contains__, forms)):
@@ -368,6 +369,7 @@ class Masker:
                     yield start, end
 
     def _find_in_commands(self, text: str) -> Iterator[Span]:
+        """Yields the spans of secrets in commands' options, in SQL, and in files that a script writes."""
         yield from find_in_script(text)
         for statement in _SQL_PASSWORD.finditer(text):
             yield statement.span(1)
@@ -376,6 +378,7 @@ class Masker:
                 yield file.start(2) + start, file.start(2) + end
 
     def _find_in_urls(self, text: str) -> Iterator[Span]:
+        """Yields the spans of passwords and tokens in the logins and parameters of URLs and Go DSNs."""
         if "@" in text:
             for login in _GO_DSN.finditer(text):
                 yield login.span(1)
@@ -396,6 +399,7 @@ class Masker:
                 yield parameter.span(2)
 
     def _find_named_values(self, text: str, syntax: Syntax) -> Iterator[Span]:
+        """Yields the spans of private keys, and of values whose names mark them as secrets."""
         if not self.may_name_a_secret(text):
             return
         for names, values in _compile_patterns(syntax):
@@ -457,10 +461,12 @@ class SecretFinder(Masker):
         return finder
 
     def hide(self, value: str) -> str:
+        """Returns the placeholder as `Masker.hide` does, and also collects the secrets inside the value."""
         self.mask(value, "config")  # A part may appear alone, such as the password of a connection string.
         return super().hide(value)
 
     def note(self, value: str) -> None:
+        """Adds a secret to `values`, with its unquoted and URL-decoded forms and its long lines."""
         if len(self.values) < MAX_KNOWN_VALUES and not (self._in_a_file and _PLAIN.fullmatch(value.strip())):
             long_lines = [line for line in value.splitlines() if len(line) >= _MIN_API_KEY_LENGTH]
             unquoted = value.strip().strip("\"'")  # `kubectl --from-env-file` keeps the quotes.

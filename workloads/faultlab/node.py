@@ -60,6 +60,7 @@ def main(argv: Sequence[str] | None = None) -> None:
 
 
 def _build_parser() -> argparse.ArgumentParser:
+    """Returns the parser of `faultlab-node`, with one subcommand for each entry of `PROGRAMS`."""
     parser = argparse.ArgumentParser(
         prog="faultlab-node", description="Runs one member of a distributed system, until SIGTERM."
     )
@@ -71,6 +72,7 @@ def _build_parser() -> argparse.ArgumentParser:
 
 
 def _add_raft_arguments(parser: argparse.ArgumentParser) -> None:
+    """Adds `--config`, `--replace` and the options that all members have."""
     parser.add_argument(
         "--config",
         type=Path,
@@ -89,6 +91,7 @@ def _add_raft_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def _add_hosted_arguments(parser: argparse.ArgumentParser) -> None:
+    """Adds the options of a member of a hosted protocol: `--config` and those of all members."""
     parser.add_argument(
         "--config",
         type=Path,
@@ -102,6 +105,7 @@ def _add_hosted_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def _add_shards_arguments(parser: argparse.ArgumentParser) -> None:
+    """Adds the options of a member of a ShardedStore: `--config` and those of all members."""
     parser.add_argument(
         "--config",
         type=Path,
@@ -115,6 +119,7 @@ def _add_shards_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def _add_lockers_arguments(parser: argparse.ArgumentParser) -> None:
+    """Adds the options of a lock's clients: the configuration, where to listen, and the dashboard."""
     parser.add_argument("--config", type=Path, required=True, metavar="FILE", help="a LockersConfig as JSON")
     parser.add_argument("--listen", default=ALL_ADDRESSES, metavar="ADDRESS", help="default: %(default)s")
     parser.add_argument("--admin-port", type=int, default=ADMIN_PORT, help="default: %(default)s")
@@ -125,6 +130,7 @@ def _add_lockers_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def _add_dashboard_arguments(parser: argparse.ArgumentParser) -> None:
+    """Adds the options of the lock dashboard: the configuration, the address and the two ports."""
     parser.add_argument(
         "--config", type=Path, required=True, metavar="FILE", help="a DashboardConfig as JSON"
     )
@@ -134,6 +140,7 @@ def _add_dashboard_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def _add_member_arguments(parser: argparse.ArgumentParser) -> None:
+    """Adds `--member` and `--listen`, which the members of all systems have."""
     parser.add_argument(
         "--member",
         default=os.environ.get("POD_NAME"),
@@ -149,6 +156,7 @@ def _add_member_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def _run_hosted(package: str, arguments: argparse.Namespace) -> None:
+    """Runs one member of the hosted protocol in `package`, until the process is stopped."""
     config = read_config(arguments.config, GroupConfig, f"a {arguments.system} group")
     _require_member(arguments)
     from faultlab.runtime.hosted.member import HostedMember
@@ -160,6 +168,7 @@ def _run_hosted(package: str, arguments: argparse.Namespace) -> None:
 
 
 def _add_failover_agent_arguments(parser: argparse.ArgumentParser) -> None:
+    """Adds `--config` and the options that all members have."""
     parser.add_argument(
         "--config",
         type=Path,
@@ -171,6 +180,7 @@ def _add_failover_agent_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def _run_failover_agent(arguments: argparse.Namespace) -> None:
+    """Runs the failover agent of one member of a ReplicatedStore, until the process is stopped."""
     config = read_config(arguments.config, GroupConfig, "a ReplicatedStore")
     _require_member(arguments)
     from faultlab.runtime.process import log_to_stderr, run
@@ -181,6 +191,7 @@ def _run_failover_agent(arguments: argparse.Namespace) -> None:
 
 
 def _run_lockers(arguments: argparse.Namespace) -> None:
+    """Runs the clients of a lock, until the process is stopped."""
     config = read_config(arguments.config, LockersConfig, "clients of a lock")
     from faultlab.runtime.process import log_to_stderr, run
     from faultlab.systems.locks.clients.process import LockClientsProcess
@@ -194,6 +205,7 @@ def _run_lockers(arguments: argparse.Namespace) -> None:
 
 
 def _run_dashboard(arguments: argparse.Namespace) -> None:
+    """Serves the lock dashboard's page and receives its reports, until the process is stopped."""
     config = read_config(arguments.config, DashboardConfig, "a dashboard of locks")
     from faultlab.load.locust_import import import_locust
 
@@ -206,6 +218,7 @@ def _run_dashboard(arguments: argparse.Namespace) -> None:
 
 
 def _run_shards(arguments: argparse.Namespace) -> None:
+    """Runs one member of a ShardedStore until it is stopped. Exits with `EXIT_DATA` for damaged data."""
     config = read_config(arguments.config, ShardsConfig, "a ShardedStore")
     _require_member(arguments)
     from faultlab.runtime.process import log_to_stderr, run
@@ -223,11 +236,16 @@ def _run_shards(arguments: argparse.Namespace) -> None:
 
 
 def _require_member(arguments: argparse.Namespace) -> None:
+    """Raises ConfigError unless `--member` or `POD_NAME` says which member this process is."""
     if not arguments.member:
         raise ConfigError("which member is this? Give --member NAME, or set POD_NAME in the environment")
 
 
 def _run_raft(arguments: argparse.Namespace) -> None:
+    """Runs one Raft member until it is stopped; with `--replace`, has the member replaced first.
+
+    Exits with `EXIT_DATA` if its data is damaged or its identity is refused.
+    """
     config = read_config(arguments.config, RaftConfig, "a RaftCluster")
     _require_member(arguments)
     from faultlab.runtime.process import log_to_stderr, run

@@ -128,6 +128,7 @@ def check(
 
 
 def _describe_valid(count: int, keys: int) -> str:
+    """Returns the message for a valid history, such as "9 operations on 2 keys have an order"."""
     return f"{format_count(count, 'operation')} on {format_count(keys, 'key')} have an order"
 
 
@@ -187,4 +188,5 @@ def _build_invalid_result(
 
 
 def _measure_elapsed_ms(started: float) -> float:
+    """Returns the milliseconds since `started`, a value of `time.monotonic()`."""
     return round((time.monotonic() - started) * 1000, 3)

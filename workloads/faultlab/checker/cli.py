@@ -119,6 +119,7 @@ def _run_checker(
 
 
 def _format_output(result: _Result, as_json: bool, consistency: str | None) -> str:
+    """Returns what the command prints for a result: JSON, or text with a drawing of any cycle."""
     document = msgspec.to_builtins(result)
     if isinstance(result, IsolationResult):
         text, drawing = (
@@ -165,6 +166,7 @@ def _escape_control_characters(text: str) -> str:
 
 
 def _format_window_table(result: CheckResult) -> list[str]:
+    """Returns the lines of a table of the window's last operations, with their order and time bars."""
     visible = result.window[-_MAX_ROWS:]  # a window ends with the operation that cannot be ordered
     first = min(operation.start for operation in visible)
     last = max(operation.start if operation.end is None else operation.end for operation in visible)

@@ -36,6 +36,7 @@ class Observation(NamedTuple):
 
 
 def _format_start(operation: Operation) -> str:
+    """Returns the operation's start in seconds, such as "1.250 s"."""
     return f"{operation.start / 1e9:.3f} s"
 
 
@@ -149,4 +150,5 @@ class LogHistory:
 
 
 def _describe_poll(poll: Operation, key: str) -> str:
+    """Returns a sentence's subject that names a poll by its member, key, offset and time."""
     return f"{poll.member}'s poll of key {key} from offset {poll.value[key]}, at {_format_start(poll)},"

@@ -59,6 +59,7 @@ def has_ambiguous_times(operations: Sequence[Operation]) -> bool:
 
 
 def _is_uncertain(operations: Sequence[Operation]) -> bool:
+    """Returns whether any operation's times were widened by an uncertainty."""
     return [operation.widened for operation in operations].count((0, 0)) < len(operations)
 
 

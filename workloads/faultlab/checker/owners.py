@@ -67,12 +67,17 @@ def find_foreign_release(operations: Sequence[Operation]) -> Operation | None:
 
 
 def _to_lock_call(operation: Operation) -> _LockCall:
+    """Returns whether the operation acquires, its process as the owner, and whether it surely happened."""
     return _LockCall(
         operation.f == "acquire", f"held by process {operation.process!r}", operation.end is not None
     )
 
 
 def _step(state: Any, kind: Any) -> Hashable | None:
+    """Returns the lock's state after an acquire or release, or None if the call is impossible.
+
+    A call with an unknown outcome leaves the state uncertain.
+    """
     if kind.acquires:
         if state not in (_FREE, _MAYBE_FREE):
             return None

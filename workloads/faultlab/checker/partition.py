@@ -84,4 +84,5 @@ def partition(
 
 
 def _tie_breaking_key(op: Operation) -> tuple[int | str, ...]:
+    """Returns a sort key that orders operations by start, end, process and finally event number."""
     return op.start, op.end is None, op.end or 0, isinstance(op.process, str), op.process, op.index

@@ -76,10 +76,12 @@ def trace_possible_values(
 
 
 def _make_write(value: Any) -> Operation:
+    """Returns a made-up successful write of the value at time zero."""
     return Operation(0, 0, "write", None, value, None, "ok", 0, 0)
 
 
 def _iter_observed_values(window: Iterable[Operation]) -> Iterable[Any]:
+    """Yields the values that the window's completed reads returned and its `cas` operations expected."""
     for operation in window:
         if operation.f == "read" and operation.end is not None:
             yield operation.result
@@ -90,6 +92,9 @@ def _iter_observed_values(window: Iterable[Operation]) -> Iterable[Any]:
 def _trace_from_states(
     model: Model, window: Sequence[Operation], states: Iterable[Hashable]
 ) -> ValueTrace | None:
+    """Returns the possible values over time from the given initial states, up to the first operation that no
+    value explains. Returns None if there is no such operation, or there are too many possibilities.
+    """
     predecessors = find_process_links(window)
     endpoints = sorted(
         [(op.start, 0, index) for index, op in enumerate(window)]

@@ -145,6 +145,7 @@ def _split_at_cuts(chunks: Buckets) -> Iterator[list[Operation]]:
 
 
 def _has_order(segment: Sequence[Operation]) -> bool:
+    """Returns whether a register's segment is linearizable. Raises `_CannotCut` if it names a model."""
     if any(operation.model for operation in segment):
         raise _CannotCut
     [(_, key_operations)] = partition(segment, _REGISTER)
@@ -166,6 +167,7 @@ def _collect_needed_and_written(segment: Sequence[Operation]) -> tuple[set[Hasha
 
 
 def _summarize_segment(segment: Sequence[Operation]) -> OmittedSegment:
+    """Returns what stands for an omitted segment: its range of events and its counts of operations."""
     cut, *rest = segment
     done = [operation.f for operation in rest if operation.outcome == "ok"]
     reads = done.count("read")

@@ -112,6 +112,7 @@ def _search_buckets(
 
 
 def _combine_results(groups: GroupedBuckets, results: dict[int, HistorySearchResult]) -> HistorySearchResult:
+    """Merges the buckets' results. The worst wins: invalid, out of memory, out of time, then ordered."""
     keys = sum(result.keys for result in results.values())
     for kind in ("invalid", "out of memory", "out of time"):
         if buckets := _list_buckets_with_outcome(results, kind):
@@ -131,4 +132,5 @@ def _list_buckets_with_outcome(results: dict[int, HistorySearchResult], kind: st
 
 
 def _find_foreign_release(model: Model, operations: Sequence[Operation]) -> Operation | None:
+    """Returns a release by a process that does not hold the lock; None if none, or if it is no mutex."""
     return find_foreign_release(operations) if isinstance(model, MutexModel) else None

@@ -155,6 +155,7 @@ def check_answers_kept(audit: Audit) -> Iterator[AuditProblem]:
 
 
 def _can_follow(reported: str, state: str) -> bool:
+    """Returns whether an order may be in `state` after its customer was told `reported`."""
     if reported in ("refused", "rejected") or state == "absent":
         return reported in ("refused", "rejected") and state in ("absent", "rejected")
     if state == "rejected":

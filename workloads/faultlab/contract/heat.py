@@ -38,6 +38,9 @@ def compute_node_levels(heat: HeatMap) -> dict[str, list[int | None]]:
 
 
 def _compute_level(value: float | None, mean: float, noise: float) -> int | None:
+    """Returns a load's level on the heat scale: None if unknown, 0 for no load, 1 for an even share or noise,
+    and up to `LEVELS` by its ratio to the mean.
+    """
     if value is None:
         return None
     if value <= 0:

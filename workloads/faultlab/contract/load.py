@@ -298,6 +298,7 @@ class LoadConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
 
     @property
     def own_client(self) -> OwnClient | None:
+        """The settings of the user's own client, or None if the load uses none."""
         return self.client if isinstance(self.client, OwnClient) else None
 
     @property

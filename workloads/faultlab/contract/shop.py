@@ -69,6 +69,7 @@ class Order(msgspec.Struct, frozen=True, array_like=True):
 
     @property
     def price(self) -> int:
+        """The total price of all units."""
         return PRICES[self.item] * self.units
 
 
@@ -94,6 +95,7 @@ class Settings(msgspec.Struct, frozen=True, rename="camel"):
 
     @property
     def has_coordinator(self) -> bool:
+        """Whether a coordinator drives the transactions, as it does except in a choreographed saga."""
         return self.transactions != "saga" or self.coordination == "orchestration"
 
 

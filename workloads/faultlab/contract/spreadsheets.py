@@ -35,6 +35,7 @@ def neutralize_formulas(table: bytes) -> bytes:
 
 
 def _escape(cell: str, is_text: bool) -> str:
+    """Inserts an apostrophe wherever a formula would begin. Leaves negative numbers outside text columns."""
     if not is_text and _NEGATIVE_NUMBER.fullmatch(cell):
         return cell
     return _FORMULA.sub("'", cell)

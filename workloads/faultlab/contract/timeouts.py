@@ -22,6 +22,7 @@ class Timeouts(msgspec.Struct, frozen=True, rename="camel"):
 
     @property
     def longest_ms(self) -> float:
+        """The largest of the general timeout and the endpoints' timeouts."""
         return max([self.request_ms, *self.endpoints_ms.values()])
 
     def find_entry(self, key: str) -> str | None:

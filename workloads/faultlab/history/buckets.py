@@ -87,6 +87,7 @@ class Buckets:
         return chain.from_iterable(map(self.stream, self._extents))
 
     def _read(self, offset: int, length: int) -> Iterator[Operation]:
+        """Returns the operations of the block at `offset` in the file."""
         if hasattr(os, "pread"):
             data = os.pread(self._file.fileno(), length, offset)
         else:  # Windows, where no forked process shares the file's position

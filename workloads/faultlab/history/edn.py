@@ -85,6 +85,7 @@ def parse(text: str, position: int = 0, string: Callable[[str], str] = str) -> t
 
 
 def _build_map(items: list[Any], position: int) -> dict[str, Any]:
+    """Returns a dict of alternating keys and values, with string keys. Raises EdnError for an odd count."""
     if len(items) % 2:
         raise EdnError("a map has a key without a value", position)
     keys = [key if isinstance(key, str) else _key_to_string(key) for key in items[::2]]
@@ -92,11 +93,13 @@ def _build_map(items: list[Any], position: int) -> dict[str, Any]:
 
 
 def _key_to_string(key: Any) -> str:
+    """Returns a map's key that is no string as JSON text."""
     # The usual escape for a backslash would double the text each time that a map is the key of a map.
     return json.dumps(key).replace("\\\\", "\\u005c")
 
 
 def _parse_string(token: str, position: int) -> str:
+    """Returns the content of a quoted string. Raises EdnError for an invalid escape."""
     try:
         return str(json.loads(token, strict=False))
     except json.JSONDecodeError as error:
@@ -104,6 +107,7 @@ def _parse_string(token: str, position: int) -> str:
 
 
 def _parse_atom(token: str) -> Any:
+    """Returns the value of a keyword, literal, number or symbol, and caches the values of short tokens."""
     if token[0] == ":":
         value: Any = token[1:]
     elif token in _WORDS:

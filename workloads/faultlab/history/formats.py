@@ -130,6 +130,7 @@ def parse_log_records(stream: BinaryIO) -> Iterator[Record]:
 
 
 def _parse_process(text: str) -> int | str:
+    """Returns a process's number, or the name of a keyword such as `:nemesis`."""
     return text[1:] if text.startswith(":") else int(text)
 
 
@@ -227,6 +228,7 @@ def _parse_element(buffer: _Buffer, parse: _Parser) -> Record | None:
 
 
 def _check_limits(line: int, element: bytes) -> None:
+    """Raises HistoryError if an event's text is too large or too deeply nested."""
     if len(element) > limits.MAX_EVENT_BYTES:
         raise build_event_error(line, limits.TOO_LARGE)
     if limits.is_too_deep(element):
@@ -234,6 +236,7 @@ def _check_limits(line: int, element: bytes) -> None:
 
 
 def _build_limit_error(line: int, error: RecursionError | ValueError) -> HistoryError:
+    """Returns the error for an event that is nested too deeply, or has a number with too many digits."""
     return build_event_error(
         line, limits.TOO_DEEP if isinstance(error, RecursionError) else limits.TOO_MANY_DIGITS
     )
@@ -245,6 +248,7 @@ def describe_invalid_utf8(byte: int) -> str:
 
 
 def _refuse_constant(name: str) -> Any:
+    """Raises EdnError for `NaN` or `Infinity`, which Python's JSON parser would accept."""
     raise edn.EdnError(f"JSON is malformed: {name} is not allowed", 0)
 
 

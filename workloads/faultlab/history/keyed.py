@@ -44,10 +44,12 @@ def has_tuples(operations: Iterable[Operation]) -> bool:
 
 
 def _must_be_tuple(operation: Operation) -> bool:
+    """Returns whether the value can only be `[key, null]`, because the operation takes no argument."""
     return operation.f in _WITHOUT_ARGUMENT and _may_be_tuple(operation) and operation.value[1] is None
 
 
 def _may_be_tuple(operation: Operation) -> bool:
+    """Returns whether the operation's value has the shape of a `[key, value]` tuple."""
     value = operation.value
     if not isinstance(value, list) or len(value) != 2 or isinstance(value[0], list | dict | None):
         return False
@@ -55,6 +57,10 @@ def _may_be_tuple(operation: Operation) -> bool:
 
 
 def _split_tuple(operation: Operation, names: dict[str, Any]) -> Operation:
+    """Returns the operation with the key moved out of its value and result.
+
+    Raises HistoryError if the result has another key, or a key is written both as text and as a number.
+    """
     key, value = operation.value
     name = str(key)
     if type(names.setdefault(name, key)) is not type(key):

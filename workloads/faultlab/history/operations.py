@@ -193,6 +193,7 @@ def stream_operations(events: Iterable[Event], *, ignore: Container[str] = ()) -
 
 
 def _describe_call(event: Event) -> str:
+    """Returns the event's `f`, and its key if it has one, for an error message."""
     return repr(event.f) if event.key is None else f"{event.f} {event.key!r}"
 
 
@@ -214,6 +215,10 @@ def _explain_invalid_event(event: Event, retired_at: int | None, last_time: int)
 def _build_operation(
     number: int, invoke: Event, completed_at: int | None, completion: Event | None
 ) -> Operation:
+    """Combines an invocation and its completion, and widens the times by their uncertainty.
+
+    Without a completion, the outcome is `info`.
+    """
     outcome: Outcome = "info"
     end = result = error = given_up = term = version = None
     member = invoke.member
@@ -244,5 +249,6 @@ def _build_operation(
 
 
 def _build_malformed_error(number: int, event: Event, reason: str) -> HistoryError:
+    """Returns a HistoryError that names the event, its process and its call, followed by `reason`."""
     what = f"{event.type} {event.f}" + (f" {event.key}" if event.key is not None else "")
     return HistoryError(f"event {number} (process {event.process}, {what}): {reason}", number)

@@ -78,6 +78,7 @@ def _serve(function: Callable[[int], object], pipe: "Connection", inherited: Seq
 
 
 def _exit_with_parent() -> None:
+    """Waits for the parent process to end, and then ends this process at once."""
     from multiprocessing import parent_process  # Imported late, to save start-up time.
 
     if parent := parent_process():

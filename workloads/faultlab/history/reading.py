@@ -96,6 +96,7 @@ class HistoryReader:
             raise HistoryError(f"{self.name}{separator}{error}") from error
 
     def _parse_events(self, stream: io.BufferedReader) -> Iterator[tuple[int, Event]]:
+        """Yields each event with its line number, in whichever format the stream's beginning shows."""
         read = choose_parser(stream.peek())
         if read is None:
             yield from self._parse_json_lines(stream)
@@ -109,6 +110,10 @@ class HistoryReader:
                 yield line, self._convert_record(line, record)
 
     def _parse_json_lines(self, stream: io.BufferedReader) -> Iterator[tuple[int, Event]]:
+        """Yields each event of JSON lines with its line number.
+
+        Lines that the fast, strict decoder refuses are parsed leniently.
+        """
         decode, keys = _decoder.decode, self._keys
         short_forms = ShortFormExpander()
         for number, line in iter_numbered_lines(stream):
@@ -176,6 +181,7 @@ class HistoryReader:
         return text
 
     def _check_steps(self, line: int, value: list[Any]) -> None:
+        """Raises HistoryError if the steps of transactions spell a key both as text and as a number."""
         for role, key in list_keys(value):
             is_text = type(key) is str
             if self._step_keys.setdefault((role, str(key)), is_text) != is_text:
@@ -204,6 +210,7 @@ class HistoryReader:
         return self._last_time
 
     def _check_clock(self, line: int, time: float | None) -> None:
+        """Raises HistoryError unless the time has the first event's form: whole, decimal or missing."""
         if self._clock is None:
             self._clock = type(time)
         elif self._clock is not type(time):
@@ -252,9 +259,11 @@ def _parse_lenient_line(
 
 
 def _build_field_error(line: int, record: dict[str, Any], name: str, expected: str) -> HistoryError:
+    """Returns the error for a missing or invalid field, which says what to write instead."""
     found = f'"{name}" is {_as_json(record[name])[:80]}' if name in record else f'there is no "{name}"'
     return build_event_error(line, f"{found}; write {expected}")
 
 
 def _as_json(value: Any) -> str:
+    """Returns the value as compact JSON with sorted keys."""
     return json.dumps(value, ensure_ascii=False, separators=(",", ":"), sort_keys=True)

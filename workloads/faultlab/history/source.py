@@ -62,10 +62,12 @@ def _decode_stream(stream: BinaryIO, layers: int = 0) -> io.BufferedReader:
 
 
 def _chunks_to_stream(pieces: Iterator[bytes]) -> io.BufferedReader:
+    """Returns a buffered binary stream that reads from an iterator of chunks."""
     return io.BufferedReader(cast(io.RawIOBase, _ChunkStream(pieces)), _CHUNK_BYTES)
 
 
 def _decompress_zstd(stream: io.BufferedReader) -> BinaryIO:
+    """Returns a stream of the decompressed bytes. Raises HistoryError if Python has no zstd module."""
     try:
         # Imported late: the package may be missing, and few histories need it.
         if sys.version_info >= (3, 14):
@@ -113,6 +115,7 @@ def _read_chunks(head: bytes, stream: BinaryIO) -> Iterator[bytes]:
 
 
 def _transcode_to_utf8(pieces: Iterator[bytes], encoding: str) -> Iterator[bytes]:
+    """Yields the chunks converted from `encoding` to UTF-8, with invalid bytes replaced."""
     decoder = codecs.getincrementaldecoder(encoding)("replace")
     for piece in pieces:
         yield decoder.decode(piece).encode()
@@ -130,6 +133,7 @@ class _ChunkStream(io.RawIOBase):
         return True
 
     def readinto(self, buffer: Any) -> int:
+        """Copies bytes of the current chunk into the buffer, and returns their count; 0 at the end."""
         while not self._rest:
             piece = next(self._pieces, None)
             if piece is None:

@@ -42,10 +42,12 @@ def to_elle_format(value: Any) -> Any:
 
 
 def _is_grouped(value: list[Any]) -> bool:
+    """Returns whether a transaction's value has the form `[group, steps]`."""
     return len(value) == 2 and isinstance(value[0], int | str) and type(value[1]) is list
 
 
 def _normalize_step(step: Any, group: int | str | None) -> Any:
+    """Returns a step with Elle's name for its function, and with any group as a prefix of its key."""
     match step:
         case [str(f), key, value] if group is not None or f in ("read", "write"):
             return [_FUNCTIONS.get(f, f), key if group is None else f"{group}.{key}", value]

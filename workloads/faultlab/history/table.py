@@ -79,6 +79,7 @@ class OperationTable(Sequence[Operation]):
         )
 
     def _load(self, slots: Iterable[int]) -> Iterator[list[Operation]]:
+        """Yields the sorted operations of each given second of the run, and reports the progress."""
         for slot in slots:
             report_progress(f"measuring, at second {slot:,} of the run")
             yield self.sort_and_filter(self._timed.load(slot))
@@ -115,6 +116,7 @@ class OperationTable(Sequence[Operation]):
 def _pass_chunks_to_callback(
     operations: Iterator[Operation], on_chunk: Callable[[list[Operation]], None]
 ) -> Iterator[list[Operation]]:
+    """Yields the operations in chunks, and calls `on_chunk` with each chunk first."""
     while chunk := list(islice(operations, _CALLBACK_CHUNK_SIZE)):
         on_chunk(chunk)
         yield chunk
@@ -145,6 +147,7 @@ class StoredHistory:
         return read_events(self._path)
 
     def _pair_until_malformed(self, events: Iterable[Event]) -> Iterator[Operation]:
+        """Yields operations until an event cannot be paired, and keeps that error in `malformed`."""
         try:
             yield from stream_operations(self._collect_nemesis_events(events))
         except HistoryError as error:
@@ -153,6 +156,7 @@ class StoredHistory:
             self.malformed = error
 
     def _collect_nemesis_events(self, events: Iterable[Event]) -> Iterator[Event]:
+        """Yields all events, and meanwhile appends those of the nemesis to `nemesis`."""
         for event in events:
             if event.process == NEMESIS:
                 self.nemesis.append(event)

@@ -49,6 +49,7 @@ class TimeIndex:
 
 
 def _group_by_slot(operations: Iterable[Operation]) -> dict[int, list[Operation]]:
+    """Groups operations by the second in which they started."""
     slots: defaultdict[int, list[Operation]] = defaultdict(list)
     for operation in operations:
         slots[operation.start // SLOT_NS].append(operation)

@@ -54,6 +54,10 @@ class Totals:
             self.by_member[member] = self.by_member.pop(member)
 
     def _add_write(self, op: Operation, completed: int) -> None:
+        """Updates the first and last write times.
+
+        For an acknowledged write, also stores its completion time, overall and by term or member.
+        """
         if self.first_write_ns is None or op.start < self.first_write_ns:
             self.first_write_ns = op.start
         if self.last_write_ns is None or op.start > self.last_write_ns:

@@ -96,6 +96,7 @@ def _parse(lines: Iterable[tuple[int, bytes]]) -> list[_Transaction]:
 
 
 def _parse_value(text: str) -> int | str:
+    """Returns the text as an int if it is a whole number, otherwise unchanged."""
     return int(text) if _NUMBER.fullmatch(text) else text
 
 

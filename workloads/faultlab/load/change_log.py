@@ -91,6 +91,7 @@ class ChangeLog:
         blocker: Blocker | None = None,
         rates: _Rates = (None, None),
     ) -> None:
+        """Appends a change with the message "the load `text`", followed by the time of the change."""
         time_ns = at_ns - self._start_ns
         then = self._now() - timedelta(microseconds=(self._clock() - at_ns) // 1000)
         wall_time = then.isoformat(timespec="microseconds").replace("+00:00", "Z")

@@ -205,6 +205,7 @@ class LoadClient:
         return OperationResult(result.type, result.value, latency_ms, result.error, result.decided)
 
     def close(self) -> None:
+        """Closes the current connection, the idle connections and the member selector."""
         self._disconnect()
         while self._idle:
             self._idle.popitem()[1].close()
@@ -216,6 +217,10 @@ class LoadClient:
         self._next_home = member
 
     def _select_member(self) -> None:
+        """Switches to the next operation's member: a new home member, or the member selector's choice.
+
+        A roaming client changes its home member each time.
+        """
         if self._roam:
             self._next_home = self._list_members_after(self._home)[0]
         if self._next_home is not self._home:

@@ -235,6 +235,7 @@ class Coordinator(Generic[WorkerT]):
             self._runner.send_message("faultlab-addresses", self._addresses)
 
     def _use_addresses(self, table: dict[str, str | None]) -> None:
+        """Stores the table of members' addresses, and makes this process's connections follow it."""
         self._addresses = table
         addresses.update(self._config.members, table)
 
@@ -271,6 +272,7 @@ class Coordinator(Generic[WorkerT]):
             self._change_log.record("statistics", "page", "had its statistics reset")
 
     def status(self) -> LoadStatus:
+        """Returns the status of the whole load, combined from the latest reports of all workers."""
         reports = self.reports()
         now_ns, now = time.monotonic_ns(), datetime.now(UTC)
         setup_ended_ns = min((report.setup_ended_ns or now_ns for report in reports), default=now_ns)
@@ -343,6 +345,7 @@ class Coordinator(Generic[WorkerT]):
         return iter(())
 
     def _combine_phases(self, phases: list[str]) -> Any:
+        """Returns the phase of the whole load, given the phases of the workers that have reported."""
         if "failed" in phases or self._problem:
             return "failed"
         if len(phases) < (1 if self.worker else self._config.workers):
@@ -392,6 +395,7 @@ class Coordinator(Generic[WorkerT]):
         return self.phase == "running"
 
     def _note_stall(self, stall: Stall) -> None:
+        """Records a stall of this process's event loop in the change log."""
         self._change_log.record_stall(stall.start_ns, stall.end_ns, stall.blocker)
 
     def set_multiplier(self, multiplier: float) -> None:
@@ -430,10 +434,12 @@ class Coordinator(Generic[WorkerT]):
 
     @property
     def _runner(self) -> Any:
+        """Locust's runner, or None until the coordinator is attached to an environment."""
         return self.environment and self.environment.runner
 
     @property
     def _shaped_by(self) -> str:
+        """The name of the Locust shape class that controls the load, or an empty string."""
         shape = self.environment and self.environment.shape_class
         return type(shape).__name__ if shape else ""
 
@@ -457,12 +463,14 @@ class Coordinator(Generic[WorkerT]):
             self.environment.runner.quit()
 
     def _apply_rate(self) -> None:
+        """Passes the current rate to the local worker, or sends it to all worker processes."""
         if self.worker:
             self.worker.reset_rate(self.rate)
         elif self.environment and self.environment.runner:
             self.environment.runner.send_message("faultlab-follow", {"rate": self.rate})
 
     def _list_worker_phases(self) -> list[str]:
+        """Returns the local worker's phase, or the phases that the worker processes last reported."""
         return [self.worker.phase] if self.worker else [report.phase for report in self.reports()]
 
     def reports(self) -> list[WorkerReport]:
@@ -474,6 +482,7 @@ class Coordinator(Generic[WorkerT]):
         )
 
     def _report_forever(self, runner: WorkerRunner) -> None:
+        """Flushes this worker's history and sends the master a report, every `REPORT_INTERVAL_S`."""
         while True:
             if self.worker:
                 self.worker.recorder.flush()
@@ -487,6 +496,10 @@ class Coordinator(Generic[WorkerT]):
             gevent.sleep(REPORT_INTERVAL_S)
 
     def _handle_report(self, environment: Environment, msg: Any, **_: Any) -> None:
+        """Stores a worker's report, and sends the worker any addresses or commands that it has missed.
+
+        Tells all workers to finish once all have drained.
+        """
         report = self._reports[msg.node_id] = msgspec.convert(msg.data, WorkerReport)
         self._ticks.add(report.ticks)
         self._change_log.merge_stalls(report.stalls)
@@ -504,8 +517,10 @@ class Coordinator(Generic[WorkerT]):
 
 
 def _now_ms() -> int:
+    """Returns the Unix time in milliseconds."""
     return time.time_ns() // 1_000_000
 
 
 def _format_rate(rate: float | None) -> str:
+    """Returns "N operations/s", or "a closed loop" for None."""
     return "a closed loop" if rate is None else f"{rate:.0f} operations/s"

@@ -39,6 +39,7 @@ class Weighted:
         self._choose = make_chooser(generator, numbers, weights)
 
     def next(self, *, reads: bool, at_s: float) -> int:
+        """Returns a key's number, drawn by the fixed weights for reads and writes alike."""
         del reads, at_s
         return self._choose()
 
@@ -51,6 +52,7 @@ class HotSpot:
         self._random = generator
 
     def next(self, *, reads: bool, at_s: float) -> int:
+        """Returns a hot key's number with the probability for reads or writes, and otherwise any key's."""
         keys = self._keys
         if self._random.random() < (keys.hot_reads if reads else keys.hot_writes):
             return (self._first_hot_key(at_s) + self._random.randrange(keys.hot_keys)) % keys.count
@@ -65,6 +67,7 @@ class Moving(HotSpot):
     """`moving`: as `hotspot`, but other keys are hot after a while, far from those before."""
 
     def _first_hot_key(self, at_s: float) -> int:
+        """Returns where the hot keys begin at `at_s`. The start jumps every `move_every_ms`."""
         step = int(at_s * 1000 / self._keys.move_every_ms)
         return int(step * GOLDEN_RATIO_STEP % 1 * self._keys.count)
 
@@ -80,6 +83,7 @@ class Latest(Weighted):
         """The written keys, latest first. Initially it is as if each key had been written once."""
 
     def next(self, *, reads: bool, at_s: float) -> int:
+        """Returns a key's number: for a read mostly a recently written key, for a write any key."""
         if reads:
             return self._written[super().next(reads=reads, at_s=at_s)]
         number = self._random.randrange(self._count)
@@ -100,6 +104,7 @@ class Sequential:
         self._workers = workers
 
     def next(self, *, reads: bool, at_s: float) -> int:
+        """Returns an earlier key's number for a read, and this worker's next new number for a write."""
         del at_s
         if reads:
             return self._random.randrange(max(1, min(self._next, self._count)))

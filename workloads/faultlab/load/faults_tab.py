@@ -29,26 +29,34 @@ class LoadView(Protocol):
     """What the tab reads from a load; `Coordinator` explains each member."""
 
     @property
-    def phase(self) -> LoadPhase: ...
+    def phase(self) -> LoadPhase:
+        """The phase of the whole load."""
 
     @property
-    def users(self) -> int: ...
+    def users(self) -> int:
+        """The number of running clients."""
 
     @property
-    def rate(self) -> float | None: ...
+    def rate(self) -> float | None:
+        """The operations per second that are due now; None if replies set the pace."""
 
     @property
-    def changes(self) -> Sequence[LoadChange]: ...
+    def changes(self) -> Sequence[LoadChange]:
+        """The changes to the load so far, in order."""
 
     @property
-    def now_ms(self) -> int: ...
+    def now_ms(self) -> int:
+        """The Unix time in milliseconds."""
 
     @property
-    def start_ms(self) -> int: ...
+    def start_ms(self) -> int:
+        """The history's time zero, as Unix time in milliseconds."""
 
-    def ticks(self) -> list[Tick]: ...
+    def ticks(self) -> list[Tick]:
+        """Returns the ticks completed since the last call, summed over all workers."""
 
-    def errors(self) -> list[ErrorCount]: ...
+    def errors(self) -> list[ErrorCount]:
+        """Returns the error counts since the load started."""
 
 
 class FaultsTab:
@@ -80,6 +88,9 @@ class FaultsTab:
             self._timeline.add_load(load, coordinator.changes, coordinator.start_ms)
 
     def _add_routes(self, app: Flask) -> None:
+        """Adds the routes for the tab's files, its timeline and the operator's updates, and injects the tab's
+        script into Locust's page.
+        """
         pages = resources.files("faultlab.load").joinpath("page")
         files = {file.name: file.read_bytes() for file in pages.iterdir()}
 

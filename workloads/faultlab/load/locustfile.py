@@ -35,6 +35,7 @@ PROTOCOL = DRIVERS[CONFIG.speaks].protocol if CONFIG.own_client is None else "cl
 
 
 def _create_worker(number: int) -> StoreWorker:
+    """Returns this process's worker: an `OwnClientWorker` if the load has a user's own client."""
     kind = StoreWorker if CONFIG.own_client is None else OwnClientWorker
     return kind(
         CONFIG,
@@ -57,11 +58,13 @@ class MemberUser(User):
     wait_time = constant(0)
 
     def on_start(self) -> None:
+        """Creates this user's client, or stops the user if the process has no worker."""
         if coordinator.worker is None:
             raise StopUser
         self.client: LoadClient = coordinator.worker.create_next_client()
 
     def on_stop(self) -> None:
+        """Hands this user's client back to the worker, which retires it."""
         if coordinator.worker is not None:
             coordinator.worker.retire(self.client)
 
@@ -95,6 +98,7 @@ class MemberUser(User):
 
 
 def _flush_successes() -> None:
+    """Adds the buffered successes to Locust's statistics every `FLUSH_INTERVAL_S`, forever."""
     while True:
         gevent.sleep(FLUSH_INTERVAL_S)
         successes.flush()
@@ -102,6 +106,7 @@ def _flush_successes() -> None:
 
 @events.init.add_listener
 def _on_init(environment: Environment, **_: Any) -> None:
+    """Sets up the buffer of successes, the coordinator and the lab's routes when Locust starts."""
     global successes
     successes = SuccessBuffer(environment.stats, PROTOCOL, time.time)
     gevent.spawn(_flush_successes)

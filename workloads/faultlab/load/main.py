@@ -70,6 +70,7 @@ def _become_locust(config: LoadConfig, options: argparse.Namespace) -> None:
 
 
 def _build_parser() -> argparse.ArgumentParser:
+    """Returns the parser of the options of `faultlab-load`."""
     parser = argparse.ArgumentParser(
         prog="faultlab-load", description="Offers load to the members and records it.", epilog=EPILOG
     )
@@ -117,6 +118,7 @@ def find_config_problem(config: LoadConfig) -> str | None:
 
 
 def _find_keys_problem(keys: Keys) -> str | None:
+    """Returns why the settings of the keys are invalid, or None if they are valid."""
     if not 1 <= keys.hot_keys <= keys.count:
         return f"hotKeys must be at least 1, and at most count, which is {keys.count}"
     if not (0 <= keys.hot_reads <= 1 and 0 <= keys.hot_writes <= 1):
@@ -131,6 +133,7 @@ def _find_keys_problem(keys: Keys) -> str | None:
 
 
 def _build_locust_arguments(config: LoadConfig, options: argparse.Namespace) -> list[str]:
+    """Returns Locust's command line for this load: locustfile, users, workers, and page or run time."""
     is_service_load = config.speaks in SERVICE_PROTOCOLS
     arguments = [
         "--locustfile",
@@ -166,6 +169,7 @@ def _build_locust_arguments(config: LoadConfig, options: argparse.Namespace) -> 
 
 
 def _find_free_port() -> int:
+    """Returns a TCP port that is free on the loopback address now. The port is not reserved."""
     with socket.socket() as probe:
         probe.bind(("127.0.0.1", 0))
         port: int = probe.getsockname()[1]

@@ -86,6 +86,7 @@ class WorkloadMix:
 
     @property
     def saw_long_fork(self) -> bool:
+        """Whether two reads of this process's list transactions have shown a long fork."""
         return self._on_lists is not None and self._on_lists.saw_long_fork
 
     def draw(self, at_s: float = 0.0) -> Invocation:
@@ -117,6 +118,7 @@ class WorkloadMix:
         return (self._sole or self._workloads[operation.type]).perform(channel, operation, timeout_s)
 
     def _pick_workload_to_read(self) -> Workload:
+        """Returns one of the mixed workloads, drawn at random by their shares."""
         if len(self._mixed) == 1:
             return self._mixed[0]
         return self._random.choices(self._mixed, self._shares)[0]

@@ -38,6 +38,9 @@ class ProtocolCheck:
         return connection
 
     def _check_failure(self, member: str, error: NotSent) -> None:
+        """Gives the load up if a failed connection shows a wrong configuration, or if the member has left
+        handshakes unanswered for `MAX_SILENCE_NS`.
+        """
         if not isinstance(error, Unanswered):
             self._silent_since.pop(member, None)
         elif self._clock() - self._silent_since.setdefault(member, self._clock()) >= MAX_SILENCE_NS:

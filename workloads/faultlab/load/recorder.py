@@ -246,6 +246,7 @@ class HistoryRecorder:
             self._file = None
 
     def _list_completed_since(self, from_ns: int) -> list[Completion]:
+        """Returns the retained completions at or after `from_ns`, newest first."""
         completions: list[Completion] = []
         for completion in reversed(self._completions):
             if completion.at_ns < from_ns:
@@ -254,6 +255,7 @@ class HistoryRecorder:
         return completions
 
     def _prune(self, now_ns: int) -> None:
+        """Drops the completions older than `PACE_NS`, and the offered writes older than `WINDOW_NS`."""
         while self._completions and self._completions[0].at_ns < now_ns - PACE_NS:
             self._completions.popleft()
         while self._writes_offered and self._writes_offered[0] < now_ns - WINDOW_NS:
@@ -327,6 +329,7 @@ def _read_complete_events(path: Path) -> Iterator[Event]:
 
 
 def _read_chunks(path: Path) -> Iterator[bytes]:
+    """Yields the file's bytes in chunks of 256 KiB, or nothing if the file does not exist."""
     if not path.exists():
         return
     with path.open("rb") as stream:

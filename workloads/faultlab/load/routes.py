@@ -19,6 +19,7 @@ from faultlab.load.service.responses import merge_samples
 
 
 def _has_token() -> bool:
+    """Returns whether the current request's bearer token matches the digest in the environment."""
     token = request.headers.get("Authorization", "").removeprefix("Bearer ")
     return hashlib.sha256(token.encode()).hexdigest() == os.environ.get(TOKEN_DIGEST)
 

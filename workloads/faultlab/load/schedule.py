@@ -91,4 +91,5 @@ class ArrivalSchedule:
         return intended
 
     def _interval_ns_at(self, rate: float | None) -> float | None:
+        """Returns the time between one worker's starts at the whole load's rate, or None without a rate."""
         return 1e9 * self._workers / rate if rate else None

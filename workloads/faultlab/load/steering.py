@@ -19,13 +19,17 @@ class SteerableLoad(Protocol):
     begun_ns: int | None
 
     @property
-    def phase(self) -> LoadPhase: ...
+    def phase(self) -> LoadPhase:
+        """The phase of the whole load."""
 
-    def reports(self) -> list[WorkerReport]: ...
+    def reports(self) -> list[WorkerReport]:
+        """Returns the latest report of each worker that has sent one."""
 
-    def set_multiplier(self, multiplier: float) -> None: ...
+    def set_multiplier(self, multiplier: float) -> None:
+        """Scales the load's rate, or in a closed loop its user count, by a multiplier of its shape."""
 
-    def end(self, why: str) -> None: ...
+    def end(self, why: str) -> None:
+        """Ends the load at a stop condition, which `why` describes."""
 
 
 class Steering:

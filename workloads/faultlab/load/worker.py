@@ -76,6 +76,7 @@ class BaseWorker(ABC):
 
     @property
     def missed(self) -> int:
+        """The number of scheduled operations that were given up without being started."""
         return self._schedule.missed
 
     def reset_rate(self, rate: float | None) -> None:
@@ -106,6 +107,7 @@ class BaseWorker(ABC):
         return None
 
     def window(self) -> LoadWindow:
+        """Returns the statistics of this process's last second."""
         return self.recorder.window()
 
     def pace(self) -> LoadPace | None:
@@ -188,6 +190,7 @@ class StoreWorker(BaseWorker):
         return client
 
     def saw_long_fork(self) -> bool:
+        """Returns whether two reads of this process's list transactions have shown a long fork."""
         return self._mixture.saw_long_fork
 
     def retire(self, client: LoadClient) -> None:
@@ -238,12 +241,14 @@ class StoreWorker(BaseWorker):
         self.phase = "finished"
 
     def _get_home_member(self, index: int) -> PeerAddress:
+        """Returns the home member of this worker's client `index`. Clients of all workers take turns."""
         members = self._config.members
         return members[(index * max(self._config.workers, 1) + self._number) % len(members)]
 
     def _create_client(
         self, member: PeerAddress, *, roam: bool = False, fixed_map: bool = False, timeout_s: float = 0.0
     ) -> LoadClient:
+        """Returns a client whose home is `member`, with the driver's retries, sessions and routing."""
         config, driver = self._config, self._driver
         may_retry = config.retries and not fixed_map and (driver.sessions or driver.transient_errors)
         guide = driver.guide(config, self._connect) if driver.guide else None
@@ -272,6 +277,7 @@ class StoreWorker(BaseWorker):
         return chain.from_iterable(read_events(path) for path in paths if path.exists())
 
     def _run_final_read(self) -> None:
+        """Reads the load's keys linearizably after the quiet period, and sets `unread` from the result."""
         transactions = self._config.transactions
         if self._config.reads != "linearizable" or (transactions and transactions.read_everywhere):
             # The final read must show the store's state, not one member's possibly stale copy.

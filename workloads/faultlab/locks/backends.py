@@ -38,6 +38,7 @@ def _create_redlock(
     delayed_restart: bool = False,
     **login: Any,
 ) -> Locker:
+    """Returns a Redlock on the servers. Raises LockError for an even number of servers, or on Windows."""
     if sys.platform == "win32":
         raise LockError("locks on Redis need poll(2), which Windows lacks: use etcd:// or raft://")
     from faultlab.locks.redlock import Redlock
@@ -56,6 +57,7 @@ def _create_redlock(
 def _create_redis_lock(
     addresses: list[tuple[str, int]], timeout_s: float, library: bool = False, **options: Any
 ) -> Locker:
+    """Returns a lock on one Redis server: redis-py's lock if `library`, otherwise a Redlock of one."""
     if len(addresses) > 1:
         raise LockError("redis:// is a lock on one server: write redlock:// for several")
     if not library:
@@ -70,6 +72,7 @@ def _create_redis_lock(
 def _create_etcd_lock(
     addresses: list[tuple[str, int]], timeout_s: float, library: bool = False, **login: Any
 ) -> Locker:
+    """Returns the lab's etcd lock, or with `library` the etcd3 package's lock at the first address."""
     if library:
         from faultlab.locks.libraries import Etcd3Lock
 
@@ -80,6 +83,7 @@ def _create_etcd_lock(
 
 
 def _create_raft_lock(addresses: list[tuple[str, int]], timeout_s: float, **login: Any) -> Locker:
+    """Returns a lock on the lab's Raft store, importing its module only now."""
     from faultlab.locks.raft import RaftLock
 
     return RaftLock(addresses, timeout_s, **login)
@@ -153,6 +157,7 @@ def locker(url: str, lease_s: float, timeout_s: float | None = None) -> Locker:
 
 
 def _parse_database(path: str, backend: Backend, scheme: str) -> int:
+    """Returns the database number in a URL's path, 0 by default. Raises LockError if it is not allowed."""
     if path in ("", "0"):
         return 0
     if not backend.has_databases:

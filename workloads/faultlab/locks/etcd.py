@@ -242,6 +242,7 @@ class EtcdLock(Locker):
         return {"key": earlier[0].key, "since": response.header.revision} if earlier else None
 
     def _build_range_request(self, **what: Any) -> Any:
+        """Returns a range read with these fields, as an operation for an etcd transaction."""
         return self._rpc.RequestOp(request_range=self._rpc.RangeRequest(**what))
 
     def _abandon_lease(self, lease: Lease | None) -> None:
@@ -321,6 +322,7 @@ def _build_queue_key_range(name: str) -> dict[str, bytes]:
 
 
 def _build_queue_key(name: str, lease: int) -> bytes:
+    """Returns a client's key in a lock's queue: the lock's prefix and the lease's id in hexadecimal."""
     return _build_queue_key_range(name)["key"] + b"%x" % lease
 
 

@@ -107,6 +107,7 @@ class EtcdClient:
         return time.monotonic() < until
 
     def close(self) -> None:
+        """Closes the stream of lease renewals, if there is one, and the channel."""
         if self._keep_alives is not None:
             self._keep_alives.close()
         self._channel.close()
@@ -140,6 +141,7 @@ class _KeepAlives:
         return await_ttl
 
     def close(self) -> None:
+        """Ends the requests and cancels the stream."""
         self._requests.put(None)
         self._stream.cancel()
 

@@ -70,6 +70,10 @@ class LeaseRenewer:
             thread.join()
 
     def _renew_periodically(self) -> None:
+        """Extends the lease until the renewer is done or the lock is lost.
+
+        Retries after `RETRY_S` if unsure.
+        """
         pause_s = self._lease_s / RENEWALS_PER_LEASE
         while not self._done.wait(pause_s):
             try:
@@ -96,6 +100,7 @@ class LeaseRenewer:
                 )
 
     def _report_loss(self, reason: str) -> None:
+        """Stops renewing and calls the `on_lost` callback, unless the renewer is already done."""
         with self._notifying:
             if not self._done.is_set():
                 self._done.set()

@@ -49,11 +49,13 @@ class _LibraryLock(Locker):
         return timed
 
     def _register_hold(self, name: str, secret: str, lock: Any, lease_s: float) -> Hold:
+        """Remembers the library's lock under its secret. Returns a tenure that counts from the attempt."""
         self._locks[secret] = lock
         return Hold(name, secret, self._attempted_at + lease_s)
 
     @contextmanager
     def _translate_errors(self) -> Iterator[None]:
+        """Raises Unsure in place of the library's connection errors inside the block."""
         try:
             yield
         except self._errors as error:

@@ -57,6 +57,7 @@ class _Wait:
 
     @classmethod
     def start(cls, wait_s: float | None) -> Self:
+        """Returns the timers of a wait that begins now. None means no time limit."""
         now = time.monotonic()
         total_s = math.inf if wait_s is None else wait_s
         return cls(total_s, deadline=now + total_s, majority_replied_at=now, diagnosed_at=now)
@@ -211,4 +212,5 @@ def _compute_validity_s(lease_s: float) -> float:
 
 
 def _to_ms(seconds: float) -> int:
+    """Converts seconds to whole milliseconds, at least 1."""
     return max(1, round(seconds * 1000))

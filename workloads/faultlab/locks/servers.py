@@ -131,6 +131,7 @@ class Servers:
         return [connection for connection in self._connections if connection.fd in ready]
 
     def _time_out_pending(self) -> None:
+        """Fails each connection that still waits for a reply, with a timeout as the reason."""
         for connection in self._connections:
             if connection.pending_replies:
                 connection.fail(f"no answer within {self._timeout_s:g} s")
@@ -197,6 +198,7 @@ class _ServerConnection:
 
     @property
     def connected(self) -> bool:
+        """Whether the socket has finished connecting."""
         return self._socket is not None and self._unsent is None
 
     def handle_ready(self, flags: int = socket.MSG_DONTWAIT) -> None:
@@ -237,6 +239,7 @@ class _ServerConnection:
         self.close()
 
     def close(self) -> None:
+        """Closes the socket, and forgets the unsent commands and pending replies."""
         self.pending_replies, self._unsent = 0, None
         if self._socket is not None:
             self._poll.unregister(self.fd)
@@ -244,6 +247,7 @@ class _ServerConnection:
             self._socket, self.fd = None, -1
 
     def _handle_reply(self, reply: Any) -> None:
+        """Keeps the reply to the greeting or to the latest command. A refused setup closes the connection."""
         self.pending_replies -= 1
         reply_index, self._replies_received = self._replies_received, self._replies_received + 1
         if reply_index < len(self._opening_commands):
@@ -256,6 +260,10 @@ class _ServerConnection:
             self.reply = reply
 
     def _open(self) -> None:
+        """Resolves the host, queues the opening commands and begins to connect.
+
+        A failed lookup sets `reply`.
+        """
         try:
             self._untried_addresses = socket.getaddrinfo(*self._address, type=socket.SOCK_STREAM)
         except OSError as error:
@@ -293,6 +301,7 @@ class _ServerConnection:
         self.fail(reason)
 
     def _send(self, packed: bytes) -> None:
+        """Sends without blocking, and fails the connection unless all bytes are accepted at once."""
         assert self._socket is not None
         try:
             if self._socket.send(packed, socket.MSG_DONTWAIT) < len(packed):

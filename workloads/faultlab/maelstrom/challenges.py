@@ -14,19 +14,23 @@ class Challenge(NamedTuple):
 
 
 def _with_partition(options: Options) -> Options:
+    """Returns a copy of the options with network partitions as the only fault."""
     return replace(options, nemesis=("partition",))
 
 
 def _build_efficient_broadcast_runs(bounds: Bounds) -> tuple[Options, ...]:
+    """Returns two broadcast runs on 25 nodes: one judged by the bounds, and one with partitions."""
     options = Options("broadcast", numbered_nodes(25), time_limit=20, rate=100, latency=100)
     return replace(options, bounds=bounds), _with_partition(options)
 
 
 def _build_transaction_options(count: int, level: str) -> Options:
+    """Returns the options of a `txn-rw-register` run on `count` nodes, judged at an isolation level."""
     return Options("txn-rw-register", numbered_nodes(count), 20, 1000, "2n", consistency_models=(level,))
 
 
 def _build_totally_available_runs(level: str) -> tuple[Options, ...]:
+    """Returns two runs of transactions on two nodes. The second has partitions and demands availability."""
     options = _build_transaction_options(2, level)
     return options, replace(_with_partition(options), availability=1)
 

@@ -47,6 +47,7 @@ def diagnose_script(program: str) -> str | None:
 
 
 def explain_start_failure(program: str, error: OSError) -> str:
+    """Returns why the program could not be executed, with advice for a missing or wrong `#!` line."""
     if error.errno not in (errno.ENOEXEC, errno.ENOENT):
         return f"{error.strerror}; use fewer nodes" if error.errno == errno.EMFILE else str(error.strerror)
     if not (first := _read_first_line(program)) and error.errno == errno.ENOENT:
@@ -57,6 +58,7 @@ def explain_start_failure(program: str, error: OSError) -> str:
 
 
 def _read_first_line(program: str) -> bytes:
+    """Returns at most 200 bytes of the file's first line, or no bytes if the file cannot be read."""
     try:
         with open(program, "rb") as file:
             return file.readline(200)
@@ -110,6 +112,7 @@ def _find_fatal_error(node: str, log: Log, last_lines: Sequence[LogLine], now_ns
 
 
 def _describe_signal(number: int) -> str:
+    """Returns a signal's name, with an explanation if one is known, or "signal N"."""
     try:
         name = signal.Signals(number).name
     except ValueError:

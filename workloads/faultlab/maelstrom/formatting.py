@@ -13,6 +13,7 @@ _MAX_LISTED: Final = 5
 
 
 def format_seconds(at_ns: int, digits: int = 1) -> str:
+    """Formats nanoseconds as seconds, such as "1.5 s"."""
     return f"{at_ns / SECOND:.{digits}f} s"
 
 

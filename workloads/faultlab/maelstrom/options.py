@@ -58,6 +58,7 @@ class Options:
 
     @property
     def clients(self) -> int:
+        """The number of clients. A concurrency such as `2n` means two for each node."""
         count = int(self.concurrency.removesuffix("n"))
         return count * len(self.nodes) if self.concurrency.endswith("n") else count
 

@@ -74,6 +74,7 @@ class _Child:
         """Whether its input pipe is full, and the selector is watching it."""
 
     def signal(self, number: int) -> None:
+        """Sends a signal to the node's whole process group, if the group still exists."""
         # macOS says PermissionError if only zombies are left in the group.
         with contextlib.suppress(ProcessLookupError, PermissionError):
             os.killpg(self.process.pid, number)
@@ -133,6 +134,7 @@ class ProcessHost:
         self._selector.register(child.stderr, selectors.EVENT_READ, partial(self._read_log, child))
 
     def kill(self, node: str) -> None:
+        """Kills the node's process group, waits for its end, reads its remaining log and closes its pipes."""
         child = self._children.pop(node)
         self._to_flush.pop(node, None)
         child.signal(signal.SIGKILL)
@@ -146,16 +148,20 @@ class ProcessHost:
             pipe.close()
 
     def pause(self, node: str) -> None:
+        """Stops the node's process group with SIGSTOP."""
         self._children[node].signal(signal.SIGSTOP)
 
     def resume(self, node: str) -> None:
+        """Continues the node's process group with SIGCONT."""
         self._children[node].signal(signal.SIGCONT)
 
     def write(self, node: str, line: bytes) -> None:
+        """Queues a line for the node's standard input, to be written at the next flush."""
         child = self._to_flush[node] = self._children[node]
         child.unread += line
 
     def unfinished_line(self, node: str) -> bytes:
+        """Returns what the node has printed since its last newline."""
         return bytes(self._children[node].unfinished)
 
     def advance(self, until_ns: int) -> None:
@@ -176,6 +182,7 @@ class ProcessHost:
                 return
 
     def _now(self) -> int:
+        """Returns the nanoseconds since the run's time zero."""
         return time.monotonic_ns() - self._zero_ns
 
     def _flush(self, child: _Child) -> None:
@@ -203,6 +210,10 @@ class ProcessHost:
             )
 
     def _read_output(self, child: _Child) -> None:
+        """Reads the node's standard output, and passes each whole line to `on_line`.
+
+        Raises NodeError if the output has ended or a line is too long.
+        """
         try:
             data = os.read(child.stdout, _READ_BYTES)
         except BlockingIOError:
@@ -224,6 +235,7 @@ class ProcessHost:
             on_line(node, line)
 
     def _read_log(self, child: _Child) -> None:
+        """Reads the node's standard error into its log, and passes each whole line to `on_log`."""
         try:
             data = os.read(child.stderr, _READ_BYTES)
         except BlockingIOError:
@@ -245,11 +257,13 @@ class ProcessHost:
             self._flush_unfinished_log(child)
 
     def _flush_unfinished_log(self, child: _Child) -> None:
+        """Passes the log's buffered text without a newline to `on_log`, and clears the buffer."""
         if self.on_log and child.unfinished_log:
             self.on_log(child.name, bytes(child.unfinished_log))
             child.unfinished_log.clear()
 
     def _explain_exit(self, child: _Child) -> NodeError:
+        """Waits up to a second for a node whose output has ended, and returns the error that says why."""
         with contextlib.suppress(subprocess.TimeoutExpired):
             child.process.wait(1)
         self._read_log(child)

@@ -69,6 +69,7 @@ class Rpc(NamedTuple):
 
     @property
     def example_reply(self) -> dict[str, Any]:
+        """The body of a correct reply, with an example value in its field."""
         fields = {self.answer.name: self.answer.example} if self.answer else {}
         return {"type": f"{self.type}_ok", **fields}
 

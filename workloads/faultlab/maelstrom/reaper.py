@@ -49,6 +49,7 @@ class Reaper:
         self._process.communicate()
 
     def _send(self, number: int) -> None:
+        """Sends the reaper a process group's id: positive to register the group, negative to forget it."""
         assert self._process.stdin
         with contextlib.suppress(BrokenPipeError):
             self._process.stdin.write(b"%d\n" % number)
@@ -77,6 +78,7 @@ def _reap(token: str, folder: str) -> None:
 
 
 def _has_token(process: psutil.Process, token: str) -> bool:
+    """Returns whether the process's environment has the run's token; False if it cannot be read."""
     try:
         return bool(process.environ().get(TOKEN) == token)
     except (psutil.Error, OSError):

@@ -70,6 +70,7 @@ class Record:
         return by_node
 
     def was_answered(self, operation: Operation) -> bool:
+        """Returns whether the operation's request got a reply, even an error."""
         return len(self.history.messages.get(operation.index, ())) == 2
 
     def last_kill_ns(self, node: str | None) -> int | None:

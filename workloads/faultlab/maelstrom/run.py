@@ -96,10 +96,12 @@ class Run:
         )
 
     def _add_client(self, node: str) -> None:
+        """Adds a client of the node, with the next number, whose operations go into the history."""
         number, timeout_ns = len(self._clients), self._workload.timeout_ns
         self._clients.append(Client(number, node, self.network, self._loop, timeout_ns, self._history))
 
     def _start(self) -> None:
+        """Starts all nodes, and waits until each has answered `init` and the workload's setup requests."""
         for node in self._options.nodes:
             self._host.start(node)
         self._host.advance(self._loop.now)  # Starting took time, which must not count against `init`.
@@ -112,6 +114,8 @@ class Run:
         self._wait_for(admins)
 
     def _restart(self, node: str) -> None:
+        """Starts a killed node again, and holds back its messages until `init` and the setup are done."""
+
         def reinitialize() -> ClientScript:
             yield from self._init(admin)
             yield from self._set_up(admin)
@@ -124,11 +128,13 @@ class Run:
         admin.start(reinitialize())
 
     def _init(self, admin: Client) -> ClientScript:
+        """Sends `init` with the node's id and all ids, and requires a successful reply."""
         yield from self._require_success(
             admin, Request(INIT, {"node_id": admin.node, "node_ids": self._options.nodes})
         )
 
     def _set_up(self, admin: Client) -> ClientScript:
+        """Sends the workload's setup requests to one node, and requires that each succeeds."""
         for request in self._workload.setup():
             yield from self._require_success(admin, request)
 
@@ -155,6 +161,7 @@ class Run:
         )
 
     def _offer_load(self, faults: Sequence[Fault]) -> None:
+        """Runs the load and the faults until the time limit, then heals all and waits for open requests."""
         options, loop = self._options, self._loop
         self._report_phase(f"{options.time_limit:g} s of load")
         self._load_ends_ns = loop.now + int(options.time_limit * SECOND)
@@ -181,11 +188,13 @@ class Run:
             self._loop.at(due_ns, self._offer, due_ns)
 
     def _on_client_free(self, _client: Client) -> None:
+        """Offers an overdue operation at once, now that a client is free."""
         if self._overdue:
             self._overdue = False
             self._loop.after(0, self._offer, self._loop.now)
 
     def _check_history_full(self) -> bool:
+        """Returns whether the history has reached a size limit, and if so adds a remark to the run."""
         full = len(self._history.events) >= MAX_EVENTS or self._history.reply_bytes >= MAX_REPLY_BYTES
         if full:
             self._remarks.append(
@@ -194,10 +203,12 @@ class Run:
         return full
 
     def _begin_operation(self, client: Client, script: ClientScript) -> None:
+        """Counts an operation, and starts its script on the client."""
         self._operation_count += 1
         client.start(script)
 
     def _measure_lateness(self, due_ns: int) -> None:
+        """Records how late this timer fired, and sets the next timer until the load ends."""
         now = self._loop.now
         self._late_ns.append(now - due_ns)
         if now < self._load_ends_ns:

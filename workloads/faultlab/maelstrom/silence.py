@@ -148,6 +148,7 @@ def _parse_header(message: Message) -> _Header:
 
 
 def _read_in_reply_to(message: Message) -> object:
+    """Returns the `in_reply_to` field of the message's body, or None if it has none."""
     return read_body(message.origin, message.body).get("in_reply_to")
 
 

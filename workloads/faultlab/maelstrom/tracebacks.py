@@ -52,6 +52,7 @@ class LoggedError(NamedTuple):
 
     @property
     def at_ns(self) -> int:
+        """When the error's first line was logged."""
         return self.lines[0].at_ns
 
 
@@ -125,12 +126,14 @@ def _match_python_syntax_error(texts: Sequence[str], start: int) -> _Match | Non
 
 
 def _match_go(texts: Sequence[str], start: int) -> _Match | None:
+    """Returns the text and end of a Go panic that begins at line `start`, or None."""
     if not _GO_START.match(texts[start]):
         return None
     return _Match(texts[start], _skip_frames(texts, start + 1, _GO_FRAME))
 
 
 def _match_rust(texts: Sequence[str], start: int) -> _Match | None:
+    """Returns the message and end of a Rust panic that begins at line `start`, or None."""
     if not (found := _RUST_START.match(texts[start])):
         return None
     text, end = found["error"], start + 1
@@ -140,6 +143,7 @@ def _match_rust(texts: Sequence[str], start: int) -> _Match | None:
 
 
 def _match_ruby(texts: Sequence[str], start: int) -> _Match | None:
+    """Returns the message and end of a Ruby backtrace that begins at line `start`, or None."""
     if not (found := _RUBY_START.match(texts[start])):
         return None
     return _Match(found["error"], _skip_frames(texts, start + 1, re.compile(r"\s")))

@@ -44,6 +44,7 @@ class ConsistencyModel(NamedTuple):
 
 
 def _make_session_check(*guarantees: Guarantee) -> Callable[[ResolvedHistory], None]:
+    """Returns a function that checks a history for these session guarantees."""
     return partial(check_sessions, guarantees)
 
 
@@ -163,6 +164,7 @@ def check_consistency(
 
 
 def _describe_no_violation(reads: int) -> str:
+    """Returns the message for a valid history, such as "no violation in 9 reads"."""
     return f"no violation in {format_count(reads, 'read')}"
 
 

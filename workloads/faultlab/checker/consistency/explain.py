@@ -101,6 +101,7 @@ def _trace_premises(graph: DependencyGraph, edges: list[Edge]) -> list[Edge]:
 
 
 def _describe_edge(edge: Edge) -> Dependency:
+    """Returns an edge as a `Dependency`, with a sentence on why one operation precedes the other."""
     before, after = edge.before.operation.index, edge.after.operation.index
     names, reason = {"before": f"#{before}", "after": f"#{after}"}, _REASONS[edge.kind]
     if (read := edge.read) is not None:

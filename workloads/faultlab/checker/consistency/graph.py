@@ -172,6 +172,7 @@ class DependencyGraph:
         return path
 
     def _find_short_cycle(self, nodes: list[Node]) -> list[Edge]:
+        """Returns the shortest cycle through the first few nodes, preferring those with derived edges."""
         likely = sorted(nodes, key=lambda node: not self.derived.get(node))[:_MAX_CYCLE_CANDIDATES]
         return min((self.find_path(node, node) for node in likely), key=len)
 

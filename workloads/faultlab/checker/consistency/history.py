@@ -222,6 +222,10 @@ class ResolvedHistory:
             node.sources = tuple(sources)
 
     def _resolve_reads(self, node: Node, operation_steps: list[Step]) -> None:
+        """Matches each read step of a transaction with the writes that it saw, and adds it to `node.reads`.
+
+        An ambiguous read sets `doubt`; an impossible read raises Violation.
+        """
         written: dict[str, list[Hashable]] = {}
         for f, name, value in operation_steps:
             key = self.keys[name]
@@ -242,6 +246,10 @@ class ResolvedHistory:
                 self.doubt = self.doubt or str(error)
 
     def _read_register(self, node: Node, key: Key, value: Any) -> Read:
+        """Returns a register's read with the write that it saw, or with no write for the initial value.
+
+        Raises Violation if the writer overwrote that value before committing.
+        """
         may_be_list = not key.writers and key.name not in self._failed_registers
         if (value is None and None not in key.numbers) or (may_be_list and value in ("", [])):
             return Read(node, key, ())
@@ -254,6 +262,11 @@ class ResolvedHistory:
         return Read(node, key, (number,))
 
     def _read_list(self, node: Node, key: Key, value: Any, own_appends: list[Hashable]) -> Read:
+        """Returns a list's read with the appends of others that it saw.
+
+        Raises Violation if it misses its own appends, has an element twice, or shows a transaction's appends
+        in part.
+        """
         cached = (key, freeze(value))
         if not own_appends and cached in self._lists:
             return Read(node, key, *self._lists[cached])
@@ -354,6 +367,7 @@ def overlaps(before: Operation, operation: Operation) -> bool:
 
 
 def _require_sequential(node: Node) -> None:
+    """Raises HistoryError if the operation overlaps the previous operation of its session."""
     if node.previous is not None:
         before, operation = node.previous.operation, node.operation
         if overlaps(before, operation):
@@ -362,4 +376,5 @@ def _require_sequential(node: Node) -> None:
 
 
 def _build_read_violation(anomaly: str, node: Node, why: str, *others: Operation) -> Violation:
+    """Returns a violation by a read, with the message "OPERATION: it `why`" and the operations involved."""
     return Violation(anomaly, f"{describe_operation(node.operation)}: it {why}", [*others, node.operation])

@@ -72,6 +72,7 @@ def find_order(graph: DependencyGraph) -> None:
 
 
 def _index_register_reads(history: ResolvedHistory) -> _Readers:
+    """Groups the reads of registers by key and by the write that they saw, or the initial value."""
     readers: _Readers = {}
     for key in history.keys.values():
         for read in () if key.is_list else key.reads:
@@ -136,6 +137,7 @@ def _guess_write_order(key: Key, readers: _Readers) -> list[int]:
 
 
 def _order_lists(graph: DependencyGraph) -> None:
+    """Adds edges that put each read of a list before the appends that it lacks, for all lists."""
     for key in graph.history.keys.values():
         if key.is_list and key.reads:
             _order_list(graph, key)

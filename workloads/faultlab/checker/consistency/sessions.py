@@ -84,6 +84,7 @@ class _SessionCheck:
         graph.earlier.update(self._by_version)
 
     def run(self) -> None:
+        """Raises Cycle if a read misses a write that the guarantees require, or a list is out of order."""
         views: dict[tuple[Hashable, Key], _View] = {}
         for read, required in self._iter_requirements():
             if read.key.is_list or not read.observed:
@@ -181,6 +182,7 @@ class _SessionCheck:
         return [Edge(*ends, "version")] if key in self._by_version else self._graph.find_path(*ends)
 
     def _build_missed_write_cycle(self, read: Read, number: int, premises: list[Edge]) -> Cycle:
+        """Returns the cycle that shows that the read had to see write `number` of its key, and missed it."""
         writer = read.key.writers[number]
         return Cycle(
             self._graph,

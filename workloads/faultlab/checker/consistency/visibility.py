@@ -28,12 +28,14 @@ def require_visible(graph: DependencyGraph, read: Read, required: int, *, order:
 
 
 def _build_missed_write_cycle(graph: DependencyGraph, read: Read, number: int) -> Cycle:
+    """Returns the cycle that shows that write `number` of the key precedes a read that missed it."""
     writer = read.key.writers[number]
     back = Edge(read.node, writer, "rw", read, graph.round)
     return Cycle(graph, [*graph.find_path(writer, read.node, graph.round), back])
 
 
 def _deduplicate_list_reads(reads: Iterable[Read]) -> Iterable[Read]:
+    """Returns one read for each distinct result of each list, leaving out the empty reads."""
     return {(read.key, read.observed): read for read in reads if read.elements}.values()
 
 

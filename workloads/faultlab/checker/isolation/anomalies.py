@@ -105,6 +105,7 @@ def anomaly_from_cases(transactions: Transactions, level: Level, cycles: list[li
 
 
 def _may_overlap(transactions: Transactions, one: int, other: int) -> bool:
+    """Returns whether two transactions may have run at once, by their times and their session's order."""
     first, second = sorted((one, other), key=transactions.invocations.__getitem__)
     starts, ends = transactions.starts, transactions.ends
     apart = ends[first] < starts[second] or ends[second] < starts[first]
@@ -163,6 +164,7 @@ def has_non_repeatable_read(transactions: Transactions, number: int, key: Key) -
 
 
 def _build_edges(transactions: Transactions, cycle: Sequence[Link]) -> tuple[Edge, ...]:
+    """Converts a cycle's links into edges between events, with the key and values behind each."""
     edges: list[Edge] = []
     for link in cycle:
         before, after = transactions.operation(link.before), transactions.operation(link.after)

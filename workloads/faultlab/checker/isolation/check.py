@@ -134,6 +134,7 @@ class _LevelChecker:
                 self.verdicts[level.name] = "invalid"
 
     def _is_violated(self, level: Level) -> bool:
+        """Returns whether the level forbids an anomaly that has been found so far."""
         return any(level.includes(LEVELS[anomaly.level]) for anomaly in self.anomalies.values())
 
     def _record_anomalies(self, *anomalies: Anomaly) -> None:
@@ -147,6 +148,7 @@ class _LevelChecker:
         return IsolationGraph(self.transactions, self.resolved, level)
 
     def _find_cycle_anomalies(self, graph: IsolationGraph) -> list[Anomaly]:
+        """Returns an anomaly for the shortest cycle of each shape in the graph; empty if it has no cycle."""
         unordered = graph.find_unordered_nodes()
         cycles = find_shortest_cycles(graph, unordered) if unordered else {}
         return [anomaly_from_cycle(self.transactions, shape, cycle) for shape, cycle in cycles.items()]
@@ -181,6 +183,9 @@ class _LevelChecker:
         return proofs
 
     def _refute_graph(self, graph: IsolationGraph, deadline: float) -> list[Anomaly]:
+        """Returns anomalies that prove that the graph allows no order, or an empty list if there is an order.
+        Raises Undecided if the search cannot tell.
+        """
         if not graph.find_unordered_nodes(guess=True):
             return []
         if proofs := self._find_cycle_anomalies(graph):

@@ -122,6 +122,7 @@ def format_result(result: IsolationResult, requested_level: str | None = None) -
 
 
 def _format_level_table(result: IsolationResult) -> Iterator[str]:
+    """Yields a line for each isolation level, with its verdict and its anomalies or its doubt."""
     names = list(LEVELS)
     names[names.index(NEXT_WEAKER_LEVEL.name) + 1 : 0] = RELATED
     for name in names:

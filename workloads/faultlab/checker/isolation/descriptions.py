@@ -73,6 +73,7 @@ def explain(anomaly: Anomaly) -> str:
 
 
 def _describe_cycle(cycle: tuple[Edge, ...]) -> str:
+    """Joins the explanations of a cycle's edges into one sentence: "A, and B, but C"."""
     *reasons, last = map(explain_edge, cycle)
     return f"{', and '.join(reasons)}, but {last}"
 

@@ -91,6 +91,7 @@ class IsolationGraph:
         self._link(self.bundles)
 
     def _link(self, bundles: Iterable[EdgeGroup]) -> None:
+        """Adds the groups' edges to the successor lists and in-degrees, except for self-loops."""
         successors, degrees = self.successors, self._degrees
         for _, befores, afters in bundles:
             for before, after in zip(befores, afters, strict=True):
@@ -99,6 +100,7 @@ class IsolationGraph:
                     degrees[after] += 1
 
     def _to_start_nodes(self, numbers: Sequence[int]) -> Sequence[int]:
+        """Returns the transactions' start nodes, which differ from their commits only for snapshots."""
         shift = self.shift
         return [number + shift for number in numbers] if shift else numbers
 
@@ -111,6 +113,7 @@ class IsolationGraph:
             self.bundles.append(EdgeGroup(label, befores, afters))
 
     def _add_writes(self, versions: Versions) -> None:
+        """Adds the write-write edges of one key, including those to its loose versions."""
         key, last = versions.key, versions.start.last
         self._add_dependencies(Label("ww", "next", key), *versions.ww)
         if not versions.loose:
@@ -123,6 +126,7 @@ class IsolationGraph:
             self._add_dependencies(Label("ww", "unbroken", key), [unbroken] * len(firsts), firsts)
 
     def _add_overwrites(self, versions: Versions) -> None:
+        """Adds the read-write edges of one key: from each reader to the writers that it missed."""
         label = Label("rw", "missed", versions.key)
         self.bundles.append(EdgeGroup(label, self._to_start_nodes(versions.rw.befores), versions.rw.afters))
         if not (versions.loose and versions.start.readers):
@@ -137,10 +141,12 @@ class IsolationGraph:
         self.bundles.append(EdgeGroup(label, [hub] * len(firsts), firsts))
 
     def _allocate_hubs(self, count: int) -> range:
+        """Adds `count` helper nodes that stand for no transaction, and returns their numbers."""
         self.size += count
         return range(self.size - count, self.size)
 
     def _add_sessions(self) -> None:
+        """Adds edges that order the committed transactions of each session by their recorded times."""
         transactions = self.transactions
         starts, ends = list(transactions.starts), list(transactions.ends)
         for number, (earlier, later) in transactions.widened.items():
@@ -154,6 +160,10 @@ class IsolationGraph:
             self._add_timeline(Label("session", "session"), members, starts, ends)
 
     def _add_real_time(self, by_lines: bool) -> None:
+        """Adds edges from each acknowledged transaction to those that began after its end.
+
+        With `by_lines`, the order of the history's lines breaks ties.
+        """
         starts, ends = self.transactions.starts, self.transactions.ends
         if by_lines and has_equal_times(self.transactions):
             starts, ends = _break_ties_by_line(self.transactions, starts, ends)

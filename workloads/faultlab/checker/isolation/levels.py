@@ -113,6 +113,7 @@ LEVELS: Final[Mapping[str, Level]] = {level.name: level for level in _LEVELS}
 
 
 def _index_by_spelling() -> dict[str, Level]:
+    """Returns the levels by their own names and by Elle's names for them."""
     levels: dict[str, Level] = {}
     for level in _LEVELS:
         for name in (level.name, *level.elle):

@@ -78,6 +78,10 @@ def read_regular_file(path: Path) -> Transactions | None:
 
 
 def _read_transactions(path: Path) -> Transactions:
+    """Indexes a file of JSON lines, and decodes an `Operation` only on demand.
+
+    Raises HistoryError if a process's events are out of turn.
+    """
     texts: list[tuple[bytes, bytes | None]] = []
 
     @cache
@@ -127,6 +131,7 @@ def _read_transactions(path: Path) -> Transactions:
 
 
 def _decode_event(text: bytes) -> Event:
+    """Decodes a JSON line into an event with only the basic fields, the session, member and error."""
     record: dict[str, Any] = msgspec.json.decode(text)
     notes = {name: record[name] for name in ("member", "error") if isinstance(record.get(name), str)}
     fields = [record.get(name) for name in ("process", "type", "f", "key", "value", "time")]

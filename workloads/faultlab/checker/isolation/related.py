@@ -50,6 +50,7 @@ def add_related_levels(
 
 
 def _check_related_level(operations: Sequence[Operation], name: str, deadline: float) -> ConsistencyResult:
+    """Checks the history against a consistency model. The result is unknown if the model rejects it."""
     try:
         return check_consistency(operations, name, time_limit_s=deadline - time.monotonic())
     except HistoryError as error:  # sessions that overlap, which the other levels can judge

@@ -43,6 +43,7 @@ class Resolver:
                     self.ambiguous[read] = writers
 
     def _require_lists(self, key: Key) -> None:
+        """Raises HistoryError if an element is appended to the key twice, or a read of it returns no list."""
         for element, (number, *_) in key.repeated.items():
             first = self._transactions.operation(key.writer[element])
             why = (

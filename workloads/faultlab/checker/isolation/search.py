@@ -128,6 +128,10 @@ class _VersionOrderSearch:
         return ()
 
     def _apply(self, choice: _Choice) -> _Conflict | None:
+        """Adds the edges of a chosen order.
+
+        Returns the conflict if they close a cycle, otherwise None. Raises Undecided after the deadline.
+        """
         if time.monotonic() > self.deadline:
             raise Undecided(OUT_OF_TIME)
         for kind, before, after in self.graph.iter_ordering_edges(choice.first, choice.second):
@@ -184,6 +188,7 @@ class _VersionOrderSearch:
         return []
 
     def _build_conflict(self, path: list[int]) -> _Conflict:
+        """Returns the conflict for a cycle: the decisions behind its edges, and the proving cycles."""
         edges = pairwise([*path, path[0]])
         added = [self.added[edge][0] if edge in self.added else None for edge in edges]
         causes = [origin[1].cause for origin in added if origin]

@@ -172,6 +172,7 @@ class Transactions:
                 key.scalars.append((number, value))
 
     def _record_contradiction(self, key: Key, number: int, value: Any, expected: Any) -> None:
+        """Keeps the first read that contradicts its own transaction, as the finding `internal`."""
         if self.internal is None:
             expected = list(expected) if type(expected) is list else expected
             self.internal = Finding("internal", key, (number,), (value, expected))
@@ -232,6 +233,7 @@ def _validate_steps(operation: Operation) -> Sequence[Step]:
 
 
 def _freeze_value(value: Any, may_be_list: bool) -> Any:
+    """Returns the value in hashable form. If `may_be_list`, a list stays a list of hashable elements."""
     if may_be_list and type(value) is list:
         return value if _PLAIN.issuperset(map(type, value)) else [freeze(element) for element in value]
     return freeze(value)

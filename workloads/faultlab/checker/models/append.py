@@ -84,6 +84,7 @@ class AppendModel:
         return [self._search_from(operations, start) for start in [*sorted(starts), nowhere]]
 
     def _search_from(self, operations: Sequence[Operation], start: str) -> Search:
+        """Returns a search for an order of the operations, with `start` as the key's initial string."""
         prefixes = Prefixes(operation.result or "" for operation in operations if operation.f in _GETS)
 
         def step(state: Hashable, kind: Hashable) -> Hashable | None:
@@ -187,6 +188,7 @@ class _Updates:
 
 
 def _measure_common_prefix(one: str, other: str) -> int:
+    """Returns the length of the longest common prefix of two strings, by binary search."""
     low, high = 0, min(len(one), len(other))
     while low < high:
         middle = (low + high + 1) // 2
@@ -206,6 +208,7 @@ def _find_earliest_starts(operations: Iterable[Operation]) -> dict[str, float]:
 
 
 def _to_call_kind(operation: Operation) -> tuple[str, str]:
+    """Returns "get" with the string that was read, or "put" or "append" with the string written."""
     if operation.f in _GETS:
         return "get", operation.result or ""
     return ("append" if operation.f == "append" else "put"), operation.value

@@ -157,6 +157,7 @@ class RegisterModel:
         return (operation.value[0],), (operation.value[1],)
 
     def _to_steps(self, operations: Sequence[Operation], values: ValueNumbering) -> list[Step]:
+        """Converts operations into search steps: the numbers of the values that each requires and writes."""
         steps: list[Step] = []
         for operation in operations:
             need, make = self._get_effect(operation)
@@ -252,6 +253,7 @@ class MutexModel(RegisterModel):
         return lock_keys(self.name, operation)
 
     def _get_effect(self, operation: Operation) -> tuple[tuple[Any] | None, tuple[Any] | None]:
+        """Returns the required and the written value: free to held for `acquire`, held to free otherwise."""
         return ((None,), ("held",)) if operation.f == "acquire" else (("held",), (None,))
 
     def format_state(self, state: Any) -> str:

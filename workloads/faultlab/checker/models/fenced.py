@@ -92,6 +92,7 @@ class FencedMutexModel:
 
 
 def _to_lock_call(operation: Operation) -> _LockCall:
+    """Returns whether the operation acquires, with its tenure and fencing token if they are known."""
     acquires = operation.f == "acquire"
     tenure = operation.result if acquires else operation.value
     if tenure is None:
@@ -100,6 +101,10 @@ def _to_lock_call(operation: Operation) -> _LockCall:
 
 
 def _step(state: Any, kind: Any) -> Hashable | None:
+    """Returns the lock's state after an acquire or release, or None if the call is impossible.
+
+    An acquire needs a free lock and a higher token; a release needs the holder's tenure.
+    """
     if kind.acquires:
         is_token_higher = state.token is None or kind.token is None or kind.token > state.token
         if state.holder is not None or not is_token_higher:

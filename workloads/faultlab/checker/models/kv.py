@@ -204,6 +204,7 @@ def _as_register(operations: Sequence[Operation]) -> list[Operation] | None:
 
 
 def _to_register_operation(operation: Operation, f: str, value: Any, result: Any) -> Operation:
+    """Returns an operation with the same process, key and times, but the given `f`, value and result."""
     return Operation(
         operation.index, operation.process, f, operation.key, value, result, operation.outcome,
         operation.start, operation.end,
@@ -219,6 +220,7 @@ def _assign_cells(operations: Sequence[Operation]) -> dict[str | None, int]:
 
 
 def _build_search(operations: Sequence[Operation], start: str | None) -> Search:
+    """Returns a search for an order of the commands, in which every key begins with the value `start`."""
     cell_by_key = _assign_cells(operations)
     kinds = [parse_command(operation, cell_by_key) for operation in operations]
     # The slack is how far increments without a reply may have raised a number; None if it is not bounded.
@@ -319,6 +321,7 @@ def _replace_unseen_values(kinds: Sequence[KvCommand], slack: int) -> list[KvCom
 
 
 def _build_lookahead(search: StateSearch, kinds: Sequence[KvCommand], slack: int) -> ValueLookahead:
+    """Returns the look-ahead of a search on one key, from the values that each command needs and writes."""
     exposures = [analyze_access(kinds[index]) for index in search.numbers]
     last_writers: dict[str | None, int] = {}
     for index, access in enumerate(exposures):

@@ -163,6 +163,7 @@ def _parse_multi(operation: Operation, cells: tuple[int, ...]) -> KvCommand:
 
 
 def _parse_set(operation: Operation, cells: tuple[int, ...]) -> KvCommand:
+    """Returns the command for a `set`, whose value is plain or a map with `nx`, `xx` and `get`."""
     options = operation.value if isinstance(operation.value, dict) else {"value": operation.value}
     nx, xx, get = (options.get(name, False) is True for name in ("nx", "xx", "get"))
     argument = SetArguments(_to_text(operation, options.get("value")), nx, xx, get)
@@ -173,6 +174,7 @@ def _parse_set(operation: Operation, cells: tuple[int, ...]) -> KvCommand:
 
 
 def _parse_cas(operation: Operation, cells: tuple[int, ...]) -> KvCommand:
+    """Returns the command for a `cas` of `[expected, new]`. Only a result of 0 means that it did not swap."""
     value, result = operation.value, operation.result
     if not isinstance(value, list) or len(value) != 2:
         raise build_operation_error(operation, f"the value of cas is [expected, new], not {value!r}")
@@ -183,6 +185,7 @@ def _parse_cas(operation: Operation, cells: tuple[int, ...]) -> KvCommand:
 
 
 def _parse_incr(operation: Operation, cells: tuple[int, ...]) -> KvCommand:
+    """Returns the command for an `incr`, by 1 if it has no value. Raises HistoryError for a non-integer."""
     value, result, answered = operation.value, operation.result, operation.outcome == "ok"
     if answered and not _is_integer(result):
         raise build_operation_error(operation, f"the answer of incr is a number, not {result!r}")
@@ -192,6 +195,7 @@ def _parse_incr(operation: Operation, cells: tuple[int, ...]) -> KvCommand:
 
 
 def _parse_del_or_exists(operation: Operation, cells: tuple[int, ...]) -> KvCommand:
+    """Returns the command for a `del` or `exists`, whose reply is a count of keys, or null if unknown."""
     f, result = operation.f, operation.result
     if result is not None and not _is_integer(result):
         raise build_operation_error(operation, f"the answer of {f} is a number or null, not {result!r}")
@@ -199,6 +203,7 @@ def _parse_del_or_exists(operation: Operation, cells: tuple[int, ...]) -> KvComm
 
 
 def _parse_mget(operation: Operation, cells: tuple[int, ...]) -> KvCommand:
+    """Returns the command for an `mget`. Raises HistoryError unless its reply has a value for each key."""
     result = operation.result
     if operation.outcome != "ok":
         return KvCommand("mget", cells, None, (), False)
@@ -210,16 +215,19 @@ def _parse_mget(operation: Operation, cells: tuple[int, ...]) -> KvCommand:
 
 
 def _is_integer(value: Any) -> bool:
+    """Returns whether the value is an int and not a bool."""
     return isinstance(value, int) and not isinstance(value, bool)
 
 
 def _to_text(operation: Operation, value: Any) -> str:
+    """Returns a string or integer as the store's text. Raises HistoryError for any other value."""
     if isinstance(value, bool) or not isinstance(value, str | int):
         raise build_operation_error(operation, f"the KV's values are strings or integers, not {value!r}")
     return str(value)
 
 
 def _to_text_or_none(operation: Operation, value: Any) -> str | None:
+    """Returns a string or integer as the store's text, and None for null."""
     return None if value is None else _to_text(operation, value)
 
 
@@ -261,6 +269,7 @@ def step(state: Hashable, kind: Hashable) -> Cells | None:
 
 
 def _apply_read(before: Cells, kind: KvCommand) -> Cells | None:
+    """Returns the values that a `get` or `mget` read, or None if the cells contradict them."""
     answers: Cells = kind.answer if kind.f == "mget" else (kind.answer,)
     for value, answer in zip(before, answers, strict=True):
         if value not in (answer, ANY):
@@ -269,11 +278,13 @@ def _apply_read(before: Cells, kind: KvCommand) -> Cells | None:
 
 
 def _apply_mset(_before: Cells, kind: KvCommand) -> Cells | None:
+    """Returns the values that an `mset` writes, whatever the cells held."""
     values: Cells = kind.argument
     return values
 
 
 def _apply_del_or_exists(before: Cells, kind: KvCommand) -> Cells | None:
+    """Returns the cells after a `del` or `exists`, or None if the count in its reply is impossible."""
     cells = dict(zip(kind.cells, before, strict=True)).values() if kind.f == "del" else before
     unknown = sum(value == ANY for value in cells)
     known = sum(value is not None for value in cells) - unknown
@@ -283,6 +294,7 @@ def _apply_del_or_exists(before: Cells, kind: KvCommand) -> Cells | None:
 
 
 def _apply_set(before: Cells, kind: KvCommand) -> Cells | None:
+    """Returns the cell after a `set` with its options, or None if its reply contradicts the cell."""
     argument: SetArguments = kind.argument
     value = before[0]
     if value == ANY and argument.plain:
@@ -302,6 +314,7 @@ def _apply_set(before: Cells, kind: KvCommand) -> Cells | None:
 
 
 def _apply_cas(before: Cells, kind: KvCommand) -> Cells | None:
+    """Returns the cell after a `cas`, or None if its reply contradicts the cell."""
     expected, new = kind.argument
     matches = before[0] == expected
     if not kind.answer:
@@ -310,6 +323,7 @@ def _apply_cas(before: Cells, kind: KvCommand) -> Cells | None:
 
 
 def _apply_incr(before: Cells, kind: KvCommand) -> Cells | None:
+    """Returns the cell after an `incr`, or None if the cell holds no number or the reply contradicts it."""
     value = before[0]
     if value == ANY:
         return (str(kind.answer),) if kind.answered else before
@@ -391,6 +405,7 @@ def analyze_access(kind: KvCommand) -> CellAccess:
 
 
 def _analyze_set_access(kind: KvCommand) -> CellAccess:
+    """Returns the values that a `set` requires and writes, given its options and its reply."""
     argument: SetArguments = kind.argument
     product = (argument.value,)
     if argument.plain:

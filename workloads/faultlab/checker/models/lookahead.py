@@ -140,6 +140,10 @@ class ValueLookahead:
         self._orphans = self._find_orphans()
 
     def _find_last_maker(self, value: str | None) -> int:
+        """Returns the index of the last operation that can produce the value, or -1 if there is none.
+
+        Increments without a reply may lead to the value from a smaller number.
+        """
         last = self._last_makers.get(value, -1)
         needed = parse_number(value)
         if self._slack and value is not None and needed is not None:
@@ -192,6 +196,7 @@ class ValueLookahead:
         )
 
     def _is_still_needed(self, value: str | None, frontier: int, mask: int) -> bool:
+        """Returns whether an operation that is not yet ordered requires exactly this value."""
         timeline = self._timeline
         for index in reversed(self._observers[value]):
             if index < frontier:

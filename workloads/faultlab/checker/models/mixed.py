@@ -46,6 +46,10 @@ class MixedModel:
         self._models = models or {}
 
     def _get_operation_model(self, operation: Operation) -> Model:
+        """Returns the model that the operation names, or that its `f` implies.
+
+        Raises HistoryError if none.
+        """
         if operation.model is not None:
             if operation.model not in self._models:
                 raise build_operation_error(

@@ -107,6 +107,7 @@ def _get_effect(operation: Operation) -> tuple[Values, Values]:
 
 
 def _step(state: Any, effect: Any) -> Hashable | None:
+    """Returns the siblings after a write replaces those it saw. A read must match them, or gives None."""
     seen, added = effect
     if added:
         return frozenset((state - seen) | added)

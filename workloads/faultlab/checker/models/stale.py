@@ -54,6 +54,7 @@ class StaleReadsModel(MixedModel):
 
 
 def _has_phantom_value(updates: Sequence[Operation], reads: Sequence[Operation]) -> bool:
+    """Returns whether a read shows a value that no update before the read can have written."""
     writers: dict[Hashable, list[Operation]] = {}
     for operation in updates:
         value = operation.value[1] if operation.f == "cas" else operation.value
@@ -62,6 +63,10 @@ def _has_phantom_value(updates: Sequence[Operation], reads: Sequence[Operation])
 
 
 def _has_phantom_list(updates: Sequence[Operation], reads: Sequence[Operation]) -> bool:
+    """Returns whether a read shows a list that the appends cannot have produced, even as a stale copy.
+
+    Raises HistoryError unless the appends are unique and end in their only comma.
+    """
     appends_by_value: dict[str, list[Operation]] = {}
     for operation in updates if reads else ():
         if operation.f != "append" or not operation.value.endswith(",") or "," in operation.value[:-1]:
@@ -106,10 +111,15 @@ def _overtakes(listed: Sequence[Operation], appends: Sequence[Operation]) -> boo
 
 
 def _end_or_infinity(operation: Operation) -> float:
+    """Returns the operation's end, or infinity if its outcome is unknown."""
     return math.inf if operation.end is None else operation.end
 
 
 def _has_phantom_number(updates: Sequence[Operation], reads: Sequence[Operation]) -> bool:
+    """Returns whether a read shows a count that the increments cannot have reached by then.
+
+    Raises HistoryError unless all updates increment by 1.
+    """
     for operation in updates if reads else ():
         if operation.f != "incr" or operation.value not in (None, 1):
             raise build_operation_error(operation, "stale-reads takes counters that only go up by 1")
@@ -157,4 +167,5 @@ class _NoOrder:
     memory_bytes = 0
 
     def run(self, _budget: int, _deadline: float) -> bool | None:
+        """Returns False at once: there is no order."""
         return False

@@ -43,12 +43,14 @@ def parse_steps(operation: Operation, known: Sequence[str] = ("r", "w")) -> list
 
 
 def _has_append(steps: Any) -> bool:
+    """Returns whether the value is a list of steps with at least one `append`."""
     return isinstance(steps, list) and any(
         isinstance(step, list) and step[:1] == ["append"] for step in steps
     )
 
 
 def _freeze_steps(operation: Operation) -> tuple[Step, ...]:
+    """Returns a transaction's steps with hashable values. Raises HistoryError for a read of null."""
     if operation.f == "read" and operation.outcome == "ok" and operation.result is None:
         raise build_operation_error(
             operation, "a read among transactions returns a list of [r, key, value], not null"
@@ -125,6 +127,7 @@ def _index_writers(operations: Sequence[Operation]) -> dict[Step, list[int]]:
 
 
 def _step(state: Any, steps: Any) -> Hashable | None:
+    """Returns the registers after a transaction, or None if one of its reads contradicts them."""
     values = dict(state)
     for f, key, value in steps:
         if f == "w":

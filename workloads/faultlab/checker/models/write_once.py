@@ -102,6 +102,7 @@ class WriteOnceModel:
 
 
 def _to_decision_call(operation: Operation) -> _DecisionCall:
+    """Returns the value that the operation proposed and, if it succeeded, the decision that it saw."""
     proposed = (freeze(operation.value),) if operation.f == "propose" else ()
     if operation.outcome != "ok":
         return _DecisionCall(proposed, None)
@@ -109,6 +110,7 @@ def _to_decision_call(operation: Operation) -> _DecisionCall:
 
 
 def _step(state: Any, kind: Any) -> Hashable | None:
+    """Returns the decided value after a call, or None if the call saw another. The first proposal wins."""
     proposed, observed = kind
     if state == _ANY:
         return _ANY if observed is None else observed
@@ -117,6 +119,7 @@ def _step(state: Any, kind: Any) -> Hashable | None:
 
 
 def _build_search(operations: Sequence[Operation], start: Hashable) -> Search:
+    """Returns a search for an order from the state `start`. Proposals that nobody saw count as one value."""
     kinds = [_to_decision_call(operation) for operation in operations]
     seen = {kind.observed for kind in kinds}
     calls: list[Call] = []

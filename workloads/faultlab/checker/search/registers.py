@@ -93,6 +93,7 @@ class RegisterSearch:
         self._stack: list[_Configuration] = [(0, 0, self._start if initial is None else initial, 0)]
 
     def _index_info_steps(self, infos: list[Step]) -> None:
+        """Groups the steps with an unknown outcome into classes that require and write the same values."""
         self._info_by_make: dict[int, list[int]] = {}
         """Maps a value to the numbers of the classes of info twins that make it."""
         self._info_classes: list[tuple[int, int, list[int]]] = []

@@ -73,6 +73,7 @@ class StateSearch:
         self._stack: list[tuple[int, int, int, int, int]] = [(0, 0, 0, _FREE, 0)]
 
     def _intern_kind(self, kind: Hashable, numbers: dict[Hashable, int]) -> int:
+        """Returns the number of a kind of call, and assigns the next number to a new kind."""
         number = numbers.setdefault(kind, len(self._kinds))
         if number == len(self._kinds):
             self._kinds.append(kind)

@@ -36,6 +36,7 @@ class Timeline:
         self._assign_slots(starts)
 
     def _assign_slots(self, starts: Sequence[int]) -> None:
+        """Gives overlapping operations different bits, and lists the open operations at each frontier."""
         arrivals = sorted(range(self.count), key=lambda index: (self.opens[index], starts[index], index))
         slots = [0] * self.count
         free: list[int] = []

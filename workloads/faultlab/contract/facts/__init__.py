@@ -35,10 +35,12 @@ class HasFacts(Protocol):
     """A MemberEvent or a RunEvent."""
 
     @property
-    def type(self) -> str: ...
+    def type(self) -> str:
+        """The event's type, which decides what facts it carries."""
 
     @property
-    def facts(self) -> dict[str, Any] | None: ...
+    def facts(self) -> dict[str, Any] | None:
+        """The event's facts as decoded JSON, or None if it has none."""
 
 
 _Facts = TypeVar("_Facts", bound=Facts)

@@ -52,6 +52,7 @@ def _parse(event_type: str, detail: str | None, message: str) -> dict[str, Any] 
 
 
 def _parse_decision(value: str, message: str) -> byzantine.Decision:
+    """Returns the decided value with the signers that the message lists after "on the commits of"."""
     _, found, signers = message.rpartition(" on the commits of ")
     return byzantine.Decision(value, tuple(signers.split(", ")) if found else ())
 
@@ -64,16 +65,19 @@ def _parse_proven_lie(detail: str, message: str) -> byzantine.ProvenLie:
 
 
 def _parse_two_holders(detail: str) -> locks.TwoHolders:
+    """Parses a detail of the form "LOCK ENTERED INSIDE"."""
     lock, entered, inside = detail.split(" ")
     return locks.TwoHolders(lock, entered, inside)
 
 
 def _parse_late_write(detail: str) -> locks.LateWrite:
+    """Parses a detail of the form "LOCK WRITER LATEST OUTCOME"."""
     lock, writer, latest, outcome = detail.split(" ")
     return locks.LateWrite(lock, writer, latest, accepted=outcome == "accepted")
 
 
 def _parse_evidence(detail: str) -> locks.GuardEvidence:
+    """Converts the earlier JSON of a guard's evidence, which is about two holders or a late write."""
     old = msgspec.json.decode(detail, type=Evidence)
     is_overlap = old.about.count(" ") == 2
     return locks.GuardEvidence(
@@ -87,6 +91,7 @@ def _parse_evidence(detail: str) -> locks.GuardEvidence:
 
 
 def _parse_group_led(detail: str) -> sharding.GroupLed:
+    """Parses a detail of the form "group N"."""
     return sharding.GroupLed(int(detail.removeprefix("group ")))
 
 
@@ -108,18 +113,22 @@ def _parse_notice(event_type: str, detail: str | None, message: str) -> sharding
 
 
 def _parse_sample(detail: str) -> common.StatusSample:
+    """Parses a detail that is a JSON object of a status sample's numbers."""
     return common.StatusSample(msgspec.json.decode(detail, type=dict[str, float]))
 
 
 def _parse_repairs(detail: str) -> stores.Repairs:
+    """Parses a detail that is a JSON object of counts of repairs."""
     return stores.Repairs(msgspec.json.decode(detail, type=dict[str, int]))
 
 
 def _parse_conflicts(detail: str) -> stores.Conflicts:
+    """Parses a detail that is a JSON list of conflicting writes."""
     return stores.Conflicts(msgspec.json.decode(detail, type=tuple[stores.ConflictingWrite, ...]))
 
 
 def _parse_fencing(detail: str) -> stores.Fencing:
+    """Parses a detail that is a comma-separated list of names."""
     return stores.Fencing(tuple(detail.split(", ")))
 
 

@@ -93,6 +93,7 @@ def contains_credential(name: str, content: bytes) -> bool:
 
 
 def _matches_all(patterns: tuple[bytes, ...], text: bytes) -> bool:
+    """Returns whether every regular expression matches somewhere in the text."""
     return all(re.search(pattern, text) for pattern in patterns)
 
 

@@ -74,6 +74,7 @@ def describe_placeholders(fields: Sequence[str]) -> str:
 
 
 def _format_fields(fields: Sequence[str], limit: int, noun: str) -> str:
+    """Joins the first `limit` fields with commas, and adds "and N more `noun`" for the rest."""
     return ", ".join(fields[:limit]) + (
         f" and {len(fields) - limit:,} more {noun}" if len(fields) > limit else ""
     )
@@ -118,6 +119,7 @@ def mask_source(masker: Masker, source: str) -> str:
 
 
 def _mask_literals(masker: Masker, source: str) -> str:
+    """Returns Python source with a placeholder for each string that is assigned to a secret's name."""
     body = source.removeprefix("\ufeff")
     spans = find_secret_literals(masker, body)
     if not spans:
@@ -152,6 +154,7 @@ def mask_file(masker: Masker, path: str, content: bytes) -> bytes:
 
 
 def _mask_data(masker: Masker, name: str, text: str, content: bytes) -> str:
+    """Returns the text of a data or configuration file with its secrets masked, in a table by column too."""
     if name in CONFIG_FILES:
         with suppress(BadSettings):
             for setting, value in read_settings(name, content).items():
@@ -192,9 +195,11 @@ def _mask_columns(masker: Masker, table: str) -> str:
 
 
 def _mask_row(masker: Masker, row: list[str], secret: list[bool]) -> Iterator[str]:
+    """Yields a row's cells, with a placeholder in the columns that `secret` marks."""
     for column, cell in enumerate(row):
         yield masker.hide(cell) if column < len(secret) and secret[column] else cell
 
 
 def _mask_in_chunks(masker: Masker, text: str, syntax: Syntax) -> str:
+    """Masks the secrets in a long text, one chunk at a time."""
     return "".join(masker.mask(chunk[0], syntax) for chunk in _CHUNK.finditer(text))

@@ -87,6 +87,7 @@ def _is_ordinary(key: ast.expr | None) -> bool:
 
 
 def _get_name(node: ast.expr) -> str:
+    """Returns the name of a variable or attribute, or an empty string for any other expression."""
     if isinstance(node, ast.Attribute):
         return node.attr
     if isinstance(node, ast.Name):

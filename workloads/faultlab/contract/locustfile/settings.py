@@ -76,6 +76,7 @@ def read_settings(file_name: str, content: bytes) -> dict[str, str]:
 
 
 def _parse_conf(file_name: str, text: str) -> dict[str, str]:
+    """Returns the settings in `NAME = VALUE` lines; a bare name is "true". Raises BadSettings."""
     settings: dict[str, str] = {}
     for number, line in enumerate(map(str.strip, text.splitlines()), 1):
         if not line or line.startswith(("#", ";", "[", "---")):
@@ -88,6 +89,7 @@ def _parse_conf(file_name: str, text: str) -> dict[str, str]:
 
 
 def _parse_toml(file_name: str, text: str) -> dict[str, str]:
+    """Returns the settings in `[tool.locust]` as strings, with lists as JSON. Raises BadSettings."""
     if "locust" not in text:
         return {}  # Whatever else may be wrong with a project's file is not the load's concern.
     try:

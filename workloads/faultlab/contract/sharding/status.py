@@ -93,4 +93,5 @@ class ShardsStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
     """The applied index of each Raft group on this node, by the group's number."""
 
     def positions(self) -> dict[str, int]:
+        """Returns the index that the node has applied in each group's log, by a description of that log."""
         return {f"the log of group {group}": index for group, index in self.applied.items()}

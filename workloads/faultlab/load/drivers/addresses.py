@@ -106,9 +106,11 @@ class _PodConnection:
 
     @property
     def outdated(self) -> bool:
+        """Whether another pod has replaced the pod that this connection leads to."""
         return get_pod_name(self._member) != self._pod
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:
+        """Sends the command and returns the reply. Closes and raises NotSent if the pod was replaced."""
         if self.outdated:
             self.close()
             raise NotSent(f"{self._pod} was replaced by {get_pod_name(self._member)}")

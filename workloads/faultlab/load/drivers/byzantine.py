@@ -108,6 +108,7 @@ class BroadcastConnection:
 
 
 def _make_connect(config: LoadConfig, login: Login | None) -> Connect:
+    """Returns a function that creates a connection to all members, whatever the home member is."""
     connect = faultlab.DRIVER.connect(config, login)
     return lambda _home, _timeout_s: BroadcastConnection(config.members, connect)
 

@@ -82,7 +82,8 @@ class MemberSelector(Protocol):
         """Returns one of the load's members. Takes a bounded time and raises nothing."""
         ...
 
-    def close(self) -> None: ...
+    def close(self) -> None:
+        """Releases the connections and whatever else the selector holds."""
 
 
 @runtime_checkable

@@ -164,6 +164,10 @@ class EtcdConnection(TcpConnection):
         return Reply(hiredis.ReplyError(f"{unsure}{document.message or f'HTTP status {status}'}"))
 
     def _handshake(self, deadline: float) -> None:
+        """Checks that the member is etcd with a JSON gateway, and logs in if a login is configured.
+
+        Raises Misconfigured or Unanswered if the check fails.
+        """
         try:
             _, document = self._exchange("GET", "/version", None, deadline)
             if not document.etcdserver:
@@ -197,6 +201,10 @@ class EtcdConnection(TcpConnection):
             logged_in.lock.release()
 
     def _log_in(self, login: Login, deadline: float) -> str:
+        """Returns a new auth token, or an empty string if etcd has authentication off.
+
+        Raises Misconfigured for a wrong user or password, and NotSent for any other refusal.
+        """
         body = {"name": login.name, "password": login.password}
         status, document = self._exchange("POST", "/v3/auth/authenticate", body, deadline)
         if status == 200:
@@ -266,14 +274,17 @@ _Request = tuple[str, dict[str, Any], Callable[[_GatewayResponse], Any]]
 
 
 def _build_get(key: str) -> _Request:
+    """Returns the path, body and reply decoder of a range request for one key."""
     return "/v3/kv/range", {"key": _encode_base64(key)}, _decode_value
 
 
 def _build_set(key: str, value: str) -> _Request:
+    """Returns the path, body and reply decoder of a put. The decoded reply is always `OK`."""
     return "/v3/kv/put", {"key": _encode_base64(key), "value": _encode_base64(value)}, lambda _: b"OK"
 
 
 def _build_cas(key: str, expected: str, new: str) -> _Request:
+    """Returns a transaction that writes `new` if the key holds `expected`. Its reply decodes to 1 or 0."""
     compare = {
         "key": _encode_base64(key),
         "target": "VALUE",
@@ -286,6 +297,7 @@ def _build_cas(key: str, expected: str, new: str) -> _Request:
 
 
 def _decode_value(document: _GatewayResponse) -> bytes | None:
+    """Returns the value in a range response, or None if the key does not exist."""
     return base64.b64decode(document.kvs[0].value) if document.kvs else None
 
 
@@ -301,6 +313,7 @@ _REQUESTS: Final[dict[str, Callable[..., _Request]]] = {
 
 
 def _make_connect(config: LoadConfig, login: Login | None) -> Connect:
+    """Returns a function that opens etcd connections, which all share one login token."""
     return partial(
         EtcdConnection,
         logged_in=SharedLogin(login),

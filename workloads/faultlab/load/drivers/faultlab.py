@@ -60,6 +60,7 @@ def connect_over_tcp(member: PeerAddress, timeout_s: float, login: Login | None 
 
 
 def _make_connect(_config: LoadConfig, login: Login | None) -> Connect:
+    """Returns a function that opens a TCP connection to a member, with the given login."""
     return partial(connect_over_tcp, login=login)
 
 

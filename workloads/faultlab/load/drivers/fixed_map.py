@@ -29,6 +29,7 @@ class FixedSlotMap:
         raise NotSent(f"no slot map from {home.name}: {self._problem}")
 
     def _fetch(self, home: PeerAddress) -> None:
+        """Stores the slot ranges from the home member's `CLUSTER SLOTS`, or its error as the problem."""
         timeout_s = self._config.operation_timeout_ms / 1000
         with closing(self._connect(home, timeout_s)) as connection:
             reply = connection.request(("CLUSTER", "SLOTS"), timeout_s).value

@@ -150,11 +150,13 @@ class PostgresConnection:
             raise
 
     def close(self) -> None:
+        """Closes the session with the member, and the session with a replica if there is one."""
         self._wire.close()
         if self._replica:
             self._replica[1].close()
 
     def _open(self, member: PeerAddress, deadline: float) -> "PostgresSession":
+        """Returns a new session with the member. Raises Misconfigured for an error that will not pass."""
         # Imported late: other loads do not need psycopg, and it must see that gevent has patched the process.
         from faultlab.load.drivers.postgres_wire import PostgresSession
 
@@ -167,6 +169,7 @@ class PostgresConnection:
             raise
 
     def _ensure_table(self, deadline: float) -> None:
+        """Creates the load's table if a primary lacks it. Raises Misconfigured if a privilege is missing."""
         inspection = self._wire.execute(_INSPECT, (), deadline)
         if inspection.code:
             raise NotSent(f"{self._member.name} refuses a query: {inspection.message}")
@@ -230,6 +233,11 @@ class PostgresConnection:
         return reply
 
     def _write(self, command: tuple[str, ...], deadline: float) -> Reply:
+        """Executes a write command.
+
+        The reply is `OK` for SET, otherwise the number of changed rows, or an error if the statement failed
+        or was not replicated. Raises NotSent if the table is missing.
+        """
         self._position = None
         cancel_at = time.monotonic() + self._cancel_after_s if self._cancel_after_s else None
         result = self._wire.execute(sql.WRITES[command[0]], command[1:], deadline, cancel_at)
@@ -242,6 +250,7 @@ class PostgresConnection:
         return Reply(b"OK" if command[0] == "SET" else result.changed)
 
     def _read(self, shape: Callable[[bytes | None], Any], key: str, deadline: float) -> Reply:
+        """Reads one key at the server chosen for reads, and replies with the value converted by `shape`."""
         return self._read_at(*self._choose_read_server(deadline), shape, (key,), deadline)
 
     def _read_at(
@@ -252,6 +261,10 @@ class PostgresConnection:
         keys: tuple[str, ...],
         deadline: float,
     ) -> Reply:
+        """Selects the keys in the given session, and replies with their values converted by `shape`.
+
+        The reply is a READONLY error if the server is a replica and the load does not read at replicas.
+        """
         locking = self._transaction is not None and self._locking
         result = wire.execute(sql.select(len(keys), locking=locking), keys, deadline)
         if result.code:
@@ -279,6 +292,10 @@ class PostgresConnection:
         return self._replica
 
     def _await_replay(self, replica: "PostgresSession", deadline: float) -> None:
+        """Waits until the replica has replayed the primary's log past this client's last write.
+
+        Raises NotSent if the deadline comes first.
+        """
         if self._position is None:
             result = self._wire.execute(_POSITION, (), deadline)
             if result.code:
@@ -328,6 +345,7 @@ def _build_libpq_parameters(config: LoadConfig, login: Login | None) -> dict[str
 
 
 def _make_connect(config: LoadConfig, login: Login | None) -> Connect:
+    """Imports psycopg, and returns a function that opens a `PostgresConnection` to a member."""
     import_module("psycopg")  # Now, so that it does not use up the first operation's timeout.
     return partial(PostgresConnection, config=config, login=login, replica_counter=count())
 
@@ -336,6 +354,7 @@ _shared_primaries = lru_cache(maxsize=2)(PrimaryTracker)
 
 
 def _make_selector(config: LoadConfig, connect: Connect) -> PrimarySelector:
+    """Returns one client's selector of the primary, on a tracker that the process's clients share."""
     return PrimarySelector(_shared_primaries(config.members, connect, config.operation_timeout_ms / 1000))
 
 

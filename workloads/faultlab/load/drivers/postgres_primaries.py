@@ -59,6 +59,7 @@ class PrimaryTracker:
         return home if home in primaries else max(primaries, key=primaries.__getitem__, default=home)
 
     def _poll_member(self, member: PeerAddress, stopped: threading.Event) -> None:
+        """Keeps recording the member's timeline until `stopped`: None for a replica or a silent member."""
         connection: MemberConnection | None = None
         while not stopped.is_set():
             try:
@@ -90,6 +91,7 @@ class PrimarySelector:
         return self._primaries.target(home)
 
     def close(self) -> None:
+        """Leaves the shared tracker, if this selector has joined it."""
         if self._joined:
             self._joined = False
             self._primaries.leave()

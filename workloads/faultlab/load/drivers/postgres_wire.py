@@ -88,6 +88,11 @@ class PostgresSession:
         self._session.finish()
 
     def _establish(self, address: str, deadline: float) -> None:
+        """Waits until the connection is ready.
+
+        Raises Unanswered if the server accepts it and then is silent or hangs up, and NotSent for any other
+        failure.
+        """
         if self._session.status != pq.ConnStatus.BAD:
             try:
                 _poll(self._session, self._session.connect_poll, deadline)
@@ -104,6 +109,7 @@ class PostgresSession:
             raise NotSent(f"connect to {address}: {reason}")
 
     def _receive(self, deadline: float) -> None:
+        """Reads from the socket until a result is ready. Raises TimeoutError at the deadline."""
         while self._session.is_busy():
             _wait(self._session.socket, select.POLLIN, deadline)
             self._session.consume_input()
@@ -131,6 +137,7 @@ class PostgresSession:
         return StatementResult(code=code, message=message, before_commit=before_commit)
 
     def _cancel(self, deadline: float) -> None:
+        """Asks the server to cancel the running statement, over a separate connection."""
         request = self._session.cancel_conn()
         try:
             request.start()
@@ -158,6 +165,7 @@ def _poll(connection: PGconn | PGcancelConn, step: Callable[[], int], deadline: 
 
 
 def _wait(descriptor: int, event: int, deadline: float) -> None:
+    """Waits for a poll event on the descriptor. Raises TimeoutError at the deadline."""
     waiting = select.poll()
     waiting.register(descriptor, event)
     if not waiting.poll(max(deadline - time.monotonic(), 0) * 1000):

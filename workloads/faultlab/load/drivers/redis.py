@@ -115,6 +115,10 @@ class RedisConnection(RespConnection):
         return self.exchange(command, deadline)
 
     def _handshake(self, login: Login | None, deadline: float) -> None:
+        """Logs in with HELLO, and notes whether the server is a replica.
+
+        Raises Misconfigured if the server is a Sentinel, or if its cluster mode does not fit the driver.
+        """
         user = ("AUTH", login.name or "default", login.password) if login else ()
         facts = self._request_list(("HELLO", "2", *user), deadline)
         mode = dict(zip(facts[::2], facts[1::2], strict=False)).get(b"mode")
@@ -196,6 +200,7 @@ class PrimarySelector:
         return self._primary
 
     def close(self) -> None:
+        """Closes all the selector's connections to members."""
         while self._connections:
             self._connections.popitem()[1].close()
 
@@ -234,6 +239,7 @@ class PrimarySelector:
         return next(iter(primaries), replica)
 
     def _resolve(self, host: bytes, port: int) -> PeerAddress | None:
+        """Returns the member at a reported address, or None. Caches the result for `RESOLVE_EVERY_S`."""
         named, hosts = (host, port), [get_current_address(member.host) for member in self._members]
         if (named, hosts) != (self._reported_address, self._hosts) or self._clock() >= self._resolve_at:
             self._reported_member = find_member(host.decode(), port, self._members)
@@ -264,6 +270,7 @@ def find_member(host: str, port: int, members: Sequence[PeerAddress]) -> PeerAdd
 
 
 def _resolve_addresses(host: str) -> set[Any]:
+    """Returns the IP addresses of a host, or an empty set if the lookup fails."""
     try:
         return {address[0] for *_, address in socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)}
     except OSError:
@@ -271,10 +278,12 @@ def _resolve_addresses(host: str) -> set[Any]:
 
 
 def _make_connect(config: LoadConfig, login: Login | None) -> Connect:
+    """Returns a function that opens a `RedisConnection` with the login and the load's TLS settings."""
     return partial(RedisConnection, login=login, tls=get_tls_settings(config))
 
 
 def _make_selector(config: LoadConfig, connect: Connect) -> PrimarySelector:
+    """Returns one client's selector, which follows the primary that its home member reports."""
     return PrimarySelector(config.members, connect, config.operation_timeout_ms / 1000)
 
 

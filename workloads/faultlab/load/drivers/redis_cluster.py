@@ -117,6 +117,7 @@ class ClusterConnection(redis.RedisConnection):
 
 
 def _compute_remaining_s(deadline: float) -> float:
+    """Returns the seconds until the deadline, but at least a millisecond."""
     return max(deadline - time.monotonic(), 0.001)
 
 
@@ -172,6 +173,7 @@ class SlotMap:
             self._connection = None
 
     def _store_slots(self, source: PeerAddress, slots: Any) -> None:
+        """Replaces the map with the ranges in a reply to `CLUSTER SLOTS`. Ignores an error reply."""
         if isinstance(slots, list):
             ranges = (
                 (
@@ -185,10 +187,12 @@ class SlotMap:
 
 
 def _make_connect(config: LoadConfig, login: Login | None) -> Connect:
+    """Returns a function that opens a `ClusterConnection` with the login and the load's TLS settings."""
     return partial(ClusterConnection, members=config.members, login=login, tls=get_tls_settings(config))
 
 
 def _make_selector(config: LoadConfig, connect: Connect) -> SlotMap:
+    """Returns one client's slot map, which routes each key to the primary of its slot."""
     return SlotMap(config.members, connect, config.operation_timeout_ms / 1000)
 
 

@@ -41,6 +41,7 @@ class RespConnection(TcpConnection):
         return [self._read_reply(deadline) for _ in commands]
 
     def _read_reply(self, deadline: float) -> Any:
+        """Receives until one whole reply is parsed, and returns it. Raises NotResp for another protocol."""
         received = b""
         try:
             while (reply := self._reader.gets()) is False:

@@ -53,6 +53,7 @@ class TcpConnection:
 
 
 def _to_indefinite(error: OSError) -> Indefinite:
+    """Converts a socket error into the error that says that an operation's outcome is unknown."""
     if isinstance(error, TimeoutError):
         return Indefinite("no answer within the operation's timeout")
     return Indefinite(f"{type(error).__name__}: {error}")

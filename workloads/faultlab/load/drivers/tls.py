@@ -24,6 +24,7 @@ class TlsSettings(NamedTuple):
 
 
 def get_tls_settings(config: LoadConfig) -> TlsSettings | None:
+    """Returns the load's CA file and server name, or None if no CA file is set and TLS is off."""
     return TlsSettings(config.ca_file, config.server_name) if config.ca_file else None
 
 
@@ -49,6 +50,7 @@ def start_tls(wire: Wire, tls: TlsSettings, host: str, address: str, deadline: f
 
 @lru_cache(maxsize=4)
 def _create_context(ca_file: str) -> "ssl.SSLContext":
+    """Returns a client context that trusts only this CA. Raises Misconfigured if the file is unreadable."""
     import ssl
 
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -79,10 +81,12 @@ class TlsWire:
         self._flush(deadline)
 
     def send(self, data: bytes, deadline: float) -> None:
+        """Encrypts the data, and sends it over the wire below."""
         self._session.write(data)
         self._flush(deadline)
 
     def receive(self, max_bytes: int, deadline: float) -> bytes:
+        """Returns the next decrypted bytes, or no bytes if the peer has closed."""
         while True:
             try:
                 return self._session.read(max_bytes)
@@ -94,6 +98,7 @@ class TlsWire:
         self._wire.close()
 
     def _flush(self, deadline: float) -> None:
+        """Sends any pending encrypted bytes over the wire below."""
         if self._outgoing.pending:
             self._wire.send(self._outgoing.read(), deadline)
 

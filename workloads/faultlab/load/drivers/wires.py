@@ -19,7 +19,8 @@ MIN_TIMEOUT_S: Final = 0.001
 class Wire(Protocol):
     """A byte stream to a member."""
 
-    def send(self, data: bytes, deadline: float) -> None: ...
+    def send(self, data: bytes, deadline: float) -> None:
+        """Sends all of `data`. Raises TimeoutError at the deadline, a value of `time.monotonic()`."""
 
     def receive(self, max_bytes: int, deadline: float) -> bytes:
         """Receives the next bytes; empty if the peer has closed."""
@@ -42,10 +43,12 @@ class BlockingWire:
         self._socket = connected
 
     def send(self, data: bytes, deadline: float) -> None:
+        """Sends all of `data`, blocking the thread. Raises TimeoutError at the deadline."""
         self._socket.settimeout(max(deadline - time.monotonic(), MIN_TIMEOUT_S))
         self._socket.sendall(data)
 
     def receive(self, max_bytes: int, deadline: float) -> bytes:
+        """Returns the next bytes, or no bytes if the peer has closed. Raises TimeoutError at the deadline."""
         self._socket.settimeout(max(deadline - time.monotonic(), MIN_TIMEOUT_S))
         return self._socket.recv(max_bytes)
 
@@ -74,6 +77,7 @@ class HubWire:
         self._closed = False
 
     def send(self, data: bytes, deadline: float) -> None:
+        """Sends all of `data`, and lets other greenlets run while the socket's buffer is full."""
         sent = 0
         while sent < len(data):
             try:
@@ -82,6 +86,7 @@ class HubWire:
                 self._wait(self._hub.loop.io(self._socket.fileno(), 2), deadline)
 
     def receive(self, max_bytes: int, deadline: float) -> bytes:
+        """Returns the next bytes, or no bytes if the peer has closed. Other greenlets run meanwhile."""
         while True:
             self._wait(self._readable, deadline)
             try:
@@ -90,6 +95,7 @@ class HubWire:
                 continue
 
     def close(self) -> None:
+        """Closes the socket, its watcher and the timer. Does nothing the second time."""
         if self._closed:
             return
         self._closed = True
@@ -99,6 +105,7 @@ class HubWire:
         self._socket.close()
 
     def _wait(self, watcher: Any, deadline: float) -> None:
+        """Yields to the hub until the watcher fires. Raises TimeoutError at the deadline."""
         self._deadline = deadline
         if self._timer is None or deadline < self._timer_fires_at:
             self._set_timer()

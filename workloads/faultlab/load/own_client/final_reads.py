@@ -56,6 +56,7 @@ class _KeyTracker:
         self._whole: defaultdict[str, dict[Invocation, bool]] = defaultdict(dict)
 
     def check_member(self, member: str, ask: ReadFunction) -> None:
+        """Reads the keys that the member has not shown yet, and those that any member showed incomplete."""
         is_complete = self._whole[member]
         # What one member lacks is read again at all members: a deposed leader may yet drop it too.
         incomplete: set[Invocation] = set()
@@ -67,10 +68,12 @@ class _KeyTracker:
             is_complete[read] = self._tests[read](ask(read))
 
     def has_all_writes(self, member: str) -> bool:
+        """Returns whether the member's latest read of every key showed all acknowledged writes."""
         return sum(self._whole[member].values()) == len(self._tests)
 
 
 def _track_set(operations: Iterable[Operation]) -> WriteTracker:
+    """Returns a tracker that looks for every acknowledged add in a read of the set."""
     added = Intervals()
     for operation in operations:
         if operation.f == "add" and operation.outcome == "ok":
@@ -99,6 +102,7 @@ def _track_registers(operations: Iterable[Operation]) -> WriteTracker:
 
 
 def _track_lists(operations: Iterable[Operation]) -> WriteTracker:
+    """Returns a tracker that looks for every acknowledged append in a read of its group of lists."""
     appended: defaultdict[str, set[str]] = defaultdict(set)
     for txn in (op for op in operations if op.is_write and op.outcome == "ok"):
         appended[str(txn.key)].update(value for f, _, value in txn.result if f == "append")
@@ -123,11 +127,13 @@ class _QueueTracker:
         self._missing = enqueued - dequeued
 
     def check_member(self, member: str, ask: ReadFunction) -> None:
+        """Dequeues until the queue is empty, and removes each value from the missing values."""
         del member
         while (value := ask(Invocation("dequeue", Queues.type, None, Queues.type))) is not None:
             self._missing.discard(value)
 
     def has_all_writes(self, member: str) -> bool:
+        """Returns whether every acknowledged message has been delivered, by any member."""
         del member
         return not self._missing
 
@@ -146,6 +152,7 @@ class _LogTracker:
         self._read_up_to: defaultdict[tuple[str, str], int] = defaultdict(int)
 
     def check_member(self, member: str, ask: ReadFunction) -> None:
+        """Polls each log at the member, and records which acknowledged messages the member lacks."""
         for key, sent in self._sent.items():
             log = member, key
             # What one member lacks is read again at all members: a deposed leader may yet drop it too.
@@ -163,6 +170,7 @@ class _LogTracker:
             self._lacking[key][member] = set(unseen)
 
     def has_all_writes(self, member: str) -> bool:
+        """Returns whether the member's latest pass over each log found every acknowledged message."""
         return not any(self._lacking[key].get(member, sent) for key, sent in self._sent.items())
 
 
@@ -224,12 +232,15 @@ class FinalReadRounds:
             self._sleep(pause_s)
 
     def _iter_pauses(self) -> Iterator[float]:
+        """Yields the pauses between rounds in seconds, doubling up to the time limit / `MAX_ROUNDS`."""
         pause_s = FIRST_PAUSE_S
         while True:
             yield pause_s
             pause_s = min(2 * pause_s, self._limit_s / MAX_ROUNDS)
 
     def _check_member(self, member: str) -> None:
+        """Lets the tracker read at one member, until it is done, a read fails or the time is over."""
+
         def perform_read(read: Invocation) -> Any:
             began_ns = self._clock()
             if began_ns >= self._deadline_ns:

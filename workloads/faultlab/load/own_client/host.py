@@ -139,6 +139,7 @@ class ClientHost:
         self._threads.discard(threading.current_thread())
 
     def _call(self, client: Any, method: str, arguments: list[Any], timeout_s: float) -> Any:
+        """Calls a method of the client, awaits it if it is asynchronous, and returns the validated result."""
         # The client may fill in the steps that it was given, and the result is compared with them.
         call_arguments = [[list(step) for step in arguments[0]]] if method == "txn" else arguments
         if method == "failed" and not arguments:  # The trial checks how it classifies a timeout.
@@ -151,6 +152,10 @@ class ClientHost:
         return validate_result(method, arguments, result)
 
     def _wait(self, result: Awaitable[Any], timeout_s: float) -> Any:
+        """Runs an awaitable on the event loop and returns its result.
+
+        Cancels it and raises `_CallTimedOut` after the timeout.
+        """
         future = asyncio.run_coroutine_threadsafe(_await_outcome(result), self._loop)
         if not concurrent.futures.wait([future], timeout_s).done:
             future.cancel()
@@ -225,6 +230,7 @@ class ClientHost:
         return f"{kind}: {message}".removesuffix(": ")
 
     def _is_own(self, file_name: str) -> bool:
+        """Returns whether a file is the user's own code, and neither an installed package's nor the lab's."""
         is_installed = "/site-packages/" in file_name or file_name.startswith(os.path.dirname(__file__))
         return file_name.startswith(f"{self._root}/") and not is_installed
 
@@ -242,6 +248,7 @@ def _find_shadowed_package(error: BaseException, file_name: str) -> str | None:
 
 
 def _get_message(error: BaseException) -> str:
+    """Returns the error's text, cut to `MAX_TEXT_LENGTH`, or an empty string if `str` raises."""
     with suppress(Exception):
         return str(error)[:MAX_TEXT_LENGTH]
     return ""
@@ -258,6 +265,7 @@ async def _await_outcome(result: Awaitable[Any]) -> tuple[Any, BaseException | N
 
 
 async def _collect_async(values: Any) -> list[Any]:
+    """Exhausts an asynchronous iterator, and returns its values as a list."""
     return [value async for value in values]
 
 
@@ -273,6 +281,7 @@ def _accepts(function: Any, arguments: int) -> bool:
 
 
 def send(connection: socket.socket, kind: str, value: Any) -> None:
+    """Sends `[kind, value]` to the load as one line of JSON."""
     connection.sendall(json.dumps([kind, value]).encode() + b"\n")
 
 
@@ -292,6 +301,7 @@ def _watch_files(left_behind: str, file: Path, root: Path) -> Callable[[], Any]:
 
 
 def main() -> None:
+    """Loads the user's client, tells the load whether that worked, and serves the load's connections."""
     settings = json.loads(sys.argv.pop())
     control = socket.socket(fileno=settings["control"])
     control.setblocking(True)

@@ -19,6 +19,7 @@ class _BoundedFileHandler(logging.Handler):
         self._file = path.open("ab", buffering=0)
 
     def emit(self, record: logging.LogRecord) -> None:
+        """Appends the record with secrets masked. Ends the file with a notice at `MAX_LOG_BYTES`."""
         room = MAX_LOG_BYTES - self._file.seek(0, 2)
         if room > 0:
             line = SECRETS.mask(self.format(record)).encode(errors="replace") + b"\n"

@@ -67,6 +67,7 @@ class _JsonLinesSocket:
         self._wire = wrap_socket(connection)
 
     def send(self, message: Any, deadline: float) -> None:
+        """Sends the message as one line of JSON."""
         self._wire.send(msgspec.json.encode(message) + b"\n", deadline)
 
     def receive(self, deadline: float) -> tuple[str, Any]:
@@ -292,6 +293,7 @@ class ClientConnection:
 
 
 def _log_output(output: IO[bytes]) -> None:
+    """Logs each line that the client's process prints, with secrets masked, until its output ends."""
     with output:
         while line := output.readline(MAX_LINE_BYTES):
             log.info("%s", SECRETS.mask(line.decode(errors="replace").rstrip()))

@@ -37,6 +37,7 @@ def validate_result(method: str, arguments: list[Any], result: Any) -> Any:
 
 
 def _build_result_error(method: str, expected: str, found: Any) -> ClientContractError:
+    """Returns the error that says what a client's method must return, and what it returned."""
     kind = "" if found is None else f"the {type(found).__name__} "
     return ClientContractError(
         f"{method} must return {expected}, and returned {kind}{repr(found)[:MAX_TEXT_LENGTH]}"
@@ -62,12 +63,14 @@ def _check_acknowledgement(method: str, result: Any) -> None:
 
 
 def _require_integer(method: str, expected: str, value: Any) -> int:
+    """Returns the value as an int. Raises ClientContractError for a bool, a non-integer or over 63 bits."""
     if isinstance(value, bool) or not hasattr(value, "__index__") or abs(value) >= 2**63:
         raise _build_result_error(method, expected, value)
     return int(operator.index(value))
 
 
 def _require_iterable(method: str, expected: str, result: Any) -> Iterable[Any]:
+    """Returns the result if it is iterable and no text or mapping. Raises ClientContractError otherwise."""
     if isinstance(result, str | bytes | Mapping) or not isinstance(result, Iterable):
         raise _build_result_error(method, expected, result)
     items: Iterable[Any] = result
@@ -75,6 +78,7 @@ def _require_iterable(method: str, expected: str, result: Any) -> Iterable[Any]:
 
 
 def _require_fields(method: str, expected: str, item: Any, count: int) -> list[Any]:
+    """Returns the item's fields as a list. Raises ClientContractError unless there are exactly `count`."""
     fields = list(islice(_require_iterable(method, expected, item), count + 1))
     if len(fields) != count:
         raise _build_result_error(method, expected, item)
@@ -82,6 +86,7 @@ def _require_fields(method: str, expected: str, item: Any, count: int) -> list[A
 
 
 def _convert_read(result: Any) -> dict[str, Any]:
+    """Converts the integers of a set's read into ranges: of all values, and of the repeated values."""
     values = list(_require_iterable("read", "a list of int", result))
     if set(map(type, values)) - {int} or max(map(abs, values), default=0) >= 2**63:
         values = [_require_integer("read", "each value as an int", value) for value in values]
@@ -93,16 +98,19 @@ def _convert_read(result: Any) -> dict[str, Any]:
 
 
 def _make_optional_int_converter(method: str) -> Callable[..., int | None]:
+    """Returns a converter that accepts an int or None as the result of `method`."""
     return lambda result, *_: None if result is None else _require_integer(method, "an int or None", result)
 
 
 def _convert_cas(result: Any, *_: Any) -> bool:
+    """Returns the result of `cas` as a bool. Raises ClientContractError unless it is a bool, 0 or 1."""
     if not isinstance(result, int) or result not in (0, 1):
         raise _build_result_error("cas", "True or False", result)
     return bool(result)
 
 
 def _convert_send(result: Any, *_: Any) -> int:
+    """Returns the offset that `send` returned. Raises ClientContractError unless it is an int >= 0."""
     expected = "the message's offset, an int of at least 0"
     offset = _require_integer("send", expected, result)
     if offset < 0:
@@ -111,6 +119,7 @@ def _convert_send(result: Any, *_: Any) -> int:
 
 
 def _convert_poll(result: Any, *_: Any) -> list[list[int]]:
+    """Returns the result of `poll` as at most `MAX_POLLED_MESSAGES` pairs of offset and value."""
     expected = "a list of (offset, value), each an int"
     messages: list[list[int]] = []
     for pair in islice(_require_iterable("poll", expected, result), MAX_POLLED_MESSAGES):
@@ -120,6 +129,10 @@ def _convert_poll(result: Any, *_: Any) -> list[list[int]]:
 
 
 def _convert_txn(result: Any, steps: list[list[Any]]) -> list[list[Any]]:
+    """Returns a transaction's steps with a list of int for each read.
+
+    Raises ClientContractError if the steps differ from the requested steps.
+    """
     expected = "the steps that it was given, with a list of int in place of each None"
     done = [
         _require_fields("txn", expected, step, 3)
@@ -137,6 +150,7 @@ def _convert_txn(result: Any, steps: list[list[Any]]) -> list[list[Any]]:
 
 
 def _convert_leader(result: Any) -> str | None:
+    """Returns the name or address that `leader` returned, cut to length, or None if it is empty."""
     if result is not None and not isinstance(result, str):
         raise _build_result_error("leader", "a pod's name, an address or None", result)
     return result[:MAX_TEXT_LENGTH] if result else None

@@ -94,6 +94,7 @@ class _Attempt:
 
 
 def _try_set(attempt: _Attempt) -> None:
+    """Checks that `read` shows two added values after a restart of the client's process."""
     first, second = next(attempt.values), next(attempt.values)
     attempt.call("add", first)
     attempt.call("add", second)
@@ -107,6 +108,7 @@ def _try_set(attempt: _Attempt) -> None:
 
 
 def _try_register(attempt: _Attempt) -> None:
+    """Checks that `get` shows each `put`, also after a restart, and that `cas` works if it exists."""
     key = attempt.key
 
     def wait_for(value: int, write: str) -> None:
@@ -130,6 +132,7 @@ def _try_register(attempt: _Attempt) -> None:
 
 
 def _try_queue(attempt: _Attempt) -> None:
+    """Checks that two enqueued values are dequeued after a restart, and that the queue then empties."""
     # Two, because a consumer that takes a batch and returns one message drops the others.
     enqueued = {next(attempt.values), next(attempt.values)}
     for value in sorted(enqueued):
@@ -158,6 +161,7 @@ def _try_queue(attempt: _Attempt) -> None:
 
 
 def _try_log(attempt: _Attempt) -> None:
+    """Checks that `send` returns growing offsets, and that `poll` finds the messages after a restart."""
     key = attempt.key
     sent = [[attempt.call("send", key, value), value] for value in (1, 2)]
     if sent[1][0] <= sent[0][0]:
@@ -179,6 +183,7 @@ def _try_log(attempt: _Attempt) -> None:
 
 
 def _try_transactions(attempt: _Attempt) -> None:
+    """Checks that `txn` reads earlier appends in order after a restart, and sees its own appends."""
     key, other = attempt.key, attempt.other_key
     attempt.call("txn", [["append", key, 2]])
     attempt.call("txn", [["append", key, 1]])
@@ -237,12 +242,14 @@ class ClientTrial:
             process.on_problem = previous_handler
 
     def _record_problem(self, problem: ClientProblem) -> None:
+        """Keeps the message of the trial's first problem, and ignores later problems."""
         restart = f"the client's process had to be restarted, because {problem.message}"
         self._first_problem = self._first_problem or (
             restart if problem.what == "restart" else problem.message
         )
 
     def _try_leader(self, attempt: _Attempt) -> None:
+        """Raises `_WrongResult` unless `leader` names a member, and at most one member names itself."""
         answer = attempt.call("leader")
         if answer is None or resolve_pod_name(answer, self._members) is None:
             pods = ", ".join(map(get_pod_name, self._members))
@@ -255,6 +262,7 @@ class ClientTrial:
             )
 
     def _is_own_leader(self, member: PeerAddress) -> bool:
+        """Returns whether a client connected to the member names that member as leader; False on an error."""
         with suppress(ClientError), closing(self._process.connect(member, self._timeout_s)) as connection:
             answer = connection.request(("leader",), self._timeout_s).value
             return isinstance(answer, str) and resolve_pod_name(answer, self._members) == get_pod_name(member)
@@ -296,6 +304,7 @@ class ClientTrial:
 
 
 def _try_failed(attempt: _Attempt) -> None:
+    """Raises ClientContractError if the client's `failed` takes a timeout for a definite failure."""
     try:
         says_failed = attempt.call("failed")
     except ClientError:  # It expects the driver's own errors. Raising means unknown, which is right.

@@ -104,6 +104,7 @@ class OwnClientWorker(StoreWorker):
         threading.Thread(target=self._set_up, daemon=True).start()
 
     def leaders(self) -> dict[str, str | None] | None:
+        """Returns the leader that each member last named, or None if this worker does not watch leaders."""
         return None if self._leaders is None else self._leaders.get_views()
 
     def create_next_client(self) -> LoadClient:
@@ -113,15 +114,22 @@ class OwnClientWorker(StoreWorker):
         return super().create_next_client()
 
     def finish(self) -> None:
+        """Finishes the load, and then stops the client's processes."""
         super().finish()
         if self.phase == "finished":
             self._process.stop()
             self._reader.stop()
 
     def _open(self, member: PeerAddress, timeout_s: float) -> ClientConnection:
+        """Opens a client for the member, in the process that serves the load or, later, the final reads."""
         return self._serving.connect(member, timeout_s)
 
     def _set_up(self) -> None:
+        """Starts the client's process.
+
+        Worker 0 then runs the trial, while the other workers wait for it. Gives the load up if the client
+        does not work.
+        """
         config, own_client = self._config, self._own_client
         marker = Path(config.data_dir) / f"set-up-{self.start_ns}"
         try:
@@ -167,6 +175,7 @@ class OwnClientWorker(StoreWorker):
         )
 
     def _watch_leaders(self) -> None:
+        """Starts a thread for each member that asks it for the leader, if the client has `leader`."""
         if "leader" not in self._process.methods:
             return
         self._leaders = LeaderViews(self._config.members, self._process.connect, self._timeout_s, _is_down)
@@ -183,6 +192,7 @@ class OwnClientWorker(StoreWorker):
         return self.phase not in ("finished", "failed") and not is_draining_a_queue
 
     def _record_problem(self, problem: ClientProblem) -> None:
+        """Logs a new problem of the client and adds it to the history. Gives up after too many restarts."""
         if problem not in self._problems and len(self._problems) < MAX_CLIENT_PROBLEMS:
             self._problems.add(problem)
             log.warning("%s of the client: %s", problem.what, problem.message)
@@ -192,6 +202,7 @@ class OwnClientWorker(StoreWorker):
             self.give_up(f"the client's process was restarted {self._restarts} times: {problem.message}")
 
     def _record_assertion(self, assertion: FailedAssertion) -> None:
+        """Adds a client's failed assertion to the history, after the trial and up to a limit."""
         # During the trial the store may still be starting, so the trial retries as after any other error.
         if not self._is_set_up or self.phase == "finished":
             return
@@ -201,10 +212,15 @@ class OwnClientWorker(StoreWorker):
             self._record_event(ASSERTION, msgspec.structs.replace(assertion, is_last_recorded=is_last))
 
     def _record_event(self, f: str, facts: Any) -> None:
+        """Adds an event about the load itself to the history, as an `info` of the nemesis process."""
         now_ns = self._clock() - self.start_ns
         self.recorder.note(Event(NEMESIS, "info", f, None, msgspec.to_builtins(facts), now_ns))
 
     def _run_final_read(self) -> None:
+        """Reads at all members until they show every acknowledged write or the time is over.
+
+        Records when the reads ran, and which silent members are down.
+        """
         if not self._is_set_up:
             return
         config, own_client = self._config, self._own_client
@@ -227,6 +243,10 @@ class OwnClientWorker(StoreWorker):
         self._record_event(FINAL_READS, FinalReads(began_ns, last_part_ns, tuple(sorted(down))))
 
     def _switch_to_reader(self) -> None:
+        """Starts a fresh client process for the final reads.
+
+        Stops the old process unless it still watches leaders.
+        """
         self._process.refresh_misses()
         if self._leaders is None or not self._wants_leaders():
             # A call that the load has given up may still hold something of the store's, such as messages.
@@ -248,6 +268,7 @@ def _note_if_down(member: PeerAddress, down: list[str]) -> None:
 
 
 def _is_down(member: PeerAddress) -> bool:
+    """Returns whether a TCP connection to the member's client port fails."""
     try:
         socket.create_connection(
             (addresses.resolve_host(member.host), member.client_port), PORT_TIMEOUT_S

@@ -35,6 +35,7 @@ def derive_first_value(key_prefix: str) -> int:
 
 
 def _compute_other_runs_values(first: int) -> Intervals:
+    """Returns all values that runs may write, except the block of the run that begins at `first`."""
     return Intervals([(_ALL_RUNS.start, _ALL_RUNS.stop - 1)]) - Intervals([(first, first + RUN_VALUES - 1)])
 
 
@@ -47,10 +48,12 @@ class Sets:
         self._keyspace, self._ignored = keyspace, _compute_other_runs_values(first)
 
     def draw(self, f: str, number: int) -> Invocation:
+        """Returns a read of the set, or an add of a new value."""
         del number
         return Invocation(f, self.type, None if f == READ else int(self._keyspace.value()), self.type)
 
     def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
+        """Calls the client's `add` or `read`. A read's result is ranges, without other runs' values."""
         if operation.f != READ:
             channel.request(("add", operation.value), timeout_s)
             return Answer("ok", operation.value)
@@ -71,10 +74,12 @@ class Queues:
         self._keyspace, self._ignored = keyspace, _compute_other_runs_values(first)
 
     def draw(self, f: str, number: int) -> Invocation:
+        """Returns an enqueue of a new value, or a dequeue."""
         del number
         return Invocation(f, self.type, int(self._keyspace.value()) if f == "enqueue" else None, self.type)
 
     def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
+        """Calls the client's `enqueue` or `dequeue`. A dequeue skips the messages of earlier runs."""
         if operation.f == "enqueue":
             channel.request(("enqueue", operation.value), timeout_s)
             return Answer("ok", operation.value)
@@ -96,12 +101,14 @@ class Logs:
         self._next: dict[str, int] = {}
 
     def draw(self, f: str, number: int) -> Invocation:
+        """Returns a send of a new value to log `number`, or a poll from that log's next offset."""
         key = self._keyspace.format_numbered_key("g", number)
         if f == "send":
             return Invocation(f, key, int(self._keyspace.value()), self.type)
         return poll_from(key, self._next.get(key, 0))
 
     def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
+        """Calls the client's `send` or `poll`. A poll advances the log's next offset past its messages."""
         f, key, value, _ = operation
         if f == "send":
             return Answer("ok", channel.request(("send", key, value), timeout_s))
@@ -112,6 +119,7 @@ class Logs:
 
 
 def poll_from(key: str, offset: int) -> Invocation:
+    """Returns the invocation of a poll of the key's log, beginning at `offset`."""
     return Invocation("poll", key, {key: offset}, Logs.type)
 
 
@@ -122,6 +130,7 @@ class ClientRegisters(Registers):
     """
 
     def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
+        """Calls the client's `get`, `put` or `cas`, and remembers the key's value. A refused `cas` fails."""
         f, key, value, _ = operation
         if f == READ:
             found = channel.request(("get", key), timeout_s)
@@ -140,6 +149,7 @@ class ClientTransactions(ListTransactions):
     """The list-append workload for a user's client, which gets a whole transaction in one call."""
 
     def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
+        """Passes the steps to the client's `txn`. An operation without steps reads all lists of its group."""
         steps = operation.value or [["r", key, None] for key in self._list_keys(operation.key)]
         requested = [[f, key, None if value is None else int(value)] for f, key, value in steps]
         done = channel.request(("txn", requested), timeout_s)
@@ -147,6 +157,7 @@ class ClientTransactions(ListTransactions):
 
 
 def _as_text(value: Any) -> Any:
+    """Returns the value as a string, or a list as a list of strings."""
     return list(map(str, value)) if isinstance(value, list) else str(value)
 
 

@@ -75,6 +75,7 @@ def has_assertion(code: CodeType) -> bool:
 
 
 def has_any_assertion(source: UserCode) -> bool:
+    """Returns whether the Locust file or any Python file sent with it contains an assertion."""
     return any(map(find_assertions, _list_python_files(source)))
 
 
@@ -111,6 +112,7 @@ def find_failed_assertion(
 
 
 def _list_python_files(source: UserCode) -> list[str]:
+    """Returns the paths of the Locust file and of all Python files below the root of the user's code."""
     return [str(file) for file in (source.file, *source.root.rglob("*.py"))]
 
 
@@ -140,10 +142,12 @@ def _find_asserting_functions(source: UserCode) -> frozenset[str]:
 
 
 def _has_line(statement: ast.stmt, line: int) -> bool:
+    """Returns whether the line number lies within the statement's lines."""
     return statement.lineno <= line <= (statement.end_lineno or statement.lineno)
 
 
 def _is_assertion(statement: ast.stmt) -> bool:
+    """Returns whether a statement is an `assert`, calls an assertion helper or raises AssertionError."""
     match statement:
         case ast.Assert():
             return True
@@ -153,6 +157,7 @@ def _is_assertion(statement: ast.stmt) -> bool:
 
 
 def _always_fails(statement: ast.stmt) -> bool:
+    """Returns whether a statement raises AssertionError, or asserts a false constant."""
     match statement:
         case ast.Raise(ast.Name("AssertionError") | ast.Call(ast.Name("AssertionError"))):
             return True

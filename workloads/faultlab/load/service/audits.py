@@ -101,6 +101,7 @@ class Auditor:
         self._finish_call(is_finished=False)
 
     def _finish_call(self, *, is_finished: bool) -> None:
+        """Stops tracing the current listener, and logs its outcome if the listener is an audit."""
         call, self._call = self._call, None
         if call is None:
             return
@@ -204,5 +205,6 @@ def _find_wrapped_function(wrapper: Any, source: UserCode) -> Listener | None:
 
 
 def _get_code(function: Any) -> CodeType | None:
+    """Returns the code object of a function or of a callable's `__call__`, or None if there is none."""
     code = getattr(function, "__code__", None) or getattr(type(function).__call__, "__code__", None)
     return code if isinstance(code, CodeType) else None

@@ -122,6 +122,7 @@ def _attribute_samples(samples: Sequence[Sample], start_ns: int, end_ns: int) ->
 
 
 def _total_ns(shares: Sequence[_LineShare]) -> int:
+    """Returns the total time for which the shares' lines are responsible."""
     return sum(share.own_ns for share in shares)
 
 

@@ -50,6 +50,7 @@ class ConnectionProbe:
             log.warning("the probe of new connections cannot start: %s", error)
 
     def _start(self) -> None:
+        """Starts the probe as a child process that writes its attempts to the output file."""
         # -P and PYTHONPATH: the Locust file's own modules must not shadow those of the standard library.
         command = [sys.executable, "-P", "-m", probe_process.__name__]
         self._output.parent.mkdir(parents=True, exist_ok=True)

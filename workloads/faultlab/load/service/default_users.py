@@ -35,6 +35,7 @@ def create_default_user_class(config: LoadConfig, take_turn: Callable[[], bool])
 
         @task
         def get(self) -> None:
+            """Requests `/`. Pauses after a failure, unless a schedule sets the pace."""
             scheduled = take_turn()
             if not 0 < self.client.get("/").status_code < 400 and not scheduled:
                 gevent.sleep(PAUSE_AFTER_FAILURE_S)

@@ -161,10 +161,12 @@ class LoadEnding:
             self._call(listener, {"exit_code": environment.process_exit_code or 0}, deadline)
 
     def _call(self, listener: Method, arguments: dict[str, Any], deadline: float) -> None:
+        """Runs one listener through the auditor, unless the load's end is already over."""
         if not self.is_over:  # An earlier listener may return after it was cut off.
             self._auditor.run(listener, arguments, deadline)
 
     def _may_audit(self) -> bool:
+        """Returns whether the Locust file has both an assertion and a listener of the load's end."""
         events = self._environment.events
         return self._has_assertions and any(
             map(_list_file_listeners, (events.test_stop, events.quitting, events.quit))
@@ -191,14 +193,17 @@ class LoadEnding:
             environment.events.test_stop.fire(environment=environment)
 
     def _on_all_drained(self, **_: Any) -> None:
+        """Notes the master's message that all workers have drained."""
         self._all_have_drained = True
 
     def _on_test_start(self, **_: Any) -> None:
+        """Notes that Locust's test is running."""
         self._is_running = True
 
     def _on_request(
         self, request_type: Any = "", name: Any = "", exception: Any = None, response: Any = None, **_: Any
     ) -> None:
+        """Logs a failed request that `on_stop` or a listener of the load's end has made."""
         if exception and not isinstance(exception, CONTROL_FLOW_EXCEPTIONS) and self._is_reporting():
             status = getattr(response, "status_code", None)
             self._log.record_failure_at_end(
@@ -239,6 +244,8 @@ class LoadEnding:
         return call
 
     def _wrap_runner_stop(self, stop_users: Method) -> Method:
+        """Wraps the runner's `stop` to note that users are stopping, and to watch their last requests."""
+
         @wraps(stop_users)
         def stop(*arguments: Any, **options: Any) -> Any:
             request = self._environment.events.request
@@ -254,6 +261,8 @@ class LoadEnding:
         return stop
 
     def _wrap_user_run(self, run_tasks: Method) -> Method:
+        """Wraps a user's `run`, so that its `on_stop` counts as reporting while the runner stops."""
+
         @wraps(run_tasks)
         def run(owner: Any) -> Any:
             own_on_stop = owner.on_stop

@@ -152,6 +152,7 @@ def iter_causes(error: object) -> Iterator[object]:
 
 
 def get_class_names(error: object) -> set[str]:
+    """Returns the names of the error's class and of all its base classes."""
     return {kind.__name__ for kind in type(error).__mro__}
 
 
@@ -168,6 +169,7 @@ def find_grpc_code(error: object) -> str | None:
 
 
 def _classify_by_code(error: object) -> ErrorKind | None:
+    """Returns the error's kind by its HTTP status, gRPC code, SQLSTATE or errno; None if none tells."""
     if _is_status(error):
         return "status"
     if code := find_grpc_code(error):
@@ -183,10 +185,12 @@ def _classify_by_code(error: object) -> ErrorKind | None:
 
 
 def _is_status(error: object) -> bool:
+    """Returns whether the error stands for a response with an HTTP error status."""
     return bool(_find_carried_status(error) or get_class_names(error) & _LOCUST_STATUS_ERRORS)
 
 
 def _find_carried_status(error: object) -> int | None:
+    """Returns the HTTP status from 400 to 599 that the error or its response carries, or None."""
     response = _safe_getattr(error, "response")
     candidates = [_safe_getattr(error, name) for name in ("status_code", "status", "errcode")]
     candidates.append(_safe_getattr(response, "status_code"))
@@ -199,10 +203,12 @@ def _find_carried_status(error: object) -> int | None:
 
 @lru_cache(maxsize=1024)
 def _classify_by_class(name: str) -> ErrorKind | None:
+    """Returns the kind of error that an exception class's name suggests, or None."""
     return "broken" if name in _BROKEN_CLASSES else _classify_by_text(_normalize_text(name))
 
 
 def _classify_by_text(text: str) -> ErrorKind | None:
+    """Returns "notSent", "timeout" or "broken" if the text has a phrase of that kind, otherwise None."""
     if _NOT_SENT.search(text):
         return "notSent"
     if _TIMEOUT.search(text):
@@ -231,6 +237,7 @@ def _normalize_text(error: object) -> str:
 
 
 def _safe_getattr(owner: object, name: str) -> object:
+    """Returns the attribute, or None if it is missing or reading it raises any exception."""
     try:
         return getattr(owner, name, None)
     except Exception:  # A library's property may raise anything if there was no answer.

@@ -84,6 +84,8 @@ class FileWatch:
                 self._record_access("import", os.path.join(folder, name.rpartition(".")[2]))
 
     def _wrap_probe(self, probe: Callable[..., Any]) -> Callable[..., Any]:
+        """Wraps a function that tests for a path, to record the access if it returns False or raises."""
+
         @wraps(probe)
         def watched(path: Any, *arguments: Any, **options: Any) -> Any:
             found: Any = False
@@ -97,6 +99,7 @@ class FileWatch:
         return watched
 
     def _on_event(self, event: str, arguments: tuple[Any, ...]) -> None:
+        """Records the file access behind a Python audit event: an open, a glob or a folder's listing."""
         if event not in _EVENTS:
             return
         if event == "open":
@@ -117,6 +120,7 @@ class FileWatch:
             self._record_access("list", arguments[0] or ".")
 
     def _record_access(self, access: Access, path: Any) -> None:
+        """Notes an access by the user's code, once, if it would have found files that were not sent."""
         try:
             request = FileRequest(access, os.fsdecode(path), os.getcwd())
         except (TypeError, OSError):

@@ -32,6 +32,9 @@ def install(worker: ServiceWorker, environment: Environment) -> None:
 
 
 def _wrap_request(worker: ServiceWorker, send: Method) -> Method:
+    """Wraps a session's `request`, so that the worker sees each request begin, and records a request that
+    raises or is killed before Locust reports it.
+    """
     reporting = worker.reporting
 
     @wraps(send)
@@ -67,6 +70,8 @@ def _wrap_request(worker: ServiceWorker, send: Method) -> Method:
 
 
 def _wrap_response_exit(worker: ServiceWorker, leave: Method) -> Method:
+    """Wraps the end of a `catch_response` block, to record its request even if Locust fires no event."""
+
     @wraps(leave)
     def __exit__(response: Any, kind: Any, error: BaseException | None, traceback: Any) -> Any:
         request = response.__dict__.pop(_PENDING, None)
@@ -87,6 +92,8 @@ def _wrap_response_exit(worker: ServiceWorker, leave: Method) -> Method:
 
 
 def _wrap_user_start(worker: ServiceWorker, spawn: Method) -> Method:
+    """Wraps a user's `start`, to tell the worker the new user's greenlet and class."""
+
     @wraps(spawn)
     def start(user: Any, group: Any) -> Any:
         greenlet = spawn(user, group)
@@ -97,6 +104,8 @@ def _wrap_user_start(worker: ServiceWorker, spawn: Method) -> Method:
 
 
 def _wrap_user_stop(worker: ServiceWorker, end: Method) -> Method:
+    """Wraps a user's `stop`, to mark the user as dismissed unless it stops itself."""
+
     @wraps(end)
     def stop(user: Any, *more: Any, **options: Any) -> Any:
         if getcurrent() is not user.greenlet:  # A task may call `self.stop()`.
@@ -107,6 +116,7 @@ def _wrap_user_stop(worker: ServiceWorker, end: Method) -> Method:
 
 
 def _wrap_execute_task(worker: ServiceWorker, run: Method) -> Method:
+    """Wraps `execute_next_task`, to note each user's current task and which tasks have ever completed."""
     completed = worker.log.completed_tasks
 
     @wraps(run)

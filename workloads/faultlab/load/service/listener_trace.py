@@ -46,11 +46,13 @@ class ListenerTrace:
         """The error of each call that has not been repeated with success."""
 
     def start(self) -> None:
+        """Installs the trace function for this thread and new threads, and watches for new greenlets."""
         Greenlet.add_spawn_callback(self.loose_ends.on_spawn)
         threading.settrace(self._on_call)  # For gevent's pool of real threads.
         sys.settrace(self._on_call)
 
     def stop(self) -> None:
+        """Removes the trace function and stops watching for new greenlets."""
         sys.settrace(None)
         threading.settrace(None)
         Greenlet.remove_spawn_callback(self.loose_ends.on_spawn)
@@ -76,6 +78,7 @@ class ListenerTrace:
         return ""
 
     def _on_call(self, frame: FrameType, _event: str, _argument: Any) -> Any:
+        """Returns the trace function for a new frame: for the user's code, for a library call, or None."""
         if self._is_own(frame):
             frame.f_trace_lines = has_assertion(frame.f_code)
             self.has_assertion |= frame.f_trace_lines
@@ -94,6 +97,7 @@ class ListenerTrace:
         return None
 
     def _trace_own_code(self, frame: FrameType, event: str, argument: Any) -> Any:
+        """Traces a frame of the user's code: notes the assertions reached, returns and exceptions."""
         file = frame.f_code.co_filename
         if event == "line" and frame.f_lineno in find_assertions(file):
             self._reached.add((file, frame.f_lineno))
@@ -107,6 +111,7 @@ class ListenerTrace:
         return self._trace_own_code
 
     def _trace_library_call(self, frame: FrameType, event: str, result: Any) -> Any:
+        """Traces a library call, and notes from its result whether the service answered."""
         if event == "return":
             status = _get_status(result)
             self.got_response |= status is not None
@@ -118,6 +123,7 @@ class ListenerTrace:
         return self._trace_library_call
 
     def _on_exception(self, error: BaseException, traceback: TracebackType | None) -> None:
+        """Records a call as unanswered if a library's exception shows that the service did not answer."""
         callee = traceback.tb_next.tb_frame if traceback and traceback.tb_next else None
         # gevent.Timeout is no Exception. With it, a listener limits its own wait.
         if not isinstance(error, Exception) or (callee is not None and self._is_own(callee)):
@@ -131,13 +137,16 @@ class ListenerTrace:
             self._record_unanswered(None if callee is None else _identify_call(callee), text)
 
     def _record_unanswered(self, call: Hashable, error: str) -> None:
+        """Keeps the first error of an unanswered call. Calls beyond `MAX_TRACKED_CALLS` share one entry."""
         self._unanswered.setdefault(call if len(self._unanswered) < MAX_TRACKED_CALLS else None, error)
 
     def _is_own(self, frame: FrameType) -> bool:
+        """Returns whether the frame runs the user's code."""
         return self._source.contains(frame.f_code.co_filename)
 
 
 def format_location(file: str, line: int | None) -> str:
+    """Returns "FILE, line N"."""
     return f"{file}, line {line}"
 
 

@@ -57,12 +57,14 @@ PROBE = ConnectionProbe(CONFIG, START_NS)
 
 
 def _create_worker(number: int) -> ServiceWorker:
+    """Returns this process's worker, after seeding Python's global random generator for it."""
     random.seed(f"{CONFIG.seed}/{number}")  # Locust draws tasks and wait times from this generator.
     return ServiceWorker(CONFIG, LOG, ENDING, number=number, start_ns=START_NS)
 
 
 class _ServiceCoordinator(Coordinator[ServiceWorker]):
     def status(self) -> LoadStatus:
+        """Returns the load's status with a masked message, the ignored settings, and whether it may audit."""
         status = super().status()
         message = status.message
         worker_reports = [report.users for report in self._reports.values() if report.users]
@@ -77,6 +79,7 @@ class _ServiceCoordinator(Coordinator[ServiceWorker]):
         )
 
     def finish(self) -> None:
+        """Finishes the load. A master also runs the file's listeners, after those of its workers."""
         super().finish()
         if self.worker is None:
             # The master's listeners may sum up what those of the workers have sent.
@@ -85,17 +88,21 @@ class _ServiceCoordinator(Coordinator[ServiceWorker]):
             )
 
     def history(self) -> Iterator[bytes]:
+        """Returns the history's chunks, after noting how many users it takes to run every user class."""
         LOG.needed_users = USER_CLASSES.needed_users()
         return super().history()
 
     def _iter_extra_events(self) -> Iterator[bytes]:
+        """Returns the connection probe's lines for the history."""
         return PROBE.history()
 
     def _drain(self) -> None:
+        """Stops the connection probe, and then stops starting operations."""
         PROBE.stop()
         super()._drain()
 
     def _handle_report(self, environment: Environment, msg: Any, **_: Any) -> None:
+        """Stores a worker's report, and tells a finishing worker once all workers have drained or failed."""
         super()._handle_report(environment, msg)
         is_waiting = (
             CONFIG.locustfile is not None
@@ -106,6 +113,7 @@ class _ServiceCoordinator(Coordinator[ServiceWorker]):
             environment.runner.send_message(ALL_DRAINED, client_id=msg.node_id)
 
     def _combine_phases(self, phases: list[str]) -> Any:
+        """Returns the whole load's phase, which stays "finishing" until the file's listeners are over."""
         phase = super()._combine_phases(phases)
         return "finishing" if phase == "finished" and not ENDING.is_over else phase
 
@@ -115,6 +123,7 @@ coordinator = _ServiceCoordinator(CONFIG, START_NS, _create_worker, LOG)
 
 @events.init.add_listener
 def _on_init(environment: Environment, **_: Any) -> None:
+    """Attaches the coordinator, the hooks, the connection probe and the routes when Locust starts."""
     if CONFIG.locustfile is not None:
         SECRETS.learn_options(get_parser()._actions, vars(environment.parsed_options))
     coordinator.attach(environment)
@@ -147,11 +156,13 @@ def _on_quitting(environment: Environment, **_: Any) -> None:
 
 
 def _take_turn() -> bool:
+    """Waits until the current user's next request is due. Returns False if there is no schedule."""
     assert coordinator.worker is not None, "users run in workers"
     return coordinator.worker.wait_for_schedule()
 
 
 def _request_failed() -> bool:
+    """Returns whether the latest request of the current user's task failed."""
     assert coordinator.worker is not None, "users run in workers"
     return coordinator.worker.get_user(getcurrent()).after == "failure"
 

@@ -81,10 +81,12 @@ class LoopWatch:
         """When the loop should next wake `_measure_delays`."""
 
     def start(self) -> None:
+        """Starts the sampling thread, and the greenlet that measures the loop's delays."""
         _start_thread(self._sample_forever, ())
         gevent.spawn(self._measure_delays)
 
     def _measure_delays(self) -> None:
+        """Measures forever how late a short sleep ends, and reports the delays that amount to a stall."""
         stalls, samples = StallDetector(), self._samples
         delays: deque[tuple[int, int]] = deque()
         while True:
@@ -105,6 +107,7 @@ class LoopWatch:
                 samples.popleft()
 
     def _sample_forever(self) -> None:
+        """Samples the main thread's counters, and its line while the loop is late. Logs a long stall once."""
         own_schedstat = os.open(SCHEDSTAT, os.O_RDONLY)
         before, logged_ns = self._read_counters(own_schedstat), 0
         while True:
@@ -121,6 +124,7 @@ class LoopWatch:
                 os.write(2, text.encode(errors="replace"))  # Python's own streams have gevent's locks.
 
     def _read_counters(self, own_schedstat: int) -> _Counters:
+        """Returns the current CPU time, waits for a core, sleeps of the sampler, and major page faults."""
         return _Counters(
             at_ns=time.monotonic_ns(),
             cpu_ns=time.clock_gettime_ns(self._cpu_clock),
@@ -152,6 +156,9 @@ class LoopWatch:
 
 
 def _build_sample(before: _Counters, now: _Counters, location: CodeLocation | None, greenlet: int) -> Sample:
+    """Returns the sample between two readings: CPU time, wait for a core, and whether the process was stopped
+    or paging.
+    """
     length_ns = now.at_ns - before.at_ns
     sampler_queued_ns = now.sampler_queued_ns - before.sampler_queued_ns
     sleeps = now.sampler_sleeps - before.sampler_sleeps
@@ -174,6 +181,7 @@ def _build_sample(before: _Counters, now: _Counters, location: CodeLocation | No
 
 
 def _read_queued_ns(schedstat: int) -> int:
+    """Returns how long a thread has waited for a core in total, from its open `schedstat` file."""
     buffer = ctypes.create_string_buffer(80)
     _pread(schedstat, buffer, len(buffer) - 1, 0)
     return int(buffer.value.split()[1])

@@ -21,6 +21,7 @@ def classify_enclosing_loops(file: str, line: int) -> tuple[bool, ...]:
 
 
 def _ends_early(loop: ast.For) -> bool:
+    """Returns whether a `for` loop has a `break` or `return`, or is a retry library's loop of attempts."""
     for node in ast.walk(loop):
         if isinstance(node, ast.Break | ast.Return):
             return True

@@ -57,10 +57,12 @@ class LooseEnds:
         self._timers: list[Any] = []
 
     def on_enter(self, frame: FrameType) -> None:
+        """Notes a frame as running if it is the outermost frame of the user's code in its greenlet."""
         if next(self._iter_user_frames(frame.f_back), None) is None:
             self._running.add(frame)
 
     def on_return(self, frame: FrameType) -> None:
+        """Notes that a frame of the user's code no longer runs."""
         self._running.discard(frame)
 
     def on_spawn(self, greenlet: Any) -> None:
@@ -69,6 +71,7 @@ class LooseEnds:
             self._spawned.append((greenlet, code))
 
     def on_timer_start(self, timer: Any) -> None:
+        """Remembers a `threading.Timer` that the user's code has started."""
         self._timers.append(timer)
 
     def on_assertion(self, frame: FrameType) -> None:
@@ -101,6 +104,7 @@ class LooseEnds:
 
     @property
     def has_failures(self) -> bool:
+        """Whether any assertion has failed, even if the failure was caught."""
         return bool(self._failed)
 
     def find_unread_failure(self) -> BaseException | None:
@@ -144,6 +148,7 @@ class LooseEnds:
         return any(loops) if loops else not caught.is_in_background
 
     def _get_asserting_code(self, function: Any) -> CodeType | None:
+        """Returns the code of a function or partial that may assert, otherwise None."""
         code = getattr(getattr(function, "func", function), "__code__", None)
         return code if isinstance(code, CodeType) and may_assert(code, self._source) else None
 
@@ -156,6 +161,7 @@ class LooseEnds:
 
 
 def _locate_assertion(frame: FrameType) -> Location:
+    """Returns the file and first line of the assertion that the frame is executing."""
     return frame.f_code.co_filename, find_assertion_start(frame.f_code.co_filename, frame.f_lineno)
 
 

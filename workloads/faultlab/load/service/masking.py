@@ -55,6 +55,7 @@ class LoadSecrets:
         return self._cached_mask(text) if len(text) <= _MAX_CACHED_LENGTH else self.masker.mask(text)
 
     def _mask_name(self, name: str) -> str:
+        """Replaces each secret in a request's name with a numbered placeholder."""
         return self.masker.mask(name, placeholders=self._numbering.placeholder)
 
     def mask_name(self, name: str) -> str:
@@ -116,6 +117,7 @@ class LoadSecrets:
             self.mask_name(endpoint)
 
     def _rebuild_masker(self, finder: SecretFinder) -> None:
+        """Adds the finder's secrets to the known values, and replaces the masker and its caches."""
         self._values += finder.values
         self.masker = Masker(self._values, self._names, self._public)
         self._cached_mask = lru_cache(maxsize=4096)(self.masker.mask)
@@ -123,6 +125,7 @@ class LoadSecrets:
 
 
 def _parse_json_list(variable: str) -> list[str]:
+    """Returns the elements of a JSON list as strings, or an empty list if the text cannot be read."""
     with suppress(ValueError, TypeError):
         return [str(element) for element in json.loads(variable)]
     return []
@@ -155,6 +158,7 @@ class _MaskedOutput(io.BufferedIOBase):
         return self._target.fileno()
 
     def write(self, data: Any) -> int:
+        """Writes the bytes to the target with secrets masked, and flushes. Returns the unmasked length."""
         text = bytes(data).decode(errors="surrogateescape")
         self._target.write(SECRETS.masker.mask(text).encode(errors="surrogateescape"))
         self._target.flush()
@@ -183,10 +187,12 @@ def mask_pages(app: "Flask") -> None:
 
 
 def _mask_json(text: str) -> str:
+    """Returns the JSON document with the secrets in its string values masked."""
     return json.dumps(_mask_strings(json.loads(text)))
 
 
 def _mask_strings(node: Any) -> Any:
+    """Returns a copy of decoded JSON with the secrets in all string values masked. Keys are unchanged."""
     if isinstance(node, dict):
         return {key: _mask_strings(value) for key, value in node.items()}
     if isinstance(node, list):
@@ -195,6 +201,7 @@ def _mask_strings(node: Any) -> Any:
 
 
 def _mask_table(text: str) -> str:
+    """Returns the CSV text with the secrets in `USER_TEXT_COLUMNS` masked."""
     headings, *rows = csv.reader(io.StringIO(text, newline=""))
     for row in rows:
         for column, heading in enumerate(headings[: len(row)]):

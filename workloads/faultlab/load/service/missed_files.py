@@ -127,6 +127,7 @@ class MissedFiles:
         return next(folders, None)
 
     def _find_missed(self, access: Access, name: str) -> list[str]:
+        """Returns the unsent files that this access to `name` would have found on the user's machine."""
         if access == "import":
             modules = [module for module in (f"{name}/__init__.py", f"{name}.py") if module in self._files]
             return modules[:1] or [file for file in self._list_files_below(name) if file.endswith(".py")]
@@ -144,6 +145,7 @@ class MissedFiles:
         return self._find_unlisted_parent(name)
 
     def _find_missed_by_glob(self, pattern: str) -> list[str]:
+        """Returns the unsent files that match a glob pattern and that the code probably needs."""
         parts = PurePosixPath(pattern).parts
         start = next(folder for folder in _list_parents(pattern) if not _has_wildcard(folder))
         found = [name for name in self._list_files_below(start) if _matches(PurePosixPath(name).parts, parts)]
@@ -181,6 +183,7 @@ class MissedFiles:
         return absent
 
     def _list_files_below(self, folder: str) -> list[str]:
+        """Returns the unsent files at any depth below a folder, sorted."""
         if folder not in self._folders:
             return []
         prefix = os.path.join(folder, "")
@@ -198,12 +201,14 @@ class MissedFiles:
         ]
 
     def _was_sent(self, name: str, access: Access) -> bool:
+        """Returns whether the file or folder was sent; for a glob, whether any sent file matches."""
         if access == "glob":
             parts = PurePosixPath(name).parts
             return any(_matches(PurePosixPath(sent).parts, parts) for sent in self._sent)
         return name in self._sent or name in self._sent_folders
 
     def _is_data(self, name: str) -> bool:
+        """Returns whether an unsent file may be data: no credential, hidden file or project file."""
         return self._get_reason(name) not in _PRIVATE and os.path.basename(name) not in _PROJECT_FILES
 
     def _collect_written_extensions(self, folder: str) -> set[str]:
@@ -232,12 +237,15 @@ class MissedFiles:
         return [os.path.join(folder, f"*{ending}" if is_flat else f"**/*{ending}") for ending in endings]
 
     def _get_reason(self, name: str) -> Reason:
+        """Returns why a file or folder was not sent."""
         return self._files.get(name) or self._unlisted[name]
 
     def _name_of(self, path_in_pod: str) -> str:
+        """Converts a path in the pod to the corresponding path on the user's machine."""
         return os.path.normpath(os.path.join(self._root, os.path.relpath(path_in_pod, self._pod_root)))
 
     def _to_pod_path(self, name: str) -> str:
+        """Converts a path on the user's machine to the corresponding path in the pod."""
         return os.path.normpath(os.path.join(self._pod_root, os.path.relpath(name, self._root)))
 
     def _to_user_path(self, name: str) -> str:
@@ -254,10 +262,12 @@ def _to_name(path: str) -> str:
 
 
 def _exists_or_matches(path: str) -> bool:
+    """Returns whether the path exists or, as a glob pattern, matches anything."""
     return os.path.exists(path) or any(glob.iglob(path, recursive=True))
 
 
 def _list_parents(name: str) -> list[str]:
+    """Returns all folders above a path, the nearest first."""
     return [str(folder) for folder in PurePosixPath(name).parents]
 
 

@@ -17,6 +17,7 @@ _RECORD_BYTES: Final = 2 * _DIGEST_BYTES
 
 
 def _open_anonymous_file() -> BinaryIO:
+    """Returns an unbuffered file without a name, which on Linux exists only in memory."""
     if sys.platform == "linux":  # A pod may have no folder that it can write to.
         return open(memfd_create("numbering"), "r+b", buffering=0)
     return tempfile.TemporaryFile(buffering=0)
@@ -48,6 +49,7 @@ class SharedNumbering:
         return self._placeholders.get(record, f"{PLACEHOLDER}~others")
 
     def _catch_up(self) -> None:
+        """Reads the new records of the shared file, and assigns their placeholders in the file's order."""
         size = os.fstat(self._file.fileno()).st_size
         records = os.pread(self._file.fileno(), size - self._read_bytes, self._read_bytes)
         for start in range(0, len(records) - _RECORD_BYTES + 1, _RECORD_BYTES):
@@ -59,4 +61,5 @@ class SharedNumbering:
 
 
 def _digest(text: str) -> bytes:
+    """Returns the text's BLAKE2b hash of `_DIGEST_BYTES` bytes."""
     return hashlib.blake2b(text.encode(errors="surrogatepass"), digest_size=_DIGEST_BYTES).digest()

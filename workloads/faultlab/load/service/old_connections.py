@@ -80,6 +80,7 @@ class OldConnections:
         return tuple((first - zero_ns, last - zero_ns) for first, last in spans)
 
     def _add(self, first_ns: int, last_ns: int) -> None:
+        """Adds a time span, merged into the latest span if the two are close or the list is full."""
         latest = self._spans[-1] if self._spans else None
         if latest is not None and (first_ns - latest[1] < MERGE_GAP_NS or len(self._spans) >= MAX_SPANS):
             latest[:] = min(latest[0], first_ns), max(latest[1], last_ns)
@@ -87,12 +88,14 @@ class OldConnections:
             self._spans.append([first_ns, last_ns])
 
     def _note_success(self, address: str) -> None:
+        """Notes that this greenlet has connected to the Service. An unknown address causes a new lookup."""
         if address in self._addresses:
             self._opened[gevent.getcurrent()] = time.monotonic_ns()
         else:
             self._look_up_soon()  # It may be a new pod of a headless Service.
 
     def _note_failure(self) -> None:
+        """Begins or extends this greenlet's span of failed attempts to connect."""
         now_ns, greenlet = time.monotonic_ns(), gevent.getcurrent()
         if greenlet in self._failed:
             self._failed[greenlet][1] = now_ns
@@ -109,6 +112,7 @@ class OldConnections:
             gevent.spawn(self._look_up)
 
     def _look_up(self) -> None:
+        """Resolves the Service's host, and adds the results to the known addresses. Ignores a failure."""
         with suppress(OSError):
             infos = socket.getaddrinfo(self._host, self._port, type=socket.SOCK_STREAM)
             self._addresses.update(str(info[4][0]) for info in infos)

@@ -56,6 +56,7 @@ def is_unanswered(exception: BaseException) -> bool:
 
 
 def _describe(error: object) -> str:
+    """Returns a short, masked, one-line description of an exception or any other reported error."""
     if not isinstance(error, BaseException):
         return _sanitize(error.name if isinstance(error, Enum) else error)
     if isinstance(error, OSError) and isinstance(error.strerror, str):
@@ -67,4 +68,5 @@ def _describe(error: object) -> str:
 
 
 def _sanitize(text: object) -> str:
+    """Returns the text on one line, with secrets masked, cut to `MAX_DETAIL_LENGTH`."""
     return " ".join(SECRETS.mask(str(text)).split())[:MAX_DETAIL_LENGTH]

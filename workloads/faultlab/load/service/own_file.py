@@ -56,6 +56,7 @@ def prepare(locustfile: Locustfile, data_dir: Path) -> None:
 
 
 def _write_files(locustfile: Locustfile, copy: UserCode) -> None:
+    """Unpacks the bundle into the working copy, and copies in the Locust file and the files beside it."""
     if locustfile.files is not None:
         for path, content in msgspec.json.decode(
             Path(locustfile.files).read_bytes(), type=Files

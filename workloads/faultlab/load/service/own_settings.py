@@ -86,4 +86,5 @@ def _parse_list_or_text(value: str) -> str | list[str]:
 
 
 def _to_toml(value: str | list[str]) -> str:
+    """Returns a string or a list of strings as a TOML value."""
     return json.dumps(value, ensure_ascii=False).replace("\x7f", "\\u007f")

@@ -56,6 +56,7 @@ def install_missing(
 
 
 def _find_missing(requirements: Sequence[str], path: list[str], field: str) -> list[str]:
+    """Returns the requirements that are not installed on `path`. Raises LocustfileError for bad syntax."""
     try:
         return [text for text in requirements if not _is_installed(Requirement(text), path)]
     except InvalidRequirement as error:

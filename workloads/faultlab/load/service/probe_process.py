@@ -90,6 +90,7 @@ class Probe:
         return began_ns, "refused", waited_ms
 
     def _next_port(self) -> int:
+        """Returns the next of the probe's local ports, which are used in rotation."""
         with self._lock:
             return next(self._ports)
 
@@ -137,11 +138,13 @@ def _print(*fields: object) -> None:
 
 
 def _print_attempt(probe: Probe) -> None:
+    """Makes one connection attempt and prints its result, unless it fails for a cause within the pod."""
     with suppress(OSError):  # Such an attempt says nothing about the service.
         _print(*probe.attempt())
 
 
 def main(host: str, port: int) -> None:
+    """Starts a connection attempt every `INTERVAL_S`, each in a thread, until standard input closes."""
     # A headless Service whose pods are all silent takes a socket for each pod and attempt.
     _, max_files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max_files, max_files))

@@ -39,6 +39,10 @@ def create_user_classes(source: UserCode, request_failed: Callable[[], bool]) ->
 def _create_user_class(
     name: str, tests: list[Any], source: UserCode, request_failed: Callable[[], bool]
 ) -> Any:
+    """Returns a Locust user class whose only task runs the tests, each with its fixture.
+
+    Raises LocustfileError unless each test has exactly one parameter.
+    """
     for test in tests:
         if len(inspect.signature(test.obj).parameters) != 1:
             raise LocustfileError(

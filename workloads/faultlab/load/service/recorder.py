@@ -138,6 +138,7 @@ class RequestRecorder(HistoryRecorder):
             )
 
     def _find_free_lane(self, lanes: list[Lane], begin_ns: int) -> Lane:
+        """Returns a lane that is free before `begin_ns`, or adds a lane with a new process number."""
         for lane in lanes:
             if lane.free_ns < begin_ns:
                 return lane
@@ -146,6 +147,7 @@ class RequestRecorder(HistoryRecorder):
         return lanes[-1]
 
     def _list_completed_since(self, from_ns: int) -> list[Completion]:
+        """Processes the ended requests, and returns the completions since `from_ns`, newest first."""
         self._process_ended()
         return super()._list_completed_since(from_ns)
 
@@ -155,6 +157,7 @@ class RequestRecorder(HistoryRecorder):
         super().flush()
 
     def close(self) -> None:
+        """Writes all events that are still held back, and closes the file."""
         self._write(sys.maxsize)
         super().close()
 

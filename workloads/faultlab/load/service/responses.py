@@ -58,6 +58,10 @@ class _LatestByKind(Generic[_Value]):
         self.latest: dict[tuple[str, str], _Value] = {}
 
     def put(self, endpoint: str, status: int | None, error: str, value: _Value) -> None:
+        """Stores the value as the latest of its kind, ignoring ids.
+
+        Drops a new kind if a limit is reached.
+        """
         route, failure = _ID.sub("#", endpoint[:MAX_KEY_LENGTH]), f"{status} {_ID.sub('#', error)}"
         if (route, failure) in self.latest or (
             len(self.latest) < MAX_SAMPLES
@@ -91,6 +95,7 @@ def merge_samples(samples: Iterable[ResponseSample]) -> list[ResponseSample]:
 
 
 def _build_sample(time_ns: int, endpoint: str, error: str, body: Body) -> ResponseSample:
+    """Returns the beginning of a failed request's response as masked text, without HTML markup."""
     content_type = str(body.headers.get("content-type") or "") if hasattr(body.headers, "get") else ""
     text, truncated = _decode(body.content, content_type), len(body.content) == MAX_BODY_BYTES
     if len(_NOT_TEXT.findall(text)) > len(text) // 10:
@@ -113,6 +118,7 @@ def _build_sample(time_ns: int, endpoint: str, error: str, body: Body) -> Respon
 
 
 def _decode(content: bytes, content_type: str) -> str:
+    """Decodes a body by the charset of its content type, or as UTF-8. Replaces invalid bytes."""
     charset = _CHARSET.search(content_type)
     try:
         return content.decode(charset[1] if charset else "utf-8", "replace")
@@ -121,4 +127,5 @@ def _decode(content: bytes, content_type: str) -> str:
 
 
 def _replace_surrogates(text: str) -> str:
+    """Replaces lone surrogates with `?`, so that the text can be encoded as UTF-8."""
     return text.encode(errors="replace").decode()

@@ -23,6 +23,7 @@ class UserClassTracker:
         """The classes among which Locust was asked to share users out; a LoadTestShape may choose them."""
 
     def attach(self, environment: Environment) -> None:
+        """Wraps the runner's `start`, to record each distinct choice of user classes."""
         start_users = environment.runner.start
 
         @wraps(start_users)

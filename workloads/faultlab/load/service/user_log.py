@@ -115,6 +115,7 @@ class UserLog:
             self._exit_code = int(code) if isinstance(code, int) else 1
 
     def report(self) -> UsersReport:
+        """Returns what this process has recorded about its users, exceptions, audits and missed files."""
         return UsersReport(
             tuple(self._classes.values()),
             tuple(self._exceptions.values()),

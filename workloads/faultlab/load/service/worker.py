@@ -68,6 +68,7 @@ class UserState(msgspec.Struct):
     """The current task's latest exception, with its entry in the log."""
 
     def begin_task(self, name: str) -> None:
+        """Notes that the user begins a task now, and forgets the previous task's request and error."""
         self.task, self.active_ns, self.after, self.latest, self.error = name, _now(), "nothing", None, None
 
 
@@ -244,6 +245,7 @@ class ServiceWorker(BaseWorker):
         return self.recorder.pace((self._first_user_ns or self._start_ns) + SETTLED_AFTER_NS)
 
     def longest_wait_ms(self) -> float:
+        """Returns the longest current wait for a response, except for long requests still in time."""
         if not self._long_requests.exist:
             return self.oldest_request_ms()
         now_ns, waits_ms = _now(), [0.0]
@@ -258,6 +260,7 @@ class ServiceWorker(BaseWorker):
         return max(waits_ms)
 
     def oldest_request_ms(self) -> float:
+        """Returns the age of the oldest unanswered request or wait for a socket, or 0 if there is none."""
         starts = [request.begin_ns for request in self._open if not request.answered_ns]
         starts += [user.waiting[0] for user in self._users.values() if user.waiting is not None]
         return (_now() - min(starts)) / 1e6 if starts else 0.0
@@ -298,6 +301,7 @@ class ServiceWorker(BaseWorker):
         return user
 
     def _on_user_ended(self, greenlet: Any) -> None:
+        """Forgets a user whose greenlet has ended. Before the load's end, logs why the user ended."""
         user, error = self._users.pop(greenlet), greenlet.exception
         self._changed_ns = _now()
         if not self._users:
@@ -348,6 +352,9 @@ class ServiceWorker(BaseWorker):
         error: str | None = None,
         body: Body | None = None,
     ) -> None:
+        """Queues a request's outcome for the history, unless it began after the load's end or the worker has
+        drained.
+        """
         user = request.user
         user.waiting = None
         if self._ends_ns is None or (request.begin_ns <= self._ends_ns and not self.drained):
@@ -362,11 +369,13 @@ class ServiceWorker(BaseWorker):
                 self._sample_response(user, error)
 
     def _sample_response(self, user: UserState, error: str) -> None:
+        """Keeps the response to the user's latest request as a sample of this error, if it has a body."""
         if user.latest is not None and user.body is not None:
             _, method, name, *_ = user.latest
             self._sampler.add(f"{method} {name}", error, user.body)
 
     def _record_hung(self, request: OpenRequest) -> None:
+        """Records an unanswered request with the outcome `info`, if it has waited at least `HUNG_NS`."""
         now_ns = _now()
         if now_ns - request.begin_ns < HUNG_NS:
             return
@@ -378,6 +387,9 @@ class ServiceWorker(BaseWorker):
         self._record(request, now_ns, "info", error=error)
 
     def _watch(self) -> None:
+        """Until the load finishes, regularly flushes the history and looks for waiting users, unreported
+        requests and a load that never starts.
+        """
         while self.phase != "finished":
             gevent.sleep(WATCH_INTERVAL_S)
             self.recorder.flush()

@@ -42,6 +42,7 @@ class ErrorCounter:
         return total.error
 
     def totals(self) -> list[ErrorTotal]:
+        """Returns the total of each distinct error so far."""
         return list(self._totals.values())
 
 

@@ -24,6 +24,7 @@ class MemberCounter:
         self._last_completion: dict[str, int] = {}
 
     def invoke(self, process: int, member: str) -> None:
+        """Notes the member at which a process begins an operation."""
         self._member_by_process[process] = member
 
     def complete(self, process: int, member: str, now_ns: int, error: str | None) -> None:

@@ -38,6 +38,7 @@ class SuccessBuffer:
             self._stats.get(name, self._protocol).extend(entry)
 
     def _build_entry(self, name: str, latencies: list[float]) -> StatsEntry:
+        """Returns a Locust statistics entry that counts the latencies as requests of this second."""
         entry = StatsEntry(self._stats, name, self._protocol)
         now = self._clock()
         entry.start_time = entry.last_request_timestamp = now

@@ -84,6 +84,7 @@ class TickAggregator:
         self._returned_until_ms = 0
 
     def add(self, ticks: list[Tick]) -> None:
+        """Collects a worker's ticks, and drops those of intervals that were already returned."""
         for tick in ticks:
             if tick.end_ms > self._returned_until_ms:
                 self._open.setdefault(tick.end_ms, []).append(tick)
@@ -100,6 +101,7 @@ class TickAggregator:
 
 
 def _sum_ticks(ticks: list[Tick]) -> Tick:
+    """Merges the workers' ticks of one interval: adds the counts, and takes the highest percentiles."""
     if len(ticks) == 1:
         return ticks[0]
     members: dict[str, tuple[int, int, int]] = {}
@@ -116,4 +118,5 @@ def _sum_ticks(ticks: list[Tick]) -> Tick:
 
 
 def _last_tick_end(now_ms: int) -> int:
+    """Returns the time at which the latest complete tick ended."""
     return now_ms - now_ms % TICK_MS

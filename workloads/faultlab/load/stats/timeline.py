@@ -103,6 +103,7 @@ class Timeline:
         )
 
     def _replace_lab_state(self, lab: Lab) -> None:
+        """Adds the current state of each system, fault and run, and a `Gone` for each that has vanished."""
         resources: list[System | Fault | Run] = [*lab.systems, *lab.faults, *lab.runs]
         ids = {resource.id for resource in resources}
         for id_ in {id_ for _, id_ in self._current_state} - ids - {LOAD_ID}:
@@ -129,6 +130,7 @@ class Timeline:
             self._evict(*self._kept.popleft())
 
     def _evict(self, change: Change, data: bytes) -> None:
+        """Accounts for a change that leaves the log, and keeps the state that it described."""
         self._bytes -= len(data)
         key = _state_key(change)
         if isinstance(change, Gone):
@@ -146,5 +148,6 @@ def _state_key(change: Change) -> _Key | None:
 
 
 def _to_mark(change: LoadChange, start_ms: int) -> Mark:
+    """Converts a change of the load into a mark on the timeline, at its Unix time."""
     event = f"Load{change.what[0].upper()}{change.what[1:]}"
     return Mark(start_ms + change.time_ns // 1_000_000, event, change.message, of=LOAD_ID)

@@ -166,11 +166,14 @@ class SoleWorkload(Protocol):
     """A workload that replaces all others in a load, so that every operation is one of its own."""
 
     @property
-    def type(self) -> str: ...
+    def type(self) -> str:
+        """The name of the type of key that the workload uses."""
 
-    def draw(self, f: str, number: int) -> Invocation: ...
+    def draw(self, f: str, number: int) -> Invocation:
+        """Returns an operation of the kind `f` on key `number`."""
 
-    def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer: ...
+    def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
+        """Sends the operation over the channel, and interprets the reply."""
 
 
 def classify_unexpected(operation: Invocation, reply: Any) -> Answer:

@@ -125,9 +125,11 @@ class ListTransactions:
         return Answer("ok", done)
 
     def _check_for_long_fork(self, group: str, snapshot: frozenset[str]) -> None:
+        """Sets `saw_long_fork` if the snapshot forks from a remembered one of its group, and remembers it."""
         others = (other for its_group, other in self._snapshots if its_group == group)
         self.saw_long_fork |= any(is_long_fork(snapshot, other) for other in others)
         self._snapshots.append((group, snapshot))
 
     def _list_keys(self, group: str) -> list[str]:
+        """Returns the keys of the lists in a group."""
         return [f"{group}.{name}" for name in _LISTS[self._settings.pattern]]

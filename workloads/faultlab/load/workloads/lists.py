@@ -70,7 +70,12 @@ class Lists(Workload):
         return classify_unexpected(operation, reply)
 
     def _current_list_index(self, number: int) -> int:
+        """Returns which list of key `number` is being filled.
+
+        A new list begins every `LIST_LENGTH` appends.
+        """
         return self._appended[number] // LIST_LENGTH
 
     def _key(self, number: int, index: int) -> str:
+        """Returns the name in the store of list `index` of key `number`."""
         return self._keyspace.format_numbered_key("l", number, f".{index}")

@@ -132,6 +132,7 @@ def _pass_answers(record: Record, rpcs: Sequence[Rpc]) -> Finding:
 
 
 def _format_tally(kind: str, operations: Sequence[Operation]) -> str:
+    """Returns how many operations of a kind succeeded and how many did not, with the first error."""
     unsuccessful = [operation for operation in operations if operation.outcome != "ok"]
     text = f"{kind} {len(operations) - len(unsuccessful):,} ok"
     return (

@@ -38,6 +38,7 @@ def judge(record: Record) -> Judgement:
 
 
 def _run_checks(record: Record) -> list[Finding]:
+    """Returns the findings of the general and the workload's checks, or only the error that ended the run."""
     if record.error:
         # The history is cut short, so the other checks would report losses that did not happen.
         return [general.report_broken_protocol(record, record.error)]

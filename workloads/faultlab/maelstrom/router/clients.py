@@ -91,10 +91,12 @@ class Client:
 
     @property
     def busy(self) -> bool:
+        """Whether the client is running a script."""
         return self._script is not None
 
     @property
     def now(self) -> int:
+        """The run's current time in nanoseconds."""
         return self._loop.now
 
     def start(self, script: ClientScript) -> None:
@@ -190,6 +192,7 @@ class Client:
             )
 
     def _with_request(self, reply: Message) -> list[Message]:
+        """Returns the client's latest request message, followed by the reply."""
         assert self.request
         return [self.request, reply]
 
@@ -209,6 +212,10 @@ class Client:
             raise NodeError(message.origin, sentence) from None
 
     def _complete(self, request: Request, reply: Reply) -> None:
+        """Records the request's outcome in the history, and resumes the script with the reply.
+
+        After an `info`, the client takes a new process number.
+        """
         self._open_request, self.unanswered = None, not reply.answered
         if history := self._history:
             kind, key = request.rpc.type, request.key

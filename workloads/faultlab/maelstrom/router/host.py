@@ -24,11 +24,14 @@ class Host(Protocol):
     def write(self, node: str, line: bytes) -> None:
         """Queues a line, newline included, for the node's input."""
 
-    def kill(self, node: str) -> None: ...
+    def kill(self, node: str) -> None:
+        """Ends a node at once. `start` can start it again."""
 
-    def pause(self, node: str) -> None: ...
+    def pause(self, node: str) -> None:
+        """Freezes a node, with its memory intact, until `resume`."""
 
-    def resume(self, node: str) -> None: ...
+    def resume(self, node: str) -> None:
+        """Lets a paused node continue."""
 
     def unfinished_line(self, node: str) -> bytes:
         """Returns what the node has printed since its last newline."""

@@ -32,6 +32,7 @@ class Message(msgspec.Struct, gc=False):
 
     @property
     def dropped(self) -> bool:
+        """Whether the message was lost: it has not arrived, and is no longer under way."""
         return self.fate not in (ARRIVED, UNDER_WAY)
 
 
@@ -45,6 +46,7 @@ class Journal:
         self._bytes_left = MAX_BODY_BYTES
 
     def add(self, message: Message) -> None:
+        """Keeps the message if the limits allow, and otherwise notes when the journal first was full."""
         self._bytes_left -= len(message.body)
         if self._bytes_left >= 0 and message.id < MAX_MESSAGES:
             self.messages.append(message)
@@ -66,6 +68,7 @@ class Log:
         self._bytes_left = limit
 
     def add(self, at_ns: int, data: bytes) -> None:
+        """Appends output, and drops the oldest chunks while the log exceeds its limit."""
         self._chunks.append((at_ns, data))
         self._bytes_left -= len(data) + _CHUNK_OVERHEAD
         while self._bytes_left < 0:
@@ -73,6 +76,7 @@ class Log:
             self.truncated = True
 
     def chunks(self) -> Iterator[bytes]:
+        """Returns the retained output, oldest first, without the times."""
         return (data for _, data in self._chunks)
 
     def lines(self, from_ns: int, to_ns: int, limit: int = 10_000) -> list[LogLine]:

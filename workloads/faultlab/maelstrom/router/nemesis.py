@@ -54,6 +54,7 @@ class Nemesis:
         self._host, self._network, self._seed, self._restart = host, network, seed, restart
 
     def schedule(self, faults: Sequence[Fault]) -> None:
+        """Sets a timer to inject each fault. The faults' times count from now."""
         for fault in faults:
             self._host.loop.after(fault.start_ns, self._inject, fault, self._host.loop.now + fault.end_ns)
 
@@ -90,6 +91,7 @@ class Nemesis:
         loop.at(end_ns, self._heal, injection)
 
     def _stop(self, injection: Injection, node: str) -> None:
+        """Kills the node, or pauses it and holds back its messages, according to the injection's kind."""
         if injection.kind == "kill":
             injection.description = f"{node} is killed, and started again"
             self._host.kill(node)
@@ -99,6 +101,7 @@ class Nemesis:
             self._host.pause(node)
 
     def _heal(self, injection: Injection) -> None:
+        """Ends an injection that is still active, and restarts or resumes its node if it has one."""
         if injection not in self._network.faults:
             return
         self._network.faults.remove(injection)

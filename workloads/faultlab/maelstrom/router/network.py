@@ -93,6 +93,7 @@ class Network:
 
     @property
     def traffic(self) -> Traffic:
+        """The counts of messages sent and arrived so far, for clients and between servers."""
         of_clients = self._arrived_of_clients
         return Traffic(self._client_messages, of_clients, self.server_messages, self._arrived - of_clients)
 
@@ -158,6 +159,7 @@ class Network:
         self._held.setdefault(node, [])
 
     def release(self, node: str) -> None:
+        """Stops holding back a node's messages and delivers them, or drops them if the node is killed."""
         for message in self._held.pop(node, []):
             # It has crossed the network already, so only a kill can still lose it.
             self._waiting_bytes -= len(message.body) + _OVERHEAD
@@ -167,9 +169,11 @@ class Network:
                 self._hand_over(message)
 
     def is_down(self, node: str) -> bool:
+        """Returns whether the node is killed at present. A paused node is not down."""
         return any(fault.kind == "kill" and fault.node == node for fault in self.faults)
 
     def _create_message(self, origin: str, src: str, dest: str, body: bytes) -> Message:
+        """Returns a message with the next id, after adding it to the journal and passing it to `on_sent`."""
         message = Message(self.sent, self._loop.now, origin, src, dest, body)
         self.sent += 1
         self.journal.add(message)
@@ -178,10 +182,12 @@ class Network:
         return message
 
     def _is_between_nodes(self, message: Message) -> bool:
+        """Returns whether the message goes from one node to another, not to or from a client or service."""
         nodes = self.sent_to_peers
         return message.origin in nodes and message.dest in nodes and message.origin != message.dest
 
     def _draw_latency_ns(self) -> int:
+        """Returns one message's latency: constant, or drawn uniformly or exponentially with that mean."""
         if self._distribution == "constant":
             return self._latency_ns
         if self._distribution == "uniform":
@@ -202,6 +208,7 @@ class Network:
         return delay_ns
 
     def _deliver_after(self, delay_ns: int, message: Message) -> None:
+        """Queues the message for delivery after the delay. Messages that are due together share one timer."""
         self._count_waiting(message)
         due_ns = self._loop.now + delay_ns
         if due_ns in self._due:
@@ -219,6 +226,7 @@ class Network:
             )
 
     def _arrive(self, due_ns: int) -> None:
+        """Delivers all messages that are due at `due_ns`."""
         for message in self._due.pop(due_ns):
             self._waiting_bytes -= len(message.body) + _OVERHEAD
             self._deliver(message)
@@ -257,6 +265,7 @@ class Network:
         return None
 
     def _hand_over(self, message: Message) -> None:
+        """Marks the message as arrived, and writes it to its node or passes it to its client or service."""
         message.fate, message.ended_ns = ARRIVED, self._loop.now
         if self.on_arrived:
             self.on_arrived(message)
@@ -271,6 +280,7 @@ class Network:
             (self.clients.get(dest) or self.services[dest])(message)
 
     def _build_flood_error(self, symptom: str) -> NodeError:
+        """Returns the error for too many messages, which blames the sender of the journal's latest."""
         latest = self.journal.messages[-1]
         return NodeError(
             latest.origin,

@@ -28,6 +28,7 @@ _canonical: Final = msgspec.json.Encoder(order="sorted").encode
 
 
 def _build_error(code: int, text: str) -> Body:
+    """Returns the body of an error reply in Maelstrom's protocol."""
     return {"type": "error", "code": code, "text": text}
 
 
@@ -59,6 +60,7 @@ class Service:
         raise NotImplementedError
 
     def _receive(self, message: Message) -> None:
+        """Answers a request over the network. Ignores a message that is only a reply."""
         request = read_body(message.origin, message.body)
         if "in_reply_to" in request and "msg_id" not in request:
             return  # An error for every answer would never end.
@@ -76,6 +78,10 @@ class TimestampService(Service):
         self._next = count()
 
     def answer(self, _sender: str, request: Body) -> tuple[Body, str]:
+        """Returns the next timestamp for a `ts` request, and an error for any other type.
+
+        The note is empty.
+        """
         if request.get("type") != "ts":
             return _build_error(NOT_SUPPORTED, f"{self.name} knows only the type ts"), ""
         return {"type": "ts_ok", "ts": next(self._next)}, ""
@@ -90,6 +96,7 @@ class Store(Service):
         self._bytes = 0
 
     def answer(self, sender: str, request: Body) -> tuple[Body, str]:
+        """Validates a read, write or cas, and returns the reply and note of `run`, or an error reply."""
         kind = request.get("type")
         if not isinstance(kind, str) or kind not in _REQUIRED_FIELDS:
             return _build_error(NOT_SUPPORTED, f"{self.name} knows the types read, write and cas"), ""
@@ -105,6 +112,7 @@ class Store(Service):
         return reply, ""
 
     def put(self, sender: str, key: bytes, value: bytes) -> None:
+        """Stores the value. Raises NodeError, blaming the sender, if the store exceeds `MAX_STORE_BYTES`."""
         before = self.values.get(key)
         self._bytes += len(value) + (len(key) + _ENTRY_OVERHEAD if before is None else -len(before))
         if self._bytes > MAX_STORE_BYTES:
@@ -166,6 +174,7 @@ class SequentialStore(Store):
         return reply, ""
 
     def _describe_stale_reply(self, state: int, missed: list[_Change], current: bytes | None) -> str:
+        """Returns the note that says from which old state a reply came, and which write it missed first."""
         first = missed[0]
         return (
             f"{self.name} answered from state {state:,} of {self._newest:,}, before {first.sender}'s "
@@ -184,6 +193,7 @@ class LastWriteWinsStore(Store):
         self._stamps: dict[bytes, tuple[int, int]] = {}
 
     def run(self, sender: str, key: bytes, request: Body) -> tuple[Body, str]:
+        """Applies the request at a random replica, and sends a write to the other after `GOSSIP_NS`."""
         replica = self._rng.randrange(2)
         before = self.values.get(b"%d%s" % (replica, key))
         reply, value = _apply(request | {"create_if_not_exists": False}, before)
@@ -194,6 +204,7 @@ class LastWriteWinsStore(Store):
         return reply, ""
 
     def _merge(self, replica: int, sender: str, key: bytes, value: bytes, stamp: tuple[int, int]) -> None:
+        """Advances a replica's clock, and stores the value there if its stamp is newer than the key's."""
         self._clocks[replica] = max(self._clocks[replica], stamp[0])
         replica_key = b"%d%s" % (replica, key)
         if stamp > self._stamps.get(replica_key, (0, 0)):

@@ -70,9 +70,11 @@ class Broadcast(Workload):
         self._messages = count()
 
     def setup(self) -> list[Request]:
+        """Returns the `topology` request, which tells a node all nodes' neighbours."""
         return [Request(TOPOLOGY, {"topology": build_topology(self.options.nodes, self.options.topology)})]
 
     def next_operation(self, _client: Client) -> ClientScript:
+        """Yields a read or the broadcast of a new integer, with equal probability."""
         if self.rng.random() < 0.5:
             yield Request(READ, convert_reply=null_as_empty)
         else:
@@ -80,10 +82,12 @@ class Broadcast(Workload):
             yield Request(BROADCAST, {"message": message}, message)
 
     def final_read(self, _client: Client) -> ClientScript:
+        """Reads the node's values, and retries if the read does not succeed."""
         return retry_until_ok(Request(READ, convert_reply=null_as_empty))
 
     @classmethod
     def judge(cls, record: Record) -> Iterator[Finding]:
+        """Yields the findings on lost and invented values and, given bounds, on messages and latency."""
         values = GrowingSet(record, "broadcast")
         lost, invented = values.judge()
         latencies = values.stable_latencies_ms()
@@ -104,11 +108,13 @@ class Broadcast(Workload):
 
 
 def _was_load_held_back(record: Record) -> bool:
+    """Returns whether the machine was busy and the run made less than 80% of the planned operations."""
     offered = record.options.rate * record.options.time_limit
     return record.lateness.p99_ns > BUSY_NS and record.operation_count < 0.8 * offered
 
 
 def _check_message_count(record: Record, bounds: Bounds) -> Finding:
+    """Judges the servers' messages per operation by the bound. Too many is unknown on a busy machine."""
     measured, bound = record.messages_per_operation, bounds.messages_per_operation
     text = f"{measured:.1f} messages between servers for each operation, where the bound is {bound:g}"
     if measured < bound:
@@ -120,6 +126,10 @@ def _check_message_count(record: Record, bounds: Bounds) -> Finding:
 
 
 def _check_latency(record: Record, values: GrowingSet, latencies: Sequence[int], bounds: Bounds) -> Finding:
+    """Judges the median and longest of the sorted latencies by the bounds.
+
+    The result is unknown if a busy machine can explain the excess.
+    """
     median, longest = percentile(latencies, 50), latencies[-1]
     text = (
         f"values took {median:,} ms to reach all nodes in the median and {longest:,} ms at most, where the "

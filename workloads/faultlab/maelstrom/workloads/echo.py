@@ -24,11 +24,13 @@ class Echo(Workload):
     checks = (ECHOED,)
 
     def next_operation(self, _client: Client) -> ClientScript:
+        """Yields an `echo` request with a random text."""
         text = f"Please echo {self.rng.randrange(128)}"
         yield Request(ECHO, {"echo": text}, text)
 
     @classmethod
     def judge(cls, record: Record) -> Iterator[Finding]:
+        """Yields whether every text came back unchanged. Failures at a stopped node are excused."""
         judged = [
             operation
             for operation in record.operations

@@ -34,6 +34,7 @@ class GrowOnlySet(Workload):
         self._added = 0
 
     def next_operation(self, _client: Client) -> ClientScript:
+        """Yields a read or an add, with equal probability. One add in ten repeats an earlier element."""
         if self.rng.random() < 0.5:
             yield Request(READ, convert_reply=null_as_empty)
             return
@@ -45,8 +46,10 @@ class GrowOnlySet(Workload):
         yield Request(ADD, {"element": element}, element, convert_reply=treat_error_as_unknown)
 
     def final_read(self, _client: Client) -> ClientScript:
+        """Reads the node's set, and retries if the read does not succeed."""
         return retry_until_ok(Request(READ, convert_reply=null_as_empty))
 
     @classmethod
     def judge(cls, record: Record) -> Iterator[Finding]:
+        """Returns the findings on lost and on invented elements."""
         return GrowingSet(record, "add").judge()

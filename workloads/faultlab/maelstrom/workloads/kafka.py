@@ -72,6 +72,7 @@ def _convert_list_reply(requested: Sequence[str], reply: Reply) -> Reply:
 
 
 def _poll_request(positions: Mapping[str, int]) -> Request:
+    """Returns a request to poll each key from its offset in `positions`."""
     return Request(
         POLL, {"offsets": positions}, positions, convert_reply=partial(_convert_poll_reply, positions)
     )
@@ -83,6 +84,7 @@ def _get_highest_offsets(reply: Reply) -> dict[str, int]:
 
 
 def _list_request(keys: Sequence[str]) -> Request:
+    """Returns a request for the committed offsets of the keys."""
     return Request(LIST, {"keys": keys}, keys, convert_reply=partial(_convert_list_reply, keys))
 
 
@@ -106,6 +108,11 @@ class Kafka(Workload):
         self._commits = offsets.Commits()
 
     def next_operation(self, client: Client) -> ClientScript:
+        """Sends a message, or polls some keys and commits the offsets reached.
+
+        Now and then a client lists the committed offsets instead of polling, and starts those keys again from
+        offset 0.
+        """
         if self.rng.random() < 0.5:
             number, message = self._keys.choose_write()
             key = str(number)
@@ -128,6 +135,7 @@ class Kafka(Workload):
             self._commits.add(reached, reply.outcome, start_ns, client.now)
 
     def final_read(self, client: Client) -> ClientScript:
+        """Polls all logs and lists all committed offsets. Only the first client of each node does so."""
         if client.number < len(self.options.nodes):
             yield from self._poll_everything(client)
             yield from self._list_everything(client)
@@ -167,6 +175,7 @@ class Kafka(Workload):
 
     @classmethod
     def judge(cls, record: Record) -> Iterator[Finding]:
+        """Yields the findings on the logs' messages, and then the finding on the committed offsets."""
         yield from logs.judge(record)
         yield offsets.judge(record)
 

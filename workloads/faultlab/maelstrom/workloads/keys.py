@@ -20,6 +20,7 @@ class KeyChooser:
         self._next = options.key_count
 
     def choose_read(self) -> int:
+        """Returns a random live key to read, with hot keys more likely."""
         return self._live[self._choose_index()]
 
     def choose_write(self) -> tuple[int, int]:
@@ -32,4 +33,5 @@ class KeyChooser:
         return self._live[index], self._writes[index]
 
     def _choose_index(self) -> int:
+        """Returns a random index into the live keys. Each index is twice as likely as the one before."""
         return self._rng.choices(range(len(self._live)), cum_weights=self._weights)[0]

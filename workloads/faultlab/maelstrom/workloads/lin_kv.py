@@ -46,6 +46,7 @@ class _Key:
 
 
 def _treat_missing_as_null(reply: Reply) -> Reply:
+    """Turns the error for a missing key into a successful read of null. Other replies are unchanged."""
     return Reply("ok") if reply.code == NO_SUCH_KEY else reply
 
 
@@ -61,6 +62,10 @@ class LinearizableStore(Workload):
         self._keys = [_Key(number) for number in range(max(1, options.clients // (2 * len(options.nodes))))]
 
     def next_operation(self, client: Client) -> ClientScript:
+        """Yields a read, write or cas on the key of the client's group.
+
+        The group moves to a new key after too many operations or unknown outcomes.
+        """
         nodes, groups = len(self.options.nodes), len(self._keys)
         group = client.number // (2 * nodes) % groups
         key = self._keys[group]
@@ -89,6 +94,7 @@ class LinearizableStore(Workload):
 
     @classmethod
     def judge(cls, record: Record) -> Iterator[Finding]:
+        """Yields whether the history is linearizable as cas registers, with a drawing if it is not."""
         result = check(record.history.events, "cas-register")
         if result.result == "invalid":
             finding = LINEARIZABLE.failed(result.message, *result.window)

@@ -27,6 +27,7 @@ _ADVICE: Final = {
 
 
 def judge(record: Record) -> Iterator[Finding]:
+    """Yields three findings: one offset for each message, polls that skip nothing, and no lost message."""
     logs = LogHistory(record.operations)
     messages = format_count(
         len({(sighting.key, sighting.offset) for sighting in logs.observations}), "message"
@@ -39,12 +40,14 @@ def judge(record: Record) -> Iterator[Finding]:
 
 
 def _report_first_violation(check: Check, violations: Iterator[LogViolation], pass_message: str) -> Finding:
+    """Returns a failed finding for the first violation, or a passed finding if there is no violation."""
     if violation := next(violations, None):
         return check.failed(violation.message, *violation.operations, advice=_ADVICE.get(violation.kind, ""))
     return check.passed(pass_message)
 
 
 def _check_delivered(record: Record, sightings: list[Observation]) -> Finding:
+    """Returns the finding on whether every node's final polls delivered all acknowledged messages."""
     sent = [sighting for sighting in sightings if sighting.operation.f == "send"]
     doubt = ""
     losses: list[tuple[Observation, Operation]] = []

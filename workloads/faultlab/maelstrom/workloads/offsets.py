@@ -36,6 +36,7 @@ class Commits:
 
     @property
     def keys(self) -> Iterable[str]:
+        """The keys for which a commit may have happened."""
         return self._by_key.keys()
 
     def add(
@@ -46,6 +47,7 @@ class Commits:
         end_ns: int,
         operation: Operation | None = None,
     ) -> None:
+        """Records a commit for each key, unless it failed. A commit with an unknown outcome never ends."""
         if outcome == "fail":
             return
         for key, offset in offsets.items():
@@ -70,6 +72,7 @@ class Commits:
         )
 
     def is_current(self, key: str, offset: int | None) -> bool:
+        """Returns whether no acknowledged commit makes the key's `offset` stale."""
         return self.find_newer(key, offset) is None
 
 
@@ -113,6 +116,7 @@ def judge(record: Record) -> Finding:
 
 
 def _check_final_listings(record: Record, commits: Commits) -> Finding:
+    """Returns the finding on whether every node listed each key's last committed offset in the end."""
     doubt = ""
     remarks: list[str] = []
     for node, listings in record.get_final_operations("list_committed_offsets").items():
@@ -138,6 +142,7 @@ def _check_final_listings(record: Record, commits: Commits) -> Finding:
 
 
 def _report_forgotten_commit(record: Record, key: str, commit: _Commit, listing: Operation) -> Finding:
+    """Returns the failed finding for an acknowledged commit that a later listing lacks, with advice."""
     assert commit.operation
     taker, node, offset = commit.operation.member, listing.member, listing.result.get(key)
     killed_ns = record.last_kill_ns(node)

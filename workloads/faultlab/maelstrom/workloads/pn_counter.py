@@ -31,6 +31,7 @@ class Counter(Workload):
     read_share: ClassVar[float] = 1 / 2
 
     def next_operation(self, _client: Client) -> ClientScript:
+        """Yields a read with the probability `read_share`, and otherwise an add of a random delta."""
         if self.rng.random() < self.read_share:
             yield Request(READ)
         else:
@@ -41,13 +42,16 @@ class Counter(Workload):
         return self._add(1)
 
     def final_read(self, _client: Client) -> ClientScript:
+        """Reads the node's counter, and retries if the read does not succeed."""
         return retry_until_ok(Request(READ))
 
     def _add(self, delta: int) -> ClientScript:
+        """Yields an `add` request, for which an error reply counts as an unknown outcome."""
         yield Request(ADD, {"delta": delta}, delta, convert_reply=treat_error_as_unknown)
 
     @classmethod
     def judge(cls, record: Record) -> Iterator[Finding]:
+        """Yields whether each final read equals the acknowledged adds plus some of the unknown adds."""
         adds = record.get_operations("add")
         certain = sum(add.value for add in adds if add.outcome == "ok")
         unknown = [add.value for add in adds if add.outcome == "info"]

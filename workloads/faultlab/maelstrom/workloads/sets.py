@@ -51,10 +51,14 @@ class GrowingSet:
                 unread.remove(element)
 
     def _mark_known(self, element: int, operation: Operation) -> None:
+        """Records the operation's end as the time since which the element surely exists, if it is the
+        earliest.
+        """
         assert operation.end is not None
         self.known_ns[element] = min(operation.end, self.known_ns.get(element, operation.end))
 
     def judge(self) -> Iterator[Finding]:
+        """Yields the finding on lost values, and then the finding on invented values."""
         yield self._check_lost()
         yield self._check_invented()
 
@@ -72,6 +76,7 @@ class GrowingSet:
         return [0] * len(undecided) + sorted(latencies)
 
     def _check_lost(self) -> Finding:
+        """Returns the finding on whether each final read has all values known to exist before it began."""
         finals = self.record.get_final_operations("read")
         missing: dict[str, dict[int, Operation]] = {}
         for node, reads in finals.items():
@@ -113,6 +118,7 @@ class GrowingSet:
         )
 
     def _check_invented(self) -> Finding:
+        """Returns the finding on whether any read has a value that nobody added, or has a value twice."""
         in_order = sorted([*self.adds.values(), *self.reads], key=lambda operation: operation.start)
         unexpected = find_unexpected_values(
             in_order, self._add, lambda read: Intervals.from_values(read.result)

@@ -42,6 +42,7 @@ class LostUpdate(NamedTuple):
 
     @property
     def advice(self) -> str:
+        """The text that tells how the update was lost, and recommends cas."""
         read, replaced, write = self.read, self.replaced, self.write
         node, store = write.request.origin, write.request.dest
         found = "found nothing" if b'"read_ok"' not in read.reply.body else f"read {read.value:,}"
@@ -55,6 +56,7 @@ class LostUpdate(NamedTuple):
         )
 
     def messages(self, record: Record) -> list[Message]:
+        """Returns the messages that show the loss: the add, the read and its reply, and both writes."""
         add = record.history.messages[self.add.index][0]
         return [add, self.read.request, self.read.reply, self.replaced.request, self.write.request]
 

@@ -89,6 +89,7 @@ class ValueTrace:
         return list(reversed(got_ns.items()))[:_MAX_HOLDERS_BLAMED]
 
     def _is_late(self, message: Message) -> bool:
+        """Returns whether a message was not dropped, but had not arrived in time for the final read."""
         deadline_ns = self._final.start - _HANDLING_NS
         return not message.dropped and (message.fate != ARRIVED or message.ended_ns > deadline_ns)
 
@@ -157,6 +158,9 @@ class ValueTrace:
         return LossExplanation(story, [*dropped[-1:], *path], [(slow.origin, since_ns)])
 
     def _explain_dropped(self, to_node: Sequence[Message]) -> LossExplanation:
+        """Returns the explanation, with its messages, for a value whose every message to the node was
+        dropped.
+        """
         senders = list(dict.fromkeys(message.origin for message in to_node))
         first, last = to_node[0], to_node[-1]
         when = f"at {format_seconds(first.sent_ns)}"

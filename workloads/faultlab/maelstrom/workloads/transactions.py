@@ -38,6 +38,7 @@ class Transactions(Workload):
         self._keys = KeyChooser(options, rng)
 
     def next_operation(self, _client: Client) -> ClientScript:
+        """Yields a transaction of random length, in which each step is a read or a write."""
         steps = [
             ["r", self._keys.choose_read(), None]
             if self.rng.random() < 0.5
@@ -76,6 +77,7 @@ class Transactions(Workload):
 
     @classmethod
     def judge(cls, record: Record) -> Iterator[Finding]:
+        """Yields a finding for each requested isolation level, with a drawing if it is violated."""
         for name in record.options.consistency_models:
             result = check_isolation(record.operations, name, time_limit_s=_TIME_LIMIT_S)
             if result.result == "valid":

@@ -26,6 +26,7 @@ class Registers(Transactions):
 
     @classmethod
     def judge(cls, record: Record) -> Iterator[Finding]:
+        """Yields a failure if a read returned 0, which nobody writes, or else the isolation findings."""
         # No client writes 0. The checker would find it too, but could not name the mistake.
         for operation in record.operations:
             for _, key, value in operation.result or ():

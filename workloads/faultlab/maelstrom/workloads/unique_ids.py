@@ -27,10 +27,12 @@ class UniqueIds(Workload):
     checks = (UNIQUE,)
 
     def next_operation(self, _client: Client) -> ClientScript:
+        """Yields a `generate` request for a new id."""
         yield Request(GENERATE)
 
     @classmethod
     def judge(cls, record: Record) -> Iterator[Finding]:
+        """Yields whether all ids were different. A failure names the first id that was repeated."""
         first: dict[bytes, Operation] = {}
         repeated: list[tuple[Operation, Operation]] = []
         for operation in record.operations:
