@@ -35,7 +35,7 @@ GONE_WITHIN_S = 180.0
 class NoNode:
     """There is no node on either side: pods stay Pending."""
 
-    async def logs(
+    async def stream_logs(
         self,
         namespace: str,
         name: str,
@@ -51,13 +51,13 @@ class NoNode:
         raise BadRequest(f"container {container!r} in pod {name!r} has not started")
         yield b""
 
-    def container(self, namespace: str, pod: str, container: str) -> NoReturn:
+    def get_container(self, namespace: str, pod: str, container: str) -> NoReturn:
         raise BadRequest(f"container {container!r} in pod {namespace}/{pod} does not run")
 
-    def pod(self, namespace: str, pod: str) -> NoReturn:
+    def get_pod(self, namespace: str, pod: str) -> NoReturn:
         raise ServiceUnavailable(f"pod {namespace}/{pod} does not run")
 
-    def address(self, namespace: str, pod: str) -> str:
+    def get_pod_address(self, namespace: str, pod: str) -> str:
         raise ServiceUnavailable(f"pod {namespace}/{pod} has no address")
 
 

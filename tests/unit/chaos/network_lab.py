@@ -44,8 +44,8 @@ class NetworkLab:
             raise AgentError(content.decode())
         return msgspec.json.decode(content, type=answer)
 
-    async def active(self, _node: str) -> wire.InjectionsStatus:
-        return wire.InjectionsStatus(tuple(await self.node.active()))
+    async def fetch_active_injections(self, _node: str) -> wire.InjectionsStatus:
+        return wire.InjectionsStatus(tuple(await self.node.fetch_active_injections()))
 
     states = Agents.fetch_states
 

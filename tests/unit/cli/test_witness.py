@@ -176,7 +176,7 @@ class FakeCluster:
         status = {"name": "sidecar", "containerID": "sidecar", "state": {"running": {}}}
         self.pods[0]["status"]["initContainerStatuses"] = [status]
 
-    def node_memory_bytes(self, _name: str) -> float | None:
+    def read_node_memory_bytes(self, _name: str) -> float | None:
         return self.capacity
 
     async def post(self, node: str, _path: str, request: Any, *_: object) -> Any:

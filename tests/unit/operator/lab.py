@@ -52,10 +52,10 @@ WELL: dict[str, Any] = {
 class NoNode:
     """No pod runs, so none has logs or an address."""
 
-    def logs(self, *_: Any, **__: Any) -> Any:
+    def stream_logs(self, *_: Any, **__: Any) -> Any:
         raise NotImplementedError
 
-    def address(self, *_: Any) -> str:
+    def get_pod_address(self, *_: Any) -> str:
         raise NotImplementedError
 
 

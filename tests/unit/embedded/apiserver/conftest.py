@@ -120,7 +120,7 @@ class FakeNode:
         self.more = asyncio.Event()
         self.since: datetime | None = None
 
-    async def logs(
+    async def stream_logs(
         self,
         namespace: str,
         name: str,
@@ -143,15 +143,15 @@ class FakeNode:
             await self.more.wait()
             yield b"and more\n"
 
-    def container(self, namespace: str, pod: str, container: str) -> Shouter:
+    def get_container(self, namespace: str, pod: str, container: str) -> Shouter:
         del namespace, pod, container
         return self.program
 
-    def pod(self, namespace: str, pod: str) -> LoopbackPod:
+    def get_pod(self, namespace: str, pod: str) -> LoopbackPod:
         del namespace
         return self.pods.setdefault(pod, LoopbackPod(pod))
 
-    def address(self, namespace: str, pod: str) -> str:
+    def get_pod_address(self, namespace: str, pod: str) -> str:
         if pod not in self.reachable:
             raise ServiceUnavailable(f"pod {namespace}/{pod} has no address yet")
         return "127.0.0.1"

@@ -86,9 +86,9 @@ class FakeAgents:
         self.held[node] = {
             injection.id: (now + injection.lease_ms / 1000, injection) for injection in wanted.injections
         }
-        return await self.active(node)
+        return await self.fetch_active_injections(node)
 
-    async def active(self, node: str) -> InjectionsStatus:
+    async def fetch_active_injections(self, node: str) -> InjectionsStatus:
         await self._asked(node)
         now = loop_time()
         states: list[InjectionState] = []
@@ -101,7 +101,7 @@ class FakeAgents:
                 ]
         return InjectionsStatus(tuple(states))
 
-    async def capabilities(self, node: str) -> Capabilities:
+    async def fetch_capabilities(self, node: str) -> Capabilities:
         await self._asked(node)
         return Capabilities(
             "0.2.0", "6.1", (Capability("nftables", node not in self.unable, "not in this kernel"),)

@@ -37,7 +37,7 @@ class RelayAgents(FakeAgents):
     series: "itertools.count[int]" = field(default_factory=itertools.count)
 
     async def put(self, node: str, wanted: WantedInjections) -> InjectionsStatus:
-        await self.active(node)
+        await self.fetch_active_injections(node)
         self.injections[wanted.owner] = wanted.injections
         own = {}
         for injection in self.injections[wanted.owner]:
@@ -50,9 +50,9 @@ class RelayAgents(FakeAgents):
         for key in [key for key in self.states if key[0] == wanted.owner and key not in own]:
             self.ended.append(self.states.pop(key))
         self.states |= own
-        return await self.active(node)
+        return await self.fetch_active_injections(node)
 
-    async def active(self, node: str) -> InjectionsStatus:
+    async def fetch_active_injections(self, node: str) -> InjectionsStatus:
         await self._asked(node)
         for key, state in self.states.items():
             self.states[key] = replace(
@@ -60,7 +60,7 @@ class RelayAgents(FakeAgents):
             )
         return InjectionsStatus(tuple(self.states.values()), ended=tuple(self.ended))
 
-    async def capabilities(self, node: str) -> Capabilities:
+    async def fetch_capabilities(self, node: str) -> Capabilities:
         await self._asked(node)
         names = ("http", "endConnections")
         return Capabilities(

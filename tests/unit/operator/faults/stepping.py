@@ -36,7 +36,7 @@ class ProcessAgents(FakeAgents):
         self.clock.elapsed_s += self.answers_after_s
         return InjectionsStatus(())
 
-    async def active(self, node: str) -> InjectionsStatus:
+    async def fetch_active_injections(self, node: str) -> InjectionsStatus:
         await self._asked(node)
         states = []
         for _, injection in self.held.get(node, {}).values():
@@ -48,7 +48,7 @@ class ProcessAgents(FakeAgents):
                 )
         return InjectionsStatus(tuple(states))
 
-    async def capabilities(self, node: str) -> Capabilities:
+    async def fetch_capabilities(self, node: str) -> Capabilities:
         await self._asked(node)
         return Capabilities("0.2.0", "6.1", (Capability("ptrace", True),))
 

@@ -69,7 +69,7 @@ class Agents:
     def __init__(self, *answers: str) -> None:
         self._answers = answers
 
-    async def states(self, fault: str, _pods: object) -> dict[str, InjectionState]:
+    async def fetch_states(self, fault: str, _pods: object) -> dict[str, InjectionState]:
         pod = SCOPE.pods["demo-1"].ref
         states = [InjectionState(fault, "o", pod, not problem, problem) for problem in self._answers]
         return {state.pod.name: state for state in states}

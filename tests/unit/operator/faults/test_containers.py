@@ -149,7 +149,7 @@ def lab_with(*objects: Object, **system: Any) -> Lab:
         names = ("ptrace", "clock", "disk", "stress", "cgroups", "joinCgroups")
         return Capabilities("", "", tuple(Capability(name, True) for name in names))
 
-    lab.agents.capabilities = capabilities  # type: ignore[method-assign,assignment]
+    lab.agents.fetch_capabilities = capabilities  # type: ignore[method-assign,assignment]
     return lab
 
 
@@ -246,12 +246,12 @@ class Node:
         self.ports, self.silences, self.ends_meanwhile = ports, silences, ends_meanwhile
         self.asked: list[traffic.Ask] = []
 
-    async def active(self, *_: Any) -> InjectionsStatus:
+    async def fetch_active_injections(self, *_: Any) -> InjectionsStatus:
         return InjectionsStatus(())
 
     put = active
 
-    async def states(self, fault: str, pods: Iterable[PodLocation]) -> dict[str, InjectionState]:
+    async def fetch_states(self, fault: str, pods: Iterable[PodLocation]) -> dict[str, InjectionState]:
         if self.asked and self.ends_meanwhile:
             return {}
         return {at.ref.name: InjectionState(fault, "lab", at.ref, applied=True) for at in pods}
@@ -269,7 +269,7 @@ async def proof(lab: Lab, fault: Any, node: Any) -> Proof:
 @pytest.mark.parametrize("silences", [0, 1], ids=["at once", "too slow the first time"])
 async def test_a_kill_is_not_proven_once_the_pod_has_gone_on_answering(silences: int) -> None:
     lab, node = lab_with(pod(LOGS, BARE, init=(SIDECAR,))), Node(6379, silences=silences)
-    node.capabilities = lab.agents.capabilities  # type: ignore[attr-defined]
+    node.fetch_capabilities = lab.agents.fetch_capabilities  # type: ignore[attr-defined]
     lab.agents = node  # type: ignore[assignment]
     key = Key("ProcessFault", NAMESPACE, "fault")
     spec = fault_of("ProcessFault", action="kill", duration="1m").spec.wire()
@@ -356,7 +356,7 @@ async def test_a_fault_in_a_container_that_does_not_serve_is_not_proven(
     async def active(*_: Any) -> InjectionsStatus:
         return InjectionsStatus((InjectionState(fault.id, "lab", scope.pods["cache-0"].ref, applied=True),))
 
-    node.active = active  # type: ignore[method-assign]
+    node.fetch_active_injections = active  # type: ignore[method-assign]
     found = await FAULTS[kind].prove(node, fault, scope, True)  # type: ignore[arg-type]
     assert found.holds == holds
     assert ("write `container: redis`" in found.said) == bool(fault.refutation) == (not holds)

@@ -54,7 +54,7 @@ class Case:
     def injection(self) -> Any:
         return self.kind.injections(self.fault, SCOPE.pods)["node"]
 
-    async def active(self, _node: str) -> InjectionsStatus:
+    async def fetch_active_injections(self, _node: str) -> InjectionsStatus:
         return self._answer
 
     async def prove(self, active: bool = True, ended: bool = False, **state: Any) -> Proof:

@@ -34,7 +34,7 @@ class TracingAgents(FakeAgents):
 
     states = Agents.fetch_states
 
-    async def active(self, node: str) -> InjectionsStatus:
+    async def fetch_active_injections(self, node: str) -> InjectionsStatus:
         await self._asked(node)
         states = [
             InjectionState(injection.id, OWNER, pod, not self.problem, self.problem, 3000)
@@ -43,7 +43,7 @@ class TracingAgents(FakeAgents):
         ]
         return InjectionsStatus(tuple(states))
 
-    async def capabilities(self, node: str) -> Capabilities:
+    async def fetch_capabilities(self, node: str) -> Capabilities:
         await self._asked(node)
         return Capabilities("", "", (Capability("disk", True),))
 

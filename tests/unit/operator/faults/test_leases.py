@@ -34,7 +34,7 @@ class OneAgent:
         self.sent: list[WantedInjections] = []
         self.states: tuple[InjectionState, ...] = ()
 
-    async def active(self, _node: str) -> InjectionsStatus:
+    async def fetch_active_injections(self, _node: str) -> InjectionsStatus:
         if self.fails:
             raise self.fails
         return InjectionsStatus((), self.clock_ms())
@@ -145,8 +145,8 @@ class TwoAgents:
     def __init__(self, clock: ManualClock) -> None:
         self.of = {name: OneAgent(clock, ahead_s=0.0) for name in ("near", "far")}
 
-    async def active(self, node: str) -> InjectionsStatus:
-        return await self.of[node].active(node)
+    async def fetch_active_injections(self, node: str) -> InjectionsStatus:
+        return await self.of[node].fetch_active_injections(node)
 
     async def put(self, node: str, wanted: WantedInjections) -> InjectionsStatus:
         return await self.of[node].put(node, wanted)

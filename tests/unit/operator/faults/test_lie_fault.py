@@ -136,7 +136,7 @@ async def test_a_raft_leaders_lie_is_proven_by_two_logs_that_differ_at_one_index
         }
 
     monkeypatch.setattr(lies, "_fetch_statuses", statuses)
-    agents: Any = SimpleNamespace(active=active)
+    agents: Any = SimpleNamespace(fetch_active_injections=active)
     assert (await FAULT.prove(agents, fault, SCOPE, True)).holds == holds
     assert not (await FAULT.prove(agents, fault, SCOPE, False)).holds
 

@@ -28,7 +28,7 @@ class TimedAgent:
         self.start_s = start_s
         self.request_sizes = [0]
 
-    async def active(self, _node):
+    async def fetch_active_injections(self, _node):
         return InjectionsStatus(())
 
     async def put(self, _node, wanted):

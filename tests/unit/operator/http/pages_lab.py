@@ -83,7 +83,7 @@ class FakeHub:
             hear(event)
 
     @contextmanager
-    def fast_polling(self, *who: object) -> Iterator[None]:
+    def poll_fast(self, *who: object) -> Iterator[None]:
         self.fast_poll_requests.append(who)
         try:
             yield

@@ -77,7 +77,7 @@ class FakeHub:
         return lambda: self.subscribers.remove(callback)
 
     @contextmanager
-    def fast_polling(self, *_whom: Any) -> Iterator[None]:
+    def poll_fast(self, *_whom: Any) -> Iterator[None]:
         yield
 
     def count_lost_events(self, _system: Key) -> int:

@@ -27,7 +27,7 @@ NOTE = "the nemesis left out slowDisk, fullDisk, because node node-2 cannot do t
 class Agents:
     """Fake agents whose third node cannot intercept system calls."""
 
-    async def capabilities(self, node: str) -> Capabilities:
+    async def fetch_capabilities(self, node: str) -> Capabilities:
         disk = Capability("disk", node != "node-2", "its kernel is too old")
         return Capabilities(version="", kernel="", capabilities=(disk, Capability("nftables", True, "")))
 

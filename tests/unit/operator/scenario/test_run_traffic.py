@@ -31,7 +31,7 @@ class Agents:
         self.answered += 1
         return MeterReadings({pod.name: MeterReading() for pod in request.pods})
 
-    def address(self, _node):
+    def get_address(self, _node):
         return "127.0.0.1"
 
 
