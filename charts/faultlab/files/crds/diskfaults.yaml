@@ -353,15 +353,15 @@ spec:
                 maxLength: 63
                 type: string
                 x-kubernetes-validations:
-                - message: write the name of a moment, such as prepared
+                - message: write the name of a failpoint, such as prepared
                   rule: self.matches('^[A-Za-z][-A-Za-z0-9]*$')
-                description: Begin on each target exactly when its program reaches the moment of this
-                  name, such as committed or beforeWrite. The wait counts towards `duration`.
+                description: Begin on each target exactly when its program reaches this failpoint, such
+                  as committed or beforeWrite. The wait counts towards `duration`.
               nth:
                 maximum: 1000000
                 minimum: 1
                 type: integer
-                description: 'With `when`: begin at the nth time that the moment is reached; the first
+                description: 'With `when`: begin the nth time that the failpoint is reached; the first
                   by default.'
                 format: int64
               calls:
@@ -413,7 +413,7 @@ spec:
               rule: '!has(self.rounding) || (has(self.mode) && self.mode in [''fixed-percent'', ''random-max-percent''])'
             - message: 'a fault needs a target: write for example target: {role: leader}, or mode: one'
               rule: has(self.target) || has(self.mode)
-            - message: 'nth counts a moment: write when: NAME, or leave nth out'
+            - message: 'nth needs a failpoint: write when: NAME, or leave nth out'
               rule: '!has(self.nth) || has(self.when)'
             - message: 'calls and percent belong to the actions slow and error: write one of those, or
                 leave them out'

@@ -347,7 +347,7 @@ spec:
                 description: Requests or answers are held back. Other effects come after it.
                 properties:
                   time:
-                    description: From 1ms to 1h. What is still held at the heal goes on at once.
+                    description: From 1ms to 1h. The heal releases all that is still delayed.
                     maxLength: 16
                     type: string
                     x-kubernetes-validations:
@@ -930,7 +930,7 @@ spec:
                       type: integer
                       format: int64
                     endedInUse:
-                      description: Those of them that may have carried a request.
+                      description: The ended connections that may have carried a request.
                       type: integer
                       format: int64
                     directConnections:

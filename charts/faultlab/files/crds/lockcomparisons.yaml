@@ -339,7 +339,7 @@ spec:
                     overlaps:
                       minimum: 0
                       type: integer
-                      description: Holds that began while another could still rely on its lease.
+                      description: Tenures that began while another could still rely on its lease.
                       format: int64
                     staleWrites:
                       minimum: 0

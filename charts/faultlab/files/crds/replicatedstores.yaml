@@ -124,16 +124,16 @@ spec:
                 - remote_apply
                 type: string
               failover:
-                description: How a leader is replaced. The keepers beside the servers decide it among
-                  themselves.
+                description: How a leader is replaced. The failover agents beside the servers decide it
+                  among themselves.
                 properties:
                   mode:
                     default: none
                     description: 'none: never; the leader resumes when it is back. timeout: the lowest-numbered
                       of the replicas that hear each other, but not the leader, promotes itself, and the
-                      old leader goes on. quorum: a majority elects the member with the most log, and
-                      a leader without a majority stops before that. fenced: as quorum, and the old leader''s
-                      pod is ended first.'
+                      old leader keeps leading. quorum: a majority elects the member with the most log,
+                      and a leader without a majority stops before that. fenced: as quorum, and the old
+                      leader''s pod is ended first.'
                     enum:
                     - none
                     - timeout
@@ -217,14 +217,15 @@ spec:
                 format: int64
               serverImage:
                 default: postgres:18-bookworm
-                description: 'PostgreSQL''s image: an official one, Debian or Alpine. `image` is the keeper''s.'
+                description: 'PostgreSQL''s image: an official one, Debian or Alpine. `image` is for the
+                  failover agent.'
                 maxLength: 512
                 type: string
                 x-kubernetes-validations:
                 - message: 'write an image as REPOSITORY:TAG or REPOSITORY@sha256:DIGEST: example.com/lab:1.0'
                   rule: self.matches('^([a-zA-Z0-9.-]+(:[0-9]+)?/)?[a-z0-9]+([._-]+[a-z0-9]+)*(/[a-z0-9]+([._-]+[a-z0-9]+)*)*(:[A-Za-z0-9_][A-Za-z0-9._-]{0,127})?(@sha256:[a-f0-9]{64})?$')
               serverResources:
-                description: PostgreSQL's requests and limits; `resources` are the keeper's.
+                description: PostgreSQL's requests and limits; `resources` are for the failover agent.
                 properties:
                   requests:
                     description: The resources reserved for the container.
