@@ -45,7 +45,7 @@ class NetworkLab:
         return msgspec.json.decode(content, type=answer)
 
     async def fetch_active_injections(self, _node: str) -> wire.InjectionsStatus:
-        return wire.InjectionsStatus(tuple(await self.node.fetch_active_injections()))
+        return wire.InjectionsStatus(tuple(await self.node.active()))
 
     states = Agents.fetch_states
 

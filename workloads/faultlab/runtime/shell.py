@@ -117,6 +117,6 @@ class MemberShell(ABC):
             "peer_refusals": ("Peer connections refused.", "reason", components.transport.refusals),
             **labelled,
         }
-        histograms = metrics.histograms_of(components.disk, *servers)
+        histograms = metrics.collect_histograms(components.disk, *servers)
         rendered: bytes = metrics.render(gauges, counters, labelled, histograms)
         return rendered

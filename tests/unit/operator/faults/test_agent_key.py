@@ -163,9 +163,9 @@ async def test_an_agent_with_a_newer_key_is_asked_again_with_it(api: Any, agent:
     agent.key = "the-newer-one-of-both"
     put_key(registry, agent.key)
     clock.elapsed_s += REREAD_S
-    await asker.active(NODE)
+    await asker.fetch_active_injections(NODE)
     assert agent.asked == 2
-    await asker.active(NODE)
+    await asker.fetch_active_injections(NODE)
     assert agent.asked == 3
 
 
@@ -175,7 +175,7 @@ async def test_an_agent_with_another_key_than_the_secret_is_named(agent: Any, ag
     agent.key = "nobody-knows-this-one"
     clock.elapsed_s += REREAD_S
     with pytest.raises(AgentError, match=rf"node {NODE}.*different key.*delete"):
-        await asker.active(NODE)
+        await asker.fetch_active_injections(NODE)
     assert agent.asked == 1, "the Secret says nothing new"
 
 
@@ -185,5 +185,5 @@ async def test_an_operator_that_does_not_lead_asks_no_agent(agent: Any, agents: 
     agent.key = key.value
     asker._may_act = lambda: False
     with pytest.raises(AgentError, match="is not the leader"):
-        await asker.active(NODE)
+        await asker.fetch_active_injections(NODE)
     assert agent.asked == 0

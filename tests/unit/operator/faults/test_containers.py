@@ -249,7 +249,7 @@ class Node:
     async def fetch_active_injections(self, *_: Any) -> InjectionsStatus:
         return InjectionsStatus(())
 
-    put = active
+    put = fetch_active_injections
 
     async def fetch_states(self, fault: str, pods: Iterable[PodLocation]) -> dict[str, InjectionState]:
         if self.asked and self.ends_meanwhile:
