@@ -16,8 +16,7 @@ from faultlab_operator.http.shell import render_html_page
 FOLDER: Final = Path(__file__).parent / "site"
 POLICY: Final = (
     f"{DENY_ALL_POLICY}; script-src 'self' 'unsafe-inline' 'wasm-unsafe-eval'; "
-    f"style-src 'self' 'unsafe-inline'; "
-    "img-src 'self' data:; connect-src 'self'"
+    "style-src 'self' 'unsafe-inline'; img-src 'self' data:; connect-src 'self'"
 )
 """The theme has inline scripts, Mermaid inline styles, and the lessons' Python is WebAssembly."""
 TYPES: Final = {".js": "text/javascript", ".mjs": "text/javascript", ".wasm": "application/wasm"}
@@ -42,7 +41,9 @@ class Manual:
         if not name or name.endswith("/"):
             name += "index.html"
         path = self._folder / name
-        if not _PATH.fullmatch(name) or not path.is_file():
+        # The image keeps its largest file only compressed. FileResponse sends that copy to browsers.
+        compressed = self._folder / f"{name}.gz"
+        if not _PATH.fullmatch(name) or not (path.is_file() or compressed.is_file()):
             raise web.HTTPNotFound(text=f"the manual has no file {name[:100]!r}\n")
         kind = TYPES.get(path.suffix) or mimetypes.guess_type(name)[0] or "application/octet-stream"
         charset = "; charset=utf-8" if kind.startswith("text/") else ""

@@ -1,5 +1,6 @@
 """The link from the lab's page to the manual is never dead."""
 
+import gzip
 from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
@@ -52,6 +53,15 @@ async def test_a_browser_may_run_the_lessons_python(lab: TestClient[Any, Any], t
     policy = answers[2].headers["Content-Security-Policy"]
     assert "'wasm-unsafe-eval'" in policy
     assert "'unsafe-eval'" not in policy
+
+
+@pytest.mark.usefixtures("built")
+async def test_a_file_that_is_only_stored_compressed_is_served(
+    lab: TestClient[Any, Any], tmp_path: Path
+) -> None:
+    (tmp_path / "site" / "python.wasm.gz").write_bytes(gzip.compress(b"\0asm"))
+    response = await lab.get("/manual/python.wasm")
+    assert (await response.read(), response.content_type) == (b"\0asm", "application/wasm")
 
 
 @pytest.mark.usefixtures("built")
