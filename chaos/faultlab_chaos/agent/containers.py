@@ -315,8 +315,7 @@ class ContainerFinder:
         roots = ", ".join(str(root) for root in self._roots) or "none"
         return ContainerNotFound(
             f"container {container_id} is not running on this node (looked under {roots} and in cgroups): "
-            f"it ended, "
-            "or the agent needs hostPID and its --runtime-root"
+            "it ended, or the agent needs hostPID and its --runtime-root"
         )
 
 

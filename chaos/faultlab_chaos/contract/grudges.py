@@ -50,8 +50,7 @@ def separate(cut_off: Collection[str], rest: Collection[str], direction: Directi
     if both_sides:
         raise GrudgeError(
             f"{_format_names(both_sides)} on both sides of the cut: "
-            f"name each node on one side (for a node that "
-            "hears both sides use the topology bridge)"
+            "name each node on one side (for a node that hears both sides use the topology bridge)"
         )
     one_ways: list[Grudge] = []
     if direction in ("both", "in"):
@@ -169,7 +168,7 @@ def complete(nodes: Sequence[str], components: Sequence[Collection[str]]) -> Gru
         if duplicates:
             raise GrudgeError(
                 f"{_format_names(duplicates)} in two groups: "
-                f"name each node once (a node that belongs to no group "
+                "name each node once (a node that belongs to no group "
                 "of `complete` hears all; the topology bridge has one)"
             )
         assigned |= set(component)

@@ -1,4 +1,4 @@
-"""The tracer's side of failpoints; the program's side is `faultlab.runtime.moments`.
+"""The tracer's side of failpoints; the program's side is `faultlab.runtime.failpoints`.
 
 A program reports a failpoint by queueing SIGWINCH for its own thread, with the name's CRC-32 as the value.
 To avoid that cost while nobody waits, it may offer a page of flags: a memfd called `faultlab-moments`.

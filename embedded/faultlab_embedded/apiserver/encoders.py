@@ -79,7 +79,7 @@ class TableEncoder(ObjectEncoder):
         self._include = query.get("includeObject") or "Metadata"
         if self._include not in ("Metadata", "Object", "None"):
             raise BadRequest(
-                f"Unable to convert to Table as requested: includeObject: Invalid value: "
+                "Unable to convert to Table as requested: includeObject: Invalid value: "
                 f"{json.dumps(self._include)}: must be 'Metadata', 'Object', 'None', or empty"
             )
         self._columns: Columns = (*get_columns(target.resource, target.version), *extra_columns)

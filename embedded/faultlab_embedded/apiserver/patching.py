@@ -74,7 +74,7 @@ def parse_apply_body(raw: bytes, name: str) -> Object:
         raise BadRequest(f"error decoding YAML: error converting YAML to JSON: {error}") from None
     if not isinstance(value, dict):
         raise BadRequest(
-            f"error decoding YAML: error unmarshaling JSON: while decoding JSON: "
+            "error decoding YAML: error unmarshaling JSON: while decoding JSON: "
             f"{format_unmarshal_error(value)}"
         )
     if not value.get("apiVersion") or not value.get("kind"):

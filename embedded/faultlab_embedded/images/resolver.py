@@ -311,7 +311,7 @@ def _explain_unavailable(search: _Search) -> str:
             0,
             (
                 f"{program.name} {format_version(search.min_version)} wrote its data, "
-                f"so no older version may open it"
+                "so no older version may open it"
             ),
         )
     if not search.problems and search.requested >= search.min_version[: len(search.requested)]:

@@ -29,7 +29,7 @@ def check_schema(schema: Schema, path: str, *, root: bool = True) -> Iterable[Fi
             re2.compile(pattern)
         except re2.error as error:
             detail = (
-                f"must be a valid regular expression, but isn't: error parsing regexp: "
+                "must be a valid regular expression, but isn't: error parsing regexp: "
                 f"{_format_regex_error(error)}"
             )
             yield FieldError.invalid(f"{path}.pattern", pattern, detail)

@@ -71,7 +71,7 @@ def build_plan(inventory: Inventory, service: str | None = None, logins: Sequenc
     if policies := _find_network_policies(plan.members, inventory):
         plan.prerequisites.append(
             f"NetworkPolicies select these pods ({join_names(abbreviate_names(policies))}). "
-            f"Make sure that they admit the "
+            "Make sure that they admit the "
             "load's pod, and UDP ports 32768-60999 in both directions among these pods and the load. "
             "Otherwise partitions and network faults are refused, because their probes cannot pass."
         )

@@ -265,7 +265,7 @@ class ServiceExperiments:
         calls = "queries" if component.first.store else "calls"
         why = (
             f"{self._describe_callers(component)}Latency adds up over the {calls} of a request, "
-            f"and fills connection pools."
+            "and fills connection pools."
         )
         fault_manifest = build_fault("NetworkFault", of=component.target, **peers, delay={"time": "50ms"})
         expect = (_FEW_ERRORS, _STAYS_FAST, *self._expect_ready(), _expect_restarts(0))
@@ -378,7 +378,7 @@ class ServiceExperiments:
         """Returns an experiment that isolates a required component. Requests may fail, but must not hang."""
         why = (
             f"{self._describe_callers(component)}Requests that need it may fail, "
-            f"but must not hang or take the rest along."
+            "but must not hang or take the rest along."
         )
         return self._propose_cut(component, why, _CONTAINED)
 

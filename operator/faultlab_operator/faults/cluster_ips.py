@@ -107,8 +107,7 @@ async def prove_with_services(
     if partly_affected := _find_partly_affected(status, edges):
         clauses.append(
             f"behind kube-proxy, replies through Service {join_names(partly_affected)} are not affected, "
-            f"because "
-            "the fault spares some of its pods"
+            "because the fault spares some of its pods"
         )
     return proof._replace(said="; ".join([proof.said, *clauses]))
 

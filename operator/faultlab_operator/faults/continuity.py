@@ -187,7 +187,7 @@ class ContinuityTracker:
         if gone := [name for name in find_replaced_pods(fault, cache) if name not in awaited]:
             message = (
                 f"{join_names(abbreviate_names(gone))} left the system during the fault, "
-                f"and a pod that takes its place is not "
+                "and a pod that takes its place is not "
                 "affected: write follow: true beside the target's labels to affect that one too"
             )
             write.condition("Interrupted", True, "PodReplaced", message)
@@ -212,7 +212,7 @@ class ContinuityTracker:
         ):
             message = (
                 f"{join_names(abbreviate_names(pods))} ran unaffected for more than {allowed_s:.0f} s while "
-                f"pods were "
+                "pods were "
                 "replaced, and may have served clients: make the fault longer, or run the faults in turn"
             )
             write.condition("Interrupted", True, "PodReplaced", message)

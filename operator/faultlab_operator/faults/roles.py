@@ -35,8 +35,7 @@ def choose_targets(
             raise Refusal(
                 "TooManyAffected",
                 f"{len(targets)} members match, and this fault takes {max_targets} at most: "
-                f"narrow the target with "
-                "part or mode",
+                "narrow the target with part or mode",
             )
         status.targets = targets
     check_member_limit(spec, len(status.targets))

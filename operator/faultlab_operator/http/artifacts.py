@@ -40,7 +40,7 @@ _CONTENT_TYPES: Final = {
 }
 REPORT_POLICY: Final = (
     f"{DENY_ALL_POLICY}; script-src 'unsafe-inline'; style-src 'unsafe-inline'; "
-    f"img-src data:; sandbox allow-scripts"
+    "img-src data:; sandbox allow-scripts"
 )
 """The content security policy of a report, which inlines its script and style.
 

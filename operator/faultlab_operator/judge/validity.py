@@ -164,7 +164,7 @@ def _find_no_packet_doubts(record: RunRecord, fault: FaultRecord) -> list[Reason
     elif fault.external_networks:
         ports = " on its `ports`" if fault.spec.get("ports") else ""
         advice = (
-            f"its pods exchanged nothing with "
+            "its pods exchanged nothing with "
             f"{join_names(abbreviate_names(fault.spec.get('externalHosts') or []))}{ports} "
             "while it lasted; send requests that need those hosts, or if the pods reach them through a "
             "proxy, name the proxy"

@@ -152,7 +152,7 @@ class Keys(Model):
         ),
         Rule(
             (
-                f"self.distribution != 'sequential' || (self.count >= 1000 && self.count <= "
+                "self.distribution != 'sequential' || (self.count >= 1000 && self.count <= "
                 f"{MAX_SEQUENTIAL_KEYS})"
             ),
             "sequential makes a new key with each write, and all are read again in the end: write for how "

@@ -64,9 +64,9 @@ _OTHER_OPERATIONS: Final = (
 TRANSACTION_RULES: Final = (
     Rule(
         (
-            f"!has(self.transactions) || (self.mix.txn > 0 && "
+            "!has(self.transactions) || (self.mix.txn > 0 && "
             f"self.mix.{' + self.mix.'.join(_OTHER_OPERATIONS)} "
-            f"== 0)"
+            "== 0)"
         ),
         "a load of transactions has only read and txn: write for example mix: {read: 20, write: 0, txn: 80}",
     ),

@@ -239,8 +239,7 @@ def _prove_stale_read(check: CheckRecord, evidence: Mapping[str, Any], count: in
     newer = _decode_operation(evidence["newer"])
     why = (
         f"A client {_describe_action(read)} on the key {read.key}. Before it asked, "
-        f"another had been told that it "
-        f"{_describe_action(newer)} there: the answer was out of date."
+        f"another had been told that it {_describe_action(newer)} there: the answer was out of date."
     )
     both = tuple(_to_bar(operation, since_ms) for operation in (newer, read))
     return Proof(check.name, why, read.key, both, misfit=read.index, others=count - 1)

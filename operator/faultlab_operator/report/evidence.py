@@ -81,8 +81,7 @@ def _list_lost_writes(writes: Sequence[Mapping[str, Any]], count: int) -> _Listi
     """Returns a table of the lost writes with an explanation. `count` is their total number."""
     about = (
         f"{_format_truncation(writes, count)}Clients were told that these writes had succeeded. "
-        f"The last reads of "
-        "their keys show neither them nor a later write."
+        "The last reads of their keys show neither them nor a later write."
     )
     rows = [
         (
@@ -102,7 +101,7 @@ def _list_stale_reads(reads: Sequence[Mapping[str, Any]], count: int) -> _Listin
     """Returns a table of the stale reads, each with the write that it missed. `count` is their total."""
     about = (
         f"{_format_truncation(reads, count)}Each of these reads misses a write that had succeeded "
-        f"before the read began."
+        "before the read began."
     )
     rows = [
         (

@@ -80,8 +80,7 @@ def build_system_name_rules(max_length: int, derived: str = "member") -> tuple[R
         Rule(
             f"size(self.metadata.name) <= {max_length}",
             f"metadata.name is too long for {derived} names to be derived from it: "
-            f"write at most {max_length} "
-            "characters",
+            f"write at most {max_length} characters",
         ),
         Rule(f"self.metadata.name.matches('{SYSTEM_NAME}')", SYSTEM_NAME_ADVICE),
     )

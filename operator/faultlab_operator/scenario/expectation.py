@@ -229,7 +229,7 @@ class Expectation(Model):
         Rule(
             (
                 f"!{_cel_is_one_of([RESTARTS])} || (has(self.atMost) && !has(self.atLeast) && "
-                f"!has(self.relativeTo))"
+                "!has(self.relativeTo))"
             ),
             'this check takes an upper bound only: write for example {check: restarts, atMost: "0"}',
         ),
@@ -243,7 +243,7 @@ class Expectation(Model):
         ),
         Rule(
             (
-                f"!(has(self.during) || has(self.relativeTo) || has(self.atLeast)) || "
+                "!(has(self.during) || has(self.relativeTo) || has(self.atLeast)) || "
                 f"{_cel_is_one_of(_OVER_PERIODS)}"
             ),
             f"during, relativeTo and atLeast belong to the checks {', '.join(_OVER_PERIODS)}: leave them out "

@@ -362,7 +362,7 @@ class ScenarioSpec(Model):
         ),
         Rule(
             f"has(self.load) || self.systems.exists(s, s.kind in {_list_history_writing_kinds()}) || "
-            f"self.timeline.exists(e, "
+            "self.timeline.exists(e, "
             f"{_NAMES_A_SYSTEM} && e.fault.spec.selector.system.kind in {_list_history_writing_kinds()})",
             "a scenario is judged by what clients saw, and here are none: write load: {system: {kind: KIND, "
             "name: NAME}}",

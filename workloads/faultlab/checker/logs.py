@@ -143,8 +143,7 @@ class LogHistory:
             return LogViolation("sentBelow", sentence, (poll, send))
         sentence = (
             f"{_describe_poll(poll, observation.key)} skipped offset {observation.offset} and returned "
-            f"{returned}, "
-            f"although {observation}"
+            f"{returned}, although {observation}"
         )
         return LogViolation("skipped", sentence, (observation.operation, poll))
 

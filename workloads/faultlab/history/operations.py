@@ -204,8 +204,7 @@ def _explain_invalid_event(event: Event, retired_at: int | None, last_time: int)
     if retired_at is not None:
         return (
             f"its operation ended as info at event {retired_at}, so the process must never appear again; "
-            f"give "
-            f"its client a new {'name' if isinstance(event.process, str) else 'number'}"
+            f"give its client a new {'name' if isinstance(event.process, str) else 'number'}"
         )
     if event.time < last_time:
         return f"its time {event.time} lies before the process's previous one, {last_time}"

@@ -198,7 +198,7 @@ class RealFile:
         if written_bytes != len(data):
             message = (
                 f"a short write: {written_bytes} of {len(data)} bytes at byte {offset}; "
-                f"the volume may be full"
+                "the volume may be full"
             )
             raise OSError(errno.EIO, message, str(self._path))
 

@@ -143,7 +143,7 @@ class DirectConnections:
             known.unowned_since_s = now_s  # The server may be passing it to another process.
         elif now_s - known.unowned_since_s >= MAX_SEARCH_S:
             raise KernelRefused(
-                f"cannot end an older connection, as no process that the agent may inspect holds it: "
+                "cannot end an older connection, as no process that the agent may inspect holds it: "
                 f"{_KEEP_ADVICE}"
             )
 

@@ -215,8 +215,7 @@ class Bundle:
             f"{self.format_path(self._file)} needs {format_count(len(paths), 'file')} of "
             f"{format_bytes(sum(map(_get_file_size, paths)))}, and a load may have {LIMITS}. The largest: "
             f"{', '.join(sizes)}. "
-            f"Leave files "
-            "out with --exclude PATTERN, shorten them, or build them into locustfile.image"
+            "Leave files out with --exclude PATTERN, shorten them, or build them into locustfile.image"
         )
 
     def to_files(self, root: Path, inline: Path | None) -> Files:

@@ -28,8 +28,7 @@ def explain_none_affected(counts: HttpCounts, path: str | None = None) -> str:
     if counts.matched:
         return (
             f"{format_count(counts.matched, 'request')} matched, but none was drawn, "
-            f"or none got as far as the "
-            "fault's stage; raise `percent`, or let the fault last longer"
+            "or none got as far as the fault's stage; raise `percent`, or let the fault last longer"
         )
     if counts.seen:
         reason = f"none of the {format_count(counts.seen, 'request')} on {port} met `match` and `callers`"

@@ -326,6 +326,5 @@ class HttpFault(FaultResource):
         return Interruption(
             "RelayLost",
             f"the relay in {join_names(counts.lost)} or its agent ended, "
-            f"and new connections went straight to "
-            "the server",
+            "and new connections went straight to the server",
         )

@@ -194,8 +194,7 @@ def _make_unresolved_error(
     return Refusal(
         "NameNotFound",
         f"{host} does not resolve in {join_names(abbreviate_names([pod.ref.name for pod in pods]))}: "
-        f"write the name that the "
-        "program uses, or an address",
+        "write the name that the program uses, or an address",
     )
 
 
@@ -245,6 +244,5 @@ def _check_families(networks: Sequence[str], pods: Sequence[PodLocation]) -> Non
         raise Refusal(
             "NoCommonFamily",
             f"its hosts have only {host_families.pop()} addresses, and its pods only {pod_families.pop()} "
-            "ones: write the "
-            "addresses to which the pods send",
+            "ones: write the addresses to which the pods send",
         )

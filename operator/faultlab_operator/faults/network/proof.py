@@ -181,8 +181,7 @@ def _describe_unprobed(
         nearby = f" and {count_edges(control_edges):,} nearby" if active else ""
         skipped += (
             f"; of its {count_edges(fault_edges):,} edges{nearby}, the rest were not probed: "
-            f"the sample has an edge "
-            "of each kind to and from every pod that has one"
+            "the sample has an edge of each kind to and from every pod that has one"
         )
     return skipped
 
@@ -354,6 +353,6 @@ async def _prove_dns(
         True,
         (
             f"test lookups end in {expected} in {join_names(abbreviate_names(targets))}, "
-            f"and succeed in the other pods"
+            "and succeed in the other pods"
         ),
     )

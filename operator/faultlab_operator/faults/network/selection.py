@@ -54,8 +54,7 @@ def choose(fault: NetworkFault, scope: Scope, _others: tuple[NetworkFault, ...] 
         raise Refusal(
             "NoEdges",
             f"{join_names(status.targets)} is at both ends of the link: "
-            f"write another member for the other end, "
-            "or peers: clients",
+            "write another member for the other end, or peers: clients",
         )
     if len(edges) > MAX_LISTED:
         status.edges = []

@@ -164,7 +164,7 @@ def _check_restartable(pod: str, workload: Workload, manifest: Object) -> None:
         "NotRestartable",
         (
             f"{workload.display_name} {problem}, so a restart would not replace its pods: write action: "
-            f"delete or evict"
+            "delete or evict"
         ),
     )
 

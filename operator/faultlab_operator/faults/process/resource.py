@@ -57,7 +57,7 @@ class ProcessFaultSpec(TriggeredSpec):
         Rule(
             "!has(self.restartAfter) || self.action == 'kill' || "
             f"!self.restartAfter.matches('{get_cel_pattern()}') || duration(self.restartAfter) > "
-            f"duration('0s')",
+            "duration('0s')",
             "a pause must last: write a restartAfter of more than 0s, or leave it out",
         ),
         Rule(

@@ -47,7 +47,7 @@ class LabStream:
         if not back.isdecimal() or len(back) > 6 or int(back) * 1000 > RETENTION_MS:
             raise web.HTTPBadRequest(
                 text=(
-                    f"back is how many seconds ago to begin: "
+                    "back is how many seconds ago to begin: "
                     f"write a number from 0 to {RETENTION_MS // 1000}\n"
                 )
             )

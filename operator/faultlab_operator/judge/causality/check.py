@@ -49,8 +49,7 @@ class EventOrders:
             evidence = {
                 "why": f"By their vector clocks the first of these happened before the second. But the wall "
                 f"clock showed {format_clock_time(cause)} at the first and {format_clock_time(effect)} at "
-                f"the second, "
-                f"{format_duration(inversion.gap_ns)} earlier.",
+                f"the second, {format_duration(inversion.gap_ns)} earlier.",
                 "events": msgspec.to_builtins([cause.event, effect.event]),
             }
             gap = format_duration(inversion.gap_ns)

@@ -65,7 +65,7 @@ def describe_inversion(inversion: Inversion) -> str:
     cause, effect = inversion.cause.event.message, inversion.effect.event.message
     return (
         f'"{effect}" is stamped {format_duration(inversion.gap_ns)} earlier than "{cause}", '
-        f"which happened before it"
+        "which happened before it"
     )
 
 

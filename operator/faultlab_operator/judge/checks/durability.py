@@ -76,7 +76,7 @@ class DurabilityChecks:
             return record
         message += (
             f"; {_describe_missed_write(durability.overwritten_misses)}, "
-            f"which looks the same whether a copy lagged or lost it"
+            "which looks the same whether a copy lagged or lost it"
         )
         return replace(
             record,
@@ -100,8 +100,7 @@ class DurabilityChecks:
         if self.run.rival_leaders:
             return (
                 f"{join_names(self.run.rival_leaders)} each claimed to be the leader during the final "
-                f"reads, so "
-                "nobody can tell whose data will survive: set a longer settle"
+                "reads, so nobody can tell whose data will survive: set a longer settle"
             )
         if durability.undecided:
             return explain_rejected_reads(self.run.operations, self.run.client_notes) or durability.undecided
@@ -109,7 +108,7 @@ class DurabilityChecks:
         if durability.unread:
             return (
                 f"{format_count(durability.unread, 'acknowledged write')} cannot be judged: "
-                f"nobody read them later"
+                "nobody read them later"
             )
         if not durability.judged:
             return "no write was acknowledged on a key that can be judged"
@@ -126,8 +125,7 @@ class DurabilityChecks:
         if untested:
             return (
                 f"a loss could not have shown: no write from before {join_names(untested)} was read "
-                f"afterwards "
-                f"before another replaced it: {advice}"
+                f"afterwards before another replaced it: {advice}"
             )
         return ""
 
@@ -239,7 +237,7 @@ def _describe_divergence(record: CheckRecord, skipped: Mapping[str, Sequence[Ope
     subject = "It" if len(skipped) == 1 else "Each"
     message = (
         f"{damage.clause}: {_format_time_span(writes)}. {subject} has later writes, "
-        f"and has stopped catching up"
+        "and has stopped catching up"
     )
     evidence = {
         "operations": [serialize_operation(write) for write in writes[:MAX_SHOWN]],
@@ -282,8 +280,7 @@ def _describe_missed_write(covered: Sequence[OverwrittenMiss]) -> str:
     others = f" (likewise {format_count(len(covered) - 1, 'other')})" if len(covered) > 1 else ""
     return (
         f"a read of {read.key} at {format_history_time(read.start)} missed an acknowledged write that was "
-        f"overwritten "
-        f"before anybody saw it again{others}"
+        f"overwritten before anybody saw it again{others}"
     )
 
 

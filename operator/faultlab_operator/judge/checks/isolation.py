@@ -114,8 +114,7 @@ def _check_lost_updates(groups: Sequence[TransactionGroup]) -> CheckOutcome:
     message = (
         f"at {format_history_time(second.start)} two deposits both read a balance of "
         f"{format_dollars(len(_get_step_values(first, 'r')[0]) * ENTRY_DOLLARS)} in {first.key}, "
-        f"each wrote it back with "
-        f"{format_dollars(ENTRY_DOLLARS)} more, and both committed"
+        f"each wrote it back with {format_dollars(ENTRY_DOLLARS)} more, and both committed"
     )
     clause = f"{format_dollars(amount)} vanished when deposits overwrote each other"
     damage = Damage(amount, "dollars", clause, sample_onsets(deposit.start for deposit in lost))
@@ -166,8 +165,7 @@ def _check_write_skews(groups: Sequence[TransactionGroup]) -> CheckOutcome:
     first, second = shifts[0]
     message = (
         f"at {format_history_time(second.start)} Alice and Bob each read that the other was on call in "
-        f"{first.key}, "
-        "each went off call, and both committed"
+        f"{first.key}, each went off call, and both committed"
     )
     clause = "left without a doctor on call"
     starts_ns = (shift[1].start for shift in shifts)
@@ -201,8 +199,7 @@ def _check_long_forks(groups: Sequence[TransactionGroup]) -> CheckOutcome:
     first, second = (op for op in forks[0] if not op.is_write)
     message = (
         f"at {format_history_time(second.start)} a reader at {first.last_member} saw one commit without "
-        f"another, and a "
-        f"reader at {second.last_member} saw the other without the one"
+        f"another, and a reader at {second.last_member} saw the other without the one"
     )
     clause = "of snapshots disagreed on the order of two commits"
     damage = counted_damage(

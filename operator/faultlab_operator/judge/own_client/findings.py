@@ -58,6 +58,5 @@ def build_client_notes(run: RecordedRun) -> tuple[str, ...]:
         return ()
     return (
         f"{format_count(duplicates.total, 'value')} came more than once. Drivers resend by themselves, "
-        f"so that "
-        f"fails a run only if it expects {DUPLICATES}.",
+        f"so that fails a run only if it expects {DUPLICATES}.",
     )

@@ -71,10 +71,9 @@ def analyze_contents(
     if durability.excused > unknown - during_outages:
         undecided = (
             f"the queue lacks {format_count(durability.excused, 'acknowledged message')}, "
-            f"and nobody can tell "
+            "and nobody can tell "
             f"whether the {format_count(during_outages, 'dequeue')} that raised an error during an outage "
-            f"took "
-            "any: let the client's `open` connect, or `failed` recognise a refused connection"
+            "took any: let the client's `open` connect, or `failed` recognise a refused connection"
         )
         durability = durability._replace(undecided=undecided)
     return StoreContents(durability, len(delivered_ns), violations, refuted)

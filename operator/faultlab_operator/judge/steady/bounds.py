@@ -166,7 +166,7 @@ class Bounds:
             return ""
         return (
             f"for {format_duration(length_ns)} of {format_duration(whole_ns)} requests failed and none "
-            f"succeeded"
+            "succeeded"
         )
 
 
@@ -221,8 +221,7 @@ def describe_too_few_requests(count: int, needed: int, period: str) -> str:
     longer = {"before": "warmUp.duration", "warmUp": "warmUp.duration", "after": "settle", "settle": "settle"}
     return (
         f"only {format_count(count, 'request')} could be measured {describe_period(period)}, "
-        f"and {needed:,} are needed: "
-        f"use more users, or a longer {longer.get(period, 'fault')}"
+        f"and {needed:,} are needed: use more users, or a longer {longer.get(period, 'fault')}"
     )
 
 
@@ -231,7 +230,7 @@ def _describe_unlisted(tally: Tally) -> str:
     if not tally.unlisted:
         return ""
     return (
-        f"; not counted, because `failures` does not list them: "
+        "; not counted, because `failures` does not list them: "
         f"{format_count(tally.unlisted.total(), 'request')} "
         f"with {describe_problems(tally.unlisted)}"
     )

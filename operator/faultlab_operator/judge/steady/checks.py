@@ -229,7 +229,7 @@ def _check_recovered(state: SteadyState, name: str, entry: ExpectEntry) -> Check
             f"the service was well for the last {format_duration(last.healthy_ns)} and "
             f"{format_count(last.requests_since, 'request')}; "
             f"{format_duration(MIN_HEALTHY_NS)} and {MIN_REQUESTS} are needed: use a longer settle, "
-            f"or more users"
+            "or more users"
         )
     for recovery in state.recoveries:
         if recovery.symptom and not recovery.is_confirmed:

@@ -148,7 +148,7 @@ class ServiceNarrator:
             return f"T{recovery.describe()[1:]}."
         return (
             f"The service looked normal {format_duration(recovery.after_ns)} after the fault ended; "
-            f"until then "
+            "until then "
             f"{recovery.symptom}. The time that followed is too short to tell whether it had recovered."
         )
 

@@ -51,8 +51,7 @@ def describe_missed_shutdown(record: RunRecord, requests: RequestClassifier, per
             if near < MIN_REQUESTS_NEAR:
                 return (
                     f"the load made only {format_count(near, 'request')} within {format_duration(NEAR_NS)} "
-                    f"of when "
-                    f"{stage}, and {MIN_REQUESTS_NEAR} are needed: use more users"
+                    f"of when {stage}, and {MIN_REQUESTS_NEAR} are needed: use more users"
                 )
         if not is_measured(record, name) and (
             spared := _describe_too_few_users(record, replacement, len(users))
@@ -82,7 +81,6 @@ def _describe_too_few_users(record: RunRecord, replacement: Replacement, users: 
             return (
                 f"{format_count(users, 'user')} with open connections may all have missed the "
                 f"{format_count(removed, 'removed pod')} among the {replicas[workload]} of {workload}: "
-                f"use at "
-                "least as many users as it has pods"
+                "use at least as many users as it has pods"
             )
     return ""

@@ -41,7 +41,7 @@ class Stall(NamedTuple):
         requests = f"requests for {self.endpoint}" if self.endpoint else "requests"
         return (
             f"for {format_duration(self.length_ns)} of {format_duration(period_ns)} {requests} hung and "
-            f"none succeeded"
+            "none succeeded"
         )
 
 

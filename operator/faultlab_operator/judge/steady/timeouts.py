@@ -136,7 +136,7 @@ class LateResponses:
         text += f"write `endpointTimeouts: [{', '.join(entries)}]` in the scenario"
         if not all(late.longest.timeout.entry for late in slowest):
             text += (
-                f", or raise the timeout of all requests with `--set "
+                ", or raise the timeout of all requests with `--set "
                 f"requestTimeout={slowest[0].suggested_timeout_s}s`"
             )
         if unused := self._requests.find_unused_timeouts():
@@ -172,8 +172,7 @@ def advise_on_slow_endpoints(tally: Tally, limit_ns: float) -> str:
         return ""
     return (
         f"only {join_names(sorted(paths)[:MAX_NAMED])} took longer, within a timeout of its own: "
-        f"give the bound "
-        "an `endpoint` to leave that out"
+        "give the bound an `endpoint` to leave that out"
     )
 
 

@@ -119,8 +119,7 @@ class LeadershipNarrator:
                 yield Sentence(
                     last_ns,
                     f"Within {format_duration(last_ns - healed_ns)} of the fault's end, "
-                    f"{join_names(sorted(learned))} "
-                    f"learned that {leader.leader} was the {self.title}.",
+                    f"{join_names(sorted(learned))} learned that {leader.leader} was the {self.title}.",
                 )
 
     @property

@@ -139,15 +139,14 @@ def find_external_pods(
             TERMINATING,
             (
                 f"all pods with the labels {format_selector(selector)} are terminating, "
-                f"and none has replaced them yet"
+                "and none has replaced them yet"
             ),
         )
     if not selected:
         raise Unsuitable(
             NOTHING_SELECTED,
             f"no pod in namespace {name} has the labels {format_selector(selector)}: "
-            f"write those in spec.selector "
-            f"that `kubectl -n {name} get pods --show-labels` shows",
+            f"write those in spec.selector that `kubectl -n {name} get pods --show-labels` shows",
         )
     for pod in selected:
         _check_pod_allowed(pod)

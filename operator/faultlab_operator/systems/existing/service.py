@@ -69,8 +69,7 @@ async def check_service(
         raise Unsuitable(
             "ExternalService",
             f"Service {reference.name} is another name for {spec.get('externalName')}, "
-            f"and the lab sends load "
-            "only to pods: write the Service of your pods in spec.service.name",
+            "and the lab sends load only to pods: write the Service of your pods in spec.service.name",
         )
     port = _find_service_port(spec, reference)
     # Without a selector, somebody else writes the endpoints, and the load shows whether they answer.

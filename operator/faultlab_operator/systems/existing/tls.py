@@ -46,8 +46,7 @@ def make_untrusted_error(at: str, reason: str) -> Unsuitable:
     return Unsuitable(
         "CertificateUntrusted",
         f"{at} has a certificate that fails verification ({reason}): it must be unexpired, "
-        f"and signed by the CA "
-        "in spec.tls.caSecret",
+        "and signed by the CA in spec.tls.caSecret",
     )
 
 

@@ -67,8 +67,7 @@ def check_reads_never_go_back(run: SystemRun) -> CheckOutcome:
     clause = f"{format_count(len(pairs), 'read')} went back to an older value"
     message = (
         f"{clause}; at {format_history_time(first.start)} {first.last_member} returned {first.result!r} for "
-        f"{first.key}, "
-        f"and afterwards {second.last_member} the older {second.result!r}"
+        f"{first.key}, and afterwards {second.last_member} the older {second.result!r}"
     )
     damage = Damage(len(pairs), "count", clause, tuple(read.start for _, read in pairs))
     return CheckOutcome(checked, Violation(message, pairs[0], damage), figures)
@@ -115,8 +114,7 @@ def check_deletes_kept(run: SystemRun) -> CheckOutcome:
     clause = f"{format_count(len(undone), 'deleted key')} came back"
     message = (
         f"{clause}; {read.key} was deleted at {format_history_time(delete.start)}, "
-        f"and at {format_history_time(read.start)} "
-        f"{read.last_member} returned its old value {read.result!r}"
+        f"and at {format_history_time(read.start)} {read.last_member} returned its old value {read.result!r}"
     )
     damage = Damage(len(undone), "count", clause, tuple(sorted(undone.values())))
     return CheckOutcome(checked, Violation(message, pairs[0], damage), figures)

@@ -83,8 +83,7 @@ def _explain_expired_tombstones(run: SystemRun, spec: QuorumStoreSpec) -> Iterat
     if any(read.start - delete.start > remembered_ns for delete, read in pairs):
         yield (
             f"Members forget a delete after {format_duration(remembered_ns)}. "
-            f"The old value on a copy that missed "
-            "it then looks like a write that the others lack."
+            "The old value on a copy that missed it then looks like a write that the others lack."
         )
 
 

@@ -74,8 +74,7 @@ def check_mutual_exclusion(events: Sequence[RunEvent]) -> CheckOutcome:
     onsets_ns = sorted(event.time_ns for event in offending if event.time_ns is not None)
     message = (
         f"{lock} had two holders at once, {format_times(len(overlap_starts))}; first: "
-        f"{first.entered} entered while "
-        f"{first.inside} was inside with a valid lease"
+        f"{first.entered} entered while {first.inside} was inside with a valid lease"
     )
     damage = Damage(len(overlap_starts), "count", clause, tuple(onsets_ns))
     return CheckOutcome(checked, Violation(message, offending, damage), tuple(figures))
@@ -117,8 +116,7 @@ def check_stale_writes_refused(events: Sequence[RunEvent]) -> CheckOutcome:
     first, evidence = accepted[0][1], index_evidence(events)
     message = (
         f"{lock} let an earlier holder write after a later one had entered, {format_times(len(accepted))}; "
-        f"first: "
-        f"{first.writer} wrote after {first.latest} had entered"
+        f"first: {first.writer} wrote after {first.latest} had entered"
     )
     onsets_ns: list[int] = []
     for event, write in accepted:

@@ -201,7 +201,7 @@ def measure_losses_noticed_late(run: SystemRun) -> Measurement:
     by_lock = ", ".join(f"{lock} {losses}" for lock, losses in late.items())
     clause = (
         f"{format_count(count, 'client')} of {join_names(list(late))} noticed a lost lock only after "
-        f"another had got it"
+        "another had got it"
     )
     return Measurement(
         float(count),

@@ -36,8 +36,7 @@ def add_forged_reads(run: SystemRun, section: ReportSection) -> ReportSection:
         return section
     headline = (
         f"After the lie had ended, {join_names(sorted(forged))} still answered reads with values that no "
-        f"client "
-        "wrote."
+        "client wrote."
     )
     explanation = (
         "Raft compares entries only by index and term, so it neither notices nor repairs a forged one. "

@@ -70,7 +70,7 @@ class Partitioning(Model):
             "self.type == oldSelf.type && "
             f"{_cel_is_unchanged('hashFunction', repr(DEFAULT_HASH_FUNCTION))} && "
             f"{_cel_is_unchanged('virtualNodes', str(DEFAULT_VIRTUAL_NODES))} && self.splitPoints == "
-            f"oldSelf.splitPoints",
+            "oldSelf.splitPoints",
             "partitioning cannot be changed, hashFunction included: it determines where keys are stored. "
             "Delete this ShardedStore and create it again, or make another one and copy the keys",
             transition=True,

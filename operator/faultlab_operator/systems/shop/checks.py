@@ -100,7 +100,7 @@ def _check_progress_known(run: SystemRun) -> CheckOutcome:
     read, order, delay_ns = worst
     text = (
         f"{strip_load_prefix(order)} was still shown as pending {format_duration(delay_ns)} after its "
-        f"stock had been reserved"
+        "stock had been reserved"
     )
     return _make_violation(len(shop.reads), text, [read], cost)
 
@@ -128,7 +128,7 @@ def _check_own_orders_seen(run: SystemRun) -> CheckOutcome:
     after = format_duration(read.start - (placed.end or 0))
     text = (
         f"{after} after {strip_load_prefix(placed.value['order'])} was accepted, "
-        f"its customer's read did not show it"
+        "its customer's read did not show it"
     )
     return _make_violation(count, text, [placed, read], cost)
 

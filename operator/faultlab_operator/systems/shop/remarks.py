@@ -155,8 +155,7 @@ def _explain_read_models(shop: ShopRun) -> Iterator[Remark]:
         cancelled = next((order for order in shop.orders if shop.get_state(order) == "cancelled"), None)
         text = (
             f"{join_names(sorted({report.member for report in fixed}))} had a bug that ignored "
-            f"cancellations. "
-            "After the fix, each new projector read the whole log again from its start."
+            "cancellations. After the fix, each new projector read the whole log again from its start."
         )
         yield Remark(text, cancelled)
     pairs = list(observations.pair_replayed_checkpoints(shop))
@@ -201,7 +200,7 @@ def _explain_recoveries(shop: ShopRun) -> Iterator[Remark]:
         order, action = late.facts.order, late.facts.action
         text = (
             f"The compensation of {strip_load_prefix(order)} overtook its step, "
-            f"and left a note in the database"
+            "and left a note in the database"
         )
         yield Remark(
             f"{text}. When {late.member} came to {action}, it found the note and did nothing.", order
@@ -216,13 +215,13 @@ def _explain_recoveries(shop: ShopRun) -> Iterator[Remark]:
         repeated = [duplicate.facts.order for duplicate in duplicates if duplicate.facts.order in orders]
         text = (
             f"The orchestrator found {format_count(len(orders), 'unfinished order')} in its log, "
-            f"and sent the last"
+            "and sent the last"
         )
         yield Remark(f"{text} command of each again.", repeated[-1] if repeated else min(orders))
     if duplicates:
         text = (
             f"Inboxes recognized {format_count(len(duplicates), 'repeated message')}, "
-            f"so no step happened twice."
+            "so no step happened twice."
         )
         yield Remark(text, duplicates[-1].facts.order)
 
@@ -239,7 +238,7 @@ def _describe_latencies(shop: ShopRun) -> Iterator[Remark]:
         else:
             text = (
                 f"{when} a customer waited {format_duration(speed.answer_ns)} (the median), "
-                f"because her answer"
+                "because her answer"
             )
             yield Remark(f"{text} comes only once the whole order is done.")
 

@@ -131,8 +131,7 @@ def describe_late_row(row: LateRow) -> str:
     """Returns a sentence on an outbox row sent after later rows, and why the relay still found it."""
     return (
         f"Outbox row {row.number:,} ({strip_load_prefix(row.order)}) was still unsent after row "
-        f"{row.after:,} had been "
-        "sent; the relay found it because it asks for all unsent rows."
+        f"{row.after:,} had been sent; the relay found it because it asks for all unsent rows."
     )
 
 
@@ -180,7 +179,7 @@ def _narrate_projection_changes(shop: ShopRun) -> Iterator[Sentence]:
     for old, new in find_projection_changes(shop):
         text = (
             f"{old.member} had applied at least {format_count(old.facts.position, 'event')} with the "
-            f"projection "
+            "projection "
             f"{old.facts.projection}. Its replacement read the log again from the start, with the projection "
             f"{new.facts.projection}."
         )

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import Any
 
-from faultlab.runtime import moments
+from faultlab.runtime import failpoints
 from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.contract.wire import Injection, InjectionState, PodRef
 from faultlab_chaos.errors import ContainerNotFound
@@ -60,9 +60,9 @@ class Program:
         return ast.literal_eval(self.process.stdout.readline().decode())
 
     def import_failpoints(self) -> None:
-        packages = str(Path(moments.__file__).parents[2])  # The program runs without `site`.
+        packages = str(Path(failpoints.__file__).parents[2])  # The program runs without `site`.
         self(f"__import__('sys').path.append({packages!r})")
-        self(f"exec(open({moments.__file__!r}).read())")
+        self(f"exec(open({failpoints.__file__!r}).read())")
 
     def crash(self) -> None:
         self.process.kill()

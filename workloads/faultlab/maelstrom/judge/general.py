@@ -83,14 +83,14 @@ def check_answers(record: Record, rpcs: Sequence[Rpc]) -> Finding:
             return record.explain_failure(ANSWERS.failed(sentence, blamed[0]))
         doubt = (
             f"no {rpc.type} succeeded in {format_count(len(attempts), 'attempt')}: "
-            f"raise --time-limit or --rate"
+            "raise --time-limit or --rate"
         )
     for node in record.options.nodes:
         unanswered = _find_trailing_unanswered(record, node)
         if unanswered and unanswered[-1].start >= record.final_ns:
             sentence = (
                 f"{node} answered nothing from {format_seconds(unanswered[0].start)} on, "
-                f"even with no fault active"
+                "even with no fault active"
             )
             return record.explain_failure(ANSWERS.failed(sentence, unanswered[0]))
     if doubt:
@@ -125,8 +125,7 @@ def _pass_answers(record: Record, rpcs: Sequence[Rpc]) -> Finding:
         return finding
     remark = (
         f"Clients had to wait for replies, and sent only {record.operation_count:,} of about {offered:,} "
-        f"operations, "
-        "so a race had fewer chances."
+        "operations, so a race had fewer chances."
     )
     return finding._replace(remarks=[remark])
 

@@ -121,7 +121,7 @@ class Network:
             raise NodeError(
                 node,
                 f"{node} sent `{excerpt(body, 60)}` to {format_value(dest)}, who does not exist: "
-                f"dest must be "
+                "dest must be "
                 f"one of the node_ids, the src of a request, or a service ({', '.join(SERVICES)})",
             )
         self.send(node, src, dest, body)
@@ -285,6 +285,6 @@ class Network:
         return NodeError(
             latest.origin,
             f"{symptom}, such as `{excerpt(latest.body, 60)}` from {latest.origin} to {latest.dest}: "
-            f"look for a "
+            "look for a "
             "loop, as when a node forwards what it already has, answers an answer, or retries at once",
         )

@@ -108,8 +108,7 @@ def judge(record: Record) -> Finding:
     if old:
         remarks.append(
             f"During the load, {format_count(old, 'listed offset')} missed an acknowledged commit: "
-            f"a consumer "
-            "that takes over then handles messages again."
+            "a consumer that takes over then handles messages again."
         )
     final = _check_final_listings(record, commits)
     return final._replace(remarks=[*final.remarks, *remarks])

@@ -51,8 +51,7 @@ class LostUpdate(NamedTuple):
             f"{' (a stale answer)' * bool(read.reply.note)} and added {self.add.value}, but the key had "
             f"become {replaced.value:,} by {replaced.request.origin}'s write. "
             f"At {format_seconds(write.reply.sent_ns, 2)} {node} wrote {write.value:,}, "
-            f"which leaves that change "
-            "out. Use cas in place of write, and read again if it fails."
+            "which leaves that change out. Use cas in place of write, and read again if it fails."
         )
 
     def messages(self, record: Record) -> list[Message]:

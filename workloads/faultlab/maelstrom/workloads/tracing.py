@@ -120,7 +120,7 @@ class ValueTrace:
         verb_phrase, when_ns, messages = (since_restart or signs)[0]
         story = (
             f"{node} {verb_phrase} the value {self._value} at {format_seconds(when_ns)}, "
-            f"but its final read lacks it"
+            "but its final read lacks it"
         )
         if killed_ns is not None and not since_restart:
             story += f": it was killed at {format_seconds(killed_ns)}"

@@ -19,10 +19,10 @@ from faultlab.contract.web_ui import REPLICA_FIELDS, REPLICA_STATE
 from ..clock import SystemClock
 from ..disk import DiskThread
 from ..errors import ConfigError
+from ..failpoints import moment
 from ..files import RealFiles
 from ..lies import LieSwitch
 from ..logical_clocks import start_clocks
-from ..moments import moment
 from ..peers.key import read_key
 from ..peers.link import LinkTimes
 from ..peers.transport import PeerTransport

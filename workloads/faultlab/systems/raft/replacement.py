@@ -170,7 +170,7 @@ class _AdminClient:
         strangers = ", ".join(sorted(self._non_members))
         raise NotReplaced(
             f"waited {_DEADLINE_S:.0f} s for {waiting_for} of {self._config.cluster!r}; "
-            f"a majority of the other"
+            "a majority of the other"
             f" members ({', '.join(peer.name for peer in self._others)}) has to run"
             + (f", and what answers at {strangers} is not a member's adminPort" if strangers else "")
         )

@@ -45,8 +45,7 @@ EXPIRED = error_line(
 )
 STALE = error_line(
     f"SESSIONSTALE the number is below the {MAX_CACHED_REPLIES} latest of its session that are kept; "
-    f"it was not "
-    "applied now, and may have been before; use increasing numbers"
+    "it was not applied now, and may have been before; use increasing numbers"
 )
 
 

@@ -15,7 +15,7 @@ from functools import partial
 
 from faultlab.contract.member import RaftConfig
 from faultlab.runtime.errors import ProtocolError
-from faultlab.runtime.moments import moment
+from faultlab.runtime.failpoints import moment
 from faultlab.runtime.resp.handler import Kind, Slot
 from faultlab.systems.raft.core.configuration import NodeId, name_of
 from faultlab.systems.raft.core.messages import (

@@ -64,7 +64,7 @@ class VersionGate:
         ]
         if silent:
             return error_line(
-                f"BUSY this command needs a version that not every member is known to run; "
+                "BUSY this command needs a version that not every member is known to run; "
                 f"{_format_names(silent)} "
                 f"{pluralize(len(silent), 'was', 'were')} not reachable recently; nothing happened, try "
                 "again later"

@@ -102,7 +102,7 @@ def _propose_reverts(
             shift = _shift_to_leader(snapshot, snapshot.find_shard(rule.key), writes)
             explanation = (
                 f"{formatting.format_key(rule.key)} is written {writes:.0f} times a second: "
-                f"it is one counter again"
+                "it is one counter again"
             )
             yield Revert(SetRule(replace(rule, written=False)), shift, explanation)
     for shard, placement in snapshot.map.shards.items():

@@ -119,7 +119,7 @@ def _choose_split_points(given: Sequence[str], shards: int, sample: Iterable[byt
     if points != in_order:
         suggestion = ", ".join(f'"{point.decode()}"' for point in in_order)
         raise PlacementError(
-            f"splitPoints: shards would overlap or own nothing; write each point once, in order:"
+            "splitPoints: shards would overlap or own nothing; write each point once, in order:"
             f" [{suggestion}]"
         )
     if len(points) >= shards:

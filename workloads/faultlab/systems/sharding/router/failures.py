@@ -25,7 +25,7 @@ def format_read_failure(failures: Sequence[Failure], shard_count: int) -> str:
     """Returns the error reply for a read that was sent to `shard_count` shards."""
     return error_line(
         f"{_get_error_code(failures[0])} {_list_failures(failures, shard_count)}; "
-        f"a partial result would mislead, try again"
+        "a partial result would mislead, try again"
     )
 
 

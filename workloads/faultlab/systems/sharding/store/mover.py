@@ -12,7 +12,7 @@ from typing import NamedTuple, TypeAlias
 
 import msgspec
 
-from faultlab.runtime.moments import moment
+from faultlab.runtime.failpoints import moment
 from faultlab.runtime.peers.frames import MAX_FRAME_BYTES
 from faultlab.runtime.resp.encoder import Result
 

@@ -84,7 +84,7 @@ class Relay:
             order = envelopes[0].order.id
             text = (
                 f"published row {number} ({strip_load_prefix(order)}) after row {last_sent}: "
-                f"it was committed later"
+                "it was committed later"
             )
             self._member.report("CommittedLate", text, LateRow(order, number, last_sent), "detail")
         return len(rows)

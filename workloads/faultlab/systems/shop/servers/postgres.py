@@ -9,7 +9,7 @@ import psycopg
 from psycopg import errors, sql
 
 from faultlab.contract.group import GroupMember
-from faultlab.runtime.moments import moment
+from faultlab.runtime.failpoints import moment
 
 from .commands import (
     LOCK_TIMEOUT_MS,

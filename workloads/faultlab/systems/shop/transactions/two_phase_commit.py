@@ -206,7 +206,7 @@ class Participant:
         if self._polls.pop(name, 0) >= _IN_DOUBT_POLLS:
             text = (
                 f"{'commits' if commit else 'aborts'} {strip_load_prefix(parse_order_id(name))}, "
-                f"and releases its locks"
+                "and releases its locks"
             )
             self._member.report("DoubtResolved", text, Resolution(parse_order_id(name), commit))
         if commit:

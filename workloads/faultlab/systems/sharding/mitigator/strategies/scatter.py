@@ -41,11 +41,9 @@ def propose_scatter(spot: HotSpot, snapshot: LoadSnapshot, _settings: Mitigation
         shift=snapshot.shift_to_all(spot.node, new_key_writes),
         cost=SCATTER_COST,
         reason=f"{formatting.format_share(new_key_writes / snapshot.measured[spot.node])} of it is new keys "
-        f"at "
-        f"the end of"
+        "at the end of"
         f" {formatting.format_shard(spot.shard)}, so from {formatting.format_key(first_key)} on they get "
-        f"one of "
-        f"{MAX_PARTS}"
+        f"one of {MAX_PARTS}"
         " hash prefixes",
         effect_delay_s=RULE_PROPAGATION_S,
     )

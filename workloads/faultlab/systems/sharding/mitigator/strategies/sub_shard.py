@@ -49,6 +49,6 @@ def propose_sub_shards(spot: HotSpot, snapshot: LoadSnapshot, settings: Mitigati
         shift=shift,
         cost=SUB_SHARD_COST,
         reason=f"{formatting.format_share(hot.writes / snapshot.measured[spot.node])} of it is writes to the "
-        f"counter"
+        "counter"
         f" {formatting.format_key(hot.key)}, so it is split into {parts} sub-counters, which a read adds up",
     )
