@@ -81,7 +81,7 @@ def _start_at(port: int, persist: bool) -> world.WorldInfo:
         get_home(),
         build_initial_objects(),
         build_static_pods(f"http://127.0.0.1:{port}"),
-        world.make_default_table("faultlab/faultlab:*", INSTALLER),
+        world.default_table("faultlab/faultlab:*", INSTALLER),
         persist=persist,
         pages_port=port,
         ip_families=read_ip_families(),

@@ -11,6 +11,7 @@ import dataclasses
 import enum
 import inspect
 import json
+import pkgutil
 import re
 from importlib import import_module
 from pathlib import Path
@@ -25,8 +26,17 @@ PUBLIC_PACKAGES = (
     "faultlab.client",
     "faultlab.history",
     "faultlab.locks",
+    "faultlab_embedded.world",
     "faultlab_operator.api",
 )
+FIXTURE_CLASSES = (
+    "faultlab_pytest.cluster.Cluster",
+    "faultlab_pytest.lab.Lab",
+    "faultlab_pytest.process.Process",
+    "faultlab_pytest.result.Result",
+    "faultlab_pytest.world.KubernetesWorld",
+)
+"""What the pytest plugin's fixtures return."""
 PROGRAMS = ("locustfile.py", "vdso_reader.py")
 """Modules that define a class, but start to work when they are imported."""
 ROUTE_CALL = re.compile(r"(?:web\.|\.add_|\bapp\.)(get|post|put|delete)$")
@@ -139,6 +149,10 @@ def collect_exports():
         module = import_module(package)
         for name in module.__all__:
             found[f"export {package}.{name}"] = list_members(getattr(module, name))
+    for path in FIXTURE_CLASSES:
+        # Users do not construct these classes, so their constructors may change.
+        members = list_members(pkgutil.resolve_name(path))
+        found[f"export {path}"] = [member for member in members if not member.startswith("__init__")]
     return found
 
 

@@ -67,6 +67,7 @@ def test_the_imports_of_the_released_guides_still_work():
         ("faultlab.contract.lesson", "faultlab.contract.summary"),
         ("faultlab.contract.observatory.drawing", "faultlab.contract.web_ui.drawing"),
         ("faultlab.load.dialects.contract", "faultlab.load.drivers.contract"),
+        ("faultlab.runtime.moments", "faultlab.runtime.failpoints"),
         ("faultlab_operator.handlers.group", "faultlab_operator.children.group_reconciler"),
         ("faultlab_operator.systems.quorum_store.resource", "faultlab_operator.systems.leaderless.resource"),
     ],

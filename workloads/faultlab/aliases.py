@@ -30,6 +30,7 @@ MOVED_MODULES: Final = {
     "faultlab.multileader": "faultlab.systems.multileader",
     "faultlab.paxos": "faultlab.systems.paxos",
     "faultlab.raft": "faultlab.systems.raft",
+    "faultlab.runtime.moments": "faultlab.runtime.failpoints",
     "faultlab.sharding": "faultlab.systems.sharding",
     "faultlab.shop": "faultlab.systems.shop",
     "faultlab_operator.api.base": "faultlab_operator.resources.base",

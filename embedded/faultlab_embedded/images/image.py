@@ -60,7 +60,7 @@ class Image:
         }
         return cls(**restored)
 
-    def build_argv(self, command: Sequence[str], args: Sequence[str]) -> list[str]:
+    def argv(self, command: Sequence[str], args: Sequence[str]) -> list[str]:
         """Returns a container's command line. Raises ValueError if nothing names a program."""
         if command:
             argv = [*command, *args]
@@ -72,7 +72,7 @@ class Image:
             argv = [*self.entrypoint, *self.command, *args]
         else:
             raise ValueError(f"image {self.pattern!r} has no default command; set `command` in the container")
-        return [self.resolve_program(argv[0]), *argv[1:], *self._get_appended_options(argv)]
+        return [self.local_program(argv[0]), *argv[1:], *self._get_appended_options(argv)]
 
     def _get_appended_options(self, argv: Sequence[str]) -> tuple[str, ...]:
         """Returns the options to append to a command line that runs the image's default program.
@@ -84,7 +84,7 @@ class Image:
             return ()
         return self.appended
 
-    def resolve_program(self, program: str) -> str:
+    def local_program(self, program: str) -> str:
         """Maps a path in the real image (`/usr/local/bin/etcd`) to this image's program of that name.
 
         This holds even if the machine has another version at that path.

@@ -495,7 +495,7 @@ class ContainerRunner:
         if self._image is None:
             raise StartFailed("the container is not running")
         return ExecSpec(
-            argv=[*map(self._image.resolve_program, command[:1]), *command[1:]],
+            argv=[*map(self._image.local_program, command[:1]), *command[1:]],
             env={**self._env, **(extra_env or {})},
             cwd=self._container.get("workingDir") or self._image.working_dir,
             no_new_privileges=security.get("allowPrivilegeEscalation") is False,

@@ -54,7 +54,7 @@ class ImageTable:
         return cls(tuple(map(Image.from_json, entries)))
 
 
-def make_default_table(project: str, installer: Sequence[str] = ()) -> ImageTable:
+def default_table(project: str, installer: Sequence[str] = ()) -> ImageTable:
     """Maps the pattern `project` to this Python environment; other images are pulled on first use."""
     image = replace(make_environment_image(project), installer=tuple(installer), probed_eagerly=True)
     return ImageTable((image,), ImageSettings.from_environment())

@@ -66,7 +66,7 @@ def prepare_launch(
     env = build_container_environment(
         pod, container, _build_base_env(context, pod, image), pod_context.lookup
     )
-    argv = image.build_argv(
+    argv = image.argv(
         [expand(word, env) for word in container.get("command") or ()],
         [expand(word, env) for word in container.get("args") or ()],
     )

@@ -1,7 +1,7 @@
 """The lifecycle of an embedded world: `up`, `hold`, `status`, `down`. Imports only what these need."""
 
 from faultlab_embedded.images.image import Image
-from faultlab_embedded.node.images import ImageTable, make_default_table
+from faultlab_embedded.node.images import ImageTable, default_table
 from faultlab_embedded.world.errors import (
     NamespacesForbidden,
     NotLinux,
@@ -27,9 +27,9 @@ __all__ = [
     "StopFailed",
     "WorldError",
     "WorldInfo",
+    "default_table",
     "down",
     "hold",
-    "make_default_table",
     "status",
     "up",
 ]

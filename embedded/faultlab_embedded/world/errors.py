@@ -20,10 +20,8 @@ class NotLinux(WorldError):
 class NamespacesForbidden(WorldError):
     """This machine does not allow this user to create the namespaces."""
 
-    def __init__(self, reason: str) -> None:
-        super().__init__(
-            f"this machine refuses the namespaces that the embedded world consists of ({reason})"
-        )
+    def __init__(self, what: str) -> None:
+        super().__init__(f"this machine refuses the namespaces that the embedded world consists of ({what})")
 
 
 class StartFailed(WorldError):

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 import yaml
 
-from faultlab_embedded.world import WorldInfo, down, make_default_table, up
+from faultlab_embedded.world import WorldInfo, default_table, down, up
 
 from tests.support.platforms import require_namespaces
 from tests.support.polling import wait_until
@@ -104,7 +104,7 @@ class Api:
 def start(home: Path, **options: Any) -> Api:
     """A world in `home`; skips where the machine forbids namespaces."""
     require_namespaces()
-    return Api(up(home, **{"images": make_default_table("faultlab/faultlab:*"), **options}))
+    return Api(up(home, **{"images": default_table("faultlab/faultlab:*"), **options}))
 
 
 @pytest.fixture(scope="module")

@@ -170,25 +170,25 @@ def test_images_match_with_and_without_registry_and_tag() -> None:
 
 def test_image_command_serves_only_where_the_container_has_none() -> None:
     image = Image("redis:*", (), command=("redis-server",))
-    assert image.build_argv([], []) == ["redis-server"]
-    assert image.build_argv([], ["--port", "1"]) == ["redis-server", "--port", "1"]
-    assert image.build_argv([], ["redis-cli", "ping"]) == ["redis-cli", "ping"]
-    assert image.build_argv(["sh"], ["-c"]) == ["sh", "-c"]
+    assert image.argv([], []) == ["redis-server"]
+    assert image.argv([], ["--port", "1"]) == ["redis-server", "--port", "1"]
+    assert image.argv([], ["redis-cli", "ping"]) == ["redis-cli", "ping"]
+    assert image.argv(["sh"], ["-c"]) == ["sh", "-c"]
     with pytest.raises(ValueError, match="no default command"):
-        Image("x", ()).build_argv([], ["--flag"])
+        Image("x", ()).argv([], ["--flag"])
 
 
 def test_what_the_real_image_builds_in_is_appended_unless_the_container_says_otherwise() -> None:
     image = Image("redis:*", (), command=("redis-server",), appended=("--protected-mode", "no"))
-    assert image.build_argv([], []) == ["redis-server", "--protected-mode", "no"]
-    assert image.build_argv(["redis-server", "/c/my.conf"], [])[1:] == [
+    assert image.argv([], []) == ["redis-server", "--protected-mode", "no"]
+    assert image.argv(["redis-server", "/c/my.conf"], [])[1:] == [
         "/c/my.conf",
         "--protected-mode",
         "no",
     ]
-    assert image.build_argv([], ["/c/my.conf"])[:2] == ["redis-server", "/c/my.conf"]
+    assert image.argv([], ["/c/my.conf"])[:2] == ["redis-server", "/c/my.conf"]
     for asked in (["redis-server", "--protected-mode", "yes"], ["redis-server", "--version"], ["redis-cli"]):
-        assert image.build_argv(asked, []) == asked
+        assert image.argv(asked, []) == asked
     assert ImageTable.from_json(ImageTable((image,)).to_json()).images == (image,)
 
 

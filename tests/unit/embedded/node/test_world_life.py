@@ -26,9 +26,9 @@ from faultlab_embedded.world import (
     NotRunning,
     StartFailed,
     WorldInfo,
+    default_table,
     down,
     hold,
-    make_default_table,
     status,
     up,
 )
@@ -370,7 +370,7 @@ def test_two_ups_at_once_are_one_world(home: Path, start_world: Start) -> None:
     start_world(home.with_name("probe"))  # skips where namespaces are forbidden
     down(home.with_name("probe"), purge=True)
     infos: list[WorldInfo] = []
-    table = make_default_table("faultlab/faultlab:*")
+    table = default_table("faultlab/faultlab:*")
     threads = [threading.Thread(target=lambda: infos.append(up(home, images=table))) for _ in range(2)]
     for thread in threads:
         thread.start()
