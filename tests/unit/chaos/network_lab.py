@@ -47,7 +47,7 @@ class NetworkLab:
     async def fetch_active_injections(self, _node: str) -> wire.InjectionsStatus:
         return wire.InjectionsStatus(tuple(await self.node.active()))
 
-    states = Agents.fetch_states
+    fetch_states = Agents.fetch_states
 
     @property
     def scope(self) -> Scope:

@@ -503,5 +503,5 @@ def test_settings_are_merged_as_locust_does_and_the_labs_stay_here(monkeypatch: 
         "settings": {"exclude-tags": "destructive", "tags": '["b", "c"]', "shop": "b", "colour": "blue"},
         "env": {"LOCUST_USER_CLASSES": "Buyer"},
     }
-    assert_mentions(sent.output, "aside: master, host", "Service", "run-time")
+    assert_mentions(sent.output, "ignores", "master, host", "Service", "run-time")
     assert "Not sent: LOCUST_PASSWORD" in sent.output

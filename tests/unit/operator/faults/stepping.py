@@ -29,7 +29,7 @@ class ProcessAgents(FakeAgents):
     marked: dict[str, int] = field(default_factory=dict)
     """Pod -> when it reached its mark, in Unix nanoseconds."""
 
-    states = Agents.fetch_states
+    fetch_states = Agents.fetch_states
 
     async def put(self, node: str, wanted: WantedInjections) -> InjectionsStatus:
         await super().put(node, wanted)

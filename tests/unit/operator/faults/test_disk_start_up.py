@@ -32,7 +32,7 @@ SPEC = {
 class TracingAgents(FakeAgents):
     problem: str = STARVED
 
-    states = Agents.fetch_states
+    fetch_states = Agents.fetch_states
 
     async def fetch_active_injections(self, node: str) -> InjectionsStatus:
         await self._asked(node)

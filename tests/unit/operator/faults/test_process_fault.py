@@ -137,7 +137,7 @@ async def test_a_kill_at_a_failpoint_moves_to_the_successor_of_a_container_that_
     armed = injection_for(kill, scope(demo_1="second"))
     assert ([pod.container_id for pod in armed.killed], armed.held) == (["second"], ())
     reached = InjectionState(kill.id, "operator", armed.killed[0], True, "", 1000, 10**18)
-    agents = AsyncMock(**{"states.return_value": {"demo-1": reached}})
+    agents = AsyncMock(**{"fetch_states.return_value": {"demo-1": reached}})
     proof = await FAULT.prove(agents, kill, scope(demo_1="second"), True)
     record_onsets(kill.status, dict(proof.onsets))
     later = injection_for(kill, scope(demo_1="third"))

@@ -162,7 +162,7 @@ async def test_a_load_that_does_not_keep_up_says_so(lab: Lab, load: FakeLoad) ->
 async def test_settings_that_were_set_aside_are_named(lab: Lab, load: FakeLoad) -> None:
     load.plan = {"set_aside": ("master", "run-time")}
     await started(lab)
-    assert lab.condition("LoadTest", "demo", "Ready")["message"].endswith("aside: master, run-time")
+    assert lab.condition("LoadTest", "demo", "Ready")["message"].endswith("yours: master, run-time")
 
 
 async def test_a_load_that_was_stopped_on_its_page_says_so_and_is_left_alone(

@@ -57,7 +57,7 @@ class Forgetting(Members):
         reply = super().request(command, timeout_s)
         self._left -= command[0] == "REQ"
         if self._left == 0:
-            self._read_response = store()
+            self._answer = store()
         return reply
 
 

@@ -269,7 +269,7 @@ def test_a_backend_that_is_not_there_is_refused_with_those_that_are() -> None:
     (expected,) = find_expectation_errors(
         [ExpectEntry(check="mutualExclusion", of="zookeeper")], kinds, parts
     )
-    assert_mentions(expected, "part zookeeper", "one of redis, etcd")
+    assert_mentions(expected, "component", "zookeeper", "one of redis, etcd")
     (expected,) = find_expectation_errors([ExpectEntry(check="linearizable", of="etcd")], kinds, parts)
     assert expected.endswith("leave `of` out")
     (expected,) = find_expectation_errors([ExpectEntry(check="linearizable")], kinds, parts, has_load=False)

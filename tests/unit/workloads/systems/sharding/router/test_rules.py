@@ -202,7 +202,7 @@ class TestSubSharded:
         assert world.ask("EXISTS", "likes", "nobody") == 1
         answer = world.ask("APPEND", "likes", "x")
         assert answer.startswith("-BUSY ")
-        assert_mentions(answer, "counter", "parts")
+        assert_mentions(answer, "counter", "split")
         assert world.ask("DEL", "likes", "nobody") == 1
         assert world.ask("GET", "likes") is None
 
