@@ -34,7 +34,10 @@ def identify_user(header: str, tokens: Mapping[str, str]) -> str:
 
 
 def make_auth_middleware(tokens: Mapping[str, str]) -> Middleware:
-    """Returns a middleware that admits requests with one of `tokens`, and stores the user under `USER`."""
+    """Returns a middleware that admits requests with one of `tokens`, and stores the user under `USER`.
+
+    Requests for PUBLIC_PATHS need no token and get no user.
+    """
 
     @web.middleware
     async def authenticate(request: web.Request, handler: Handler) -> web.StreamResponse:

@@ -155,7 +155,10 @@ class Discovery:
         return sorted(entries, key=lambda entry: str(entry["name"]) if is_builtin else _get_plural(entry))
 
     def _reply_with_resources(self, request: web.Request, group: str, version: str) -> web.Response:
-        """Responds with the APIResourceList of one group version."""
+        """Responds with the APIResourceList of one group version.
+
+        Raises NotFound (built-in group) or NotServed if the version has no resources.
+        """
         resources = self._list_entries(group, version)
         if not resources:
             raise NotFound.for_unknown_path() if self._is_builtin(group) else NotServed()

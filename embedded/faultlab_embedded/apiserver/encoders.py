@@ -24,7 +24,7 @@ class ObjectEncoder:
         self.target = target
 
     def encode_record(self, record: Record) -> bytes:
-        """Encodes a stored object."""
+        """Encodes a stored object as JSON, in the API version that the request names."""
         return encode_as(self.target.resource, self.target.version, record)
 
     def encode_list_item(self, record: Record) -> bytes:

@@ -97,7 +97,10 @@ def negotiate_aggregated_discovery(request: web.Request) -> str | None:
 def reply(
     body: bytes, *, status: int = 200, as_yaml: bool = False, warnings: Iterable[str] = ()
 ) -> web.Response:
-    """Builds a response from encoded JSON, converted to YAML if `as_yaml`."""
+    """Builds an uncacheable response from encoded JSON, converted to YAML if `as_yaml`.
+
+    The warnings become Warning headers.
+    """
     response = web.Response(body=body, status=status, content_type=JSON)
     if as_yaml:
         text = yaml.safe_dump(msgspec.json.decode(body), sort_keys=False)

@@ -61,7 +61,10 @@ class ObjectHandlers:
         self._streams: set[WatchStream] = set()
 
     async def handle(self, request: web.Request, target: Target) -> web.StreamResponse:
-        """Handles a request for a resource or its status."""
+        """Routes a request for a collection, an object or its status to the handler of its HTTP method.
+
+        Adds the resource's warnings to the response. Raises an ApiError for an unsupported method.
+        """
         on_collection: dict[str, TargetHandler] = {
             "GET": self._list_or_watch,
             "POST": self._create,
@@ -165,7 +168,10 @@ class ObjectHandlers:
         return self._reply_with_object(request, target, response_format, created, write, status=201)
 
     async def _replace(self, request: web.Request, target: Target) -> web.StreamResponse:
-        """Handles a PUT, which replaces the whole object or its status."""
+        """Handles a PUT, which replaces the whole object or its status, and responds with the result.
+
+        Raises Invalid if a custom resource comes without a resourceVersion.
+        """
         response_format = negotiate_format(request)
         obj = _complete_from_url(target, await read_body(request, expected=target.resource.kind))
         current = self._registry.get_record(_get_storage_key(target), target.namespace, _get_name(target))
@@ -217,7 +223,10 @@ class ObjectHandlers:
     async def _apply(
         self, request: web.Request, target: Target, response_format: ResponseFormat, write: WriteOptions
     ) -> web.StreamResponse:
-        """Handles a server-side apply, which creates the object if it does not exist."""
+        """Handles a server-side apply, which creates the object (status 201) if it does not exist.
+
+        Raises Invalid if the query has no fieldManager.
+        """
         if not request.query.get("fieldManager"):
             error = FieldError.required("fieldManager", "is required for apply patch")
             raise Invalid.of("PatchOptions", "meta.k8s.io", "", [error])
@@ -322,7 +331,10 @@ def _complete_from_url(target: Target, obj: Object) -> Object:
 
 
 async def _read_delete_options(request: web.Request) -> DeleteOptions:
-    """Reads delete options from the body and the query, which takes precedence."""
+    """Reads delete options from the body and the query, which takes precedence.
+
+    Raises Invalid for conflicting propagation options or an unknown dryRun value.
+    """
     options: dict[str, Any] = {}
     if request.can_read_body and (await request.read()).strip():
         options = await read_body(request, expected="DeleteOptions")

@@ -55,7 +55,10 @@ def check_list_version(registry: Registry, query: Mapping[str, str]) -> None:
 
 
 def _validate_version_match(query: Mapping[str, str]) -> list[FieldError]:
-    """Validates resourceVersionMatch against the other options."""
+    """Returns the errors in a list request's resourceVersionMatch, given the other options.
+
+    Any sendInitialEvents is an error too.
+    """
     errors: list[FieldError] = []
     if match := query.get(MATCH, ""):
         version = query.get("resourceVersion", "")
@@ -75,7 +78,7 @@ def _validate_version_match(query: Mapping[str, str]) -> list[FieldError]:
 
 
 def read_page(registry: Registry, target: Target, query: Mapping[str, str]) -> tuple[list[Record], Object]:
-    """Returns one page of records and the list's metadata.
+    """Returns one page of matching records and the list's metadata, with a continue token if more remain.
 
     A continued list reads the current state, not a snapshot.
     """

@@ -89,7 +89,10 @@ def parse_apply_body(raw: bytes, name: str) -> Object:
 
 
 def parse_json_patch(raw: bytes) -> Change:
-    """Parses an RFC 6902 patch and returns a function that applies it."""
+    """Parses an RFC 6902 patch and returns a function that applies it in place or raises PatchFailed.
+
+    Raises BadRequest if the patch is malformed or has more than MAX_OPERATIONS.
+    """
     operations = _read_json(raw, "error decoding patch: ")
     if not isinstance(operations, list):
         raise BadRequest(

@@ -99,7 +99,10 @@ def _describe_unknown_field(resource: Resource, path: str) -> str:
 
 
 def parse_write_options(request: web.Request) -> WriteOptions:
-    """Reads write options from dryRun, fieldManager and fieldValidation."""
+    """Reads write options from dryRun, fieldManager and fieldValidation.
+
+    The manager defaults to the User-Agent's product name. Raises Invalid for a bad value.
+    """
     query = request.query
     dry_run = query.getall("dryRun", [])
     kind = _OPTIONS_KIND_BY_METHOD.get(request.method, "DeleteOptions")

@@ -77,7 +77,10 @@ class WatchStream:
         return self._target.resource.stored_as or self._target.resource.key
 
     def _build_initial_events(self) -> list[bytes] | None:
-        """Returns the events that replay the current state, or None if the watch resumes from a version."""
+        """Returns the events that replay the current state, or None if the watch resumes from a version.
+
+        The list is empty if the client declined initial events.
+        """
         if self._since and not self._initial_events:
             return None
         if self._initial_events is False:

@@ -27,7 +27,11 @@ def get_claim_names(stateful_set: Object, ordinal: int) -> dict[str, str]:
 
 
 def choose_claim_owner(stateful_set: Object, pod: Object, *, scaled_away: bool) -> Object | None:
-    """Selects the owner of a pod's claims: the set, the pod, or nobody."""
+    """Returns the owner that the retention policy gives a pod's claims, or None if they are retained.
+
+    The owner is the pod if it is scaled away under `whenScaled: Delete`, or else the set under `whenDeleted:
+    Delete`.
+    """
     policy = stateful_set["spec"].get("persistentVolumeClaimRetentionPolicy") or {}
     if scaled_away and policy.get("whenScaled") == "Delete":
         return pod

@@ -42,7 +42,9 @@ class DaemonSetReconciler:
         ]
 
     def reconcile(self, namespace: str, name: str) -> float | None:
-        """Reconciles one DaemonSet. Returns a requeue delay while its pod is ready but not yet available."""
+        """Keeps one pod of the DaemonSet if the node matches, deletes surplus or outdated pods, and writes
+        the status. Returns a requeue delay while the pod is ready but not yet available, and otherwise None.
+        """
         found = self._registry.find(RESOURCE, namespace, name)
         if found is None:
             return None

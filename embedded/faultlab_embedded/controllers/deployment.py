@@ -73,9 +73,9 @@ class DeploymentReconciler:
         return [(namespace, deployment["name"])] if deployment else []
 
     def reconcile(self, namespace: str, name: str) -> float | None:
-        """Reconciles one Deployment.
-
-        Returns the seconds until its progress deadline, if it is rolling out.
+        """Creates the current template's ReplicaSet, scales and prunes the ReplicaSets, and writes the
+        status. Returns the seconds until the Deployment's progress deadline if it is rolling out, and
+        otherwise None.
         """
         found = self._registry.find(RESOURCE, namespace, name)
         if found is None:
@@ -183,7 +183,9 @@ class DeploymentReconciler:
     def _roll(
         self, obj: Object, new: Object, old: Sequence[Object], desired: int, rolling: Mapping[str, Any]
     ) -> None:
-        """Makes one step of a rolling update, within maxSurge and maxUnavailable."""
+        """Makes one step of a rolling update: scales the new ReplicaSet up and the old ones down, within
+        maxSurge and maxUnavailable.
+        """
         surge = _get_max_surge(obj)
         unavailable = resolve_int_or_percent(rolling.get("maxUnavailable"), desired, "25%", up=False)
         if not surge and not unavailable:

@@ -19,7 +19,7 @@ _SWEEP_INTERVAL_S = 30.0
 
 
 async def sweep_events(registry: Registry) -> None:
-    """Removes old events periodically until cancelled."""
+    """Deletes expired and surplus Events periodically until cancelled."""
     while True:
         sweep_once(registry, datetime.now(UTC))
         await asyncio.sleep(_SWEEP_INTERVAL_S)

@@ -36,7 +36,11 @@ class GarbageCollector:
         return [Source("*", self._observe)]
 
     def reconcile(self, _namespace: str, uid: str) -> None:
-        """Reconciles one object: checks its dependents, or whether its owners still exist."""
+        """Collects the garbage around one object.
+
+        If the object is being deleted, orphans or deletes its dependents as its finalizer asks, and then
+        drops the finalizer. Otherwise deletes the object if its owners are gone.
+        """
         node = self._nodes.get(uid)
         found = self._registry.find(node.resource, node.namespace, node.name) if node else None
         if node is None or found is None or found.uid != uid:

@@ -56,9 +56,9 @@ class JobReconciler:
         return [key]
 
     def reconcile(self, namespace: str, name: str) -> float | None:
-        """Reconciles one Job.
-
-        Returns the seconds until its next deadline, back-off or time to live expires.
+        """Counts a Job's pods and advances the Job, or deletes a finished Job whose time to live has expired.
+        Returns the seconds until the next deadline, back-off or time to live expires, or None. Ignores
+        Indexed Jobs and those of other controllers.
         """
         tally = self._tallies.pop((namespace, name), None)
         found = self._registry.find(RESOURCE, namespace, name)

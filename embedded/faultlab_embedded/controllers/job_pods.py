@@ -38,7 +38,9 @@ class JobTally:
         return tally
 
     def observe(self, pod: Object) -> None:
-        """Notes a pod's latest state, which may be its last."""
+        """Remembers the latest state of a pod that is not counted yet, so that `count` sees it even after
+        deletion.
+        """
         if pod["metadata"]["uid"] not in self._counted:
             self._uncounted[pod["metadata"]["uid"]] = pod
 
@@ -48,9 +50,10 @@ class JobTally:
         self._counted.add(pod["metadata"]["uid"])
 
     def count(self, job: Object, owned: Iterable[Object]) -> None:
-        """Counts the pods that have finished or vanished since the last call.
+        """Counts the pods that have succeeded or failed since the last call.
 
-        `owned` are those that exist.
+        `owned` are those that exist. A vanished pod is treated as failed, and so is a terminating pod unless
+        the Job waits for termination.
         """
         present: set[str] = set()
         for pod in owned:

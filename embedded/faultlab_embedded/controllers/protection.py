@@ -24,7 +24,9 @@ class ProtectionReconciler:
         return [Source(RESOURCE, map_to_self), Source("pods", _map_pod_to_claims)]
 
     def reconcile(self, namespace: str, name: str) -> None:
-        """Reconciles one claim."""
+        """Removes the protection finalizer from a claim that is being deleted, unless a scheduled pod uses
+        it.
+        """
         found = self._registry.find(RESOURCE, namespace, name)
         if found is None:
             return

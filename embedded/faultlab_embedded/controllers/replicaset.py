@@ -29,7 +29,10 @@ class ReplicaSetReconciler:
         return [Source(RESOURCE, map_to_self), Source("pods", map_pod)]
 
     def reconcile(self, namespace: str, name: str) -> float | None:
-        """Reconciles one ReplicaSet. Returns a requeue delay while a pod is ready but not yet available."""
+        """Creates or deletes pods to match the ReplicaSet's replicas, and writes its status.
+
+        Returns a requeue delay while a pod is ready but not yet available, and otherwise None.
+        """
         found = self._registry.find(RESOURCE, namespace, name)
         if found is None:
             return None

@@ -60,7 +60,10 @@ class WorkQueue:
         self._has_keys.set()
 
     def add_after(self, key: Key, seconds: float) -> None:
-        """Enqueues a key after a delay, unless it is already queued or is added earlier."""
+        """Enqueues a key after a delay, replacing any earlier delayed add.
+
+        Does nothing if the key is already queued.
+        """
         if key in self._ready:
             return
         if timer := self._timers.pop(key, None):
@@ -108,7 +111,7 @@ class Controller:
         self._queue = WorkQueue()
 
     async def run(self) -> None:
-        """Runs until cancelled."""
+        """Watches the sources and reconciles the keys that they enqueue, until cancelled."""
         try:
             async with asyncio.TaskGroup() as group:
                 for source in self._sources:
@@ -170,7 +173,7 @@ def get_controller_of(obj: Object) -> Object | None:
 
 
 def build_owner_reference(owner: Object) -> dict[str, Any]:
-    """Builds the owner reference for a child of `owner`."""
+    """Builds an owner reference that makes `owner` a child's controller and sets blockOwnerDeletion."""
     return {
         "apiVersion": owner["apiVersion"],
         "kind": owner["kind"],

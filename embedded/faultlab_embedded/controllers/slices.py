@@ -45,9 +45,8 @@ class SliceReconciler:
         )
 
     def reconcile(self, namespace: str, name: str) -> None:
-        """Updates the slice if it differs.
-
-        Endpoints own their slice, so it is garbage collected with them.
+        """Creates or updates the EndpointSlice that mirrors one Endpoints object, or recreates it if the IP
+        family has changed. Endpoints own their slice, so it is garbage collected with them.
         """
         found = self._registry.find("endpoints", namespace, name)
         if found is None:

@@ -165,7 +165,10 @@ class StatefulSetReconciler:
             self._roll(snapshot)
 
     def _roll(self, snapshot: _StatefulSetSnapshot) -> None:
-        """Replaces the outdated pod with the highest ordinal, once all pods above it are available."""
+        """Deletes the outdated pod with the highest ordinal, once all pods above it are available.
+
+        Pods below the rolling update's partition are left alone.
+        """
         for ordinal in reversed(snapshot.desired_ordinals):
             pod = snapshot.pods.get(ordinal)
             if pod is None or ordinal < snapshot.start + snapshot.partition:
@@ -227,7 +230,10 @@ class StatefulSetReconciler:
         return pod
 
     def _ensure_claims(self, snapshot: _StatefulSetSnapshot, ordinal: int) -> dict[str, str]:
-        """Creates one pod's missing claims. Returns the claim name for each volume name."""
+        """Creates one pod's missing claims, and returns the claim name for each volume name.
+
+        Raises Conflict if one of the claims is being deleted.
+        """
         claims = get_claim_names(snapshot.obj, ordinal)
         match_labels = (snapshot.obj["spec"].get("selector") or {}).get("matchLabels") or {}
         for template in snapshot.obj["spec"].get("volumeClaimTemplates") or ():

@@ -94,7 +94,9 @@ class Cache:
         return not entry.exists()
 
     def remove_leftovers(self) -> None:
-        """Removes the package index and the files of interrupted pulls."""
+        """Removes the package index and the files of interrupted pulls, except where a running pull holds the
+        lock.
+        """
         for directory in {partial.parent for partial in self.root.glob(f"*/{_PARTIAL}*")}:
             with suppress(BlockingIOError), _lock_directory(directory, fcntl.LOCK_EX | fcntl.LOCK_NB):
                 _remove_partials(directory)
@@ -130,7 +132,9 @@ class Cache:
 
     @contextmanager
     def _lock_for_writing(self, program: str, progress: Progress = no_progress) -> Iterator[Path]:
-        """Locks a program's directory for writing, and yields a temporary directory inside it."""
+        """Waits for a program directory's write lock, and yields a temporary directory that is removed
+        afterwards. Also removes the files of interrupted pulls.
+        """
         directory = self.root / program
         directory.mkdir(parents=True, exist_ok=True)
         with ExitStack() as lock:

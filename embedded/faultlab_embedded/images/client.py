@@ -62,7 +62,8 @@ class ImageClient:
     async def _request(self, request: str, on_pulling: Callable[[], None]) -> Image:
         """Sends a request to the image service and waits for the image.
 
-        Calls `on_pulling` if it is fetched.
+        Calls `on_pulling` if it is fetched. Raises ImageError for an error reply, and ConnectionError for no
+        reply.
         """
         ours, theirs = socket.socketpair()
         with theirs:

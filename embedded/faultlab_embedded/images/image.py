@@ -61,7 +61,10 @@ class Image:
         return cls(**restored)
 
     def argv(self, command: Sequence[str], args: Sequence[str]) -> list[str]:
-        """Returns a container's command line. Raises ValueError if nothing names a program."""
+        """Returns a container's command line: its `command` and `args`, completed by the image's entrypoint
+        and default command. The program is replaced by its local equivalent. Raises ValueError if nothing
+        names a program.
+        """
         if command:
             argv = [*command, *args]
         elif self.contents and (self.entrypoint or args):
@@ -96,5 +99,5 @@ class Image:
         return program
 
     def search_path(self) -> str:
-        """Returns the PATH of the image's containers."""
+        """Returns the PATH of the image's containers: the image's directories, then the standard ones."""
         return ":".join((*self.path, STANDARD_PATH))

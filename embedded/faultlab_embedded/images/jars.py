@@ -57,7 +57,10 @@ def record_jars(jars: list[Jar], prefix: Path) -> None:
 
 
 def is_outdated(prefix: Path, listing: Path) -> bool:
-    """Returns whether the list has changed since its jars were installed in `prefix`."""
+    """Returns whether the list has changed since its jars were installed in `prefix`.
+
+    The result is False if nothing is installed, and True if either list is unreadable.
+    """
     try:
         return prefix.exists() and read_jars(prefix / _RECORD) != read_jars(listing)
     except ImageError:

@@ -34,7 +34,9 @@ class MavenRepository:
         self._login = unquote(login)
 
     def install(self, label: str, jars: list[Jar], progress: Progress, prefix: Path) -> None:
-        """Puts the jars into `prefix`/LIBS. Raises ImageError, or OSError if it cannot write."""
+        """Downloads the jars into `prefix`/LIBS, verifies their pinned hashes, and records the list in
+        `prefix`. Raises ImageError, or OSError if it cannot write.
+        """
         (prefix / LIBS).mkdir(parents=True)
         deadline = time.monotonic() + _INSTALL_TIMEOUT_S
         for jar in jars:

@@ -50,7 +50,10 @@ class _Search:
     problems: list[str] = field(default_factory=list)
 
     def choose_best(self) -> Build | None:
-        """Returns the best usable build so far: a fitting one on the PATH, else the nearest version."""
+        """Returns the best build so far: a fitting one on the PATH, else the nearest version.
+
+        Builds older than `min_version` do not count; the result is None if no build is left.
+        """
         usable = [build for build in self.builds if build.version >= self.min_version]
         for build in usable:
             if build.source == "PATH" and self.requested and matches_prefix(build.version, self.requested):
@@ -110,7 +113,9 @@ class Resolver:
         )
 
     def list_builds(self, program: Program) -> list[Build]:
-        """Returns the program's builds on the PATH and in the cache."""
+        """Returns the program's builds on the PATH and in the cache; for a Maven program, only up-to-date
+        cached ones.
+        """
         if program.maven:
             listings = program.maven.listings
             return [
@@ -191,7 +196,11 @@ class Resolver:
         return offered is None or search.choose_best() is None or search.is_improved_by(offered)
 
     def _fetch(self, search: _Search, progress: Progress, *, only_fitting: bool = False) -> None:
-        """Fetches the program from Maven or conda-forge, and adds the build or the problem to `search`."""
+        """Fetches the program from Maven or conda-forge, and adds the build or the problem to `search`.
+
+        A conda-forge version is installed only if it improves the search and, with `only_fitting`, matches
+        the tag.
+        """
         name, package = search.program.name, search.program.package
         if search.program.maven:
             self._fetch_jars(search, search.program.maven, progress)
@@ -250,9 +259,9 @@ class Resolver:
         return next((Resolution(_JAVA, program, build) for build in usable), None)
 
     def _add_java(self, resolution: Resolution, progress: Progress) -> Resolution:
-        """Adds a Java runtime if the build consists of jars.
+        """Returns the resolution with a Java runtime if the build consists of jars, and otherwise unchanged.
 
-        Fetches Java if the machine has none that fits.
+        Fetches Java if the machine has none that fits, and raises ImageError if that fails.
         """
         if resolution.program.maven is None:
             return resolution
@@ -283,7 +292,10 @@ class Resolver:
             search.problems.append(str(error))
 
     def _conclude(self, search: _Search) -> Resolution:
-        """Returns the resolution for the best build, explaining any substitution. Raises if there is none."""
+        """Returns the resolution for the best build, explaining any substitution.
+
+        Falls back to a build in an installed wheel, and raises ImageError if there is none.
+        """
         program = search.program
         if search.choose_best() is None:
             search.builds += installed.find_in_wheel(program)

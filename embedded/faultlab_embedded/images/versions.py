@@ -40,7 +40,9 @@ def matches_prefix(version: Version, requested: Version) -> bool:
 
 
 def find_nearest(versions: Iterable[Version], requested: Version) -> Version | None:
-    """Returns the newest version that fits, else the last release of the closest series."""
+    """Returns the newest version that fits, else the last release of the closest series; None without
+    versions.
+    """
 
     def closeness(version: Version) -> tuple[int, int, Version]:
         for index, (actual, expected) in enumerate(zip((*version, 0, 0), requested, strict=False)):

@@ -29,14 +29,14 @@ def check_at_least(field: str, value: Any, minimum: int = 0) -> list[FieldError]
 def check_one_of(
     field: str, value: Any, options: Sequence[str], *, required: bool = False
 ) -> list[FieldError]:
-    """Checks that a value is one of the options."""
+    """Checks that a value is one of the options. None and "" pass unless `required` is set."""
     if value in (None, ""):
         return [FieldError.required(field)] if required else []
     return [] if value in options else [FieldError.not_supported(field, value, options)]
 
 
 def check_port_number(field: str, value: Any) -> list[FieldError]:
-    """Checks that a port number is valid."""
+    """Checks that a port number is an integer from 1 to 65535."""
     if isinstance(value, int) and 1 <= value <= 65535:
         return []
     return [FieldError.invalid(field, value, "must be between 1 and 65535, inclusive")]
@@ -91,7 +91,10 @@ def check_config_keys(field: str, values: Mapping[str, Any] | None) -> list[Fiel
 
 
 def check_unique(field: str, items: Iterable[Object], key: str) -> list[FieldError]:
-    """Checks that no two items have the same `key`."""
+    """Returns an error for each item that repeats an earlier item's value of `key`.
+
+    Empty values are ignored.
+    """
     errors: list[FieldError] = []
     seen: set[Any] = set()
     for index, element in enumerate(items):

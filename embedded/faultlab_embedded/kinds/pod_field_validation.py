@@ -33,7 +33,9 @@ _MAX_INT32 = 2**31 - 1
 
 
 def check_source(source: Object, path: str) -> list[FieldError]:
-    """Validates the source of an environment variable's value."""
+    """Returns the errors in an environment variable's `valueFrom`: a field, resource, ConfigMap or Secret
+    reference.
+    """
     errors: list[FieldError] = []
     if "fieldRef" in source:
         field = source["fieldRef"].get("fieldPath", "")
@@ -111,7 +113,9 @@ def check_resource_names(resources: Object, path: str) -> list[FieldError]:
 
 
 def check_files(volume: Object, path: str) -> list[FieldError]:
-    """Validates the modes, keys and paths of a volume's files."""
+    """Returns the errors in a volume's default file mode, its items' keys and paths, and an emptyDir's size
+    limit.
+    """
     errors: list[FieldError] = []
     for kind in _FILE_VOLUME_TYPES:
         source = volume.get(kind)
@@ -145,7 +149,9 @@ def _check_key_to_path(item: Object, path: str) -> list[FieldError]:
 
 
 def check_tolerations(tolerations: list[Object], path: str) -> list[FieldError]:
-    """Validates tolerations."""
+    """Returns the errors in tolerations: an invalid key, operator or effect, or fields that do not go
+    together.
+    """
     errors: list[FieldError] = []
     for index, toleration in enumerate(tolerations):
         where, effect = f"{path}[{index}]", toleration.get("effect", "")
@@ -167,7 +173,7 @@ def check_tolerations(tolerations: list[Object], path: str) -> list[FieldError]:
 
 
 def check_in_range(field: str, value: Any, minimum: int) -> list[FieldError]:
-    """Checks that an optional number of seconds is in range."""
+    """Checks that a number of seconds, if given, is between `minimum` and the largest 32-bit integer."""
     if value is None or minimum <= value <= _MAX_INT32:
         return []
     return [FieldError.invalid(field, value, f"must be between {minimum} and {_MAX_INT32}, inclusive")]

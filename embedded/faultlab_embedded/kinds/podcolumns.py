@@ -24,7 +24,9 @@ def format_pod_ready(obj: Object) -> str:
 
 
 def format_pod_status(obj: Object) -> str:
-    """Formats the STATUS column: a container's waiting or termination reason, else the pod's phase."""
+    """Formats the STATUS column: Terminating, a container's waiting or termination reason, the progress of
+    the init containers, or else the pod's phase.
+    """
     status = obj.get("status", {})
     reason = status.get("reason") or status.get("phase") or "Unknown"
     if get_condition(obj, "PodScheduled").get("reason") == "SchedulingGated":
@@ -67,7 +69,7 @@ def format_pod_restarts(obj: Object) -> str:
 
 
 def build_row_conditions(obj: Object) -> list[Object]:
-    """Returns the table row conditions of a finished pod."""
+    """Returns the table row condition `Completed` for a finished pod, and otherwise an empty list."""
     if (
         obj.get("kind") != "Pod"
         or (end := _TERMINAL_PHASES.get(obj.get("status", {}).get("phase", ""))) is None

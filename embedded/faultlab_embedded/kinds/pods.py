@@ -103,7 +103,9 @@ def _tolerates(toleration: Object, key: str) -> bool:
 
 
 def _get_immutable_fields(spec: Object, old: Object) -> Object:
-    """Returns the immutable fields of a pod spec. nodeName may be set once, by the scheduler."""
+    """Returns a pod spec without the fields that an update of `old` may change, and with blank images.
+    nodeName may be set once, by the scheduler.
+    """
     mutable_fields = {
         "activeDeadlineSeconds",
         "tolerations",

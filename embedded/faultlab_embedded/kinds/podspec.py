@@ -119,7 +119,10 @@ def _set_value_source_defaults(source: dict[str, Any]) -> None:
 
 
 def resolve_service_port(port: Mapping[str, Any], pod: Mapping[str, Any]) -> dict[str, Any] | None:
-    """Resolves a Service port's targetPort on a pod. Returns None if the pod has no port of that name."""
+    """Returns the Endpoints port for a Service port, with its targetPort resolved to a number on the pod.
+
+    Returns None if the pod has no port of that name.
+    """
     target, protocol = port.get("targetPort") or port["port"], port.get("protocol", "TCP")
     if isinstance(target, str):
         container_ports: list[Object] = []

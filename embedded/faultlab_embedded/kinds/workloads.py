@@ -81,7 +81,7 @@ class _WorkloadStrategy(BuiltinStrategy):
         return errors
 
     def check_spec(self, spec: Object) -> list[FieldError]:
-        """Validates the kind's own fields."""
+        """Returns the errors in the kind's own fields; none unless a subclass overrides this method."""
         del spec
         return []
 

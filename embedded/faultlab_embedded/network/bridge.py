@@ -115,7 +115,9 @@ class Bridge:
             netlink.link("set", index=self._index, state="up")
 
     async def create(self, hostname: str) -> Sandbox:
-        """Creates a sandbox with an address and a host name. Raises NetworkError."""
+        """Creates a pod's namespaces with a host name and an address in each IP family, and connects them to
+        the bridge. Raises NetworkError.
+        """
         try:
             addresses = tuple([pool.take() for pool in self._pools])
         except PoolExhausted as error:
@@ -171,7 +173,7 @@ def _delete_link(name: str) -> None:
 
 
 async def run_in_own_thread(work: Callable[[], T]) -> T:
-    """Runs `work` in a thread that is used for nothing else and waits for it."""
+    """Runs `work` in a thread that is used for nothing else, and returns its result or raises its error."""
     loop = asyncio.get_running_loop()
     done: asyncio.Future[T] = loop.create_future()
 

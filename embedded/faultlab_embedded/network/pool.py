@@ -26,7 +26,7 @@ class AddressPool:
         self._taken: set[int] = set()
 
     def take(self) -> str:
-        """Allocates a free address. Raises PoolExhausted."""
+        """Allocates the next free address in round-robin order. Raises PoolExhausted."""
         if len(self._taken) == self._size:
             raise PoolExhausted(f"all {self._size} pod addresses are in use; delete pods and try again")
         while self._next in self._taken:

@@ -66,7 +66,7 @@ class ServiceProxy:
         self._warned: set[Key] = set()
 
     def on_service_event(self, resource: str, event: str, obj: Object) -> None:
-        """Handles a watch event on `services` or `endpoints`."""
+        """Stores or forgets a watched Service or Endpoints object, and wakes `run` to update the rules."""
         if event == "DELETED":
             self._objects[resource].pop(get_key(obj), None)
         else:
@@ -74,7 +74,9 @@ class ServiceProxy:
         self._changed.set()
 
     def on_pod_event(self, event: str, pod: Object) -> None:
-        """Handles a watch event on pods, to track which ones are draining."""
+        """Tracks which pods are draining from a watch event, and wakes `run` to update the rules if one is
+        affected.
+        """
         uid = pod["metadata"]["uid"]
         if event != "DELETED" and is_draining(pod):
             self._draining[uid] = pod
@@ -92,7 +94,9 @@ class ServiceProxy:
         self._clients.pop(sandbox.address, None)
 
     async def run(self) -> None:
-        """Follows the changes until cancelled."""
+        """Updates the NAT rules after each change of the Services, Endpoints or draining pods, until
+        cancelled.
+        """
         while True:
             await self._changed.wait()
             self._changed.clear()
@@ -123,7 +127,10 @@ class ServiceProxy:
         return tuple(forwards)
 
     async def _update(self, addresses: Mapping[Key, str]) -> None:
-        """Installs the rules of all clients that lack the current ones."""
+        """Installs the rules of all clients that lack the current ones.
+
+        A failure is logged and retried later.
+        """
         services = self._objects["services"].values()
         has_session_affinity = any(
             service["spec"].get("sessionAffinity") == "ClientIP" for service in services

@@ -22,7 +22,10 @@ class OutputBroadcaster:
         self._tails: set[_Tail] = set()
 
     def feed(self, stream: str, data: bytes) -> None:
-        """Passes on data from a stream. Empty data marks the end of the stream."""
+        """Passes a stream's data to the log and to the stream's subscribers.
+
+        Empty data marks the end of the stream.
+        """
         self._log.feed(stream, data)
         for tail in list(self._tails):
             if tail.stream == stream:

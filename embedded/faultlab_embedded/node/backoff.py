@@ -18,7 +18,11 @@ class BackOff:
         self._next_s = 0.0
 
     def next_delay_s(self, ran_s: float) -> float:
-        """Returns the seconds to wait after a run that took `ran_s`, and advances the back-off."""
+        """Returns the seconds to wait after a run that took `ran_s`, and advances the back-off.
+
+        The delays are 0, INITIAL_S, and then double up to MAX_S. A run of RESET_AFTER_S or more starts them
+        over.
+        """
         if ran_s >= RESET_AFTER_S:
             self._next_s = 0.0
         delay = self._next_s

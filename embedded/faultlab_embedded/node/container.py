@@ -157,7 +157,10 @@ class ContainerRunner:
             self._termination = asyncio.create_task(self._terminate(grace_s, message, after))
 
     def update(self, container: Object) -> None:
-        """Applies a changed container spec. If the image differs, the container restarts with the new one."""
+        """Restarts the container if its spec now names another image.
+
+        Ignores other changes, and does nothing while the container is stopping.
+        """
         if container.get("image") == self._container.get("image") or self._stopping.is_set():
             return
         self._container, self._image_changed = container, True
@@ -169,7 +172,7 @@ class ContainerRunner:
         self._termination = asyncio.create_task(self._terminate(self._get_grace_s(), message))
 
     def kill(self) -> None:
-        """Sends SIGKILL now, or as soon as a start in progress has completed."""
+        """Stops the container for good with SIGKILL, now or as soon as a start in progress has completed."""
         self._killed = True
         self._stopping.set()
         self._woken.set()
@@ -223,7 +226,10 @@ class ContainerRunner:
         return image
 
     async def _run_once(self, launch: ContainerLaunch) -> int:
-        """Starts the container once, waits for it to exit, and returns its exit code."""
+        """Starts and probes the container once, waits for it to exit, and returns its exit code.
+
+        Opens a new log, and records the Events and the termination, or the failure to start.
+        """
         container_id = self._container_id = secrets.token_hex(32)
         self._env, self._user = launch.env, launch.user or (0, 0)
         self.log = self._open_log()
@@ -263,7 +269,9 @@ class ContainerRunner:
         return code
 
     def _read_termination_message(self) -> str:
-        """Returns the last 4 KiB that the container wrote to its terminationMessagePath."""
+        """Returns the last 4 KiB that the container wrote to its terminationMessagePath, or "" if it is
+        unreadable.
+        """
         with suppress(OSError), self._pod_context.termination_log(self.state.name).open("rb") as file:
             file.seek(max(0, file.seek(0, os.SEEK_END) - _MAX_MESSAGE_BYTES))
             return file.read(_MAX_MESSAGE_BYTES).decode(errors="replace")
@@ -350,7 +358,10 @@ class ContainerRunner:
         return signal.Signals[self._image.stop_signal] if self._image else signal.SIGTERM
 
     async def _terminate(self, grace_s: float, message: str, after: Sequence[ContainerRunner] = ()) -> None:
-        """Ends the current run: preStop hook, stop signal, SIGKILL."""
+        """Runs the preStop hook, waits for the containers `after` within the grace period, and sends the stop
+        signal. Schedules SIGKILL for the end of that period, and returns without waiting for the exit. Does
+        nothing if no process is running.
+        """
         process, loop = self._process, asyncio.get_running_loop()
         if process is None or process.exited.done():
             return
@@ -374,7 +385,10 @@ class ContainerRunner:
         )
 
     async def _supervise(self, running: dict[str, Any]) -> None:
-        """Runs the postStart hook, marks the container as running, and then runs its probes."""
+        """Runs the postStart hook, marks the container as running, and then runs its probes.
+
+        Terminates the container if the hook or the startup probe fails.
+        """
         if failure := await hooks.run("postStart", self._make_probe_target(), hooks.POST_START_TIMEOUT_S):
             self._warn("FailedPostStartHook", f"PostStartHook failed: {failure}")
             await self._terminate(self._get_grace_s(), "FailedPostStartHook")

@@ -59,7 +59,10 @@ class HostsFileWriter:
         self._entries.pop(uid, None)
 
     def on_endpoints_event(self, event: str, endpoints: Object) -> None:
-        """Handles a watch event on Endpoints. The files are updated within a few milliseconds."""
+        """Stores or forgets a watched Endpoints object.
+
+        The hosts files are updated within a few milliseconds.
+        """
         key = (endpoints["metadata"]["namespace"], endpoints["metadata"]["name"])
         if event == "DELETED":
             self._endpoints.pop(key, None)
@@ -68,7 +71,10 @@ class HostsFileWriter:
         self._schedule()
 
     def set_cluster_ips(self, addresses: Mapping[tuple[str, str], str]) -> None:
-        """Sets the addresses of all Services that have one, by (namespace, name)."""
+        """Sets the addresses of all Services that have one, by (namespace, name).
+
+        A change schedules an update of the hosts files.
+        """
         if addresses != self._cluster_ips:
             self._cluster_ips = addresses
             self._schedule()

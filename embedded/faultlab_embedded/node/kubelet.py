@@ -58,7 +58,10 @@ class Kubelet:
     # Lifecycle
 
     def start(self) -> None:
-        """Registers the node, creates the static pods, and starts the watches in the background."""
+        """Removes the previous run's leftovers, registers the node, and creates the static pods.
+
+        Starts the watches, the Service proxy and the heartbeat in the background.
+        """
         self._sweep()
         self._node.register()
         self._static.create()
@@ -197,7 +200,10 @@ class Kubelet:
         timestamps: bool,
         since: datetime | None,
     ) -> AsyncIterator[bytes]:
-        """Yields the output of a container's current or previous run; see `NodeBackend.logs`."""
+        """Yields the output of a container's current or previous run; see `NodeBackend.logs`.
+
+        Raises BadRequest if there is no such run yet.
+        """
         record = self._registry.get_record("pods", namespace, name)
         directory = self._context.get_log_directory(namespace, name, record.uid) / container
         runs = sorted(int(file.stem) for file in directory.glob("*.log"))

@@ -67,7 +67,7 @@ class ContainerLog:
             self.close()
 
     def close(self) -> None:
-        """Marks the end of the log. Idempotent."""
+        """Marks the end of the log, and wakes the readers that wait for more. Idempotent."""
         if not self.closed:
             self.closed = True
             self._end_file()
@@ -127,7 +127,7 @@ def _get_rotated_path(path: Path) -> Path:
 
 
 def remove(path: Path) -> None:
-    """Deletes a run's files."""
+    """Deletes a run's log file and its rotated file, if they exist."""
     for file in (path, _get_rotated_path(path)):
         with suppress(FileNotFoundError):
             file.unlink()

@@ -139,7 +139,10 @@ class PodWorker:
     # Calls from the node
 
     def update(self, pod: Object) -> None:
-        """Applies a new version of the pod's object from the API."""
+        """Adopts a newer version of the pod's object, and schedules a status update.
+
+        Stops the pod if it is being deleted, and otherwise refreshes its volumes.
+        """
         if int(pod["metadata"]["resourceVersion"]) < int(self._pod["metadata"]["resourceVersion"]):
             return  # Writing the status has already shown a later state.
         self._pod = dict(pod)
@@ -185,7 +188,9 @@ class PodWorker:
     # Lifecycle
 
     async def run(self) -> None:
-        """Runs the pod's lifecycle, from volume setup to cleanup."""
+        """Runs the pod's containers, waits until the pod is deleted, and then removes its sandbox, volumes
+        and object. An internal error is logged and kills the containers.
+        """
         try:
             await self._start_and_run()
             await self._remove_sandbox()
@@ -242,7 +247,10 @@ class PodWorker:
         return True
 
     def _stop_containers(self, grace_s: float) -> None:
-        """Stops all containers. Sidecars stop after the others, in reverse order."""
+        """Tells all containers to stop, without waiting for them.
+
+        Sidecars stop after the others, in reverse order.
+        """
         stopped_earlier = [runner for runner in (*self._init, *self._main) if not runner.state.sidecar]
         for runner in stopped_earlier:
             runner.stop(grace_s)

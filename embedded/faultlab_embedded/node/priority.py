@@ -47,7 +47,9 @@ class Priorities:
         self._at_full_weight: dict[int, _Process] = {}
 
     def choose_niceness(self, pod: Mapping[str, Any]) -> int:
-        """Returns the niceness for a new process of the pod."""
+        """Returns the niceness for a new process of the pod: 0, or the pod's own niceness while the node is
+        crowded.
+        """
         return get_crowded_niceness(pod) if self._is_crowded else 0
 
     async def start(self, pod: Mapping[str, Any], launch: Callable[[int], Awaitable[ProcessT]]) -> ProcessT:

@@ -17,7 +17,10 @@ log = logging.getLogger(__name__)
 
 
 def schedule(registry: Registry, recorder: EventRecorder, node: NodeObject, pod: Object) -> None:
-    """Binds a pod that has no node yet, or says in its status why not."""
+    """Binds a pod that has no node yet, or marks it as unschedulable if its nodeSelector does not match.
+
+    Leaves gated and terminating pods alone, and only logs API errors.
+    """
     meta = pod["metadata"]
     if "deletionTimestamp" in meta or pod["spec"].get("schedulingGates"):
         return

@@ -248,7 +248,10 @@ def _get_generation(pod: Object) -> int:
 
 
 def _merge_conditions(pod: Object, computed: Sequence[_Condition]) -> list[dict[str, Any]]:
-    """Returns the pod's conditions: those that others wrote, followed by the node's own."""
+    """Returns the pod's conditions: those that others wrote, followed by the node's own `computed` ones.
+
+    A condition keeps its transition time while its status is unchanged.
+    """
     before = _get_conditions_by_type(pod)
     own_types = {IMAGE_SUBSTITUTED, *(own.kind for own in computed)}
     conditions = [existing for kind, existing in before.items() if kind not in own_types]

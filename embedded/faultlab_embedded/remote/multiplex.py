@@ -26,7 +26,10 @@ class Multiplexer:
         self._codec = spdy.Codec()
 
     async def frames(self) -> AsyncIterator[spdy.StreamOpened | spdy.Data | spdy.Reset]:
-        """Yields the client's frames until it disconnects or sends an invalid one."""
+        """Yields the client's stream frames until it disconnects, sends GOAWAY or sends an invalid frame.
+
+        Answers pings itself.
+        """
         while chunk := await self._duplex.receive():
             try:
                 for frame in self._codec.feed(chunk):
@@ -75,7 +78,9 @@ class SpdyWire:
         self._early: list[Chunk] = []
 
     async def open(self, required: Collection[Channel]) -> bool:
-        """Waits until the client has opened the `required` streams. Returns False if it fails to."""
+        """Waits until the client has opened the `required` streams, and buffers the data that arrives
+        meanwhile. Returns False if the client disconnects, sends too much or takes too long.
+        """
         try:
             async with asyncio.timeout(STREAM_CREATION_TIMEOUT_S):
                 while not set(required) <= set(self._channels.values()):
@@ -92,7 +97,10 @@ class SpdyWire:
         return self._early.pop(0) if self._early else await self._next()
 
     async def _next(self) -> Chunk | None:
-        """Returns the next chunk from any stream; streams that are opened meanwhile are accepted."""
+        """Returns the next chunk from any stream, or None once the connection has ended.
+
+        A new stream is accepted and gives an empty chunk; one for an unknown or duplicate channel is reset.
+        """
         async for frame in self._frames:
             if isinstance(frame, spdy.StreamOpened):
                 channel = _CHANNELS_BY_NAME.get(frame.headers.get("streamtype", ""))

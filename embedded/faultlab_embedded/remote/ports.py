@@ -52,7 +52,10 @@ class _Inbox:
         self._ended = False
 
     async def put(self, data: bytes, *, last: bool = False) -> None:
-        """Appends data, waiting while the buffer is full. Data is dropped once the inbox has ended."""
+        """Appends data, waiting while the buffer is full; `last` ends the inbox after it.
+
+        Data is dropped once the inbox has ended.
+        """
         async with self._changed:
             await self._changed.wait_for(lambda: self._size < MAX_BUFFERED_BYTES or self._ended)
             if data and not self._ended:
@@ -94,7 +97,10 @@ class _ClientSink(Protocol):
 
 
 async def _forward_connection(pod: ForwardablePod, port: int, inbox: _Inbox, client: _ClientSink) -> None:
-    """Connects to a pod's port, and forwards in both directions until the pod or the client ends it."""
+    """Connects to a pod's port, and forwards in both directions until the pod or the client ends it.
+
+    A failure to connect is sent to the client instead of being raised.
+    """
     writer: asyncio.StreamWriter | None = None
     try:
         reader, writer = await pod.connect(port)
@@ -138,7 +144,7 @@ class _StreamPair:
         self.task: asyncio.Task[None] | None = None
 
     def cancel(self) -> None:
-        """Ends the connection at once."""
+        """Cancels the task that forwards the connection, if it has started."""
         if self.task is not None:
             self.task.cancel()
 
@@ -167,7 +173,9 @@ class SpdyForwarder:
         self._by_stream: dict[int, _StreamPair] = {}
 
     async def run(self) -> None:
-        """Forwards until the client disconnects or the pod ends."""
+        """Forwards until the client disconnects or the pod ends, then ends all connections and closes the
+        multiplexer.
+        """
         try:
             await race(self._read(), self._pod.wait_until_gone(), self._keep_alive())
         finally:

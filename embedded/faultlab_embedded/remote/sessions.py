@@ -25,7 +25,7 @@ class Program(Protocol):
         ...
 
     def outputs(self) -> Mapping[Channel, AsyncIterator[bytes]]:
-        """Returns the program's output streams."""
+        """Returns an iterator over the program's output for each of its channels, such as stdout."""
         ...
 
     async def write(self, data: bytes) -> None:

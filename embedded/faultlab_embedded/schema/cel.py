@@ -32,7 +32,7 @@ class CelRules:
         return self._root.has_rules
 
     def check(self, obj: Any, old: Any = None) -> list[FieldError]:
-        """Returns the rule violations of an object.
+        """Returns the rule violations of an object, at most MAX_ERRORS.
 
         `old` is the object that it replaces, or None on create.
         """
@@ -146,7 +146,11 @@ class _Rule:
         self.is_transition = _OLD_SELF.search(self._text) is not None
 
     def check(self, value: Any, old: Any, path: str) -> FieldError | None:
-        """Returns why the value breaks the rule, or None. A rule that cannot be evaluated is broken."""
+        """Returns why the value breaks the rule, or None.
+
+        A rule that cannot be evaluated is broken. Skips a transition rule that lacks its old value, and any
+        other rule whose inputs have not changed.
+        """
         inputs = select_fields_read_by(self._text, value)
         old_inputs = None if old is _MISSING else select_fields_read_by(self._text, old)
         if old_inputs is None and self.is_transition and not self._rule.get("optionalOldSelf"):

@@ -96,7 +96,9 @@ def _check_object(value: dict[str, Any], schema: Schema, struct: str, path: str)
 
 
 def _check_int_or_string(value: Any, schema: Schema, struct: str, path: str) -> str | None:
-    """Checks a Quantity or IntOrString, which have their own decoders in Go."""
+    """Returns Go's decoding error for a Quantity or IntOrString, which have their own decoders; None if it is
+    valid.
+    """
     if schema.get("format") == "quantity":
         try:
             quantity.parse(value)

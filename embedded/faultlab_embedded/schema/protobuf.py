@@ -57,7 +57,10 @@ def decode(raw: bytes) -> Object:
 
 
 def _iter_fields(data: bytes) -> Iterator[tuple[int, Any]]:
-    """Yields the (number, value) of each field of a message. A value is an int or bytes."""
+    """Yields the (number, value) of each field of a message, except floating-point ones.
+
+    A value is an int or bytes. Raises IndexError or KeyError for damaged data.
+    """
     offset = 0
     while offset < len(data):
         tag, offset = _read_varint(data, offset)
@@ -76,7 +79,10 @@ def _iter_fields(data: bytes) -> Iterator[tuple[int, Any]]:
 
 
 def _read_varint(data: bytes, offset: int) -> tuple[int, int]:
-    """Reads a varint at `offset`. Returns (value, offset after it)."""
+    """Reads a varint at `offset`, and returns (value, offset after it).
+
+    Raises IndexError if it is cut short or too long.
+    """
     value = shift = 0
     while True:
         byte = data[offset]

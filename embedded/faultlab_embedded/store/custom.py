@@ -156,7 +156,9 @@ def build_custom_resource(crd: Object) -> Resource:
 
 
 def _validate_scale(obj: Object, scale: ScalePaths | None, roots: tuple[str, ...]) -> list[FieldError]:
-    """Validates the values that the scale subresource reads."""
+    """Returns the errors in the replica counts that the scale subresource reads, in the top-level fields
+    `roots`.
+    """
     if scale is None:
         return []
     errors: list[FieldError] = []

@@ -96,7 +96,11 @@ def mark_for_deletion(resource: str, obj: Object, options: DeleteOptions, *, has
 
 
 def get_default_propagation(resource: str, meta: Object) -> str:
-    """Returns the default propagation policy for dependents: only Jobs orphan theirs."""
+    """Returns the propagation policy for a deletion that names none.
+
+    An orphan or foreground finalizer on the object decides; otherwise Jobs get Orphan and all others
+    Background.
+    """
     for propagation in ("Orphan", "Foreground"):
         if _FINALIZERS[propagation] in (meta.get("finalizers") or ()):
             return propagation
@@ -110,9 +114,9 @@ def can_be_removed(meta: Object) -> bool:
 
 
 def get_grace_seconds(resource: str, obj: Object, requested: int | None) -> int:
-    """Returns an object's grace period.
+    """Returns a deletion's grace period: `requested`, or else the pod's own.
 
-    Only unfinished pods on a node get one; a negative one counts as 1 s.
+    Only unfinished pods on a node get one, and all else gets 0. A negative period counts as 1 s.
     """
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
     if resource != "pods" or not spec.get("nodeName") or status.get("phase") in ("Succeeded", "Failed"):

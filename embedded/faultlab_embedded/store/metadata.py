@@ -60,7 +60,9 @@ def dedupe_owner_references(meta: Object) -> list[str]:
 
 
 def warn_about_finalizers(meta: Object) -> list[str]:
-    """Returns warnings about custom resource finalizers whose names may collide."""
+    """Returns a warning for each non-standard finalizer without a domain prefix, since such names may
+    collide.
+    """
     return [
         f'{FINALIZERS}: "{name}": prefer a domain-qualified finalizer name to avoid accidental conflicts '
         "with other finalizer writers"

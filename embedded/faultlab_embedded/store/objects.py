@@ -104,7 +104,10 @@ def check_type(kind: Resource, obj: Object, expected: Sequence[str]) -> None:
 
 
 def init_server_metadata(kind: Resource, meta: Object) -> None:
-    """Sets the server-managed metadata of a new object: generated name, uid, creation time and generation."""
+    """Sets the server-managed metadata of a new object: generated name, uid, creation time and generation.
+
+    Drops the client's values for such fields, and raises Unclassified if it set a resourceVersion.
+    """
     if meta.get("resourceVersion"):
         raise Unclassified("resourceVersion should not be set on objects to be created")
     if not meta.get("name") and meta.get("generateName"):

@@ -143,7 +143,7 @@ class Registry:
         return [record.decode() for record in self.iter_records(resource, selection)]
 
     def iter_records(self, resource: str, selection: Selection) -> Iterator[Record]:
-        """Yields the selected objects as stored records."""
+        """Yields the selected objects as stored records, sorted by namespace and name."""
         self.catalog.get(resource)
         stored = self._records.get(resource, {})
         return (record for key in sorted(stored) if selection.matches(record := stored[key]))
@@ -202,7 +202,9 @@ class Registry:
         subresource: str | None = None,
         write: WriteOptions = DEFAULT_WRITE_OPTIONS,
     ) -> Object:
-        """Atomically reads an object, passes it to `change`, and stores the result."""
+        """Atomically passes a copy of an object to `change`, stores the result, and returns the stored
+        object. Raises NotFound, or PatchFailed if the result cannot be decoded.
+        """
         kind = self.catalog.get(resource)
         old = self.get_record(resource, namespace, name)
         obj = deep_copy(change(old.decode()))
@@ -238,9 +240,9 @@ class Registry:
         *,
         force: bool = False,
     ) -> Object:
-        """Performs a server-side apply; see `store.patches.apply` for field ownership.
+        """Performs a server-side apply, which creates a missing object, and returns the result.
 
-        Raises ApplyConflict.
+        See `store.patches.apply` for field ownership. Raises ApplyConflict unless `force` is set.
         """
         kind = self.catalog.get(resource)
         obj = deep_copy(obj)
@@ -284,7 +286,10 @@ class Registry:
         options: DeleteOptions,
         write: WriteOptions = DEFAULT_WRITE_OPTIONS,
     ) -> Removal:
-        """Deletes an object with full DeleteOptions. Raises NotFound, or Conflict if a precondition fails."""
+        """Deletes an object, or only marks it if it must wait for a grace period, finalizers or its contents.
+        Deletes the contents of a namespace or CRD too. Returns the object and whether it is gone. Raises
+        NotFound, or Conflict if a precondition fails.
+        """
         kind = self.catalog.get(resource)
         old = self.get_record(resource, namespace, name)
         deletion.check_preconditions(kind, old, options)
@@ -390,7 +395,9 @@ class Registry:
     # How a write is done
 
     def _create(self, kind: Resource, obj: Object, write: WriteOptions) -> Object:
-        """Fills in a new object's defaults, validates it, and stores it unless the write is a dry run."""
+        """Fills in a new object's defaults, validates it, stores it unless the write is a dry run, and
+        returns it. Raises AlreadyExists if the name is taken.
+        """
         meta = obj["metadata"]
         namespace = meta["namespace"] if kind.namespaced else ""
         self._check_container(kind, namespace, str(meta.get("name", "")))
@@ -423,7 +430,10 @@ class Registry:
         has_managed_fields: bool = False,
         patching: bool = False,
     ) -> Object:
-        """Stores `obj` over `old`. With `has_managed_fields`, its managedFields are already up to date."""
+        """Validates `obj`, stores it over `old` unless it is unchanged or the write is a dry run, and returns
+        it. Removes a terminating object instead once nothing holds it back. With `has_managed_fields`, its
+        managedFields are already up to date.
+        """
         before = old.decode()
         meta, old_meta = obj["metadata"], before["metadata"]
         check_identity(kind, meta, old, subresource, patching=patching)
@@ -506,7 +516,9 @@ class Registry:
     # Checks
 
     def _check_container(self, kind: Resource, namespace: str, name: str) -> None:
-        """Raises if the new object's namespace is missing or terminating, or its CRD is terminating."""
+        """Raises NotFound if the new object's namespace is missing, and Forbidden if it or the CRD is
+        terminating.
+        """
         if kind.custom:
             crd = self._records.get(CRDS, {}).get(("", kind.key))
             if crd is not None and "deletionTimestamp" in crd.decode()["metadata"]:

@@ -62,7 +62,10 @@ class Watcher:
                 await self._woken.wait()
 
     def _to_event(self, change: Change) -> tuple[EventType, Record] | None:
-        """Returns the event that this selection sees for a change, or None if it sees none."""
+        """Returns the event that this selection sees for a change, or None if it sees none.
+
+        An object that starts to match appears as ADDED, and one that stops matching as DELETED.
+        """
         matched_before = change.before is not None and self._selection.matches(change.before)
         matches_after = change.type != "DELETED" and self._selection.matches(change.record)
         if not matched_before and not matches_after:

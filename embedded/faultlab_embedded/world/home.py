@@ -164,9 +164,9 @@ class WorldHome:
 
     @contextmanager
     def lock_start_stop(self, timeout_s: float) -> Iterator[None]:
-        """Holds the lock for starting and stopping.
+        """Creates the home directory if necessary, and holds the lock for starting and stopping.
 
-        Raises WorldError if it is not free within `timeout_s`.
+        Raises WorldError if the lock is not free within `timeout_s`.
         """
         self.make()
         fd = os.open(self.starting, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
@@ -219,7 +219,7 @@ class WorldHome:
                 entry.unlink(missing_ok=True)
 
     def read_log_tail(self, lines: int = 15) -> str:
-        """Returns the last lines of the world's log, for error messages."""
+        """Returns the last lines of the world's log, for error messages; "" if there is no log."""
         try:
             text = self.log.read_bytes()[-8192:].decode(errors="replace")
         except FileNotFoundError:

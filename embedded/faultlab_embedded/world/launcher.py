@@ -106,7 +106,10 @@ def up(
 
 
 def _wait_until_ready(home: WorldHome, timeout_s: float) -> WorldInfo | None:
-    """Waits until a live world is ready and returns its info. Returns None if the world ends instead."""
+    """Waits until a live world is ready and returns its info, or None if the world ends instead.
+
+    Raises StartFailed if neither happens within `timeout_s`.
+    """
     deadline = time.monotonic() + timeout_s
     while home.is_alive():
         info = home.read_info()
@@ -131,7 +134,9 @@ def _start(
     ip_families: Sequence[str],
     front: str,
 ) -> WorldInfo:
-    """Starts the world's supervisor process, and waits for its startup report."""
+    """Opens the API and pages ports, starts the supervisor process, and returns the world's info once it is
+    ready. If the start fails, stops the world and raises StartFailed or NamespacesForbidden.
+    """
     # Imported here, because it loads the C library in a way that Windows does not have.
     from faultlab_embedded.node.runtime.syscalls import memfd_create
 
@@ -216,7 +221,10 @@ def _listen(port: int, purpose: str) -> socket.socket:
 
 
 def _read_startup_report(fd: int, timeout_s: float) -> dict[str, Any]:
-    """Reads the world's startup report, one line of JSON. Returns {} if none comes in time."""
+    """Reads the world's startup report, one line of JSON.
+
+    Returns {} if none comes in time, and an error report if the pipe closes without one.
+    """
     deadline = time.monotonic() + timeout_s
     data = b""
     while (remaining_s := deadline - time.monotonic()) > 0:

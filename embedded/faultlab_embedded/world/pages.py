@@ -61,7 +61,10 @@ def is_loopback(authority: str) -> bool:
 
 @web.middleware
 async def reject_cross_site(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Rejects with 403 any request that another site made a browser send."""
+    """Rejects with 403 any request whose Host is not loopback, or that another site made a browser send.
+
+    Following a link from another site is allowed.
+    """
     origin = request.headers.get("Origin")
     if not is_loopback(request.headers.get("Host", "")):
         raise Forbidden("the Host header must be localhost or 127.0.0.1")
@@ -92,7 +95,9 @@ class _PageHandlers:
             return await self.index(request)
 
     async def index(self, _: web.Request) -> web.Response:
-        """Lists links to the running pods' reachable ports, sorted by port and then by name."""
+        """Responds with an HTML page of links to the running pods' reachable ports, sorted by port and then
+        by name.
+        """
         links: list[tuple[str, str, str, str]] = []
         for pod in self._registry.list("pods"):
             if (pod.get("status") or {}).get("phase") != "Running":
@@ -111,7 +116,10 @@ class _PageHandlers:
         return web.Response(text=text, content_type="text/html")
 
     async def forward(self, request: web.Request) -> web.StreamResponse:
-        """Proxies `pods/NAME:PORT/proxy/...` and `services/NAME:PORT/proxy/...` on the allowed ports."""
+        """Proxies `pods/NAME:PORT/proxy/...` and `services/NAME:PORT/proxy/...`.
+
+        Raises Forbidden for a port that is not in PORTS.
+        """
         target = parse_target(self._registry.catalog, "", "v1", request.match_info["tail"])
         address = parse_address(target.name or "")
         if address.port not in PORTS:

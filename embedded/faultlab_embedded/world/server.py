@@ -129,7 +129,9 @@ class _World:
         return not self._stop.is_set()
 
     async def _run_until_stopped(self) -> None:
-        """Reports that the world is ready, and waits until it has to stop."""
+        """Starts to accept holders, writes world.json, reports that the world is ready, and waits until it
+        has to stop. Returns at once if the launcher is gone.
+        """
         holders = HolderServer(self._home, self._config["persist"], self._stop.set, self._persist)
         await holders.serve()
         if not self._stop.is_set():
@@ -200,7 +202,9 @@ class _World:
         creds: credentials.Credentials,
         pod_listener: socket.socket,
     ) -> None:
-        """Serves the API on the machine's loopback and on the bridge, and the pages on the loopback."""
+        """Starts to serve the API on the machine's loopback and on the bridge, and the pages on the loopback.
+        Then writes the admin's kubeconfig and returns.
+        """
         app = build_app(registry, kubelet, ApiServerSettings(tokens=creds.tokens, private_pod_network=True))
         api = web.AppRunner(app, shutdown_timeout=SHUTDOWN_TIMEOUT_S, handle_signals=False)
         pages = web.AppRunner(

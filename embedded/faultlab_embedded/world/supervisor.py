@@ -35,7 +35,9 @@ _NAMESPACE_REFUSAL_ERRNOS = (errno.EPERM, errno.EACCES, errno.ENOSPC, errno.EINV
 
 
 def main() -> None:
-    """Reads the `WorldConfig`, forks the world's process, and cleans up after it has exited."""
+    """Reads the `WorldConfig`, detaches, starts the image service, enters new namespaces and forks the world.
+    Cleans up after the world has exited. A failure before the fork is reported to the launcher.
+    """
     with os.fdopen(int(sys.argv[1]), "rb") as source:
         config: dict[str, Any] = json.loads(source.read())
     if os.fork():
@@ -119,7 +121,10 @@ def _become_world(config: dict[str, Any], lifeline_fd: int) -> None:
 
 
 def _supervise(world: int) -> None:
-    """Passes SIGTERM and SIGINT on, and waits; a world that does not end within 4 s is killed."""
+    """Waits for the world's process to exit, and logs its exit code.
+
+    Passes SIGTERM, SIGINT and SIGHUP on as SIGTERM; a world that then does not end within 4 s is killed.
+    """
 
     def stop(_number: int, _frame: FrameType | None) -> None:
         with suppress(ProcessLookupError):

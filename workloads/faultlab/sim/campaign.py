@@ -33,7 +33,7 @@ class CampaignTally(msgspec.Struct):
     operations: int = 0
 
     def add(self, outcome: SimulationOutcome) -> None:
-        """Counts one run."""
+        """Adds a run's time, operations and marks to the totals, and keeps its outcome if it failed."""
         self.runs += 1
         self.virtual_s += outcome.virtual_s
         self.operations += outcome.operations

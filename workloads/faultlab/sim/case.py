@@ -78,7 +78,10 @@ def get_invariant_name(violation: str) -> str:
 
 
 def write_case(directory: Path, case: Case) -> SimulationOutcome:
-    """Runs the case again, and writes the case, its trace and its diagram. Raises OSError."""
+    """Runs the case again, writes the case, its trace and its diagram, and returns the outcome.
+
+    Raises OSError.
+    """
     events: list[TraceEvent] = []
     outcome = case.run(events)
     case = msgspec.structs.replace(case, violation=outcome.violation, hash=outcome.hash)

@@ -207,7 +207,10 @@ def _build_spans(
 
 
 def _build_faults(events: Sequence[TraceEvent], formatter: TraceFormatter, end: int) -> list[list[Any]]:
-    """Returns the faults as [from, to, description]. An action that is never undone has no length."""
+    """Returns the faults as [from, to, description].
+
+    An action that is never undone has no length; a `trouble` event lasts to the end.
+    """
     faults: dict[int, list[Any]] = {}
     permanent: list[list[Any]] = []
     for event in events:
@@ -239,7 +242,10 @@ def _assign_rows(faults: list[list[Any]], end: int) -> list[list[Any]]:
 
 
 def _build_operations(events: Sequence[TraceEvent], end: int) -> list[list[Any]]:
-    """Returns the clients' operations as [process, from, to, request, reply]."""
+    """Returns the clients' operations as [process, from, to, request, reply].
+
+    An unanswered one lasts until `end`.
+    """
     pending: dict[int, TraceEvent] = {}
     operations: list[list[Any]] = []
     for event in events:

@@ -56,7 +56,11 @@ class Faults:
             undo()
 
     def _resolve_target(self, action: Action) -> str:
-        """Resolves an action's target to a machine's name. Returns "" if the action applies to all."""
+        """Returns the name of the machine that an action targets, or "" if the action applies to all.
+
+        `leader` is the current leader. `follower`, or `leader` while there is none, is another running
+        machine that `action.pick` chooses.
+        """
         simulation = self._simulation
         if action.target not in ("leader", "follower"):
             return action.target
@@ -69,7 +73,10 @@ class Faults:
         return others[action.pick % len(others)]
 
     def stop(self, action: Action, name: str, power: bool) -> Undo | None:
-        """Ends the process on a machine, with a power cut if `power`. Undoing the action restarts it."""
+        """Ends the process on a machine, with a power cut if `power`.
+
+        Returns a function that restarts the process, or None if none is running.
+        """
         machine = self._simulation.machines[name]
         if machine.process is None:
             return None
@@ -94,7 +101,10 @@ class Faults:
         return self.stop(action, name, power=False)
 
     def cut_power(self, action: Action, name: str) -> Undo | None:
-        """Cuts the machine's power, now or in the middle of its next disk write."""
+        """Cuts the machine's power now, or in the middle of its next disk write if the action's detail is
+        `writing`. Returns a function that restarts the machine or cancels a pending cut; None if no process
+        is running.
+        """
         process = self._simulation.machines[name].process
         if action.detail != "writing" or process is None:
             return self.stop(action, name, power=True)
@@ -114,7 +124,9 @@ class Faults:
         return restart
 
     def cut_all_power(self, action: Action, _name: str) -> Undo | None:
-        """Cuts the power of all running machines at once."""
+        """Cuts the power of all running machines at once, and returns a function that restarts them (never
+        None).
+        """
         undos = [
             self.stop(action, process.machine.name, power=True)
             for process in self._simulation.list_processes()
@@ -129,7 +141,9 @@ class Faults:
         return restart
 
     def pause(self, _action: Action, name: str) -> Undo | None:
-        """Pauses the process, and later resumes it."""
+        """Pauses a machine's process, and returns a function that resumes it; None if it is down or already
+        paused.
+        """
         machine = self._simulation.machines[name]
         process = machine.process
         if process is None or machine.paused:
@@ -145,7 +159,7 @@ class Faults:
         return resume
 
     def cut(self, action: Action, name: str) -> Undo | None:
-        """Partitions the network.
+        """Partitions the network, and returns a function that repairs it; None if the action has no cut.
 
         The target, if there is one, takes the pivot's position in the partition.
         """
@@ -157,7 +171,9 @@ class Faults:
         return lambda: network.repair(grudge)
 
     def clog(self, action: Action, name: str) -> Undo | None:
-        """Holds all traffic between two machines, then delivers it at once."""
+        """Holds all traffic between the machine and one other for the action's duration, then delivers it at
+        once. Returns an undo that does nothing, or None if there is no other machine.
+        """
         others = [other for other in self._simulation.machines if other != name]
         if not others:
             return None
@@ -168,13 +184,18 @@ class Faults:
         return undo_nothing
 
     def raise_loss(self, action: Action, _name: str) -> Undo | None:
-        """Raises the network's loss rate to the action's amount."""
+        """Sets the network's loss rate to the action's amount, and returns a function that restores the
+        baseline.
+        """
         network = self._simulation.network
         network.loss = action.amount
         return network.reset_loss
 
     def slow_links(self, action: Action, name: str) -> Undo | None:
-        """Multiplies the delay of all of a machine's links by the action's amount."""
+        """Multiplies the delay of all of a machine's links by the action's amount.
+
+        Returns a function that restores their normal delay.
+        """
         channels = self._simulation.network.list_channels_of(name)
         for channel in channels:
             channel.slowed = action.amount
@@ -186,17 +207,26 @@ class Faults:
         return undo
 
     def drift(self, action: Action, name: str) -> Undo | None:
-        """Sets the rate of a machine's clock to the action's amount."""
+        """Sets the rate of a machine's clock to the action's amount.
+
+        The returned undo does nothing, so the rate stays.
+        """
         self._simulation.machines[name].clock.drift(action.amount)
         return undo_nothing
 
     def jump(self, action: Action, name: str) -> Undo | None:
-        """Moves a machine's wall clock by the action's amount, in ms."""
+        """Moves a machine's wall clock by the action's amount, in ms.
+
+        The returned undo does nothing, so the offset stays.
+        """
         self._simulation.machines[name].clock.jump(int(action.amount * MS))
         return undo_nothing
 
     def slow_disk(self, action: Action, name: str) -> Undo | None:
-        """Multiplies the latency of a machine's disk by the action's amount."""
+        """Multiplies the latency of a machine's disk by the action's amount.
+
+        Returns a function that restores the normal latency.
+        """
         machine = self._simulation.machines[name]
         machine.slowed = action.amount
 
@@ -206,7 +236,7 @@ class Faults:
         return undo
 
     def fill_disk(self, _action: Action, name: str) -> Undo | None:
-        """Makes a machine's disk writes fail with ENOSPC."""
+        """Makes a machine's disk writes fail with ENOSPC, until the returned function is called."""
         files = self._simulation.machines[name].files
         files.full = True
 
@@ -216,7 +246,7 @@ class Faults:
         return undo
 
     def fail_next_write(self, _action: Action, name: str) -> Undo | None:
-        """Makes a machine's next disk write fail with EIO."""
+        """Makes a machine's next disk write fail with EIO. The returned undo does nothing."""
         self._simulation.machines[name].files.write_fails = 1
         return undo_nothing
 

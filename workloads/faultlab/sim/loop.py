@@ -45,7 +45,10 @@ class Loop:
         return min(self._agenda[0][0], at_most_ns) if self._agenda else at_most_ns
 
     def run(self, until_ns: int) -> None:
-        """Runs the events up to and including `until_ns`, or until one of them sets `stopped`."""
+        """Runs the events up to and including `until_ns`, and advances the time to it.
+
+        Returns early if an event sets `stopped`.
+        """
         agenda = self._agenda
         while agenda and agenda[0][0] <= until_ns:
             when, _, action, args = heappop(agenda)

@@ -18,7 +18,10 @@ class Marks:
         self._counts: dict[str, int] = {}
 
     def reach(self, mark: str) -> None:
-        """Counts a mark as reached. Raises KeyError if it is not registered."""
+        """Counts a mark as reached, and records it in the trace the first time.
+
+        Raises KeyError if it is not registered.
+        """
         if mark not in self._known:
             raise KeyError(f"there is no coverage mark {mark!r}; register it in the system's MARKS")
         count = self._counts.get(mark, 0)

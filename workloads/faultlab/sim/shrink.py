@@ -93,7 +93,9 @@ def _ddmin(
 
 
 def _reduce_operations(options: Any, plan: list[Action], fails: Fails, budget: _Budget) -> Any:
-    """Halves the clients' operations while the run still fails."""
+    """Returns the options with the clients' operations halved for as long as the run fails and the budget
+    lasts.
+    """
     while (clients := options.clients).operations > 1:
         clients = msgspec.structs.replace(clients, operations=clients.operations // 2)
         fewer = msgspec.structs.replace(options, clients=clients)

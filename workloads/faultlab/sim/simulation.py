@@ -100,7 +100,11 @@ class Simulation(Generic[NodeT]):
         )
 
     def end_process(self, name: str, *, power: bool, reason: str) -> None:
-        """Ends the process on a machine, with a power cut if `power`. `reason` goes into the trace."""
+        """Ends the process on a machine, with a power cut if `power`.
+
+        `reason` goes into the trace. Without a power cut, the other processes soon see their connections to
+        it close.
+        """
         machine = self.machines[name]
         process = machine.process
         machine.end(power)
@@ -127,7 +131,9 @@ class Simulation(Generic[NodeT]):
         )
 
     def forget_earlier_processes(self) -> None:
-        """Keeps only each machine's latest process, so that a simulation with many restarts stays small."""
+        """Stops and forgets all but each machine's latest process, so that a simulation with many restarts
+        stays small.
+        """
         latest = {process.machine.name: process for process in self._all_processes}
         for process in self._all_processes:
             if process is not latest[process.machine.name]:
@@ -161,7 +167,10 @@ class Simulation(Generic[NodeT]):
         self.report_violation(process.id, f"member broken: {error!r}")
 
     def on_disk_failure(self, process: Process[Any], error: OSError) -> None:
-        """Ends a process whose disk job failed."""
+        """Records a failed disk job and its coverage mark, ends the process, and calls `on_ended`.
+
+        Does nothing if the process has already ended.
+        """
         if process.ended:
             return
         name = process.machine.name
@@ -176,7 +185,10 @@ class Simulation(Generic[NodeT]):
             process.enter(process.connection_lost, gone.id)
 
     def _tick(self, process: Process[NodeT], due_ns: int) -> None:
-        """Delivers one tick, or after a pause as many as a process would catch up on (runtime/ticker.py)."""
+        """Delivers one tick and schedules the next.
+
+        After a pause, delivers as many ticks as a process would catch up on (runtime/ticker.py).
+        """
         if process.ended:
             return
         machine = process.machine

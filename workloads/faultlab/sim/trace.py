@@ -116,7 +116,10 @@ class TraceRecorder:
         return self._sink is not None
 
     def record(self, kind: EventKind, member: str = "", other: str = "", **fields: Any) -> None:
-        """Records an event at the current time. `fields` are those of TraceEvent."""
+        """Adds an event at the current time to the run's hash, and passes it to the sink if there is one.
+
+        `fields` are those of TraceEvent.
+        """
         parts = self._parts
         parts.append(f"{self._loop.now} {kind} {member} {other} {fields}")
         if len(parts) >= _FLUSH_AT:
@@ -140,7 +143,10 @@ class TraceRecorder:
         data: bytes,
         clocks: LogicalClocks | None = None,
     ) -> None:
-        """Records a frame's event, the most common by far. `clocks` have just been advanced for it."""
+        """Adds a frame's event, the most common by far, to the run's hash and passes it to any sink.
+
+        `clocks` have just been advanced for it.
+        """
         self._numbers += _pack_frame(self._loop.now, _FRAME_CODES[kind], number, len(data))
         if self._sink is not None:
             self._sink(

@@ -44,7 +44,10 @@ class ConnectHandlers:
         self._open_count = 0
 
     async def handle(self, request: web.Request, target: Target) -> web.StreamResponse:
-        """Serves a pod's exec, attach or portforward subresource over WebSocket or SPDY."""
+        """Serves a pod's exec, attach or portforward subresource over WebSocket or SPDY.
+
+        Raises BadRequest if the request is no upgrade, and TooManyRequests while MAX_CONNECTIONS are open.
+        """
         if request.method not in ("GET", "POST"):
             raise MethodNotAllowed
         pod = self._registry.get("pods", target.namespace, target.name or "")

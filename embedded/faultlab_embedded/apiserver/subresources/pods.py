@@ -62,7 +62,11 @@ class PodHandlers:
         return response
 
     async def _evict(self, request: web.Request, target: Target) -> web.Response:
-        """Handles an Eviction: deletes the pod if its PodDisruptionBudget allows that."""
+        """Handles an Eviction: charges the PodDisruptionBudget, marks the pod as disrupted and deletes it.
+
+        Raises TooManyRequests if the budget forbids that. Pending, finished and terminating pods bypass the
+        budget.
+        """
         body = await read_body(request, expected="Eviction")
         name = target.name or ""
         pod = self._registry.get("pods", target.namespace, name)
@@ -84,7 +88,10 @@ class PodHandlers:
         )
 
     def _check_budget(self, pod: Object, *, dry_run: bool) -> None:
-        """Raises if the pod's disruption budget forbids evicting it, and otherwise charges the budget."""
+        """Raises TooManyRequests if the pod's disruption budget forbids evicting it, and otherwise charges
+        the budget. A dry run is not charged, and neither is an unready pod that the budget can spare. Several
+        matching budgets are an error.
+        """
         meta = pod["metadata"]
         budgets = [
             budget

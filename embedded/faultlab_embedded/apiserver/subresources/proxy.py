@@ -79,7 +79,10 @@ class Proxy:
             yield
 
     async def handle(self, request: web.Request, target: Target) -> web.StreamResponse:
-        """Forwards one request and streams the response back."""
+        """Forwards one request to the pod, or to a ready pod of the Service, and streams the response back.
+
+        Rejects connection upgrades, and redirects a bare `proxy` path to its form with a trailing slash.
+        """
         if request.headers.get("Upgrade"):
             raise MethodNotAllowed("this proxy does not upgrade connections (no WebSocket)")
         address = parse_address(target.name or "")
@@ -158,7 +161,10 @@ class Proxy:
         return f"http://{f'[{host}]' if ':' in host else host}:{port}"
 
     async def _forward(self, request: web.Request, address: str) -> web.StreamResponse:
-        """Sends the request on to the URL `address`, and streams the response back."""
+        """Sends the request on to the URL `address` with X-Forwarded headers, and streams the response back.
+
+        Raises ServiceUnavailable if the URL cannot be reached.
+        """
         assert self._client is not None  # set while the application runs
         headers = CIMultiDict(
             (key, value) for key, value in request.headers.items() if key.lower() not in _NOT_FORWARDED

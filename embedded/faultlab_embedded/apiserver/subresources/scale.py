@@ -30,7 +30,10 @@ class ScaleHandlers:
         self._registry = registry
 
     async def handle(self, request: web.Request, target: Target) -> web.Response:
-        """Reads or changes an object's replicas through its scale subresource."""
+        """Reads (GET) or changes (PUT, PATCH) an object's replicas, and responds with its Scale.
+
+        Raises Conflict if the submitted resourceVersion is outdated.
+        """
         response_format = negotiate_format(request)
         name = target.name or ""
         current = build_scale(

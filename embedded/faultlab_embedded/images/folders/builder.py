@@ -149,7 +149,10 @@ def build(settings: ImageSettings, name: str, folder: Folder, progress: Progress
 
 
 def find_built(settings: ImageSettings, name: str, folder: Folder) -> BuiltImage | None:
-    """Returns the image if its packages are installed. Changes nothing. Raises ImageError."""
+    """Returns the image if its Python and packages are already installed, and otherwise None.
+
+    Changes nothing. Raises ImageError.
+    """
     stage = _read_stage(name, folder)
     for resolver in (_make_resolver(settings), Resolver(replace(settings, search_path=""))):
         if python := resolver.resolve_offline(_get_python_image_name(stage)):

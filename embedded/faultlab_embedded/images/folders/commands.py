@@ -210,7 +210,10 @@ def _record_directories(shell: Shell, command: str) -> None:
 
 
 def _chmod(shell: Shell, mode: str, patterns: Sequence[str]) -> None:
-    """Marks the matching files as executable if `mode` does so. Other modes are ignored."""
+    """Marks the matching files and everything below them as executable if `mode` does so.
+
+    Other modes are ignored.
+    """
     if not re.search(r"[+=][rw]*x|^\d?[1357]\d\d$", mode):
         return
     for pattern in patterns:

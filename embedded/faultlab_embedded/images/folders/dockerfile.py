@@ -61,7 +61,10 @@ def parse_instructions(source: str) -> Iterator[Instruction]:
 
 
 def expand_words(text: str, variables: Mapping[str, str]) -> list[str]:
-    """Splits at spaces outside of quotes, removes the quotes, and replaces variables."""
+    """Splits at spaces outside of quotes, removes the quotes, and replaces variables.
+
+    Raises ValueError for an unclosed quote, an unsupported `${...}` or a required variable that is not set.
+    """
     result = [""]
     for token in _TOKEN.findall(text.strip()):
         if token.isspace():
@@ -104,7 +107,10 @@ def strip_keywords(command: str) -> str:
 
 
 def _expand_token(token: str, variables: Mapping[str, str]) -> str:
-    """Returns the value of one token: a character, an escape, a quoted string or a variable reference."""
+    """Returns the value of one token: a character, an escape, a quoted string or a variable reference.
+
+    Raises ValueError for an unclosed quote, an unsupported `${...}` or an unset `${NAME?}`.
+    """
     if token in ("'", '"'):
         raise ValueError(f"the quote {token} is not closed")
     if len(token) == 1 or token.isspace():

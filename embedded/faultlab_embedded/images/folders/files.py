@@ -77,7 +77,7 @@ def find_matching(tree: Tree, pattern: str) -> dict[str, Tree]:
 
 
 def put(tree: Tree, path: str, file: File | None) -> None:
-    """Adds an entry, and the directories above it."""
+    """Adds a file, or a directory if `file` is None, and the directories above it."""
     while path != "/":
         tree[path] = file
         path, file = posixpath.dirname(path), None
@@ -141,7 +141,9 @@ class BuildContext:
         return found
 
     def _walk(self, path: str, tree: Tree, ancestors: tuple[Path, ...]) -> None:
-        """Adds the file or directory at `path` to `tree`, recursively. Skips what is ignored or unsafe."""
+        """Adds the file or directory at `path` to `tree`, recursively, except what is ignored or a virtual
+        environment. Links that dangle, loop or leave the folder are listed in `skipped_links` instead.
+        """
         ignored = bool(path) and self._is_ignored(path)
         if (ignored and not self._has_exceptions(path)) or posixpath.basename(path) in _NEVER_COPIED:
             return
@@ -181,7 +183,10 @@ class BuildContext:
 
 
 def _compile_pattern(pattern: str) -> re.Pattern[str]:
-    """Translates a pattern with Docker's wildcards to a regular expression."""
+    """Translates a pattern with Docker's wildcards to a regular expression.
+
+    Raises ValueError if it is invalid.
+    """
     translated = ""
     for token in re.findall(r"\*\*/?|\[[^\]\[\\]+\]|\\?.", pattern):
         is_class = token[0] == "[" and len(token) > 1

@@ -52,7 +52,9 @@ def mentions_index(text: str, stage: Stage) -> bool:
 
 
 def record_skipped_command(shell: Shell, command: str, summary: str) -> None:
-    """Records what a skipped command may mean for later installs. Raises OSError and ValueError."""
+    """Searches a skipped command and the files that it names for index choices, and records them in the
+    stage. Also notes whether the command uninstalls packages or makes wheels. Raises OSError and ValueError.
+    """
     if posixpath.basename(command.split()[0]) in _HARMLESS_COMMANDS and "|" not in command:
         return
     stage, text = shell.stage, f"{command}\n{shell.heredoc}"

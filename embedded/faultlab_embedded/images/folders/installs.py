@@ -159,7 +159,10 @@ class _InstallCommand:
         return [f"./{posixpath.relpath(match, self._shell.directory)}{bracket}{extras}" for match in found]
 
     def use_earlier_sources(self) -> None:
-        """Takes the packages from where the earlier commands would have got them."""
+        """Drops `--no-index` and adds the package sources that the stage's earlier commands used.
+
+        If those commands differed, takes the first one's sources and adds an index hint.
+        """
         earlier = self._shell.stage.earlier_sources
         self.sources = [source for source in self.sources if source[0] != NO_INDEX]
         if len(earlier) > 1:
@@ -261,7 +264,10 @@ def _has_uv_sources(pyproject: str) -> bool:
 
 
 def _pair_options(arguments: Sequence[str]) -> list[Option]:
-    """Pairs pip's options with their values. An empty word is a variable without a value."""
+    """Returns pip's arguments as (option, value) pairs, with "" as the option of a positional argument.
+
+    An empty word is a variable without a value, and is skipped.
+    """
     with_value = (*FILE_OPTIONS, "-e", "--editable", *_INDEX_OPTIONS, *_KEPT_OPTIONS, *_DROPPED_OPTIONS)
     pairs: list[Option] = []
     rest = iter(arguments)

@@ -18,7 +18,10 @@ _WHOLE_VALUE = re.compile(rf"(?:[\s=]|\\n){_REFERENCE}")
 
 
 def update_after_assignments(missing: Missing, text: str, assigned: Mapping[str, str]) -> Missing:
-    """Returns what is missing after `text`, such as `A=$B`, has assigned these values."""
+    """Returns a copy of `missing`, updated after `text`, such as `A=$B`, has assigned these values.
+
+    An assigned variable counts as missing only if it got an empty value from a missing variable.
+    """
     origins = dict(_ASSIGNED.findall(text))
     result = {name: argument for name, argument in missing.items() if name not in assigned}
     for name, value in assigned.items():

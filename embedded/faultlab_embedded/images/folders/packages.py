@@ -30,7 +30,10 @@ def can_install(python: str) -> bool:
 
 
 def install(python: str, installs: Sequence[Install], progress: Progress, staging: Path, final: Path) -> None:
-    """Makes the environment in `staging`, to be run from `final`. Raises ImageError and OSError."""
+    """Makes a virtual environment in `staging` and runs each pip install in it, to be run from `final`.
+
+    Raises ImageError and OSError.
+    """
     if installs:
         progress("making a virtual environment", 0, 0)
     without_pip = () if installs else ("--without-pip",)

@@ -46,7 +46,7 @@ _ARCHIVES = (".tar", ".tar.gz", ".tgz", ".tar.bz2", ".tar.xz")
 
 
 def read(name: str, folder: Folder) -> Stage:
-    """Interprets the folder's Dockerfile, and returns the stage that makes up the image.
+    """Interprets the folder's Dockerfile, or a default one, and returns its target stage or else its last.
 
     Raises ImageError.
     """
@@ -122,7 +122,7 @@ def _read_dockerfile(file: Path) -> str:
 
 
 def _make_default_dockerfile(name: str) -> str:
-    """Returns the text of the Dockerfile for a folder that has none."""
+    """Returns the Dockerfile for a folder that has none: the folder is copied to /app in a Python image."""
     base = name if _is_python(name) else "python"
     return f"FROM {base}\nWORKDIR /app\nCOPY . .\n"
 
@@ -194,9 +194,10 @@ class _DockerfileInterpreter:
         self._correct_copies()
 
     def finish(self, target: str, *, has_dockerfile: bool) -> Stage:
-        """Completes and returns the last stage.
+        """Returns the last stage, completed with notes on what was skipped.
 
-        Raises ValueError if it has no FROM or `target` is unknown.
+        Installs the folder's requirements file if there is no Dockerfile, or if a skipped command may have
+        installed the packages. Raises ValueError if there is no FROM or `target` is unknown.
         """
         stage = self._stage
         if stage is self._preamble:
@@ -342,7 +343,11 @@ class _DockerfileInterpreter:
             self._skip(f"RUN {', '.join(skipped)}", instruction)
 
     def _mount(self, shell: Shell, mount: Mapping[str, str]) -> None:
-        """Applies one `--mount` option of a RUN instruction to its shell."""
+        """Applies one `--mount` option of a RUN instruction to its shell.
+
+        A bind mount of the folder makes its files visible, and one of a stage inherits that stage's packages.
+        Secrets are recorded as unknown; other mount types are ignored.
+        """
         stage, kind = self._stage, mount.get("type", "bind")
         named_target = mount.get("target") or mount.get("dst") or mount.get("destination")
         target = to_absolute(stage.working_dir, named_target or ".")
@@ -364,7 +369,9 @@ class _DockerfileInterpreter:
                 )
 
     def _copy(self, instruction: Instruction) -> None:
-        """Applies a COPY or ADD instruction to the stage's files."""
+        """Applies a COPY or ADD instruction to the stage's files, and records unsupported options and sources
+        as skipped. Raises ValueError if a source or the destination is missing.
+        """
         stage, keyword, options = self._stage, instruction.keyword, dict(instruction.options)
         paths = self._parse_paths(instruction)
         if len(paths) < 2:
@@ -394,7 +401,9 @@ class _DockerfileInterpreter:
                 )
 
     def _copy_heredoc_or_image(self, instruction: Instruction, target: str, *, into_directory: bool) -> None:
-        """Leaves the instruction out, unless it writes a pip.conf whose text is known."""
+        """Records a copy from a here-document or another image as skipped, and adds only its target
+        directory. A here-document that writes a pip.conf of known text is applied instead.
+        """
         heredoc = instruction.heredoc
         if heredoc is not None and target.endswith("/pip.conf") and "$" not in heredoc:
             self._stage.written_configs[target] = heredoc
@@ -405,7 +414,10 @@ class _DockerfileInterpreter:
     def _find_files_to_copy(
         self, instruction: Instruction, source: str, origin: str, target: str
     ) -> Mapping[str, Tree]:
-        """Returns what `source` matches in the stage `origin`, or in the folder if `origin` is empty."""
+        """Returns what `source` matches in the stage `origin`, or in the folder if `origin` is empty.
+
+        An ADD of a URL or an archive is recorded as skipped and matches nothing.
+        """
         description = f"{instruction.keyword} to {target}"
         if instruction.keyword == "ADD" and ("://" in source or source.endswith(_ARCHIVES)):
             self._skip_and_search(description, instruction)
@@ -476,7 +488,10 @@ def _make_executable(tree: Tree) -> Tree:
 
 
 def _parse_assignments(text: str, variables: Mapping[str, str]) -> dict[str, str]:
-    """Reads `A=1 B=2`, or the older `A some value`."""
+    """Returns the variables that `A=1 B=2`, or the older `A some value`, assigns, with references expanded.
+
+    Raises ValueError for other text.
+    """
     name, *value = text.split(maxsplit=1)
     if "=" not in name and value:
         return {name: dockerfile.expand_word(value[0], variables)}

@@ -79,7 +79,10 @@ class FolderRegistry:
 
     @contextmanager
     def _edit(self) -> Iterator[dict[str, Folder]]:
-        """Locks the file and yields its folders, then writes them back."""
+        """Locks the file and yields its folders, then writes them back atomically.
+
+        Raises ImageError if the file cannot be written.
+        """
         try:
             self._file.parent.mkdir(parents=True, exist_ok=True)
             with self._file.with_suffix(".lock").open("w") as lock:

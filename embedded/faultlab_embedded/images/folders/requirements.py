@@ -103,7 +103,10 @@ def parse_package_name(requirement: str) -> str:
 
 
 def is_local(option: str, value: str) -> bool:
-    """Returns whether the value is a path, rather than a package name or a URL."""
+    """Returns whether the value is a path, rather than a package name or a URL.
+
+    The value of an option, such as `-r`, is a path unless it is a URL.
+    """
     if "://" in value:
         return False
     return (

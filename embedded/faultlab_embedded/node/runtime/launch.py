@@ -114,7 +114,11 @@ class Launcher:
     async def run(
         self, launch: ContainerLaunch, output: OutputCallback, created: CreatedCallback | None = None
     ) -> Process:
-        """Starts a container. Raises StartFailed."""
+        """Starts a container, and returns its process once the program runs.
+
+        `output` receives stdout and stderr, and `created` receives the PID before the program is executed.
+        Raises StartFailed.
+        """
         spec = {
             "mode": "run",
             "newPid": launch.own_pids,
@@ -158,7 +162,9 @@ class Launcher:
         output: OutputCallback,
         created: CreatedCallback | None = None,
     ) -> Process:
-        """Starts a process whose output goes to `output`."""
+        """Starts a process on `streams`, passes its output to `output`, and returns it with its input
+        attached. Closes the child's ends of the streams, even if the start fails.
+        """
         silent = {"stdout", "stderr"}
         for channel, fd in streams.outputs.items():
             silent.discard(channel.name.lower())
@@ -185,7 +191,9 @@ class Launcher:
         stdio: Stdio,
         created: CreatedCallback | None = None,
     ) -> Process:
-        """Runs the shim and waits until the program runs. The caller still owns `namespaces` and `stdio`."""
+        """Runs the shim and returns the process once the program runs, calling `created` with the PID before
+        that. The caller still owns `namespaces` and `stdio`. Raises StartFailed, also after START_TIMEOUT_S.
+        """
         with ExitStack() as node_fds:
             status_read, status_write = os.pipe()
             node_fds.callback(os.close, status_read)
@@ -302,7 +310,10 @@ async def _read(fd: int, data: bytearray, until: bytes | None = None) -> None:
 
 
 def _read_stream(fd: int, name: str, output: OutputCallback) -> None:
-    """Hands a pipe's bytes to `output` until its end, then closes it."""
+    """Returns at once, and passes a pipe's bytes to `output` as they arrive.
+
+    At the pipe's end, closes it and passes empty bytes.
+    """
     loop = asyncio.get_running_loop()
     os.set_blocking(fd, False)
 

@@ -125,7 +125,10 @@ async def _await_success(
 
 
 async def probe_once(probe: Object, target: ProbeTarget) -> tuple[bool, str]:
-    """Runs a probe once, within its timeout. Returns (whether it succeeded, the reason if it did not)."""
+    """Runs a probe once, within its timeout.
+
+    Returns (whether it succeeded, a reason that only applies if it did not).
+    """
     timeout = ProbeTiming.from_probe(probe).timeout
     try:
         if action := probe.get("httpGet"):

@@ -52,7 +52,11 @@ class ImagePuller:
         return image
 
     async def _find(self, name: str, volumes: Sequence[str], on_pulling: Callable[[], None]) -> Image:
-        """Returns the image from the fixed table, or else from the image service. Raises UnknownImage."""
+        """Returns the image from the fixed table, or else from the image service.
+
+        A fetched image without contents of its own also gets the lab's tools on its PATH. Raises
+        UnknownImage.
+        """
         try:
             return self._fixed.find(name)
         except UnknownImage:

@@ -42,7 +42,9 @@ class Reaper:
         return future
 
     def reap(self) -> None:
-        """Collects every child that has ended."""
+        """Collects every child that has ended, without blocking, and delivers its exit code (128 + N for
+        signal N).
+        """
         while True:
             try:
                 pid, status = os.waitpid(-1, os.WNOHANG)

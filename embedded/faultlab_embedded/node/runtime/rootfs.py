@@ -58,7 +58,9 @@ Stat = Callable[[str], int | None]
 
 
 def get_host_mode(path: str) -> int | None:
-    """Returns a path's st_mode on the running system, or None. The default `Stat`."""
+    """Returns a path's st_mode on the running system, without following a link; None if the path does not
+    exist. The default `Stat`.
+    """
     try:
         return os.lstat(path).st_mode
     except (FileNotFoundError, NotADirectoryError):
@@ -91,7 +93,11 @@ def plan(
 def _resolve_bind(
     bind: Bind, expand: set[str], omit: set[str], mode: Stat, readlink: Callable[[str], str]
 ) -> Bind:
-    """Resolves `bind.target` on the host, and adds to `expand` and `omit` what its mount point needs."""
+    """Returns the bind with the host's symbolic links resolved in its target.
+
+    Adds to `expand` and `omit` what a missing mount point needs. Raises RootError if the target is the root
+    or conflicts with the host's files.
+    """
     target = os.path.normpath("/" + bind.target.lstrip("/"))
     if target == "/":
         raise RootError(
@@ -197,7 +203,10 @@ def _make_mount_point(path: str, directory: bool) -> None:
 
 
 def _protect_host(staging: str, read_only: bool) -> None:
-    """Makes the host's mounts read-only. The root, /run and /tmp stay writable unless `read_only` is set."""
+    """Makes the host's mounts read-only, if the kernel has the call for it.
+
+    The root, /run and /tmp stay writable unless `read_only` is set.
+    """
     try:
         sc.set_read_only(staging)
         if not read_only:

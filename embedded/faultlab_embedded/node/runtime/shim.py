@@ -38,7 +38,10 @@ _NAMESPACE_FLAGS = {
 
 
 def main() -> None:
-    """Reads the spec and starts the container (`mode` "run") or a process in a running one ("exec")."""
+    """Reads the spec and starts the container (`mode` "run") or a process in a running one ("exec").
+
+    Writes the child's PID or an error to the status pipe, and exits instead of returning.
+    """
     with os.fdopen(int(sys.argv[1]), "rb") as source:
         spec: dict[str, Any] = json.loads(source.read())
     status = spec["statusFd"]

@@ -33,5 +33,5 @@ def write(directory: Path, pod: Mapping[str, str], container: str, pid: int) -> 
 
 
 def remove(run: Path, container_id: str) -> None:
-    """Removes the container's state."""
+    """Deletes the container's state directory below `run`, if it exists."""
     shutil.rmtree(run / "containers" / container_id, ignore_errors=True)

@@ -50,7 +50,7 @@ class ProcessInput:
                 return
 
     async def end(self) -> None:
-        """Ends the input; a terminal receives Ctrl-D."""
+        """Ends the input: closes a pipe, or sends Ctrl-D to a terminal."""
         if self._terminal:
             await self.write(_END_OF_INPUT)
         else:

@@ -28,7 +28,7 @@ class ClaimStorage:
         self._deleted: set[str] = set()
 
     def acquire(self, namespace: str, name: str, pod_uid: str) -> Path:
-        """Returns a claim's directory, and records that the pod uses it.
+        """Returns a claim's directory, which is created on first use, and records that the pod uses it.
 
         Raises ConfigError if there is no such claim.
         """
@@ -53,7 +53,9 @@ class ClaimStorage:
             await self._remove(uid)
 
     async def on_claim_event(self, event: str, claim: Object) -> None:
-        """Handles a watch event on claims: binds a new claim, or removes a deleted one's data."""
+        """Handles a watch event on claims: binds a new claim, or removes a deleted one's data once no pod
+        uses it.
+        """
         uid = claim["metadata"]["uid"]
         if event == "DELETED":
             if uid in self._users:

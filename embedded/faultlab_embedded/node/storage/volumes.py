@@ -67,7 +67,9 @@ class PodVolumes:
         self._generated: set[str] = set()
 
     def prepare(self, pod: Object) -> None:
-        """Prepares every volume. Raises ConfigError for the first thing that is missing."""
+        """Creates or finds each volume's directory, and writes the generated files and the service account's
+        token. Raises ConfigError for the first thing that is missing.
+        """
         self._directory.mkdir(parents=True, exist_ok=True)
         for volume in pod["spec"].get("volumes") or ():
             self._sources[volume["name"]] = self._prepare(pod, volume)
@@ -95,7 +97,10 @@ class PodVolumes:
         return False
 
     def build_binds(self, pod: Object, container: Object, env: Mapping[str, str]) -> list[Bind]:
-        """Returns a container's bind mounts. Raises ConfigError for a missing volume or subPath."""
+        """Returns a container's bind mounts, including the service account's token if the pod mounts one.
+
+        Raises ConfigError for a missing volume or subPath.
+        """
         mounts = list(container.get("volumeMounts") or ())
         if self._should_mount_token(pod) and not any(
             mount["mountPath"].rstrip("/") == TOKEN_PATH for mount in mounts

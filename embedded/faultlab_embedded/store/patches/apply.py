@@ -76,7 +76,11 @@ def merge_applied(
 def track_update(
     kind: Resource, before: Object, after: Object, manager: str, subresource: str | None
 ) -> None:
-    """Makes the manager of a plain update the owner of the fields it changed, in `after`'s managedFields."""
+    """Makes the manager of a plain update the owner of the fields it changed, in `after`'s managedFields.
+
+    Other managers lose the changed and removed fields. Nothing is tracked if `before` has no managedFields or
+    the writer resets them.
+    """
     entries = before["metadata"].get("managedFields")
     sent = after["metadata"].pop("managedFields", None)
     if not entries or sent in ([], [{}]):
@@ -132,7 +136,10 @@ def _get_schema(kind: Resource) -> Schema:
 def _extract_fields(
     kind: Resource, obj: Object, subresource: str | None, *, containers: bool = True
 ) -> FieldSet:
-    """Returns an object's fields, excluding its identity and those that only the server sets."""
+    """Returns the fields of an object that a write to `subresource` can own: the status, or else the rest.
+
+    The object's identity and the fields that only the server sets are excluded.
+    """
     content: Object = {key: value for key, value in obj.items() if key not in ("apiVersion", "kind")}
     meta = {
         key: value

@@ -53,7 +53,9 @@ def merge(live: Any, applied: Any, schema: Schema) -> Any:
 
 
 def remove(value: Any, dropped: FieldSet, schema: Schema) -> Any:
-    """Returns `value` without the fields in the set `dropped`."""
+    """Returns `value` without the fields in the set `dropped`, and without the maps and lists that this
+    empties.
+    """
     if isinstance(value, dict):
         result = dict(value)
         for key, subset in dropped.items():

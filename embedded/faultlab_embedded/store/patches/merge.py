@@ -6,7 +6,10 @@ from typing import Any
 
 
 def merge(target: Any, patch: Any) -> Any:
-    """Returns `target` with `patch` merged in. Neither argument is changed; unchanged values are shared."""
+    """Returns `target` with `patch` merged in: None deletes a key, and a list replaces the old one.
+
+    Neither argument is changed; unchanged values are shared.
+    """
     if not isinstance(patch, dict):
         return patch
     result = dict(target) if isinstance(target, dict) else {}

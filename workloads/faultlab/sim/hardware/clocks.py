@@ -42,7 +42,7 @@ class MachineClock:
         return time.strftime("%Y-%m-%dT%H:%M:%S.%fZ")
 
     def drift(self, rate: float) -> None:
-        """Changes the clock's rate from now on."""
+        """Makes the clock run at `rate` times the simulation's speed from now on, without a jump."""
         self._then_ns = self.monotonic_ns()
         self._since_ns = self._loop.now
         self.rate = rate

@@ -77,7 +77,8 @@ class SimDiskQueue:
     def _finish(self) -> None:
         """Runs the oldest job, starts the next and calls the job's callback.
 
-        An OSError ends the disk's work.
+        An error goes to the error handlers instead, and an OSError also drops all jobs and ends the disk's
+        work.
         """
         if self._ended:
             return

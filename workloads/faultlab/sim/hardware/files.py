@@ -59,7 +59,7 @@ class Inode:
         self.pending.clear()
 
     def lose_power(self, rng: Random) -> None:
-        """Keeps a random part of the unsynced writes."""
+        """Makes a random part of the unsynced writes durable, sector by sector, and discards the rest."""
         keep = _draw_survival_policy(rng)
         durable = self.durable
         for offset, data in self.pending:
@@ -206,7 +206,10 @@ class SimFiles:
             name = _dirname(name)
 
     def listdir(self, path: Path) -> list[str]:
-        """Returns the names in a directory, sorted."""
+        """Returns the names in a directory, sorted.
+
+        Raises FileNotFoundError if there is no such directory.
+        """
         name = str(path)
         if name not in self._directories:
             raise _make_not_found(name)
@@ -221,7 +224,7 @@ class SimFiles:
         return name in self._names or name in self._directories
 
     def read(self, path: Path) -> bytes:
-        """Reads a whole file."""
+        """Reads a whole file, including unsynced writes. Raises FileNotFoundError if there is none."""
         return bytes(self._get_inode(str(path)).data)
 
     def open(self, path: Path, create: bool = False) -> File:
@@ -239,7 +242,10 @@ class SimFiles:
         return SimFile(self, name, self._get_inode(name))
 
     def rename(self, old: Path, new: Path) -> None:
-        """Renames a file, replacing any file that has the new name."""
+        """Renames a file, replacing any file that has the new name.
+
+        A power cut may undo the change until `sync_directory`.
+        """
         source, target = str(old), str(new)
         inode = self._names[target] = self._get_inode(source)
         del self._names[source]
@@ -253,7 +259,7 @@ class SimFiles:
         self._pending_names.append({name: None})
 
     def remove_directory(self, path: Path) -> None:
-        """Removes an empty directory."""
+        """Removes an empty directory. Raises OSError if it is missing or not empty."""
         name = str(path)
         if self.listdir(path):
             raise OSError(errno.ENOTEMPTY, os.strerror(errno.ENOTEMPTY), name)
@@ -272,7 +278,10 @@ class SimFiles:
         self._locks.clear()
 
     def sync_directory(self, path: Path) -> None:
-        """Makes the name changes in a directory durable."""
+        """Makes the name changes in a directory durable.
+
+        Raises PowerCut instead while the machine is losing power.
+        """
         directory = str(path)
         if self.is_losing_power:
             raise PowerCut
@@ -287,7 +296,9 @@ class SimFiles:
     # Fault injection.
 
     def check_write(self, name: str) -> None:
-        """Raises the injected write error, if any."""
+        """Raises OSError with ENOSPC if the disk is full, or with EIO if a write failure is injected, using
+        that up.
+        """
         if self.full:
             self.failure = "disk full ended a member"
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), name)
@@ -297,8 +308,10 @@ class SimFiles:
             raise OSError(errno.EIO, os.strerror(errno.EIO), name)
 
     def check_sync(self, name: str, inode: Inode) -> None:
-        """Raises the injected sync error, if any. A failed sync marks the pages clean and loses their
-        data."""
+        """Raises PowerCut while the machine is losing power, or OSError (EIO) if a sync failure is injected.
+
+        A failed sync marks the pages clean and loses a random part of their data.
+        """
         if self.is_losing_power:
             raise PowerCut
         if self.sync_fails:
@@ -308,7 +321,9 @@ class SimFiles:
             raise OSError(errno.EIO, os.strerror(errno.EIO), name)
 
     def lose_power(self) -> None:
-        """Loses a random part of the unsynced data, and closes all files."""
+        """Simulates a power cut: keeps a random part of the unsynced writes and name changes, and loses the
+        rest.
+        """
         rng = self._rng
         self.is_losing_power = False
         for change in self._pending_names[: rng.randint(0, len(self._pending_names))]:

@@ -121,7 +121,7 @@ class Machine(Generic[NodeT]):
         return 1 + int(self.latency_ns * self.slowed * self._rng.uniform(0.4, 1.6))
 
     def pause(self) -> None:
-        """Pauses the process."""
+        """Pauses the process: its inputs are queued until `resume`."""
         self.paused = True
 
     def resume(self) -> None:
@@ -132,7 +132,7 @@ class Machine(Generic[NodeT]):
             process.enter(action, *args)
 
     def repair(self) -> None:
-        """Clears all disk and clock faults, and resumes a paused process."""
+        """Ends a slow, full or failing disk and the clock's drift, and resumes a paused process."""
         self.clock.drift(1.0)
         self.slowed = 1.0
         self.files.full = False
@@ -141,7 +141,10 @@ class Machine(Generic[NodeT]):
             self.resume()
 
     def end(self, power: bool) -> None:
-        """Ends the process; with `power`, unsynced data may be lost too."""
+        """Ends the process, drops its queued inputs and disk jobs, and releases its locks.
+
+        With `power`, unsynced data may be lost too.
+        """
         process, self.process = self.process, None
         self.backlog.clear()
         if process is not None:
@@ -201,7 +204,11 @@ class Process(Generic[NodeT]):
         self.machine.simulation.loop.after(max(1, delay_ns), self.enter, callback, *args)
 
     def enter(self, action: Callable[..., object], *args: Any) -> None:
-        """Runs an action in this process. It is deferred while paused, and dropped after the process ends."""
+        """Runs an action in this process.
+
+        The action is deferred while paused, and dropped after the process ends. An exception goes to the
+        simulation's `on_process_error` instead of the caller.
+        """
         if self.ended:
             return
         machine = self.machine

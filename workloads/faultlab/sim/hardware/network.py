@@ -30,7 +30,7 @@ class NetworkOptions(msgspec.Struct, frozen=True, kw_only=True):
     """The share of frames that take up to eleven times as long and are overtaken."""
 
     def describe(self) -> str:
-        """Returns a short description."""
+        """Returns the delay and the rates of lost, repeated and overtaken frames as one line of text."""
         return (
             f"delay {self.delay_ns / 1e6:.2f} ms, loss {self.loss:.1%},"
             f" repeated {self.duplicate:.1%}, overtaken {self.reorder:.1%}"
@@ -78,7 +78,9 @@ class Network:
         return channel
 
     def draw_arrivals(self, channel: Channel, repeatable: bool) -> tuple[int, ...]:
-        """Draws the arrival times of a frame sent now: none, one, or two if it is `repeatable`."""
+        """Draws the arrival times of a frame sent now: none if it is lost, usually one, and two if it is
+        duplicated. Only a `repeatable` frame can be duplicated.
+        """
         random = self._rng.random
         delay = channel.delay_ns * channel.slowed
         share = random()
@@ -120,7 +122,9 @@ class Network:
         return channel is None or not channel.cuts
 
     def cut(self, grudge: Mapping[str, Iterable[str]]) -> None:
-        """Applies a grudge until `repair` is called with the same one."""
+        """Cuts the link to each member of the grudge from each sender that it lists, until `repair` undoes
+        that grudge.
+        """
         for target in sorted(grudge):
             for source in sorted(grudge[target]):
                 self.get_channel(source, target).cuts += 1

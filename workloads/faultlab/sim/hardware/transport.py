@@ -113,7 +113,11 @@ class Transport:
         return self._network.get_channel(source.name, target.name)
 
     def send(self, link: SimLink, channel: int, payload: bytes) -> None:
-        """Sends a frame over the simulated network."""
+        """Records a frame as sent, and schedules its arrivals over the simulated network.
+
+        The network and the link's faults may drop, delay or duplicate the frame. Does nothing if the sender's
+        process has ended.
+        """
         process = link.process
         if process.ended:
             return

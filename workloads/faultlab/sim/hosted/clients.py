@@ -103,7 +103,10 @@ class ClientPool:
             )
 
     def on_reply(self, slot: _ReplySlot, result: Result) -> None:
-        """Handles one member's reply. The observer also sees one that arrives after the client gave up."""
+        """Shows one member's reply to the observer, and completes the operation if the client accepts the
+        reply or all members have answered. The observer also sees a reply that arrives after the client gave
+        up.
+        """
         operation, observer = slot.operation, self.simulation.observer
         operation.unanswered -= 1
         result, version = result if isinstance(result, Versioned) else (result, None)
@@ -129,7 +132,9 @@ class ClientPool:
             self._complete(operation, "no convincing answer" if operation.results else _format_result(result))
 
     def _send_next(self, client: int) -> None:
-        """Sends a client's next request, or makes the client idle once the limit is reached."""
+        """Draws a client's next request, sends it to the members that the client chooses, and starts its
+        timeout. Makes the client idle instead once the limit of operations is reached.
+        """
         if self.operations >= self.limit:
             self._idle.append(client)
             return

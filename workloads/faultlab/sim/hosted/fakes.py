@@ -30,7 +30,10 @@ class FakeCalls:
         self._simulation, self._fakes, self._caller = simulation, fakes, caller
 
     def start(self, call: Call, done: Callable[[CallResult], None]) -> None:
-        """Sends the call; `done` gets the result if one arrives."""
+        """Sends the call to its fake server; `done` gets the result or the server's error.
+
+        `done` is never called if the server is down or a message is lost.
+        """
 
         def execute() -> None:
             try:

@@ -61,7 +61,10 @@ class _HostedFaults(Faults):
     _simulation: HostedSimulation
 
     def stop(self, action: Action, name: str, power: bool) -> Undo | None:
-        """Stops a machine. A crash that names a failpoint waits until the member reaches it."""
+        """Stops a machine, and returns a function that restarts it; None if it is already down.
+
+        A crash that names a failpoint waits until the member reaches it, and its undo also cancels that wait.
+        """
         if action.kind != "crash" or not action.detail:
             return super().stop(action, name, power)
         restarts: list[Undo | None] = []
@@ -136,7 +139,10 @@ def _run(
 
 
 def _recover(simulation: HostedSimulation, faults: Faults, pool: ClientPool) -> None:
-    """Heals all faults, and reports a liveness violation unless a client then gets a reply."""
+    """Heals all faults, restarts stopped members, and runs the clients for up to `recovery_ns`.
+
+    Reports a liveness violation unless a client gets a reply in that time.
+    """
     faults.end_all()
     simulation.network.heal()
     for name, machine in simulation.machines.items():
@@ -156,7 +162,9 @@ def _recover(simulation: HostedSimulation, faults: Faults, pool: ClientPool) -> 
 
 
 def _settle(simulation: HostedSimulation, pool: ClientPool) -> None:
-    """Stops the clients, waits until no member writes, and shows the final state to the observer."""
+    """Stops the clients and packet loss, runs until no member writes, and shows the final state to the
+    observer. Reports a liveness violation instead if the writes do not stop.
+    """
     simulation.recorder.record("phase", text="calm")
     pool.limit = 0
     simulation.network.loss = 0.0
@@ -249,7 +257,10 @@ def _run_seed(
 
 
 def formatter_of(system: HostedSystem, states: Mapping[str, str], routine: type[Message]) -> TraceFormatter:
-    """Describes messages by kind and fields; traces omit `routine` ones. See TraceFormatter for `states`."""
+    """Returns a trace formatter that describes messages by kind and fields, and omits `routine` ones.
+
+    See TraceFormatter for `states`.
+    """
     decode = msgspec.msgpack.Decoder(list[system.messages]).decode  # type: ignore[name-defined]
 
     def format_frame(event: TraceEvent) -> str:

@@ -123,7 +123,10 @@ class HostedSimulation(Simulation[HostedNode]):
             machine.clock.jump((start_us - machine.clock.wall_us()) * 1000)
 
     def start(self, name: str) -> bool:
-        """Starts a process on the machine unless it has one; returns whether one is running."""
+        """Starts a member's process from its durable state, unless one is running.
+
+        Returns whether one runs afterwards. Data that cannot be recovered is reported as a violation.
+        """
         machine = self.machines[name]
         if machine.process is not None:
             return True
@@ -168,7 +171,7 @@ class HostedSimulation(Simulation[HostedNode]):
         return True
 
     def on_process_ended(self, name: str) -> None:
-        """Crashes the machine's fake server too."""
+        """Restarts the machine's fake server, if it has one, so that the server crashes with the process."""
         if name in self._fakes:
             self._fakes[name].restart()
 
@@ -214,7 +217,9 @@ class HostedSimulation(Simulation[HostedNode]):
 
 
 def expand_rule(rule: str | None, members: tuple[str, ...]) -> dict[str, str]:
-    """Expands `RULE` or `RULE@MEMBER,...`; raises ValueError for an unknown member."""
+    """Returns the broken rule by member: for all members given `RULE`, for those listed given
+    `RULE@MEMBER,...`. The result is empty if `rule` is None. Raises ValueError for an unknown member.
+    """
     if rule is None:
         return {}
     name, at, listed = rule.partition("@")
