@@ -24,7 +24,10 @@ log = logging.getLogger("faultlab_operator")
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Runs the operator until SIGTERM or SIGINT, and returns the exit code."""
+    """Runs the operator until SIGTERM or SIGINT; with `--page`, only prints the web UI's link.
+
+    Returns the exit code: 0, 1 after an OperatorError, 2 for a bad setting, or 130 after a KeyboardInterrupt.
+    """
     startup.defer_unused_libraries()
     options = _create_parser(startup.load_kind_names()).parse_args(argv)
     _log_to_stderr(options.debug)

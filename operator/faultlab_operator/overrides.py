@@ -92,7 +92,11 @@ def apply_overrides(
 
 
 def _parse_override_value(path: str, text: str) -> Any:
-    """Parses the text as YAML. Prose and variables stay literal unless quoted: `Disk: full #2` is a title."""
+    """Parses the text as YAML.
+
+    Prose and variables stay literal unless quoted or null: `Disk: full #2` is a title. Raises InputError if
+    the text is not valid UTF-8, or cannot be parsed.
+    """
     is_variable = path.startswith(
         ("load.locustfile.env.", "load.client.env.", "load.locustfile.settings.", f"{ENV}.")
     )
@@ -138,7 +142,10 @@ def fill_defaults(spec: Document) -> Document:
 
 
 def _find_system_under_load(spec: Document, setting: str) -> Document:
-    """Returns the spec of the system under load; without a load, that of the scenario's only system."""
+    """Returns the spec of the system under load; without a load, that of the scenario's only lab system.
+
+    Adds the spec if it is missing. Raises InputError unless exactly one system matches.
+    """
     systems = get_list_entries(spec, "systems")
     if reference := (spec.get("load") or {}).get("system"):
         systems = [

@@ -71,7 +71,10 @@ class Operator:
         self._cache_filled = False
 
     async def run(self) -> None:
-        """Serves until SIGTERM or SIGINT. Raises OperatorError if it cannot start, or must not continue."""
+        """Starts the HTTP server, waits for the leader lock, and reconciles until SIGTERM or SIGINT.
+
+        Raises OperatorError if the operator cannot start, or must not continue.
+        """
         self._install_signal_handlers()
         connection = find_connection(os.environ)
         # The lock has its own client: its renewals must not wait behind other requests, and must be sent even
@@ -137,7 +140,9 @@ class Operator:
     async def _lead(
         self, connection: KubeConnection, services: Services, agents: Agents, lock: LeaderLock, key: AgentKey
     ) -> None:
-        """Waits for the lock, serves for as long as it is held, and releases it."""
+        """Establishes the agents' key, waits for the lock, fills the caches, and serves while the lock is
+        held. Releases the lock at the end.
+        """
         # The key comes before the lock: new agents need it, whether or not this process leads.
         await self._retry_at_start(key.establish)
         await lock.acquire()
@@ -222,7 +227,7 @@ class Operator:
             asyncio.get_running_loop().add_signal_handler(signal_number, self._stop.set)
 
     async def _retry_at_start(self, request: Callable[[], Awaitable[None]]) -> None:
-        """Retries the request after each KubeError, for up to `API_TIMEOUT_S`."""
+        """Retries the request after each KubeError, for up to `API_TIMEOUT_S`; then raises the last error."""
         deadline = self._clock.monotonic() + API_TIMEOUT_S
         while True:
             try:

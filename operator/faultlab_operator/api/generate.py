@@ -122,7 +122,10 @@ def _build_printer_column(column: Column) -> dict[str, Any]:
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Writes or checks the files; returns the exit code."""
+    """Writes the CRD files, or with `--check` only lists the stale ones.
+
+    Returns 1 if any is stale, else 0.
+    """
     parser = argparse.ArgumentParser(description="Generate the CRDs from the models.")
     parser.add_argument("--check", action="store_true", help="write nothing; exit 1 if not up to date")
     parser.add_argument(

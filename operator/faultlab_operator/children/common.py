@@ -41,7 +41,7 @@ def build_child_labels(
 
 
 def build_selector_labels(app: str, component: str, instance: str) -> dict[str, str]:
-    """Returns the labels that select pods; they are immutable."""
+    """Returns the immutable labels that select pods: the standard name, instance and component."""
     return {
         "app.kubernetes.io/name": app,
         "app.kubernetes.io/instance": instance,

@@ -77,7 +77,7 @@ class Plan(NamedTuple):
 
 
 def map_members_to_roles(name: str, roles: Mapping[str, int | Role]) -> dict[str, str]:
-    """Returns each member's role. A member is named like its pod."""
+    """Returns each member's role, by member name. A member is named like its pod: `NAME-ROLE-INDEX`."""
     member_roles: dict[str, str] = {}
     for role, pods in roles.items():
         count = pods if isinstance(pods, int) else pods.count
@@ -126,7 +126,10 @@ def build_group_labels(group: Group, plan: Plan, component: str = "group") -> di
 def build_group_children(
     group: Group, plan: Plan, default_image: str, pulls: PullPolicies = DEFAULT_PULLS
 ) -> list[Object]:
-    """Returns all of a group's objects except the Secret with the members' key."""
+    """Returns a group's ConfigMap, headless Service, one StatefulSet per role, and PodDisruptionBudget.
+
+    The Secret with the members' key is not included.
+    """
     kind, metadata = group.kind_name, group.metadata
     labels, selector = build_group_labels(group, plan), build_group_selector(group, plan)
     rules = {f"{metadata.name}-{member}": rule for member, rule in plan.member_rules.items()}

@@ -83,7 +83,9 @@ class GroupReconciler(BaseReconciler[Group]):
         follow_pods(self._services, key, names, pods, self.status_type)
 
     async def _write_status(self, key: Key, group: Group, status: GroupStatus) -> float:
-        """Writes the status, and returns the requeue delay."""
+        """Writes the status, and returns the seconds until the next pass, which depend on whether it is
+        Ready.
+        """
         await self._services.kube.patch_status(*key, status.wire(), uid=group.metadata.uid)
         return REAPPLY_S if has_condition(status.conditions, "Ready") else NOT_READY_REQUEUE_S
 
@@ -137,7 +139,7 @@ class GroupReconciler(BaseReconciler[Group]):
 
 
 def _convert_view_to_member(view: MemberView | None, name: str) -> Member:
-    """Builds a member's entry. The last status of an unreachable member is ignored."""
+    """Builds a member's entry in the group's status; only the name if it is unreachable or has no status."""
     status = None if view is None or not view.reachable else view.status
     if status is None:
         return Member(name=name, reachable=False)

@@ -84,7 +84,10 @@ class PeerKeys:
         self._known.pop(key, None)
 
     async def _create_secret(self, metadata: dict[str, Any]) -> dict[str, Any]:
-        """Creates and returns the Secret. If another process was faster, returns that process's Secret."""
+        """Creates and returns a Secret with a new random key.
+
+        If another process was faster, returns that process's Secret.
+        """
         try:
             secret = await self._kube.create(build_key_secret(metadata))
         except Conflict:

@@ -55,7 +55,12 @@ class BaseReconciler(ABC, Generic[ResourceT]):
         await asyncio.Event().wait()
 
     async def reconcile(self, key: Key) -> float | None:
-        """Reconciles one resource; returns the seconds until the next pass, or None to wait for a change."""
+        """Reconciles one resource; returns the seconds until the next pass, or None to wait for a change.
+
+        Forgets a resource that is being deleted, and rejects an invalid spec. Otherwise checks that no other
+        StatefulSet or old volume is in the way, establishes the members' key and converges, or reports what
+        blocks the resource.
+        """
         obj = self._services.cache.get(*key)
         if obj is None or is_terminating(obj):
             self._uids.pop(key, None)
@@ -96,7 +101,7 @@ class BaseReconciler(ABC, Generic[ResourceT]):
         return Prerequisites()
 
     def _parse(self, obj: Object) -> ResourceT:
-        """Returns the object as a resource. Raises BadSpec."""
+        """Parses the object into this kind's resource model. Raises BadSpec if it is invalid."""
         try:
             return self._kind.parse(obj)
         except ValidationError as error:
@@ -107,7 +112,7 @@ class BaseReconciler(ABC, Generic[ResourceT]):
         raise BadSpec(f"{key}: {problem}")
 
     def _forget(self, key: Key) -> None:
-        """Drops all that is kept for a resource; safe to repeat."""
+        """Forgets a resource's applied children, its members' key and its members' views; safe to repeat."""
         self._children.forget(key)
         self._keys.forget(key)
         self._services.members.forget(key)
@@ -146,7 +151,10 @@ class BaseReconciler(ABC, Generic[ResourceT]):
             raise Blocked(WAITING_FOR_PREDECESSOR, message)
 
     async def _establish_key(self, key: Key, resource: ResourceT, prerequisites: Prerequisites) -> None:
-        """Reads or creates the members' key. Raises Blocked."""
+        """Reads or creates the members' key, unless the system needs none.
+
+        Raises Blocked if the API server refuses, or the Secret is unusable.
+        """
         if prerequisites.key_labels is None:
             return
         try:

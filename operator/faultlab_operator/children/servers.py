@@ -36,8 +36,10 @@ class Server(NamedTuple):
 
 
 def with_server(pod: Object, server: Server, *, keep_member: bool) -> Object:
-    """Returns a copy of a member's pod spec with the server's container beside the member's, or instead of
-    it.
+    """Returns a copy of a member's pod spec with the server's container added.
+
+    Without `keep_member`, the server replaces the member's container. Raises ValueError if the server runs
+    beside the member and needs one of its ports.
     """
     (member,) = pod["containers"]
     if (

@@ -4,7 +4,10 @@ from pydantic import ValidationError
 
 
 def describe_validation_error(error: ValidationError) -> str:
-    """Describes the validation error of an object that an older CRD accepted."""
+    """Returns one line with the first invalid field, its problem, and the number of further errors.
+
+    Such errors arise from objects that an older CRD accepted.
+    """
     first = error.errors(include_url=False)[0]
     field_path = ".".join(str(part) for part in first["loc"])
     more = f" (and {error.error_count() - 1} more)" if error.error_count() > 1 else ""

@@ -40,7 +40,7 @@ def collect_endpoints(edges: SourcesByTarget) -> frozenset[str]:
 
 
 def restrict_edges(edges: SourcesByTarget, pods: Iterable[str]) -> SourcesByTarget:
-    """Returns the edges that have both ends among these pods."""
+    """Returns the edges that have both ends among these pods; a target may be left with no sources."""
     kept = frozenset(pods)
     return {target: sources & kept for target, sources in edges.items() if target in kept}
 

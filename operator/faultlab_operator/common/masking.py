@@ -228,7 +228,9 @@ def _mask_header(masker: Masker, name: str, value: Any) -> Any:
 
 
 def _mask_named_value(masker: Masker, name: str, value: Any) -> Any:
-    """Masks the value of a variable, a setting or an annotation."""
+    """Masks the secrets in the value of a variable, a setting or an annotation; only strings change.
+    kubectl's last-applied annotation is masked as the manifest that it contains.
+    """
     if not isinstance(value, str):
         return value
     if name == _LAST_APPLIED:

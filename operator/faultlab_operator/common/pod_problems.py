@@ -119,7 +119,11 @@ def find_first_problem(pods: Sequence[Pod]) -> PodProblem | None:
 
 
 def find_permanent_problems(pods: Sequence[Pod], waiting_since: datetime, now: datetime) -> list[PodProblem]:
-    """Returns the problems that waiting cannot fix. `pods` are all pods that may depend on each other."""
+    """Returns the problems that waiting cannot fix. `pods` are all pods that may depend on each other.
+
+    Crashes count only if every unready pod has crashed since `waiting_since`, and after the pods had time to
+    settle.
+    """
     pods = _filter_remaining(pods)
     problems = [find_pod_problem(pod) for pod in pods if not is_pod_ready(pod)]
     lasting = [

@@ -88,7 +88,7 @@ class Cache:
 
 
 def _is_older(candidate: Object, known: Object) -> bool:
-    """Returns whether `candidate` is an earlier version of the same object as `known`."""
+    """Returns whether `candidate` has the same uid as `known` and a lower, numeric resource version."""
     new, old = candidate["metadata"], known["metadata"]
     if new.get("uid") != old.get("uid"):
         return False

@@ -14,9 +14,9 @@ _UNIT_S: Final = {"s": 1, "m": 60, "h": 3_600, "d": 86_400}
 
 
 def read_int(environ: Mapping[str, str], name: str, default: int, minimum: int, maximum: int) -> int:
-    """Reads an integer variable; returns `default` if it is not set.
+    """Reads an integer variable; returns `default` if it is unset or empty.
 
-    Raises BadSetting if it is out of range.
+    Raises BadSetting unless it is a whole number from `minimum` to `maximum`.
     """
     text = environ.get(name) or ""
     if not text:
@@ -42,7 +42,10 @@ def read_port(environ: Mapping[str, str], name: str, default: int) -> int:
 
 
 def read_size_bytes(environ: Mapping[str, str], name: str, default: str, minimum: str) -> int:
-    """Reads a size written as a number or as a Kubernetes quantity (`500M`, `2Gi`). Raises BadSetting."""
+    """Reads a size in bytes, written as a number or as a Kubernetes quantity (`500M`, `2Gi`).
+
+    Uses `default` if the variable is unset. Raises BadSetting if it is malformed or below `minimum`.
+    """
     text = environ.get(name) or default
     try:
         size = parse_quantity(text)
@@ -54,7 +57,10 @@ def read_size_bytes(environ: Mapping[str, str], name: str, default: str, minimum
 
 
 def read_age_s(environ: Mapping[str, str], name: str, default: str, minimum: str) -> float:
-    """Reads a duration with a unit (`90m`, `720h`, `30d`), and returns it in seconds. Raises BadSetting."""
+    """Reads a duration with a unit (`90m`, `720h`, `30d`), and returns it in seconds.
+
+    Uses `default` if the variable is unset. Raises BadSetting if it is malformed or below `minimum`.
+    """
     text = environ.get(name) or default
     seconds = _parse_age_s(text)
     min_seconds = _parse_age_s(minimum)
@@ -64,7 +70,10 @@ def read_age_s(environ: Mapping[str, str], name: str, default: str, minimum: str
 
 
 def read_base_url(environ: Mapping[str, str], name: str) -> str:
-    """Reads a URL for browsers, without a trailing slash; empty if it is not set. Raises BadSetting."""
+    """Reads a URL for browsers, without a trailing slash; empty if it is not set.
+
+    Raises BadSetting unless it is an http or https URL without query or fragment.
+    """
     text = (environ.get(name) or "").rstrip("/")
     if not text:
         return ""

@@ -72,7 +72,11 @@ class Election:
             self._held_until = float("-inf")
 
     def on_written(self, record: LeaseRecord, sent_at: float, now: float) -> None:
-        """Notes that the API server accepted `record`, which this process had sent at `sent_at`."""
+        """Notes that the API server accepted `record`, which this process had sent at `sent_at`.
+
+        If the record names this process, the lock counts as held for the lease's duration from `sent_at`,
+        less a margin. Otherwise the lock is no longer held.
+        """
         self.on_read(record, now)
         if record.holder == self.identity:
             self._held_until = sent_at + self._duration_s - self._margin_s

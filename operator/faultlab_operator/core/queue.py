@@ -84,7 +84,10 @@ class WorkQueue:
         self._slots = asyncio.Semaphore(MAX_CONCURRENT_RECONCILES)
 
     def wake(self, key: Key, after: float = 0.0) -> None:
-        """Schedules `key` in `after` seconds, unless it is already due sooner."""
+        """Schedules `key` in `after` seconds, unless it is already due sooner.
+
+        A key is never due within `MIN_INTERVAL_S` of the start of its last reconcile.
+        """
         last_start = self._last_started_at.get(key)
         due_at = self._clock.monotonic() + after
         if last_start is not None:
@@ -141,7 +144,10 @@ class WorkQueue:
         return None
 
     async def _reconcile(self, key: Key, reconciler: Reconciler) -> None:
-        """Runs one reconcile, and schedules the next: as the reconciler requested, or with backoff."""
+        """Runs one reconcile once a slot is free, and schedules the next if the reconciler requested one.
+
+        An exception is logged, and the key is retried with backoff.
+        """
         requeue_after_s: float | None = None
         try:
             async with self._slots:

@@ -25,7 +25,11 @@ class ClientPanels:
         self._run, self._restarts = run, restarts
 
     def state(self, at_ns: int) -> Iterator[Panel]:
-        """Yields the panels for this time of the run; none if the history is not that of a store."""
+        """Yields the panels for this time of the run; none if the history is not that of a store.
+
+        One shows the acknowledged writes, if a member restarted. Another shows each server's responses during
+        the first partition, once it has begun.
+        """
         if not has_store_history(self._run):
             return
         if self._restarts:

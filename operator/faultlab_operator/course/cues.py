@@ -35,7 +35,11 @@ _WRITES: Final = frozenset({"write", "cas", "append", "delete", "incr", "put", "
 def pick_cues(
     run: FinishedRun, teaching: Teaching, step_builder: StepBuilder, load_cues: Sequence[Cue]
 ) -> list[Cue]:
-    """Returns at most `MAX_STEPS` cues, in order of time. `load_cues` follow some of the load's requests."""
+    """Returns at most `MAX_STEPS` cues, in order of time. `load_cues` follow some of the load's requests.
+
+    The cues cover the start, faults, restarts, members' events, the system's own cues and the ending. Counts
+    of the clients' results fill the longest gaps.
+    """
     shown = step_builder.shown_members
     specific_cues = [*list(teaching.moments(run))[:_MAX_SYSTEM_CUES], *load_cues]
     start_ns, end_ns = _choose_start_ns(run, specific_cues), _find_end_ns(run)
@@ -183,7 +187,9 @@ def _narrate_misleading_timestamp(run: FinishedRun) -> Iterator[Cue]:
 
 
 def _pick_tally_intervals(times: Sequence[int]) -> list[tuple[int, int]]:
-    """Returns the longest intervals between these times, halved while there would be too few steps."""
+    """Returns the longest gaps between these times as (from_ns, until_ns), at most as many as steps are left.
+    Gaps are halved while there would be too few steps.
+    """
     stretches = [pair for pair in pairwise(times) if pair[1] - pair[0] >= _MIN_TALLY_NS]
     stretches.sort(key=lambda pair: pair[0] - pair[1])
     while stretches and len(times) + len(stretches) < MIN_STEPS:

@@ -26,8 +26,9 @@ class TransactionExample(NamedTuple):
 
 
 def pick_example(run: FinishedRun, settings: TransactionSettings) -> TransactionExample | None:
-    """Returns the transactions to follow; None if the load provokes no particular anomaly, or none
-    overlapped.
+    """Returns the transactions to follow: those of the verdict's cycle, or else some that nearly had one.
+
+    Returns None if the load provokes no particular anomaly, or no transactions overlapped.
     """
     for check in run.verdict.checks:
         if check.check in ISOLATION_CHECKS and check.damage and check.evidence.get("cycle"):

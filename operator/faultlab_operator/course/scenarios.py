@@ -23,7 +23,10 @@ _MEASURED: Final = "The lab examines the whole run."
 
 
 def build_lesson_manifest(live: Live, library: Path) -> Document:
-    """Returns the library's scenario with the lesson's settings applied. Raises CourseError."""
+    """Returns the library's scenario with the lesson's settings applied, set to always clean up.
+
+    Drops its alternatives if there are settings. Raises CourseError for an unknown scenario or a bad setting.
+    """
     file = library / f"{live.scenario}.yaml"
     try:
         manifest = apply_overrides(parse_value(file.read_text("utf-8"), file.name), live.set)
@@ -48,7 +51,10 @@ def is_run_of(record: RunRecord, manifest: Document) -> bool:
 
 
 def adapt_to_lesson(run: Run, lesson: Lesson, settings: Mapping[str, Value]) -> Run:
-    """Returns the run with the lesson's settings, and with the command that runs its scenario alone."""
+    """Returns the run with the lesson's settings, and with the command that runs its scenario alone.
+
+    For a simulated lesson, also rewords the first step and adds a last one with the deciding facts.
+    """
     live = lesson.build_live_run(settings)
     options: list[str] = []
     for setting in live.set:

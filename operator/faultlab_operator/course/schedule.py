@@ -103,7 +103,10 @@ class FollowedTransactions:
 def _interleave_statements(
     example: TransactionExample, names: Mapping[int, str], settings: TransactionSettings
 ) -> list[_TimedStatement]:
-    """Returns all statements in one order, each a little later than the one before."""
+    """Merges the transactions' statements into one order that agrees with what they read and wrote.
+
+    Each statement gets an estimated time, later than the one before.
+    """
     followed_keys: set[str] = set()
     for transaction in example.transactions:
         followed_keys |= _get_written_keys(transaction)

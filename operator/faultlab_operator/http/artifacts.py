@@ -116,7 +116,11 @@ class ArtifactHandlers:
         return web.json_response({"ticket": self._tokens.issue_ticket(stored.summary.uid)})
 
     async def get_artifact(self, request: web.Request) -> web.StreamResponse:
-        """Serves one file of a run. Only known names are served, so no path can lead elsewhere."""
+        """Serves one file of a run. Only known names are served, so no path can lead elsewhere.
+
+        A private file needs the token or a ticket; without either, its public variant is served if there is
+        one. Raises HTTPNotFound for an unknown name or run, or a missing file.
+        """
         file = request.match_info["file"]
         if file not in (*ARTIFACTS, *TOKEN_ONLY_FILES):
             raise web.HTTPNotFound(

@@ -45,7 +45,10 @@ class FaultAudit:
         return web.Response(body=msgspec.json.encode(nodes), content_type="application/json")
 
     async def audit(self, node: str) -> NodeAudit:
-        """Classifies a node's injections as active or left over, and lists its missing capabilities."""
+        """Classifies a node's injections as active or left over, and lists its missing capabilities.
+
+        If a request to the node's agent fails, the result has only that error.
+        """
         expected = self._list_expected_ids()
         try:
             injections = (await self._agents.fetch_active_injections(node)).injections

@@ -28,9 +28,9 @@ DENY_ALL_POLICY: Final = "default-src 'none'; base-uri 'none'; form-action 'none
 
 
 def make_guard_middleware(urls: tuple[str, ...]) -> Middleware:
-    """Returns the middleware that checks Host and Origin.
+    """Returns middleware that answers 403 to an unknown Host, and to a change from another origin.
 
-    `urls` are the public addresses of the lab's pages.
+    A request with `PROGRAM_HEADER` may have any Host. `urls` are the public addresses of the lab's pages.
     """
     known_hosts = frozenset(filter(None, (urlsplit(url).hostname for url in urls)))
 
@@ -64,7 +64,10 @@ async def add_headers(_request: web.Request, response: web.StreamResponse) -> No
 
 
 def is_known_host(authority: str, known_hosts: frozenset[str]) -> bool:
-    """Returns whether a Host header names this server in a way that a stranger's DNS cannot."""
+    """Returns whether a Host header names this server in a way that a stranger's DNS cannot.
+
+    That is an IP address, localhost, a Service's name, or one of `known_hosts`.
+    """
     host = _parse_host_port(f"//{authority}")[0]
     if not host or "@" in authority:
         return False

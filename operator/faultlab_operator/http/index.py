@@ -128,7 +128,10 @@ def _build_finished_row(run: RunSummary, now: datetime) -> FinishedRow:
 
 
 def _format_reason(run: RunSummary) -> str:
-    """Returns the first reason why a run did not pass, shortened. The report has all of them."""
+    """Returns the first reason why a run did not pass, shortened; empty if it passed or has no reason.
+
+    The report has all of them.
+    """
     reason = next(iter(run.reasons), "")
     if run.phase == "Abandoned":
         reason = "its Scenario was deleted before there was a verdict"

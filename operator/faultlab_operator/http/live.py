@@ -96,7 +96,7 @@ class LiveViews:
         return tuple(members)
 
     def _list_cut_edges(self, scenario: Scenario) -> tuple[CutEdge, ...]:
-        """Returns the edges that are currently cut."""
+        """Returns the edges that the scenario's faults currently cut."""
         now = self._services.clock.now()
         cut: list[CutEdge] = []
         for key in list_fault_keys(scenario):
@@ -129,7 +129,7 @@ class _EventTail:
         self._events: list[RunEvent] = []
 
     def read_after(self, event_id: int) -> tuple[RunEvent, ...]:
-        """Returns the first MAX_EVENTS events with a greater id, oldest first."""
+        """Reads the file's new events, and returns the first MAX_EVENTS with a greater id, oldest first."""
         self._read_new_events()
         later = [event for event in self._events if event.id > event_id]
         return tuple(sorted(later, key=lambda event: event.id)[:MAX_EVENTS])

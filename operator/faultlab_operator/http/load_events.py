@@ -59,7 +59,10 @@ class LoadEventPublisher:
                 log.exception("could not send events to the loads")
 
     async def publish(self) -> None:
-        """Sends pending changes to every reachable load."""
+        """Sends pending changes to every reachable load, and forgets the loads that are gone.
+
+        A load is skipped for `RETRY_DELAY_S` after a failure.
+        """
         services = self._services
         loads = self._list_loads()
         for gone in (self._next.keys() | self._not_before.keys()) - loads.keys():
@@ -76,7 +79,7 @@ class LoadEventPublisher:
         )
 
     def _list_loads(self) -> dict[str, tuple[str, Key]]:
-        """Returns each load's name at the hub and its system, by an id that no later load has."""
+        """Returns (hub name, system) of each LoadTest and dashboard, by an id that no later load has."""
         cache = self._services.cache
         loads: dict[str, tuple[str, Key]] = {}
         for obj in cache.list("LoadTest"):

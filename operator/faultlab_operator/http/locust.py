@@ -89,7 +89,11 @@ class LocustProxy:
         return _redirect(f"{self._find_pod(request)['metadata']['name']}/")
 
     async def forward(self, request: web.Request) -> web.StreamResponse:
-        """Proxies the request to the Locust web server of the load's pod."""
+        """Proxies the request to the Locust web server of the load's pod, and streams the response back.
+
+        Every path but the front page needs a request from the same origin. Raises HTTPNotFound for an unknown
+        pod, and HTTPBadGateway if the pod is not running or does not answer.
+        """
         assert self._client is not None  # while the application runs
         pod = self._find_pod(request)
         rest = request.rel_url.raw_path.split("/", 3)[3]
@@ -148,7 +152,10 @@ def _get_address(pod: Mapping[str, Any]) -> str | None:
 
 
 async def _read_body(request: web.Request) -> bytes | None:
-    """Reads the whole request body. Raises HTTPRequestEntityTooLarge beyond MAX_BODY."""
+    """Reads the whole request body; None if there is none.
+
+    Raises HTTPRequestEntityTooLarge beyond `MAX_BODY_BYTES`, and HTTPRequestTimeout after `BODY_TIMEOUT_S`.
+    """
     if not request.body_exists:
         return None
     body = bytearray()
@@ -166,7 +173,7 @@ async def _read_body(request: web.Request) -> bytes | None:
 
 
 def _filter_request_headers(request: web.Request) -> list[tuple[str, str]]:
-    """Returns the request's headers that are forwarded to the pod."""
+    """Returns the request's headers to forward to the pod: all but hop-by-hop ones and `_NOT_SENT`."""
     hop_by_hop = {token.strip().lower() for token in request.headers.get("Connection", "").split(",")}
     return [
         (name, value)

@@ -35,7 +35,10 @@ class MaskedScenarios:
         self._listeners.append(listener)
 
     def start(self, scenario: Scenario) -> asyncio.Task[MaskedScenario]:
-        """Returns the task that masks the Scenario. Callers share it, and must not cancel it."""
+        """Returns the task that masks the Scenario in a thread, and starts it at the first call.
+
+        Callers share the task, and must not cancel it.
+        """
         uid = scenario.metadata.uid
         if uid not in self._tasks:
             self._tasks[uid] = asyncio.create_task(asyncio.to_thread(_mask_scenario, scenario))

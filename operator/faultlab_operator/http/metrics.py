@@ -133,7 +133,10 @@ def _iter_queue_samples(queue: WorkQueue | None) -> Iterator[Sample]:
 def iter_samples(
     states: Iterable[LabDocument], loads: Mapping[str, LoadStatus], alarms: Mapping[str, int]
 ) -> Iterator[Sample]:
-    """Yields the lab's samples. `loads` has the latest status by id, `alarms` the counts by system."""
+    """Yields the metric samples of systems, faults, locks, shards, judged runs and loads.
+
+    `loads` has the latest status by id, `alarms` the counts by system.
+    """
     for state in states:
         match state:
             case System():

@@ -46,7 +46,10 @@ class ScrapeProxy:
         ]
 
     async def list_targets(self, request: web.Request) -> web.Response:
-        """Lists the targets under the host name of this request, or the one that a proxy forwarded."""
+        """Returns the operator and each pod with metrics as targets for Prometheus' HTTP discovery.
+
+        All targets have the host name of this request, or the one that a proxy forwarded.
+        """
         host = request.headers.get("X-Forwarded-Host", request.host)
         label_sets = [{"__metrics_path__": "/metrics", "instance": "operator"}]
         for namespace, pod, _, labels in self._iter_sources():

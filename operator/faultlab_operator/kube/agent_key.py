@@ -37,7 +37,10 @@ class AgentKey:
         return self._value
 
     async def establish(self) -> None:
-        """Reads the Secret, or creates it with a random key. Raises SecretUnusable or KubeError."""
+        """Sets `value` from the Secret, which is first created with a random key if it is missing.
+
+        Raises SecretUnusable or KubeError.
+        """
         try:
             secret = await self._kube.get("Secret", self._namespace, SECRET)
         except NotFound:
@@ -62,7 +65,10 @@ class AgentKey:
             return self._value != refused_key
 
     async def _create_secret(self) -> dict[str, Any]:
-        """Creates and returns the Secret. If another process was faster, returns that process's Secret."""
+        """Creates and returns the Secret, with a new random key.
+
+        If another process was faster, returns that process's Secret.
+        """
         labels = {"app.kubernetes.io/part-of": "faultlab", "app.kubernetes.io/managed-by": "faultlab"}
         try:
             secret = await self._kube.create(

@@ -255,8 +255,11 @@ class KubeClient:
     async def evict(
         self, namespace: str, name: str, *, uid: str, grace_seconds: int | None = None
     ) -> str | None:
-        """Evicts the pod with this uid. Returns the name of the PodDisruptionBudget that refuses; None if the
-        pod is terminating or gone."""
+        """Evicts the pod with this uid.
+
+        Returns the name of the PodDisruptionBudget that refuses, or None if the pod is terminating or gone.
+        Raises Unavailable after a conflict that left the pod in place.
+        """
         body = {
             "apiVersion": "policy/v1",
             "kind": "Eviction",
@@ -317,7 +320,8 @@ class KubeClient:
     ) -> Object:
         """Sends a request and returns its decoded response.
 
-        Retries once after a 401, if there is a newer token.
+        Retries once after a 401, if there is a newer token. Raises a KubeError for an error status, and
+        Unavailable without an answer or usable credentials.
         """
         request = ApiRequest(method, path, query or {}, body, content_type, TIMEOUT_S)
         authorization = self._connection.authorization
@@ -359,7 +363,10 @@ class KubeClient:
 
 
 def _to_kube_error(method: str, path: str, refusal: ApiResponse) -> KubeError:
-    """Converts a Status document, or any other error body, to an exception."""
+    """Converts an error response to NotFound, Conflict, Refused or else Unavailable, by its status code.
+
+    The body may be a Status document or anything else.
+    """
     status = wire.parse_status(refusal.body)
     reason = status.get("reason") or refusal.reason
     text = f"{method} {path}: {refusal.status} {reason}: {status.get('message', '')}"

@@ -61,9 +61,9 @@ class EventRecorder:
         self._budgets: OrderedDict[str, _TokenBucket] = OrderedDict()
 
     async def record(self, involved: Mapping[str, Any], kind: str, reason: str, message: str) -> None:
-        """Posts an Event, or increments the count of an identical one.
+        """Posts an Event, or increments the count of a recent identical one.
 
-        Drops it if the object is over its limit.
+        Drops the Event if the object is over its limit. A failed write is only logged.
         """
         metadata = involved["metadata"]
         subject = str(metadata.get("uid") or f"{metadata.get('namespace')}/{metadata['name']}")

@@ -88,7 +88,7 @@ class LeaderLock:
                 )
 
     async def release(self) -> None:
-        """Releases the lock, so that a successor can begin at once.
+        """Releases the lock if this process holds it, so that a successor can begin at once.
 
         If the write fails, the lock just expires.
         """
@@ -144,7 +144,7 @@ class LeaderLock:
         return ("" if self._election.last_record is None else self._election.last_record.holder) or "nobody"
 
     def _log_once(self, text: str) -> None:
-        """Logs a state once, not on every poll."""
+        """Logs the text unless it was also the last one logged, so that polls do not repeat it."""
         if text != self._last_logged:
             self._last_logged = text
             log.info("%s", text)

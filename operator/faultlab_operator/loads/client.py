@@ -119,7 +119,10 @@ _DEFAULT_MIX: Final = {"read": 50, "write": 50}
 
 
 def resolve_weights(workload: str, mix: Mapping[str, int | None]) -> dict[str, int] | None:
-    """Returns the weights of the workload's operations; None if the mix was left out."""
+    """Returns the weights of the workload's operations, with its defaults for those that the mix omits.
+
+    Returns None if the mix is the default one, which means that it was left out.
+    """
     given = {f: weight for f, weight in mix.items() if weight is not None}
     if {f: weight for f, weight in given.items() if weight or f in _CLIENT_ONLY_OPERATIONS} == _DEFAULT_MIX:
         return None

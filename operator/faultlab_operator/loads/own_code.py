@@ -46,7 +46,10 @@ def reword_for_field(message: str, field: str) -> str:
 
 
 async def check_locustfile(kube: KubeClient, namespace: str, locustfile: Locustfile, speaks: str) -> None:
-    """Raises CannotStart unless the system's protocol allows a user's own code, and the file exists."""
+    """Raises CannotStart unless the system's protocol allows a user's own code and the files are valid.
+
+    If the Locust file is in a ConfigMap, that ConfigMap and its key must exist.
+    """
     if speaks not in (*SERVICE_PROTOCOLS, SPEAKS):
         raise CannotStart(
             "NotAService",

@@ -74,7 +74,9 @@ class SecretCopy(NamedTuple):
     variables: tuple[str, ...]
 
     def to_env(self) -> list[Object]:
-        """Returns the entries for the `env` of the load's container."""
+        """Returns the load container's `env` entries: the list of variables, then a Secret reference for
+        each.
+        """
         entries: list[Object] = [{"name": SECRET_VARIABLES, "value": ",".join(self.variables)}]
         for variable in self.variables:
             reference = {"name": self.name, "key": COPY_KEY_PREFIX + variable}
@@ -106,7 +108,7 @@ def convert_keys(load: LoadTest) -> Keys:
 
 
 def convert_shape(load: LoadTest) -> Shape | None:
-    """Converts the spec's shape to the load pod's format."""
+    """Converts the spec's steps, spikes and waves to the load pod's format; None without a shape."""
     shape = load.spec.shape
     if shape is None:
         return None
@@ -126,7 +128,7 @@ def convert_shape(load: LoadTest) -> Shape | None:
 
 
 def convert_stop(load: LoadTest) -> Stop | None:
-    """Converts the spec's stop conditions to the load pod's format."""
+    """Converts the spec's stop conditions to the load pod's format; None if it has none."""
     stop = load.spec.stop
     if stop is None:
         return None
@@ -162,7 +164,7 @@ def convert_locustfile(load: LoadTest, from_secrets: Collection[str] = ()) -> Lo
 
 
 def convert_client(load: LoadTest, code: Locustfile | None) -> OwnClient | None:
-    """Converts the spec's client to the load pod's format."""
+    """Converts the spec's client to the load pod's format; None without a client, workload or `code`."""
     spec = load.spec
     if spec.client is None or spec.workload is None or code is None:
         return None
@@ -308,7 +310,7 @@ def _choose_login_secret(load: LoadTest, default: str | None) -> str | None:
 def _iter_optional_volumes(
     load: LoadTest, login: str | None, tls: Tls | None
 ) -> Iterator[tuple[str, str, Object]]:
-    """Yields the name, folder and source of each volume that only some loads have."""
+    """Yields (name, folder, source) of the volumes for a login, a CA and the user's code, where needed."""
     user_code = load.spec.own_code
 
     def build_config_volume(key: str) -> Object:

@@ -66,7 +66,11 @@ class LoadTestReconciler:
         self._counters_written_at: dict[Key, float] = {}
 
     async def reconcile(self, key: Key) -> float | None:
-        """Reconciles one resource; returns the seconds until the next pass, or None to wait for a change."""
+        """Starts a LoadTest's pod, or copies the progress of its pod into the status.
+
+        Forgets a deleted LoadTest, and reports an invalid spec or an earlier load's pod in the status.
+        Returns the seconds until the next pass, or None to wait for a change.
+        """
         services = self._services
         obj = services.cache.get(*key)
         if obj is None or is_terminating(obj):
@@ -89,7 +93,10 @@ class LoadTestReconciler:
         return await self._reconcile_with_pod(key, load, pod)
 
     async def _reconcile_without_pod(self, load: LoadTest) -> float | None:
-        """Starts the load once its system is Ready, or fails it if its pod has been deleted."""
+        """Starts the load once its system is Ready, or fails it if its pod has been deleted.
+
+        Until then the status says Waiting. Returns the seconds until the next pass; None if the pod is gone.
+        """
         if load.status.pod is not None:
             if load.status.phase not in ("Finished", "Failed"):
                 message = (
@@ -122,7 +129,11 @@ class LoadTestReconciler:
     async def _start(
         self, load: LoadTest, kind: System[Any], system: Resource, spec: dict[str, Any]
     ) -> float | None:
-        """Creates the load's ConfigMap and Pod, or reports in the status what prevents that."""
+        """Creates the load's ConfigMap and Pod and sets the phase Starting, or reports what prevents that.
+
+        For a user's own code, first checks the files and copies the Secrets. Returns the seconds until the
+        next pass.
+        """
         seed = int(load.metadata.uid.replace("-", "")[:12] or "1", 16)
         kube, namespace, tls, ca = self._services.kube, load.metadata.namespace, kind.clients.tls(system), ""
         login, secrets = kind.clients.login(system), None
@@ -214,7 +225,10 @@ class LoadTestReconciler:
         return None if phase in ("Finished", "Failed") else REQUEUE_S
 
     async def _report_start(self, load: LoadTest, pod: Mapping[str, Any]) -> None:
-        """Writes the status of a load whose pod has not answered yet, with the pod's problem if any."""
+        """Writes the status of a load whose pod has not answered yet, with the pod's problem if any.
+
+        The phase is Starting, or Failed if the problem is permanent and the load belongs to a Scenario.
+        """
         phase, reason, message = "Starting", "Starting", "the load's pod is starting"
         if problem := find_pod_problem(pod):
             reason, message = "PodCannotStart", f"the load's pod cannot start: {problem.message}"
@@ -226,7 +240,7 @@ class LoadTestReconciler:
         await self._write_status(load, phase, False, reason, message, pod=pod["metadata"]["name"])
 
     async def _send_spec_changes(self, load: LoadTest, status: LoadStatus) -> None:
-        """Sends changed users or arrival from the spec to the load.
+        """Sends changed users or arrival from the spec to a running or stopped load; only logs a failure.
 
         Changes made on Locust's page last until then.
         """
@@ -241,7 +255,10 @@ class LoadTestReconciler:
             log.warning("%s; it is tried again", error)
 
     async def _send_member_addresses(self, load: LoadTest, status: LoadStatus) -> None:
-        """Sends the load the new addresses of members whose pods were deleted, recreated or replaced."""
+        """Sends the load the new addresses of members whose pods were deleted, recreated or replaced.
+
+        Does nothing once the load has ended, and only logs a failure.
+        """
         namespace, system = load.metadata.namespace, load.spec.system
         manifest = self._services.cache.get(system.kind, namespace, system.name)
         if not status.addresses or status.phase in ("finished", "failed") or manifest is None:
@@ -275,7 +292,10 @@ class LoadTestReconciler:
         pod: str | None = None,
         counters: LoadStatus | None = None,
     ) -> None:
-        """Writes the whole status. Without `counters`, the counts and rates keep their previous values."""
+        """Writes the whole status: the phase, the Ready condition, and the pod with its page's URL.
+
+        Without `counters`, the counts and rates keep their previous values.
+        """
         metadata = load.metadata
         conditions = set_condition(
             load.status.conditions,
@@ -365,7 +385,10 @@ def _extract_counters(status: LoadStatus) -> dict[str, Any]:
 
 
 def _describe_load(status: LoadStatus) -> str:
-    """Describes the actual load, and the requested load if it differs."""
+    """Returns the load's own message, or else its users (actual and requested) and phase.
+
+    Also mentions a rate that falls short, ignored settings and the latest change.
+    """
     if status.message:
         return status.message
     requested_users = status.users if status.told is None else status.told.users

@@ -433,7 +433,7 @@ class LoadTestSpec(Model):
 
     @property
     def own_field(self) -> str:
-        """The name of the spec field that holds `own_code`."""
+        """The name of the spec field that holds `own_code`: `client` if that is set, else `locustfile`."""
         return "locustfile" if self.client is None else "client"
 
     @property

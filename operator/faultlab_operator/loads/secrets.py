@@ -135,7 +135,10 @@ async def read_opted_in(kube: KubeClient, namespace: str, name: str, keys: list[
 
 
 def _extract_variables(source: SecretSource, secret: Object) -> dict[str, str]:
-    """Returns the values that one entry of `locustfile.secrets` asks for, by the names of their variables."""
+    """Returns the values that one entry of `locustfile.secrets` asks for, by the names of their variables.
+
+    Raises CannotStart for a reserved or invalid name, or a binary value.
+    """
     values: dict[str, str] = {}
     for key in [source.key] if source.key else secret["data"]:
         variable = source.variable or key

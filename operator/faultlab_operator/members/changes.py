@@ -38,8 +38,10 @@ class ChangeDetector:
         self._next_id = 1
 
     def derive_events(self, status: MemberStatus, now: datetime, monotonic_ns: int) -> list[MemberEvent]:
-        """Returns the events that explain the change from the previous status to `status`, which came at
-        `now`.
+        """Returns the events that explain the change from the previous status, and remembers `status`.
+
+        `now` is when the status came. The first status and a restart give a Started event. A status with a
+        stale term is ignored.
         """
         if _has_stale_term(self._last, status):
             return []

@@ -138,7 +138,11 @@ class MemberFollower:
             raise MemberUnreachable(f"{self.name}: /status: {str(error) or type(error).__name__}") from error
 
     async def refresh(self) -> bool:
-        """Polls the status now, updates `view`, and returns whether the member answered."""
+        """Polls the status now, updates `view`, and returns whether the member answered.
+
+        The view becomes unreachable only at the second failure in a row. If the member is polled with
+        `fetch_status`, events derived from its status go to `on_event`.
+        """
         self._last_sent_poll += 1
         poll_number = self._last_sent_poll
         try:
@@ -217,7 +221,10 @@ class MemberFollower:
         return any_came
 
     def _deliver_event(self, event: MemberEvent, started_at: str) -> None:
-        """Passes an event to `on_event` unless it is a duplicate, and counts the events missing before it."""
+        """Passes an event to `on_event` unless it is a duplicate, and counts the events missing before it.
+
+        Caps its wall time at the present, and triggers a status poll unless it is a checkpoint.
+        """
         if self._last_event is not None and self._last_event[0] == event.incarnation:
             if event.id <= self._last_event[1]:
                 return

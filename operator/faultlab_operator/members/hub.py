@@ -183,7 +183,7 @@ class MembersHub:
         return None if follower is None else follower.admin_url
 
     def is_settled(self, system: Key) -> bool:
-        """Returns whether all members are ready and agree on the leader."""
+        """Returns whether all members are ready and agree on the leader; False if none are expected."""
         cluster = self._clusters.get(system)
         return cluster is not None and bool(cluster.expected) and cluster.is_settled()
 

@@ -55,7 +55,10 @@ class _LoadPoller:
         self.task = asyncio.create_task(self._poll(), name=f"load {name}")
 
     async def _poll(self) -> None:
-        """Fetches the load's status until cancelled, at intervals and whenever a poll is requested."""
+        """Fetches the load's status until cancelled, at intervals and whenever a poll is requested.
+
+        Each poll updates `reachable` and calls `on_status`; a failed one keeps the last status.
+        """
         while True:
             self.poll_requested.clear()
             try:
@@ -196,7 +199,8 @@ class LoadsHub:
     ) -> None:
         """Posts to one of the load's endpoints.
 
-        `poll_after` polls at once, since the status may have changed.
+        Raises MemberUnreachable if the load refuses or does not answer. `poll_after` polls at once, since the
+        status may have changed.
         """
         load = self._require_load(namespace, name)
         try:

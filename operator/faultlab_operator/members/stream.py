@@ -42,7 +42,10 @@ async def stream_member_events(
 
 
 async def _iter_data_lines(content: aiohttp.StreamReader) -> AsyncIterator[bytes]:
-    """Yields the `data:` field of each event. A member writes each on a single line."""
+    """Yields the `data:` field of each event.
+
+    A member writes each on a single line. Raises ValueError for a line of more than `MAX_LINE_BYTES`.
+    """
     async for line in content:
         if len(line) > MAX_LINE_BYTES:
             raise ValueError(f"a line of more than {MAX_LINE_BYTES} bytes")

@@ -75,7 +75,7 @@ class Rule:
 
 
 def build_system_name_rules(max_length: int, derived: str = "member") -> tuple[Rule, ...]:
-    """Returns the rules for the name of a resource whose pods are named after it."""
+    """Returns the rules for the length and form of the name of a resource whose pods are named after it."""
     return (
         Rule(
             f"size(self.metadata.name) <= {max_length}",

@@ -60,9 +60,10 @@ def _convert_node(node: Schema, definitions: dict[str, Schema], *, in_list: bool
 
 
 def _resolve_node(node: Schema, definitions: dict[str, Schema]) -> Schema:
-    """Returns the node without `$ref` and `anyOf`.
+    """Returns the node with `$ref` inlined, and `anyOf` replaced by its only choice that is not null.
 
-    Sibling keywords (description, default) take precedence.
+    Sibling keywords (description, default) take precedence. Raises ValueError unless there is exactly one
+    such choice.
     """
     while "$ref" in node or "anyOf" in node:
         siblings = {key: value for key, value in node.items() if key not in ("$ref", "anyOf")}

@@ -148,7 +148,7 @@ class Check(Generic[ByT]):
         return isinstance(self.by, Invariant)
 
     def with_decider(self, by: OtherT) -> "Check[OtherT]":
-        """Returns the same check, decided in another way."""
+        """Returns a copy of the check whose `by`, which decides it, is replaced."""
         return Check(**{**vars(self), "by": by})
 
 

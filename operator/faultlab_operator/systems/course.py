@@ -119,7 +119,7 @@ def load_teaching(system: System[Any]) -> Teaching:
 
 
 def compute_partition_facts(run: FinishedRun) -> dict[str, Value]:
-    """Compares the two sides of the run's partition; empty if it had none."""
+    """Returns facts that compare the operations on both sides of the run's partition; empty without one."""
     cut_off = next((fault.record.cut_off for fault in run.faults if fault.record.cut_off), ())
     if run.fault is None or not cut_off:
         return {}

@@ -29,7 +29,7 @@ def make_span(from_ns: int, until_ns: int) -> Span:
 
 
 def merge_into_spans(requests: Iterable[Operation]) -> tuple[Span, ...]:
-    """Returns the spans of time in which these requests ended."""
+    """Returns the spans of time in which these requests ended; ends within `_MIN_GAP_NS` share a span."""
     intervals: list[list[int]] = []
     for at_ns in sorted(map(get_end_ns, requests)):
         if intervals and at_ns - intervals[-1][1] < _MIN_GAP_NS:
@@ -40,7 +40,7 @@ def merge_into_spans(requests: Iterable[Operation]) -> tuple[Span, ...]:
 
 
 def timeline(title: str, run: FinishedRun, at_ns: int, lanes: Iterable[Lane]) -> Timeline:
-    """Puts the lanes on an axis from the load's start to the run's last step."""
+    """Returns a timeline of the lanes from the load's start to the run's last step, with `at_ns` as now."""
     last_ns = max([find_last_end_ns(run), *(fault.end_ns for fault in run.faults)])
     now = make_span(0, min(at_ns, last_ns)).end
     return Timeline(title=title, seconds=math.ceil(last_ns / NS_PER_S), now=now, lanes=tuple(lanes))

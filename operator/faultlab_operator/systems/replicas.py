@@ -56,7 +56,7 @@ def describe_partition_writes(run: SystemRun) -> Iterator[str]:
 
 
 def _compute_injection_delay_ns(fault: FaultRecord) -> int:
-    """Returns the time from a fault's onset until every agent had confirmed it."""
+    """Returns the time from a fault's onset until every agent had confirmed it; 0 if either is unknown."""
     return (
         parse_wall_ns(fault.injected_at) - parse_wall_ns(fault.onset)
         if fault.injected_at and fault.onset

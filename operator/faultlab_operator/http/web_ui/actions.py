@@ -175,9 +175,10 @@ class Actions:
         return key, obj
 
     async def _read_or_write_key(self, action_request: Order) -> Done:
-        """Reads or writes a key at a member, as a client would.
+        """Reads or writes a key at a member, as a client would; returns the reply and an equivalent command.
 
-        A store that needs a login replies with an error.
+        A preview sends nothing. A store that needs a login replies with an error. Raises
+        HTTPUnprocessableEntity for an incomplete request, or a system that has no keys or takes TLS.
         """
         system, obj = self._find_system(action_request)
         protocol = get_key_value_protocol(obj)
@@ -220,7 +221,10 @@ class Actions:
         return Done("", command=command, answer=reply)
 
     async def _heal(self, action_request: Order) -> Done:
-        """Ends the active faults that the request selects early, by setting their annotation."""
+        """Ends the active faults that the request selects early, by setting their annotation.
+
+        Returns their ids and the equivalent kubectl commands. A preview changes nothing.
+        """
         active: list[Key] = []
         for kind in FAULTS:
             for obj in self._services.cache.list(kind):
@@ -302,7 +306,10 @@ class Actions:
         return sorted(file.stem for file in folder.glob("*.yaml")) if folder is not None else []
 
     def _choose_namespace(self, requested: str | None) -> str:
-        """Picks a served namespace that allows faults: the requested one, or else the first."""
+        """Picks a served namespace that allows faults: the requested one, or the first if none is requested.
+
+        Raises HTTPUnprocessableEntity if there is no such namespace, or the requested one is not among them.
+        """
         served = self._services.settings.watch_namespaces
         allowed = [
             name
@@ -321,7 +328,10 @@ class Actions:
 
 
 async def _write_or_raise_http(write: Callable[[], Awaitable[T]]) -> T:
-    """Runs a write, and turns the API server's errors into HTTP errors."""
+    """Runs a write and returns its result, retrying briefly while this process is not the leader.
+
+    Turns a conflict into HTTP 409, a refusal or a missing object into 422, and other API errors into 503.
+    """
     try:
         return await _retry_until_leader(write)
     except Conflict as error:

@@ -56,7 +56,10 @@ class KeyClient(NamedTuple):
 async def send_key_request(
     http: aiohttp.ClientSession, protocol: str, member: MemberAddress, request: KeyRequest
 ) -> Answer:
-    """Returns the member's reply, or the reason why there was none."""
+    """Reads or writes a key at a member, and returns the reply with its duration.
+
+    A timeout or a connection error is not raised, but described in the answer's `error`.
+    """
     began = time.monotonic()
     write_note = "nothing was written" if request.value is None else "it may have been written all the same"
     try:

@@ -85,7 +85,10 @@ class LabSnapshots:
         self._broken: set[Key] = set()
 
     def take(self) -> list[LabDocument]:
-        """Returns the state of every object. `atMs` is 0, so that snapshots can be compared."""
+        """Returns the documents of all systems, loads, faults and runs, and evicts unused cache entries.
+
+        `atMs` is 0, so that snapshots can be compared.
+        """
         self._used_cache_keys.clear()
         states = [*self._iter_systems(), *self._iter_loads(), *self._iter_faults(), *self._iter_runs()]
         self._cache = {
@@ -98,7 +101,10 @@ class LabSnapshots:
         return states
 
     def get_load_statuses(self) -> dict[str, LoadStatus]:
-        """Returns each load's latest status, by id."""
+        """Returns each load's latest status, by id.
+
+        A system's pods that write histories count as one load.
+        """
         cache, hub = self._services.cache, self._services.loads
         statuses: dict[str, LoadStatus] = {}
         for obj in cache.list("LoadTest"):
@@ -240,7 +246,9 @@ class LabSnapshots:
         return None if self._masked_scenarios is None else self._masked_scenarios.get(uid)
 
     def _get_cached(self, cache_key: Hashable, version: object, make: Callable[..., T], *args: Any) -> T:
-        """Returns `make(*args)`, cached under `cache_key` until `version` changes or is None."""
+        """Returns `make(*args)`, cached under `cache_key` until `version` changes; never reused if it is
+        None. Marks the entry as used, so that `take` keeps it.
+        """
         self._used_cache_keys.add(cache_key)
         entry = self._cache.get(cache_key)
         if entry is None or entry[0] != version or version is None:

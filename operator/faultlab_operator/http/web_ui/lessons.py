@@ -179,7 +179,10 @@ class CourseHandlers:
             raise web.HTTPBadRequest(text="a fact of these runs is not of its declared type\n") from error
 
     async def _get_progress(self, uid: str, stored: StoredRun | None) -> Progress:
-        """Returns the progress of a run without a verdict. Raises CourseError if it will never have one."""
+        """Returns the phase and elapsed time of a run without a verdict.
+
+        Raises HTTPNotFound for an unknown run, and CourseError if the run will never have a verdict.
+        """
         summary = stored.summary if stored else None
         key = Key("Scenario", summary.namespace, summary.name) if summary else self._started.get(uid)
         if key is None:
@@ -205,7 +208,8 @@ class CourseHandlers:
     async def _build_in_child(self, *command: str) -> Run:
         """Returns the run that a child process prints for `command` (module and arguments).
 
-        Results are cached.
+        Results are cached, and one child runs at a time. Raises HTTPServiceUnavailable if too many requests
+        wait.
         """
         if command in self._built:
             return self._built[command]
@@ -230,7 +234,10 @@ class CourseHandlers:
 
 
 async def _parse_lesson_request(request: web.Request) -> tuple[Lesson, dict[str, Value]]:
-    """Returns the (lesson, settings) that a request names. Raises CourseError or HTTPException."""
+    """Returns the lesson in the request's path, and its settings resolved from the `set=NAME=VALUE` query.
+
+    Raises HTTPNotFound for an unknown lesson, and HTTPBadRequest or CourseError for a bad setting.
+    """
     name = request.match_info["name"]
     if name not in await asyncio.to_thread(catalogue.list_lesson_names):
         raise web.HTTPNotFound(text=f"there is no lesson {name[:60]!r}: GET v1/course lists them\n")

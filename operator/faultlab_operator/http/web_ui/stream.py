@@ -42,7 +42,11 @@ class LabStream:
         return web.Response(body=data, content_type="application/json")
 
     async def stream(self, request: web.Request) -> web.StreamResponse:
-        """Streams the lab's changes as server-sent events, beginning `back` seconds ago."""
+        """Streams the lab's changes as server-sent events, beginning `back` seconds ago.
+
+        Raises HTTPBadRequest for a bad `back`, and HTTPServiceUnavailable if `MAX_VIEWERS` are already
+        watching.
+        """
         back = request.query.get("back", "0")
         if not back.isdecimal() or len(back) > 6 or int(back) * 1000 > RETENTION_MS:
             raise web.HTTPBadRequest(
@@ -110,4 +114,5 @@ async def _write(response: web.StreamResponse, data: bytes) -> None:
 
 
 def _now_ms() -> int:
+    """Returns the wall time in milliseconds since the epoch."""
     return time.time_ns() // 1_000_000

@@ -21,7 +21,10 @@ class VerdictCache:
         """The (latest run passed in, the same run with its summary), by uid."""
 
     def add_summary(self, run: Run) -> Run:
-        """Returns the run with its summary; unchanged until that is read, or if it has no verdict file."""
+        """Returns the run with its summary; unchanged until that is read, or if it has no verdict file.
+
+        The first call for a judged run starts reading the file in the background.
+        """
         if run.verdict is None:
             return run
         read = self._reads.get(run.id)

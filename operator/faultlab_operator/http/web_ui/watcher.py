@@ -94,7 +94,10 @@ class LabWatcher:
             self._viewers -= 1
 
     def refresh(self) -> None:
-        """Takes a snapshot and journals what changed."""
+        """Takes a snapshot, and journals what changed, what is gone and the completed ticks.
+
+        Also updates the subscriptions to member events, and polls fast only while there are viewers.
+        """
         now_ms = self._now_ms()
         current: dict[tuple[type, str], LabDocument] = {}
         for document in self._snapshots.take():
@@ -113,7 +116,7 @@ class LabWatcher:
         self._set_fast_polling(systems if self._viewers else frozenset())
 
     def _try_refresh(self) -> None:
-        """Refreshes and logs any error, so that one failure does not stop the watcher."""
+        """Refreshes and swallows any error, so that the watcher goes on; logs only the first of a series."""
         try:
             self.refresh()
             self._failed = False
@@ -135,7 +138,7 @@ class LabWatcher:
                     self._journal.add(Mark(now_ms, "Warning", warning, of=after["metadata"]["uid"]), now_ms)
 
     def _update_subscriptions(self, systems: frozenset[Key]) -> None:
-        """Subscribes to the member events of exactly these systems."""
+        """Subscribes to the member events of exactly these systems, and drops others' alarm counts."""
         for key in systems - self._listening.keys():
             handler = functools.partial(self._on_member_event, format_id(key))
             self._listening[key] = self._services.members.subscribe(key, handler)
@@ -169,7 +172,9 @@ class LabWatcher:
         self._journal.add(mark, now_ms)
 
     def _tick(self, now_ms: int) -> None:
-        """Journals the completed ticks in order, once all running loads have reported them or timed out."""
+        """Journals the loads' completed ticks in order, once all running loads have reported them or timed
+        out. Once per tick, also journals the members' log indexes that changed.
+        """
         statuses = self._snapshots.get_load_statuses()
         for load in self._throughputs.keys() - statuses.keys():
             del self._throughputs[load]
@@ -199,7 +204,7 @@ class LabWatcher:
                 self._journal.add(Tick(last_tick_ms, logs=logs), now_ms)
 
     def _find_changed_logs(self) -> dict[str, dict[str, LogEnds]]:
-        """Returns, by system, the members whose logs changed since the last tick."""
+        """Returns the log indexes that changed since the last call, by system and member."""
         moved: dict[str, dict[str, LogEnds]] = {}
         current: dict[tuple[str, str], LogEnds] = {}
         for key in self._snapshots.iter_system_keys():
@@ -230,11 +235,15 @@ class LabWatcher:
                 )
 
     def _now_ms(self) -> int:
+        """Returns the wall time in milliseconds since the epoch."""
         return int(self._services.clock.now().timestamp() * 1000)
 
 
 def get_log_ends(status: MemberStatus | None) -> LogEnds:
-    """Extracts the log indexes that the member's status has."""
+    """Returns a member's last, committed, applied and snapshot indexes, and its replica fields.
+
+    An index that the status lacks is None.
+    """
     return LogEnds(
         last=getattr(status, "last_index", None),
         committed=getattr(status, "commit_index", None),

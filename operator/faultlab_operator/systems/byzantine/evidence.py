@@ -29,7 +29,10 @@ def _prove_conflicting_signatures(
 
 
 def _prove_wrong_answer(liar: str, liars: Collection[str], members: int, statuses: Statuses) -> str | None:
-    """Returns a sentence if enough honest members gave clients a different value than the liar, else None."""
+    """Returns a sentence if honest members gave clients one value and the liar another, else None.
+
+    The honest members that agree must outnumber the faulty ones that the group tolerates.
+    """
     liar_answer = statuses.get(liar, {}).get("shows", {}).get("answer")
     answers = _collect_from_honest("answer", liars, statuses)
     for answer in answers.values():

@@ -60,7 +60,10 @@ def _find_factions(events: Sequence[RunEvent]) -> list[_Faction]:
 
 
 def check_honest_members_agree(events: Sequence[RunEvent]) -> CheckOutcome:
-    """Reports a violation if members that never lied decided different values."""
+    """Reports a violation if members that never lied decided different values.
+
+    A figure always gives the number of values.
+    """
     factions = _find_factions(events)
     decided: list[RunEvent] = []
     first_times_ns: list[int] = []

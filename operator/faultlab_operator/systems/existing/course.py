@@ -34,7 +34,11 @@ def _find_accepted_orders(run: FinishedRun) -> list[Operation]:
 
 
 def _find_consumers(run: FinishedRun) -> list[_Consumer]:
-    """Returns the consumers that have caught up, in the order in which they started."""
+    """Returns the consumers that have caught up, in the order in which they started.
+
+    A consumer has caught up once a dequeue found nothing. Each comes with the orders that it should have got,
+    and those it missed.
+    """
     dequeues: defaultdict[int | str, list[Operation]] = defaultdict(list)
     for operation in run.operations:
         if operation.f == "dequeue" and operation.outcome == "ok":

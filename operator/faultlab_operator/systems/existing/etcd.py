@@ -119,7 +119,10 @@ class EtcdClient:
 
 
 def parse_status(at: str, reply: dict[str, Any]) -> ServerStatus:
-    """Parses the response to `maintenance/status`. `at` names the server in messages. Raises Unsuitable."""
+    """Parses the response to `maintenance/status`; the server is ready if it has a leader and no errors.
+
+    `at` names the server in messages. Raises Unsuitable if the response is not etcd's.
+    """
     try:
         member_id, leader = reply["header"]["member_id"], reply.get("leader", "0")
         leads = member_id == leader

@@ -65,7 +65,10 @@ class ClientReader(PodReader):
         return replace(status, leader=leader, role=role, ready=ready)
 
     def _find_reporting_load(self) -> LoadStatus | None:
-        """Returns the status of a load on this system whose client has a `leader` method, if there is one."""
+        """Returns the status of a load on this system whose client has a `leader` method, or None.
+
+        A load that has ended counts only until its Scenario is Done.
+        """
         cache, (kind, namespace, name) = self._services.cache, self._system
         for load in cache.list("LoadTest", namespace):
             system = (load.get("spec") or {}).get("system") or {}

@@ -122,7 +122,11 @@ class StatusPoller:
             raise tls.make_no_tls_error(f"{name} at {format_host_port(address, port)}")
 
     async def fetch_status(self, name: str, address: str) -> MemberStatus:
-        """Polls the member's current status. Raises MemberUnreachable, OSError."""
+        """Polls the member's current status.
+
+        Raises MemberUnreachable or OSError. An Unsuitable is also kept in `refusals`, until a poll ends in
+        another way.
+        """
         refusal = None
         try:
             server_status = await self._query_server(name, address)
@@ -170,7 +174,10 @@ class StatusPoller:
             raise OSError(str(error) or type(error).__name__) from error
 
     def _resolve_leader(self, name: str, server_status: ServerStatus) -> str | None:
-        """Returns the name of the member's leader, once that leader has been polled."""
+        """Returns the name of the member's leader; None until that leader has been polled.
+
+        If the member itself leads, remembers it as the leader of its group.
+        """
         if server_status.leads:
             self._leaders.pop(server_status.group, None)
             self._leaders[server_status.group] = name

@@ -219,7 +219,7 @@ class PostgresClient:
 
 @contextmanager
 def _prepare_tls_settings(trust: tls.TlsTrust | None, address: str) -> Iterator[dict[str, str]]:
-    """Yields libpq's TLS settings.
+    """Yields libpq's TLS settings; with a CA, they verify the server against a temporary in-memory file.
 
     Without a CA, TLS is used if the server offers it, and nothing is verified.
     """

@@ -46,7 +46,10 @@ async def check_port(
 
 
 async def detect_protocol(http: aiohttp.ClientSession, address: str, port: int) -> DetectedProtocol:
-    """Returns the protocol that the port speaks. Raises OSError if it cannot connect."""
+    """Probes the port for Redis, etcd or other HTTP, PostgreSQL and TLS, and returns the first match.
+
+    Returns `unknown` if there is none. Raises OSError if it cannot connect.
+    """
     if await _answers_as_redis(address, port):
         return "redis"
     http_kind = await _detect_http_server(http, address, port)
@@ -69,8 +72,9 @@ async def _answers_as_postgres(address: str, port: int) -> bool:
 
 
 async def _exchange_greeting(address: str, port: int, greeting: bytes) -> bytes:
-    """Sends the greeting on a new connection, and returns up to five bytes of the response; empty if none
-    came.
+    """Sends the greeting on a new connection, and returns up to five bytes of the response.
+
+    The result is empty if none came. Raises OSError if it cannot connect.
     """
     async with asyncio.timeout(PROBE_TIMEOUT_S):
         reader, writer = await asyncio.open_connection(address, port)

@@ -120,7 +120,9 @@ class ExistingSystemReconciler(BaseReconciler[ExistingSystem]):
         )
 
     async def _load_state(self, key: Key, system: ExistingSystem) -> _SystemState:
-        """Returns the resource's state and caches its pods, since no watch reports earlier pods again."""
+        """Reads the login and CA, and returns the resource's state, which is new if they or the spec changed.
+        With a new state, also caches the resource's pods, since no watch reports earlier pods again.
+        """
         metadata, cache = system.metadata, self._services.cache
         login, ca = await read_login(self._services.kube, system), await read_ca(self._services.kube, system)
         state = self._states.get(key)
@@ -142,7 +144,10 @@ class ExistingSystemReconciler(BaseReconciler[ExistingSystem]):
         return self._states[key]
 
     async def _admit(self, state: _SystemState, pods: Sequence[ExternalPod]) -> dict[str, Unsuitable]:
-        """Verifies every new pod, and admits those that pass. Returns the current problems by pod name."""
+        """Verifies every new pod that has an address, and admits those that pass.
+
+        Forgets the pods that are gone or replaced. Returns the current problems by pod name.
+        """
         uids = {pod.name: pod.uid for pod in pods}
         state.admitted = {name: uid for name, uid in state.admitted.items() if uids.get(name) == uid}
         state.poller.refusals = {

@@ -89,7 +89,10 @@ def _make_not_redis_error(at: str, received: str) -> Unsuitable:
 
 
 def parse_status(at: str, ping: str, info: str) -> ServerStatus:
-    """Parses the replies to PING and INFO. `at` names the server in messages. Raises Unsuitable."""
+    """Parses the replies to PING and INFO.
+
+    `at` names the server in messages. Raises Unsuitable for a Sentinel, or if INFO has no role.
+    """
     fields = dict(line.split(":", 1) for line in info.splitlines() if ":" in line)
     # Valkey has its own names for mode and version; its redis_version is only what it is compatible with.
     mode = fields.get("server_mode") or fields.get("redis_mode", "standalone")

@@ -29,7 +29,10 @@ async def read_login(kube: KubeClient, system: ExistingSystem) -> Login | None:
 
 
 async def read_ca(kube: KubeClient, system: ExistingSystem) -> str | None:
-    """Returns the CA's certificate as PEM. Raises Unsuitable."""
+    """Reads the CA's certificate from its Secret, as PEM; None if the system has no TLS.
+
+    Raises Unsuitable if the certificate is missing or invalid, or comes with a private key.
+    """
     if system.spec.tls is None:
         return None
     secret = system.spec.tls.ca_secret
@@ -48,7 +51,11 @@ async def read_ca(kube: KubeClient, system: ExistingSystem) -> str | None:
 async def _read_secret_keys(
     kube: KubeClient, namespace: str, name: str, keys: Sequence[str], options: str
 ) -> list[str]:
-    """Returns the values of these keys of a Secret. `options` is for the advice on creating the Secret."""
+    """Returns the values of these keys of a Secret, as stripped text.
+
+    Raises Unsuitable if the Secret or a key is missing or unusable. `options` is for the advice on creating
+    the Secret.
+    """
     create_command = f"`kubectl -n {namespace} create secret generic {name} {options}`"
     try:
         secret = await kube.get("Secret", namespace, name)

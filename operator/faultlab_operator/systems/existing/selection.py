@@ -187,7 +187,10 @@ def is_serving(pod: Pod) -> bool:
 
 
 def _list_planned_pods(stateful_set: StatefulSet) -> list[Pod]:
-    """Returns minimal manifests of the pods that a StatefulSet should have."""
+    """Returns minimal manifests of the pods that a StatefulSet should have; none if it is being deleted.
+
+    The list stops at one more than `MAX_MEMBERS`.
+    """
     if is_terminating(stateful_set):
         return []
     spec, template = stateful_set["spec"], stateful_set["spec"]["template"]

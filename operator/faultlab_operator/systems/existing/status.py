@@ -34,7 +34,10 @@ MAX_NAMED: Final = 8
 
 
 def build_refused_status(system: ExistingSystem, problem: Blocked, now: datetime) -> ExistingSystemStatus:
-    """Builds the status of a system that has no members the lab may touch."""
+    """Builds the status of a system that has no members the lab may touch: not Ready, for this problem.
+
+    Accepted is false, except that it is true for terminating pods, and unknown while pods may still appear.
+    """
     cause = (problem.reason, str(problem))
     accepted: bool | None = False
     if problem.reason == TERMINATING:
@@ -65,7 +68,7 @@ def build_store_status(
     problems: Mapping[str, Unsuitable],
     now: datetime,
 ) -> ExistingSystemStatus:
-    """Builds a store's status from its members.
+    """Builds a store's status from its members: Accepted and Ready, and its leader or number of shards.
 
     `problems` belong to the members that are not followed yet.
     """
@@ -109,7 +112,10 @@ def build_service_status(
     problem: Unsuitable | None,
     now: datetime,
 ) -> ExistingSystemStatus:
-    """Builds the status of a system behind a Service from its pods; `problem` is the Service's."""
+    """Builds the status of a system behind a Service from its pods; `problem` is the Service's.
+
+    The system is Ready if there is no problem and all pods are ready.
+    """
     members = [
         ExternalMemberStatus(
             name=pod.name,

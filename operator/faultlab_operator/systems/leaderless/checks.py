@@ -58,7 +58,10 @@ def find_regressions(run: SystemRun) -> tuple[int, list[Contradiction]]:
 
 
 def check_reads_never_go_back(run: SystemRun) -> CheckOutcome:
-    """Compares the reads of all clients by version, which only last-writer-wins reports."""
+    """Reports the reads that returned an older value than an earlier read by any client.
+
+    Reads are compared by version, which only last-writer-wins reports.
+    """
     checked, pairs = find_regressions(run)
     figures = (Figure("readsWentBack", "Reads that went back", len(pairs), harm=True),) if checked else ()
     if not pairs:
@@ -74,7 +77,11 @@ def check_reads_never_go_back(run: SystemRun) -> CheckOutcome:
 
 
 def _find_resurrections_in(operations: Sequence[Operation]) -> tuple[int, list[Contradiction]]:
-    """Finds reads of a value that was written before an acknowledged delete. Values are unique."""
+    """Finds reads of a value that was written before an acknowledged delete.
+
+    Values are unique. Returns (the number of reads that followed a delete, the offending (delete, read)
+    pairs).
+    """
     done = [op for op in operations if op.outcome == "ok"]
     written = {(op.key, op.value): op.end or 0 for op in done if op.f == "write"}
     unfinished = sorted((op for op in done if op.f == "delete"), key=lambda op: op.end or 0, reverse=True)

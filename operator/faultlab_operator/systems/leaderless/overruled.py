@@ -22,7 +22,10 @@ class OverruledWrites(NamedTuple):
 
 
 def find_overruled_writes(operations: Sequence[Operation]) -> OverruledWrites:
-    """Returns the overruled writes. There are none with vector clocks, whose replies have no timestamp."""
+    """Returns the writes that were acknowledged but dropped because another clock was ahead, by start.
+
+    There are none with vector clocks, whose replies have no timestamp.
+    """
     results = map_keys(_find_overruled_in, operations, "comparing timestamps")
     writes: list[Operation] = []
     for result in results:

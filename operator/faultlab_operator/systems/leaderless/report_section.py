@@ -23,7 +23,7 @@ _FROZEN_NS: Final = NS_PER_S
 
 
 def build_report_section(run: SystemRun) -> ReportSection:
-    """Returns the report's section.
+    """Returns the report's section on dropped, stale and concurrent values, quorums and repairs.
 
     Its headline is the first two sentences, led by those that explain damage.
     """
@@ -88,7 +88,10 @@ def _explain_expired_tombstones(run: SystemRun, spec: QuorumStoreSpec) -> Iterat
 
 
 def _explain_failed_writes_read(run: SystemRun) -> Iterator[str]:
-    """Explains the reads that went back from a value whose write was never acknowledged."""
+    """Yields a sentence if reads went back from a value whose write was never acknowledged.
+
+    Yields nothing unless the scenario expects something of reads that go back.
+    """
     if not is_expected(run, "readsNeverGoBack", "readWentBack"):
         return
     _, pairs = find_regressions(run)

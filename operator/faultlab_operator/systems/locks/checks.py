@@ -131,7 +131,10 @@ def check_stale_writes_refused(events: Sequence[RunEvent]) -> CheckOutcome:
 
 
 def check_exclusion_in_history(history: Sequence[Event], judge: Judge) -> CheckRecord:
-    """Checks in the clients' history that one lock's tenures follow each other, with growing tokens."""
+    """Checks in the clients' history that one lock's tenures follow each other, with growing tokens.
+
+    The record counts tenures as operations, and a failure is reduced to two holders if possible.
+    """
     events = [event for event in history if event.f in LOCK_OPERATIONS]
     record = judge(events, "fenced-mutex")
     if record.result == "fail":
@@ -146,7 +149,10 @@ def check_exclusion_in_history(history: Sequence[Event], judge: Judge) -> CheckR
 
 
 def _reduce_to_two_holders(events: Sequence[Event], judge: Judge) -> CheckRecord | None:
-    """Returns the failure reduced to the first two overlapping tenures, if the checker rejects them alone."""
+    """Returns the failure reduced to the first two overlapping tenures.
+
+    Returns None if no tenures overlap, or the checker does not reject the two alone.
+    """
     operations = pair_events(events)
     pair = find_first_overlap(extract_tenures(operations))
     if pair is None:
@@ -178,7 +184,10 @@ def _as_evidence(tenure: Tenure) -> dict[str, Any]:
 
 
 def check_late_writes_in_history(history: Sequence[Event], _judge: Judge) -> CheckRecord:
-    """Checks in the clients' history that the register that compares tokens accepted no late write."""
+    """Checks in the clients' history that the register that compares tokens accepted no late write.
+
+    The result is unknown if the history is malformed, or a write raced with a later holder's entry.
+    """
     name = "staleWritesRefused"
     try:
         operations = pair_events([event for event in history if event.f in GUARD_OPERATIONS])

@@ -51,7 +51,7 @@ def build_labels(comparison: LockComparison, component: str) -> dict[str, str]:
 def build_server_children(
     comparison: LockComparison, image: str, pulls: PullPolicies = DEFAULT_PULLS
 ) -> list[Object]:
-    """Returns all of a comparison's objects except those of the clients."""
+    """Returns the objects of a comparison's Service, guard, servers and dashboard, but not of its clients."""
     metadata, kind = comparison.metadata, comparison.kind_name
     selector = build_selector_labels(APP, "", metadata.name)
     del selector["app.kubernetes.io/component"]
@@ -123,7 +123,7 @@ def _build_lockers_config(comparison: LockComparison, backend: Backend, role: st
 
 
 def _build_guard(comparison: LockComparison, image: str, pulls: PullPolicies) -> list[Object]:
-    """Builds the guard's children, as a group with a single member."""
+    """Builds the guard's ConfigMap and StatefulSet, as a group with a single member."""
     metadata, kind, labels = comparison.metadata, comparison.kind_name, build_labels(comparison, GUARD)
     name, pod = f"{metadata.name}-{GUARD}", get_guard_name(metadata.name)
     member = GroupMember(pod, get_host(comparison, pod), role=GUARD)
@@ -139,7 +139,7 @@ def _build_guard(comparison: LockComparison, image: str, pulls: PullPolicies) ->
 
 
 def _build_dashboard(comparison: LockComparison, image: str, pulls: PullPolicies) -> list[Object]:
-    """Builds the children of Locust's dashboard. It writes no history, so it may restart."""
+    """Builds the ConfigMap and StatefulSet of Locust's dashboard. It writes no history, so it may restart."""
     metadata, labels = comparison.metadata, build_labels(comparison, DASHBOARD)
     backends = {}
     for backend in comparison.spec.backends:

@@ -24,7 +24,10 @@ def check_no_events(_events: Sequence[RunEvent]) -> tuple[int, Finding | None]:
 
 
 def check_contents_agree(history: Sequence[Event], _judge: Judge) -> CheckRecord:
-    """Checks that each register contains the writes that it acknowledged, no others, and in their order."""
+    """Checks that each register contains the writes that it acknowledged, no others, and in their order.
+
+    Passes if nobody read the final data; the result is unknown if the history is malformed.
+    """
     try:
         guarded_events = [event for event in history if event.f == "guarded"]
         writes = {op.value: op for op in pair_events(guarded_events)}
@@ -93,7 +96,11 @@ def _describe_difference(
 def _describe_wrong_write(
     register: GuardedRegister, writes: dict[str, Operation], reply_index: int
 ) -> str | None:
-    """Describes the first write in the ledger that was never sent, was refused or is out of order."""
+    """Describes the first write in the ledger that was never sent, was refused or is out of order.
+
+    Returns None if there is none. `reply_index` is where a write's result says whether this register accepted
+    it.
+    """
     latest_ns, latest_tenure = 0, ""
     for tenure in register.ledger:
         write = writes.get(tenure)
@@ -111,7 +118,10 @@ def _describe_wrong_write(
 def _describe_missing_write(
     register: GuardedRegister, writes: dict[str, Operation], reply_index: int, read_ns: int
 ) -> str | None:
-    """Describes the first write that was acknowledged before the final read and is not in the ledger."""
+    """Describes the first write that was acknowledged before the final read and is not in the ledger.
+
+    Returns None if there is none. Writes from before a truncated ledger's first entry are not checked.
+    """
     since_ns = 0
     if register.writes > len(register.ledger):
         # The ledger has dropped its oldest entries, so writes from before its first cannot be checked.

@@ -129,7 +129,10 @@ def _format_tokens(tenures: Sequence[Tenure]) -> str:
 
 
 def _describe_late_write(run: FinishedRun, pause: HolderPause) -> tuple[str, Tone]:
-    """Returns the text and tone for what the storage did with the paused holder's write."""
+    """Returns the text and tone for what the storage did with the paused holder's write.
+
+    The tone is bad only if the write was accepted after another holder's.
+    """
     assert pause.write is not None
     written = [
         tenure

@@ -25,12 +25,12 @@ class HolderPause(NamedTuple):
 
     @property
     def began_ns(self) -> int:
-        """When the interrupted tenure began."""
+        """When the interrupted tenure began; at the latest `CLOCK_MARGIN_NS` before the pause."""
         return min(self.tenure.from_ns, self.fault.start_ns - CLOCK_MARGIN_NS)
 
     @property
     def written_ns(self) -> int:
-        """When the holder got the reply to its write."""
+        """When the holder got the reply to its write; at the earliest `CLOCK_MARGIN_NS` after the pause."""
         return max((self.write and self.write.completed) or 0, self.fault.end_ns + CLOCK_MARGIN_NS)
 
     def has_run_out(self, at_ns: int) -> bool:
@@ -39,7 +39,10 @@ class HolderPause(NamedTuple):
 
 
 def find_holder_pause(run: FinishedRun) -> HolderPause | None:
-    """Returns the first pause that hit a holder of the lock, or None."""
+    """Returns the first pause that hit a holder of the lock, or None.
+
+    The result has the interrupted tenure, its write, and the tenures that began before the holder resumed.
+    """
     tenures = extract_tenures(run.operations).values()
     for fault in run.faults:
         middle_ns = (fault.start_ns + fault.end_ns) // 2

@@ -22,7 +22,10 @@ class LockEventPublisher:
         self._last_posted = dict[Key, MemberEvent]()
 
     async def post(self, key: Key, uid: str) -> None:
-        """Posts the violations that the guard has reported since the last call."""
+        """Posts the violations that the guard has reported since the last call, as Warning Events.
+
+        Only the latest `MAX_EVENTS_PER_RECONCILE` are posted.
+        """
         received = list[MemberEvent]()
         # Subscribing replays the remembered events, which is all that is needed.
         unsubscribe = self._services.members.subscribe(key, received.append)

@@ -49,7 +49,10 @@ def index_evidence(events: Sequence[RunEvent]) -> Evidence:
 def describe_overlaps(
     tenures: Mapping[str, Tenure], events: Sequence[RunEvent], evidence: Evidence
 ) -> Iterator[Incident]:
-    """Yields one incident for each tenure during which other clients got the lock, however many did."""
+    """Yields one incident for each tenure during which other clients got the lock, however many did.
+
+    Stops after `MAX_PER_KIND` incidents.
+    """
     by_first: dict[str, list[tuple[RunEvent, TwoHolders]]] = {}
     for event, holders in with_facts(events, TwoHolders):
         if event.type == OVERLAP and holders.entered in tenures and holders.inside in tenures:
@@ -72,7 +75,10 @@ def describe_overlaps(
 def describe_late_writes(
     tenures: Mapping[str, Tenure], events: Sequence[RunEvent], evidence: Evidence
 ) -> Iterator[Incident]:
-    """Yields an incident for each write that arrived after a later holder had entered, with its effect."""
+    """Yields an incident for each write that arrived after a later holder had entered, with its effect.
+
+    Only the first `MAX_PER_KIND` such writes are considered.
+    """
     for event, write in list(with_facts(events, LateWrite))[:MAX_PER_KIND]:
         if write.writer not in tenures or write.latest not in tenures or event.time_ns is None:
             continue

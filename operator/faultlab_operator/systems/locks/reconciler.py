@@ -120,7 +120,10 @@ class LockComparisonReconciler(BaseReconciler[LockComparison]):
         follow_pods(self._services, key, followed, existing_pods, LocksStatus)
 
     def _follow_dashboard(self, key: Key) -> None:
-        """Makes the loads hub follow Locust's dashboard. Neither the clients nor Ready wait for it."""
+        """Makes the loads hub follow Locust's dashboard, or forget it while its pod has no address.
+
+        Neither the clients nor Ready wait for the dashboard.
+        """
         name, hub = get_dashboard_pod_name(key.name), self._services.loads
         pod = self._services.cache.get("Pod", key.namespace, name) or {}
         if address := (pod.get("status") or {}).get("podIP"):

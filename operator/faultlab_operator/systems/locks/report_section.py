@@ -99,7 +99,10 @@ REASONS: Final = {
 
 
 def build_report_section(run: SystemRun) -> ReportSection:
-    """Returns the report's section: a row for each lock, and sentences about what went wrong."""
+    """Returns the report's section: a row and figures for each lock, and sentences about what went wrong.
+
+    If the clients grew in steps, it also has a table of the steps.
+    """
     settings = LockComparisonSpec.model_validate(run.settings)
     rows, incidents = list[PartRecord](), list[Incident]()
     expected_figures, general_figures = list[Figure](), list[Figure]()

@@ -79,7 +79,7 @@ class Backend(Model):
 
     @property
     def name(self) -> str:
-        """The lock's name in the comparison."""
+        """The lock's name in the comparison: its `client` if it has one, else its `type`."""
         return self.client or self.type
 
     @property

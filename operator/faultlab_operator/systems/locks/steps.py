@@ -55,7 +55,10 @@ def select_client_operations(operations: Sequence[Operation]) -> list[Operation]
 
 
 def measure_steps(run: SystemRun, steps: Steps) -> list[StepResult]:
-    """Returns a result for each lock and step, ordered by lock and then as in the spec."""
+    """Measures each lock's throughput in each step of the number of clients, and whether it was reached.
+
+    The results are ordered by lock and then as in the spec.
+    """
     results: list[StepResult] = []
     every_ns = round(steps.every.seconds * NS_PER_S)
     for lock in run.parts:
@@ -84,7 +87,7 @@ def build_step_table(steps: Sequence[StepResult]) -> TableRecord:
 
 
 def describe_steps(steps: Sequence[StepResult]) -> Iterator[str]:
-    """Yields a sentence on steps in which nobody got the lock, and one on fairness in the largest."""
+    """Yields a sentence if nobody got the lock in some steps, and one if fairness differs in the largest."""
     stalled = [step for step in steps if step.reached and step.throughput is None]
     if stalled:
         stalled_text = join_names(

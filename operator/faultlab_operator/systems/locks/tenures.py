@@ -42,7 +42,11 @@ class Wait(NamedTuple):
 
 
 def extract_tenures(operations: Sequence[Operation]) -> dict[str, Tenure]:
-    """Returns the tenures of one lock by name, in the order in which they began."""
+    """Returns the tenures of one lock by name, in the order in which they began.
+
+    A tenure lasts from the reply to its acquire until its release began; `until_ns` is None without a
+    release.
+    """
     releases = {op.value[0]: op for op in operations if op.f == "release"}
     acquired = [op for op in operations if op.f == "acquire" and op.outcome == "ok"]
     tenures: dict[str, Tenure] = {}

@@ -24,7 +24,10 @@ class ConflictOutcome(NamedTuple):
 
 
 def resolve_conflicts(events: Iterable[RunEvent], conflicts: str) -> list[ConflictOutcome]:
-    """Returns the outcome of each conflicting write, by timestamp. `conflicts` is the store's setting."""
+    """Returns the outcome of each conflicting write, in order of timestamp.
+
+    `conflicts` is the store's setting.
+    """
     rivals: dict[Write, set[str]] = defaultdict(set)
     for event, reported in with_facts(events, Conflicts):
         for write in reported.writes:

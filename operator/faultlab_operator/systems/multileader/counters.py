@@ -19,7 +19,11 @@ class CounterTotals(NamedTuple):
 
 
 def compute_counter_totals(operations: Sequence[Operation]) -> CounterTotals | None:
-    """Returns the totals; None unless every counter was read after the last write, and those reads agree."""
+    """Returns the sum of the final counters, with the numbers of acknowledged and unknown increments.
+
+    Returns None without increments, or unless every counter was read after the last write and those reads
+    agree.
+    """
     keys: set[str | None] = set()
     acknowledged = unknown = quiet_ns = 0
     for op in operations:

@@ -28,7 +28,10 @@ _OUTCOMES: Final[Mapping[Resolution, str]] = {
 
 
 def build_report_section(run: SystemRun) -> ReportSection:
-    """Builds the sentences, a table by site, and a table of all conflicting writes."""
+    """Returns the report's section on conflicts, partitions, counters and delivery.
+
+    If writes conflicted, it has a table by site and a table of all conflicting writes.
+    """
     conflicting, counters, concurrent = (
         _resolve_run_conflicts(run),
         compute_counter_totals(run.operations),

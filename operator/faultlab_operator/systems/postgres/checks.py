@@ -24,6 +24,7 @@ STALL_NS: Final = 3 * NS_PER_S
 
 
 def select_acknowledged_writes(run: SystemRun) -> list[Operation]:
+    """Returns the run's writes whose outcome is `ok`."""
     return [op for op in run.operations if op.is_write and op.outcome == "ok"]
 
 
@@ -62,7 +63,10 @@ def find_lost_appends(run: SystemRun, appends: Iterable[Operation]) -> list[Oper
 
 
 def find_diverged_writes(run: SystemRun) -> dict[str, list[Operation]]:
-    """Returns the acknowledged appends that each leader lacks, if a split brain lasted to the end."""
+    """Returns the acknowledged appends that each leader lacks, if a split brain lasted to the end.
+
+    Otherwise the result is empty.
+    """
     if not find_split_brains(run):
         return {}
     final, writes = collect_final_lists(run), select_acknowledged_writes(run)

@@ -27,7 +27,10 @@ class SplitBrain(NamedTuple):
 
 
 def find_split_brains(run: SystemRun) -> list[SplitBrain]:
-    """Returns a split brain for each term of a leader that outlasted its replacement, ordered by start."""
+    """Returns a split brain for each term of a leader that outlasted its replacement, ordered by start.
+
+    Each has the writes that the old leader acknowledged after its successor was promoted.
+    """
     promotions = sorted(
         (event.time_ns, str(event.subject))
         for event in run.events

@@ -19,7 +19,10 @@ _POSTGRES_UID: Final = 999
 
 
 def build_plan(spec: ReplicatedStoreSpec, name: str = "") -> Plan:
-    """Returns the layout. The server's settings list the members, which takes the resource's `name`."""
+    """Returns the plan of one role, whose pods each run PostgreSQL and a failover agent.
+
+    The server's settings list the members, which takes the resource's `name`.
+    """
     settings = FailoverAgentSettings(
         mode=spec.failover.mode,
         after_ms=round(spec.failover.after.ms),

@@ -61,7 +61,11 @@ class ReplicatedStoreReconciler(GroupReconciler):
     async def _on_status(
         self, key: Key, group: Group, views: Mapping[str, MemberView], status: GroupStatus
     ) -> None:
-        """Posts an Event for a new leader, and carries out the fencing that an election's winner requests."""
+        """Posts an Event for a new leader, and carries out the fencing that an election's winner requests.
+
+        Fencing happens only in the mode `fenced`. It deletes the requested pods once, and confirms to the
+        winner when they are gone.
+        """
         assert isinstance(group, ReplicatedStore)
         uid = str(group.metadata.uid)
         if status.leader and (status.leader, status.term) != (group.status.leader, group.status.term):

@@ -27,7 +27,10 @@ _MAX_ROWS: Final = 10
 
 
 def build_report_section(run: SystemRun) -> ReportSection:
-    """Returns the report's section. Most of it needs a load with appends, which can be traced one by one."""
+    """Returns the report's section on split brains, stalls, lost writes and repairs.
+
+    Most of it needs a load with appends, which can be traced one by one.
+    """
     writes = select_acknowledged_writes(run)
     lost = sorted(find_lost_appends(run, writes), key=lambda write: write.completed or 0)
     read_but_lost = [(write, read) for write, read in find_read_then_lost(run) if write.outcome != "ok"]

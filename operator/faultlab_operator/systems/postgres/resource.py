@@ -112,7 +112,7 @@ class ReplicatedStoreSpec(GroupSpec):
 
     @property
     def acks(self) -> int:
-        """The number of replicas that a commit waits for."""
+        """How many replicas a commit waits for: 0 if async, 1 if sync, else enough for a majority."""
         return {"async": 0, "sync": 1, "quorum": self.replicas // 2}[self.replication]
 
 

@@ -112,7 +112,9 @@ def build_raft_config(cluster: RaftCluster, membership: Membership) -> RaftConfi
 
 
 def compute_snapshot_log_bytes(cluster: RaftCluster) -> int:
-    """Returns the spec's log size for snapshots, or else one that fits the volume."""
+    """Returns the log size that triggers a snapshot: the spec's, or else the default, capped to fit the
+    volume.
+    """
     log_size = cluster.spec.snapshot.log_size
     if log_size is not None:
         return int(parse_quantity(log_size))

@@ -88,7 +88,7 @@ _STORIES: Final = {
 
 
 def build_report_section(run: SystemRun) -> ReportSection:
-    """Puts violations into the story, if the scenario asks for these checks."""
+    """Returns a section with a sentence for each violated client check that the scenario asks for."""
     expected = {entry.get("check") or entry.get("anomaly") for entry in run.expect}
     sentences = tuple(
         _STORIES[check.name]

@@ -33,7 +33,7 @@ def _compute_facts(run: FinishedRun) -> dict[str, Value]:
 
 
 def _get_caption(run: FinishedRun, member: str, at_ns: int) -> str:
-    """Returns the size of the member's vector clock as text, or "" if it has none."""
+    """Returns the size of the member's latest vector clock by this time, as `vector of 3`; "" without one."""
     for event in reversed(run.events):
         if event.clocks and event.subject == member and (event.time_ns or 0) <= at_ns:
             return f"vector of {len(event.clocks.vector)}"

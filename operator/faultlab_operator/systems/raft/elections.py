@@ -59,7 +59,7 @@ class ElectionEventPublisher:
             unsubscribe()
 
     async def run(self) -> None:
-        """Posts the queued Events until cancelled."""
+        """Posts the queued Events until cancelled, and drops those of clusters that no longer exist."""
         while True:
             queued = await self._queue.get()
             cluster = self._cache.get(*queued.cluster)
@@ -82,7 +82,7 @@ class ElectionEventPublisher:
 
     def _describe_event(self, cluster: Key, event: MemberEvent) -> tuple[str, str, str] | None:
         """Returns the (type, reason, message) of the Kubernetes Event for a member's event, or None to skip
-        it.
+        it. A lost leader is reported once per term, and not on the word of a removed member.
         """
         if event.type == "LeaderElected":
             return "Normal", "LeaderElected", f"{event.member} leads term {event.term}"

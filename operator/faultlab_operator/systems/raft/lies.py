@@ -26,7 +26,10 @@ def prove_logs_differ(liar: str, liars: Collection[str], _members: int, statuses
 
 
 def add_forged_reads(run: SystemRun, section: ReportSection) -> ReportSection:
-    """Adds to a report section which members still returned forged values, if the members' logs differ."""
+    """Returns the section with a headline and a table on the members that still returned forged values.
+
+    The section is unchanged unless the members' logs differ, and such values were read after the faults.
+    """
     if not run.faults or check_log_matching(run.events)[1] is None:
         return section
     healed_ns = max(end for _, end in run.faults)

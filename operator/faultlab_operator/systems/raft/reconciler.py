@@ -84,7 +84,11 @@ class RaftClusterReconciler(BaseReconciler[RaftCluster]):
         super()._forget(key)
 
     async def _converge(self, key: Key, cluster: RaftCluster) -> float:
-        """Changes the membership, applies the children, rolls the members and writes the status."""
+        """Changes the membership, applies the children, rolls the members and writes the status.
+
+        Also cleans up after removed members and follows the current ones. Returns the seconds until the next
+        pass.
+        """
         await self._record_initial_size(key, cluster)
         pods, pods_now = self._list_pods(cluster), get_replicas(self._services, key)
         outcome = await self._membership.reconcile(key, cluster, pods, pods_now)

@@ -42,7 +42,9 @@ class RolloutController:
     async def restart_next(
         self, key: Key, cluster: RaftCluster, names: Sequence[str], wanted_hash: str, pods: Pods
     ) -> None:
-        """Restarts one outdated member, if that is safe now. Raises KubeError."""
+        """Deletes the pod of one outdated member, if a fresh poll shows that this is safe, and posts an
+        Event. A leader is first asked to hand over. Raises KubeError.
+        """
         if not self._is_template_observed(key, wanted_hash):
             return
 

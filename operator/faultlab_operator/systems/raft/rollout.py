@@ -62,7 +62,10 @@ def observe_members(
 
 
 def pick_next_to_restart(members: Sequence[RolloutMember], leader: str | None) -> RolloutMember | None:
-    """Returns the member to restart now; None while that is not safe or none is stale."""
+    """Returns the stale member to restart now: the last follower, or the leader once no follower is stale.
+
+    Returns None while a restart is not safe, or no member is stale.
+    """
     stale = [member for member in members if member.stale and member.pod == "there"]
     if not stale:
         return None

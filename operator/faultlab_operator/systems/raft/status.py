@@ -82,7 +82,10 @@ def build_cluster_status(
 
 
 def _add_membership_state(member: MemberStatus, configuration: ConfigurationStatus | None) -> MemberStatus:
-    """Adds the member's id, and whether it is a voter, joining or leaving, to its status."""
+    """Returns a copy of the member's status with its id, and whether it is a voter, joining or leaving.
+
+    Without a configuration, the status is unchanged.
+    """
     if configuration is None:
         return member
     state = "none"

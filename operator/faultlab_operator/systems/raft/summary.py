@@ -41,7 +41,10 @@ class ClusterSummary(NamedTuple):
 
 
 def summarize(views: Mapping[str, MemberView]) -> ClusterSummary:
-    """Summarises the members' latest statuses, ignoring those of unreachable members."""
+    """Returns the members' entries, how many are ready, the leader, the term, and whether all agree.
+
+    The last statuses of unreachable members are ignored.
+    """
     terms = {status.member: status.term for status in select_reachable_statuses(views)}
     leader = find_leader(views)
     term = terms[leader] if leader is not None else max(terms.values(), default=None)

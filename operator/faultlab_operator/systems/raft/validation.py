@@ -15,7 +15,7 @@ MIN_UNCOMMITTED_BYTES: Final = 8 * 2**20
 
 
 def find_spec_problem(cluster: RaftCluster) -> str | None:
-    """Returns a message with advice if the spec cannot work, and otherwise None."""
+    """Returns a message with advice if the storage size, log size or resources cannot work, else None."""
     spec = cluster.spec
     if parse_quantity(spec.storage.size) < MIN_STORAGE_BYTES:
         return (

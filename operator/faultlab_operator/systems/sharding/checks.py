@@ -119,7 +119,10 @@ def check_single_owner(events: Sequence[RunEvent]) -> CheckOutcome:
 
 
 def _collect_handovers(events: Sequence[RunEvent]) -> list[_HandoverReport]:
-    """Returns the handovers in time order, without duplicates."""
+    """Returns the handovers in time order, each with its node's last election.
+
+    Of duplicates, the earliest is kept.
+    """
     leads: dict[tuple[str | None, int], RunEvent] = {}
     reports: dict[tuple[Any, ...], _HandoverReport] = {}
     for event in events:
@@ -186,7 +189,10 @@ def _find_overlap(reports: Sequence[_HandoverReport]) -> tuple[_HandoverReport, 
 def _find_taken_without_giving(
     reports: Sequence[_HandoverReport], liveness: _Liveness
 ) -> tuple[_HandoverReport, _HandoverReport] | None:
-    """Returns two groups' `Took` reports if the second took a range that the first never gave."""
+    """Returns two groups' `Took` reports if the second took a range that the first never gave, else None.
+
+    A missing `Gave` counts only if it would surely have been recorded.
+    """
     gave = {(report.handover.move, report.handover.group) for report in reports if not report.took}
     for owner, taken in pairwise(report for report in reports if report.took):
         group, move = owner.handover.group, taken.handover.move

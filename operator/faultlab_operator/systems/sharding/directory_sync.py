@@ -83,9 +83,9 @@ class SettingsReconciler:
         return SyncResult(settled, pods)
 
     async def _sync(self, key: Key, store: ShardedStore) -> ConditionValue:
-        """Sends settings that name the desired nodes, up to the first that is not running yet.
-
-        Returns the Settled condition.
+        """Sends the directory's leader settings that name the desired nodes, up to the first not running yet.
+        Returns the Settled condition, which is true once the settings are applied with all nodes. Sends
+        nothing without a leader or a map.
         """
         views, desired = self._services.members.get_views(key), store.spec.nodes
         leader = find_directory_leader(views)

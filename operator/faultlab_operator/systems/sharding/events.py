@@ -43,7 +43,7 @@ class StoreEventPublisher:
         self._queues: dict[Key, deque[StatusEvent]] = {}
 
     def watch(self, key: Key) -> None:
-        """Subscribes to the store's future events; safe to repeat."""
+        """Subscribes to the store's future events, to queue Events for `post`; safe to repeat."""
         if key not in self._watched:
             self._queues[key] = deque(maxlen=MAX_QUEUED_EVENTS)
             self._watched[key] = self._services.members.subscribe(

@@ -27,7 +27,10 @@ class ShardFailover(NamedTuple):
 
 
 def find_failovers(run: SystemRun) -> list[ShardFailover]:
-    """Returns the failovers, ordered by fault and then by shard."""
+    """Returns a failover for each shard whose leader a fault hit, or whose group elected another during it.
+
+    They are ordered by fault and then by shard. `new` is None if no other node took over.
+    """
     history = ShardHistory(run)
     results: list[ShardFailover] = []
     for (start_ns, end_ns), targets in zip(run.faults, run.targets, strict=False):
@@ -47,7 +50,10 @@ def find_failovers(run: SystemRun) -> list[ShardFailover]:
 def _find_longest_write_gap(
     history: ShardHistory, shard: int, start_ns: int, end_ns: int
 ) -> tuple[int, int] | None:
-    """Returns the longest interval without an acknowledged write to the shard that overlaps the given one."""
+    """Returns the longest interval without an acknowledged write to the shard that overlaps the given one.
+
+    Returns None if the shard got no writes, or no such interval overlaps.
+    """
     writes = history.list_write_times(shard, start_ns)
     if not writes:
         return None

@@ -111,7 +111,10 @@ def _average_by_name(loads: Sequence[Mapping[str, float]], names: Iterable[str])
 
 
 def measure_balance(run: SystemRun) -> Measurement:
-    """Measures the busiest node's load relative to the mean, over the load's last seconds."""
+    """Measures the busiest node's load relative to the mean, over the load's last seconds.
+
+    The value is None if no node reported any load.
+    """
     last = average_load(collect_snapshots(run))
     value = None if last is None else last.max_to_mean
     if last is None or value is None:
@@ -205,7 +208,9 @@ def _natural_sort_key(name: str) -> list[tuple[int, str]]:
 
 
 def _keep_hottest(shards: Sequence[HeatRow]) -> list[HeatRow]:
-    """Returns the hottest rows that fit, and one row with the mean of the others."""
+    """Returns at most `MAX_SHARDS` rows: all if they fit, else those with the highest peaks and the others'
+    mean.
+    """
     if len(shards) <= MAX_SHARDS:
         return list(shards)
     by_heat = sorted(shards, key=lambda row: -max((value or 0 for value in row.values), default=0))

@@ -64,8 +64,9 @@ class ShardHistory:
         )
 
     def leader(self, shard: int, time_ns: int) -> ShardLeader | None:
-        """Returns the node that was elected last for the shard by this time; None if the events do not show
-        it.
+        """Returns the node that was elected last for the shard by this time.
+
+        Without a known election, returns the leader in the load samples, or else None.
         """
         group = next(
             (handover.group for handover in self._list_handovers(time_ns) if handover.shard == shard), None
@@ -78,7 +79,7 @@ class ShardHistory:
         return ShardLeader(node, group, since_ns)
 
     def find_successor(self, shard: int, old: ShardLeader, start_ns: int, end_ns: int) -> ShardLeader | None:
-        """Returns the first other node to lead the shard in that interval, through an election or a move."""
+        """Returns the first other node to lead the shard in the interval, by election or move; else None."""
         for time_ns, event in self._events:
             if start_ns < time_ns <= end_ns and event.type in ("ShardLed", "Took", "LoadSeen"):
                 new = self.leader(shard, time_ns)

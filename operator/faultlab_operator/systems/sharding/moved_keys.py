@@ -25,7 +25,7 @@ class KeyMovement(NamedTuple):
     """The share that would have moved if each key were on the node `hash % n`."""
 
     def describe(self) -> str:
-        """Returns a sentence with both shares."""
+        """Returns a sentence on the share of keys that moved, and the share that `hash % n` would move."""
         return (
             f"Going from {self.nodes_before} to {format_count(self.nodes_after, 'node')} "
             f"moved {format_percent(self.moved)} of the {format_count(self.keys, 'key')}; "
@@ -69,7 +69,10 @@ def compute_key_movement(run: SystemRun) -> KeyMovement | None:
 
 
 def measure_keys_moved(run: SystemRun) -> Measurement:
-    """Measures the share of keys that moved to another node, for the check `keysMoved`."""
+    """Measures the share of keys that moved to another node, for the check `keysMoved`.
+
+    The value is None unless keys are hashed, have one replica, and a node joined or left under load.
+    """
     key_movement = compute_key_movement(run)
     if key_movement is None:
         return Measurement(

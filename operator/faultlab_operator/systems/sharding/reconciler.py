@@ -54,7 +54,9 @@ class ShardedStoreReconciler(BaseReconciler[ShardedStore]):
         super()._forget(key)
 
     async def _converge(self, key: Key, store: ShardedStore) -> float:
-        """Sends the settings to the directory, applies the children, follows the nodes, writes the status."""
+        """Sends the settings to the directory, applies the children, follows the nodes and writes the status.
+        Also posts the queued Events. Returns the seconds until the next pass.
+        """
         pods_now = get_replicas(self._services, key)
         await self._record_directory(key, store, pods_now)
         settled, pods = await self._settings.reconcile(key, store, pods_now)
@@ -73,7 +75,10 @@ class ShardedStoreReconciler(BaseReconciler[ShardedStore]):
         return await self._write_status(key, store, blocked.condition, get_replicas(self._services, key) or 0)
 
     async def _record_directory(self, key: Key, store: ShardedStore, pods_now: int | None) -> None:
-        """Records the directory's members before any node can start; they can never change."""
+        """Picks the directory's members and writes them to the status, unless it already has them.
+
+        This happens before any node can start, and they can never change.
+        """
         if store.status.directory:
             return
         names = list_node_names(key.name, store.spec.nodes if pods_now is None else pods_now)

@@ -145,7 +145,10 @@ def _build_node_entries(
 
 
 def _extract_map_fields(leader: ShardsStatus) -> dict[str, object]:
-    """Returns the status fields for the shard map, as the directory's leader reports it."""
+    """Returns the status fields for the shard map, as the directory's leader reports it.
+
+    They include shards, moves, hot keys and decisions, with long lists and texts truncated.
+    """
     return {
         "term": leader.term,
         "map_version": leader.map_version,

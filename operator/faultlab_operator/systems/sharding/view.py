@@ -79,7 +79,7 @@ def build_live_views(system: str, at_ms: int, views: Mapping[str, MemberView]) -
 
 
 def build_replay_view(system: str, at_ms: int, event: RunEvent) -> Spread | None:
-    """Reads the load distribution from a `LoadSeen` event, which comes once a second."""
+    """Reads the load distribution from a `LoadSeen` event, which comes once a second; None for any other."""
     snapshot = facts_of(event, LoadSample)
     if snapshot is None:
         return None

@@ -35,9 +35,9 @@ def _make_undecided(shop: ShopRun) -> CheckOutcome:
 def _check_audit_rules(
     rules: Sequence[str], measure: Callable[[ShopRun], Cost], run: SystemRun
 ) -> CheckOutcome:
-    """Checks the books against these rules.
+    """Checks the books against these rules, and reports the first broken one with `measure`'s cost.
 
-    One customer's books prove a violation; a pass needs everybody's.
+    One customer's books prove a violation; a pass needs everybody's, and without them the check is undecided.
     """
     shop = ShopRun(run)
     broken = next((name for name in rules if shop.problems[name]), None)

@@ -67,7 +67,10 @@ def _collect_model_states(run: FinishedRun) -> list[shop_facts.ModelState]:
 
 
 def _iter_cues(run: FinishedRun) -> Iterator[Cue]:
-    """Yields a cue for the first time since the fault that a customer met each kind of anomaly."""
+    """Yields a cue for the first time since the fault that a customer met each kind of anomaly.
+
+    Then come the cues on the transaction that was longest in doubt, and on the final outcome.
+    """
     since_ns = run.fault[0] if run.fault else 0
     placed = shop_facts.find_placements(run.operations)
     reads = [

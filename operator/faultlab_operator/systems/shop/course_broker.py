@@ -29,7 +29,7 @@ _STATES: Final = {"kill": "down", "pause": "paused"}
 
 
 def compute_facts(run: FinishedRun) -> dict[str, Value]:
-    """Returns the facts about the broker.
+    """Returns how many orders were accepted, events missed by the projector, and orders misread.
 
     `orders_misread` is absent if the run had no read model to check.
     """
@@ -55,7 +55,10 @@ def compute_facts(run: FinishedRun) -> dict[str, Value]:
 
 
 def iter_cues(run: FinishedRun) -> Iterator[Cue]:
-    """Yields the cues for the outcome, which only the final read shows."""
+    """Yields final cues on how many orders are unfinished, and wrong in the read model, if that was checked.
+
+    Only the final read shows this outcome.
+    """
     values = compute_facts(run)
     end_ns = max(operation.completed or operation.start for operation in run.operations)
     accepted = format_count(int(values["orders_accepted"]), "accepted order")
@@ -75,7 +78,10 @@ def get_caption(run: FinishedRun, member: str, at_ns: int) -> str:
 
 
 def draw_panels(run: FinishedRun, at_ns: int) -> Iterator[Panel]:
-    """Yields a table of how many messages were sent to each reader, and how many it has received."""
+    """Yields a table of how many messages were sent to each reader by this time, and how many it received.
+
+    Yields nothing if no member published any.
+    """
     works = list(with_facts(run.events, Work))
     roles: set[str] = set()
     for _, report in works:

@@ -76,7 +76,7 @@ class ShopRun:
 
     @property
     def is_audited(self) -> bool:
-        """Whether there are books for every customer who ordered."""
+        """Whether anybody ordered, and there are books for every customer who did."""
         return bool(self.placements) and all(
             placement.key in self.audit_reads for placement in self.placements.values()
         )

@@ -45,7 +45,10 @@ def _find_break_time(shop: ShopRun, order: str) -> int:
 
 
 def _find_last_progress(shop: ShopRun, order: str) -> tuple[int, int]:
-    """Returns when the customer's request that went wrong began, and when it last made normal progress."""
+    """Returns (when the customer's request that went wrong began, when it last made normal progress).
+
+    Progress ends at a step that was later repeated, or else before the first standstill.
+    """
     entries = shop.ledger.get(order, [])
     requests = [shop.placements[order].start]
     if shop.get_state(order) in ("cancelling", "cancelled"):

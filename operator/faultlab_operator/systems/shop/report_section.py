@@ -20,7 +20,11 @@ _MAX_REMARKS: Final = 2
 
 
 def build_report_section(run: SystemRun) -> ReportSection:
-    """Returns the report's section. One of its tables traces the order that the headline is about."""
+    """Returns the report's section on what customers saw, the books, the damage and the speed.
+
+    One of its tables traces the order that the headline is about. Without an audit it has no tables or
+    figures, and says why.
+    """
     shop = ShopRun(run)
     if not shop.placements:
         return ReportSection(story=(_NO_ORDERS,))

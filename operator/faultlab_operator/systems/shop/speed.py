@@ -92,7 +92,10 @@ def build_speed_table(periods: Sequence[PeriodSpeed]) -> TableRecord:
 
 
 def iter_speed_figures(periods: Sequence[PeriodSpeed]) -> Iterator[Figure]:
-    """Yields the figures of the last period, which is that of the faults if there were any."""
+    """Yields the rate of finished orders and the median times to answer and to finish, for the last period.
+
+    That period is the one of the faults, if there were any.
+    """
     for speed in periods[-1:]:
         when = "" if speed.period == "no fault" else f" {speed.period}"
         yield Figure("ordersFinishedPerSecond", f"Orders finished{when}", speed.finished_per_s, "perSecond")

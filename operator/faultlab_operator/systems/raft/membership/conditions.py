@@ -45,7 +45,10 @@ class MembershipResult:
 
 
 def compute_membership_condition(cluster: RaftCluster, outcome: MembershipResult) -> ConditionValue:
-    """Returns the condition `MembershipSettled`."""
+    """Returns the condition `MembershipSettled` as (status, reason, message).
+
+    It is true only if exactly the desired members vote, none is being replaced, and no surplus pod is left.
+    """
     configuration, desired = outcome.configuration, list_desired_members(cluster)
     if configuration is None:
         return False, STARTING, "no leader has reported the voters yet"
@@ -73,7 +76,7 @@ def compute_membership_condition(cluster: RaftCluster, outcome: MembershipResult
 
 
 def derive_membership_events(before: RaftClusterStatus, after: RaftClusterStatus) -> list[StatusEvent]:
-    """Returns the Events for a membership change.
+    """Returns Events for scaling or a replacement that began or is blocked, and for changed voters.
 
     The first configuration that a leader reports is no change.
     """
@@ -167,6 +170,7 @@ def _format_pod_count(surplus: int) -> str:
 
 
 def _get_settled_condition(status: RaftClusterStatus) -> Condition | None:
+    """Returns the status's condition `MembershipSettled`, or None."""
     return next((condition for condition in status.conditions if condition.type == SETTLED), None)
 
 

@@ -102,7 +102,10 @@ def is_confirmed(views: Mapping[str, MemberView], desired: Iterable[str]) -> boo
 
 
 def find_following_voters(configuration: ConfigurationStatus, views: Mapping[str, MemberView]) -> set[str]:
-    """Returns the names of the voters that are ready and follow the current leader, including the leader."""
+    """Returns the names of the voters that are ready and follow the current leader, including the leader.
+
+    The set is empty without a leader.
+    """
     leader = find_current_leader(views)
     if leader is None:
         return set()

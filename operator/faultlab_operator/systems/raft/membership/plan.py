@@ -33,7 +33,7 @@ def is_initialized(cluster: RaftCluster) -> bool:
 
 
 def get_initial_size(cluster: RaftCluster) -> int:
-    """Returns the cluster's initial number of members."""
+    """Returns the number of members that the cluster began with; the spec's until that is recorded."""
     return cluster.status.initial_replicas or cluster.spec.replicas
 
 
@@ -65,7 +65,10 @@ def plan_membership(
 def plan_request(
     cluster: RaftCluster, configuration: ConfigurationStatus | None, refusal: RefusingMember | None
 ) -> MembershipRequest | None:
-    """Returns the request for the leader; None if nothing is to be changed yet."""
+    """Returns the request that asks the leader for the desired members, and to replace a refusing one.
+
+    A blocked refusal is left out. Returns None if nothing is to be changed yet.
+    """
     replace = (refusal.id,) if refusal is not None and not refusal.blocked else ()
     desired = list_desired_members(cluster)
     if configuration is None or (has_exactly_voters(configuration, desired) and not replace):

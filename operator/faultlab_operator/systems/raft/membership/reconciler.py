@@ -118,7 +118,10 @@ class MembershipReconciler:
     async def _send(
         self, key: Key, cluster: RaftCluster, leader: RaftStatus, change: MembershipRequest
     ) -> tuple[MembershipReply | None, str]:
-        """Sends the request to the leader; returns its reply, if any, and what is still awaited."""
+        """Sends the request to the leader; returns (its reply, what is still awaited).
+
+        After a failure the reply is None, and the text gives the error, if any. A 403 expires the cached key.
+        """
         admin_url = self._services.members.get_admin_url(key, leader.member)
         if admin_url is None:
             return None, ""
@@ -141,7 +144,9 @@ class MembershipReconciler:
     async def _clear_volumes(
         self, key: Key, cluster: RaftCluster, pods: Pods, outcome: MembershipResult
     ) -> None:
-        """Deletes unused volumes, so that members added later start empty and no storage is wasted."""
+        """Deletes the volumes of removed members, so that members added later start empty and no storage is
+        wasted. Does nothing until their pods are gone, and a fresh poll confirms the desired members.
+        """
         count = outcome.membership.pods
         marker = (cluster.metadata.uid, count)
         if any(get_ordinal(cluster, pod["metadata"]["name"]) >= count for pod in pods):

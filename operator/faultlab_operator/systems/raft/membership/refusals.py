@@ -61,7 +61,11 @@ def get_refused_id(pod: Object) -> str | None:
 def pick_member_to_replace(
     configuration: ConfigurationStatus | None, pods: Sequence[Object], views: Mapping[str, MemberView]
 ) -> RefusingMember | None:
-    """Picks the member to replace: the one already in progress, otherwise the first by name."""
+    """Picks a member without usable data to replace: the one in progress, otherwise the first by name.
+
+    Returns None if there is none. The result's `blocked` says why it must wait: another change is under way,
+    no majority is left, or it has restarted and may recover.
+    """
     if configuration is None:
         return None
     id_by_name = map_names_to_ids(configuration)
