@@ -45,7 +45,10 @@ class Activity:
         self.add(operations)
 
     def add(self, operations: Iterable[Operation]) -> None:
-        """Counts more operations, in any order."""
+        """Adds operations, in any order, to the counts by tick and outcome, and successes to the latencies.
+
+        An operation that never completed counts only as invoked.
+        """
         latencies: defaultdict[int, int] = defaultdict(int)
         for op in operations:
             start, end, intended = op.start, op.end, op.intended

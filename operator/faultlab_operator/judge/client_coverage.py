@@ -84,7 +84,11 @@ def _measure_idle_time(
     max_wait_ns: int,
     load_stalls: Sequence[Window],
 ) -> Window | None:
-    """Returns a window as long as the total idle time, from the first idle gap on; None if that is short."""
+    """Returns a window as long as the side's total idle time in `period`, from the first idle gap on.
+
+    Stalls of the load count as idle. Returns None if the total is short, or if the side got no operations in
+    `steady`.
+    """
     steady_count = sum(op.member in side for op in select_invoked_within(operations, steady))
     if not steady_count or period.end_ns <= period.start_ns:
         return None
@@ -135,7 +139,10 @@ def _estimate_max_idle_ns(
 def _find_pauses(
     operations: Iterable[Operation], from_ns: int, until_ns: int, max_wait_ns: int
 ) -> Iterator[tuple[int, int]]:
-    """Yields the (start, end) of each interval in which none of the operations was open."""
+    """Yields the (start, end) of each interval in which none of the operations was open.
+
+    An operation counts as open for at most `max_wait_ns`.
+    """
     busy_until_ns = from_ns
     for op in operations:
         if op.start > busy_until_ns:

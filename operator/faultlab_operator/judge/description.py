@@ -28,7 +28,7 @@ from faultlab_operator.runs.record import RunRecord
 
 
 def describe(measured: Measurements, subject: Subject, decision: Decision) -> VerdictDocument:
-    """Returns the contents of verdict.json."""
+    """Builds the contents of verdict.json: the verdict with its reasons, story, summary and tables."""
     run, record, checks = measured.run, measured.record, decision.checks
     sections = [decision.checked_figures, *measured.report_sections.values(), *decision.checked_orders]
     description = subject.describe(sections)

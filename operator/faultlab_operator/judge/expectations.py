@@ -100,7 +100,10 @@ def _run_check(entry: ExpectEntry, findings: CheckContext) -> CheckRecord | None
 
 
 def _apply_expectation(entry: ExpectEntry, record: CheckRecord, *, is_preventable: bool) -> CheckRecord:
-    """Turns the result of a check into that of the entry, which may expect the check to fail."""
+    """Turns the result of a check into that of the entry, inverting it if the entry expects an anomaly.
+
+    With `is_preventable`, an ordinary check that was never tested passes.
+    """
     name = _get_check_name(entry)
     if entry.forbidden and (record.result == "fail" or not entry.prevented_by):
         # No setting gets the credit for this anomaly's absence: its check is an ordinary one.

@@ -31,7 +31,10 @@ def find_kind_doubts(run: RecordedRun, timeline: Timeline) -> Iterator[Reason]:
 def run_fault_check(
     check: Check[Comparison], entry: ExpectEntry, run: RecordedRun, timeline: Timeline
 ) -> CheckRecord:
-    """Decides an entry of `spec.expect` that names the check of a kind of fault."""
+    """Decides an entry of `spec.expect` that names the check of a kind of fault.
+
+    The result is `unknown` if the check is unmeasurable, or if it would pass in an aborted run.
+    """
     try:
         outcome = check.by.run(entry, _build_judged_run(run, timeline))
     except Unmeasurable as error:

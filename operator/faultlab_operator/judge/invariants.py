@@ -61,7 +61,7 @@ class InvariantResult:
     by_scope: Mapping[Scope, CheckRecord]
 
     def merge_component(self, part: str) -> CheckRecord:
-        """Returns the result for one component."""
+        """Returns the result for one component, merged over all systems that have it."""
         matching = {scope: record for scope, record in self.by_scope.items() if scope.part == part}
         return _merge_scopes(matching)
 
@@ -87,7 +87,10 @@ class InvariantResult:
 def check_invariants(
     record: RunRecord, events: Iterable[RunEvent], history: Iterable[Event], judge: Judge
 ) -> dict[str, InvariantResult]:
-    """Checks every invariant; the result is `unknown` if the members reported no relevant events."""
+    """Checks every invariant for each system and component, and returns the results by the invariant's name.
+
+    A result is `unknown` if the members reported no relevant events.
+    """
     by_member = _group_by_member(events)
     results: dict[str, dict[Scope, CheckRecord]] = {}
     for name, kind in record.kinds_of_systems.items():
@@ -258,7 +261,7 @@ def _merge_scopes(all_scopes: Mapping[Scope, CheckRecord]) -> CheckRecord:
 
 
 def _sum_damage(by_scope: Mapping[Scope, CheckRecord]) -> Damage | None:
-    """Adds up the damage of several scopes, naming each."""
+    """Adds up the damage of several scopes, naming each. Returns None if no scope has any."""
     damages = {scope: record.damage for scope, record in by_scope.items() if record.damage is not None}
     if not damages:
         return None

@@ -25,7 +25,10 @@ class LeadershipPeriod:
 
 
 def find_leadership_periods(events: Iterable[RunEvent], members: Sequence[str]) -> list[LeadershipPeriod]:
-    """Returns the members' leadership periods, ordered by start."""
+    """Returns the members' leadership periods, ordered by start.
+
+    Each lasts from an election until the leader's own events end it, and has no `end_ns` if they never do.
+    """
     closed_periods: list[LeadershipPeriod] = []
     open_periods: dict[str, LeadershipPeriod] = {}
     member_events = [event for event in events if event.source == "member" and event.subject in members]

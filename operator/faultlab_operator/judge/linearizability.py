@@ -36,7 +36,7 @@ Its result is `unknown` if it runs out of time or memory.
 
 
 def run_faultlab_checker(events: Iterable[Event], model: str, time_limit_s: float) -> CheckResult:
-    """Runs the project's own checker on all usable cores."""
+    """Checks the history against the model with the project's own checker, on all usable cores."""
     return check(events, model, time_limit_s=time_limit_s, cores=count_usable_cores())
 
 
@@ -73,7 +73,7 @@ class HistoryChecks:
         return self._check_up_to_gap("promisedReads", STALE_MODEL, STALE_NOTE.format(self.weak_reads))
 
     def check_subset(self, events: Iterable[Event], model: str) -> CheckRecord:
-        """Checks part of the history against another model."""
+        """Checks part of the history against another model, and returns a record named after the model."""
         return replace(self, events=events)._check_up_to_gap(model, model, "")
 
     def _check_up_to_gap(self, name: str, model: str, note: str) -> CheckRecord:
@@ -91,8 +91,10 @@ class HistoryChecks:
         return CheckRecord(name, "unknown", record.operations, record.time_ms, message)
 
     def _check(self, name: str, model: str, note: str) -> CheckRecord:
-        """Runs the checker on the history with this model, and returns a record whose message begins with
-        `note`.
+        """Checks the history against this model, and returns a record whose message begins with `note`.
+
+        The result is `unknown` if the history is empty or malformed, or if the checker cannot decide by the
+        deadline.
         """
         if not self.events:
             return CheckRecord(name, "unknown", 0, 0.0, f"{note}there is no history")

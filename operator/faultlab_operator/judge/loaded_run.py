@@ -233,7 +233,10 @@ def _store_history(path: Path, events: Iterable[Event] | None) -> StoredHistory:
 
 
 def _drop_teardown_events(events: list[RunEvent]) -> list[RunEvent]:
-    """Drops the events of the teardown, during which members hand leadership on."""
+    """Returns the events up to the phase Done, or all of them if the run never reached that phase.
+
+    Later events belong to the teardown, during which members hand leadership on.
+    """
     ends = [event for event in events if event.type == "PhaseChanged" and event.subject == "Done"]
     if not ends:
         return events

@@ -41,7 +41,10 @@ class Elections:
         return [event for event in self.events if parse_wall_ns(event.wall_time) >= wall_time_ns]
 
     def find_leader_before(self, wall_time_ns: int | None) -> str | None:
-        """Returns the last member to be elected before this wall time, or the last of all if it is None."""
+        """Returns the member elected in the latest term before this wall time, or None if nobody was.
+
+        A time of None stands for the end of the run.
+        """
         elected = [
             event
             for event in self.events
@@ -88,7 +91,10 @@ class Measurements:
 
 
 def measure(run: RecordedRun) -> Measurements:
-    """Measures a run. The `durability` checks are computed only when they are first used."""
+    """Collects a run's fault windows, baseline and elections, and its systems' own measurements.
+
+    The `durability` checks are computed only when they are first used.
+    """
     record = run.record
     faults, changes = find_fault_windows(record), read_load_changes(run.history)
     useless_writes = [

@@ -82,9 +82,10 @@ def mark_all_unmeasurable(reason: str) -> dict[str, MeasuredDuration]:
 
 
 def _measure_failover(run: MeasureInputs, fault: FaultWindow) -> MeasuredDuration:
-    """Measures the failover during one fault.
+    """Measures the failover during one fault, unless the system has measured its own.
 
-    An outage in which no member was electable is not a failover.
+    The duration has a reason instead of a value if the run had no leader, or if no member was electable: such
+    an outage is not a failover.
     """
     if run.own_failover is not None:
         return MeasuredDuration(*run.own_failover)
@@ -140,7 +141,10 @@ def _measure_unavailability(run: MeasureInputs, fault: FaultWindow) -> MeasuredD
 
 
 def _select_longest(measures: Sequence[MeasuredDuration]) -> MeasuredDuration:
-    """Returns the longest duration. One that never ended counts as longer than any that did."""
+    """Returns the longest duration, or the first if none has a value.
+
+    A duration that never ended counts as longer than any that did.
+    """
     unfinished = [measure for measure in measures if measure.longer_than_ms is not None]
     if unfinished:
         return max(unfinished, key=lambda measure: measure.longer_than_ms or 0)

@@ -23,7 +23,10 @@ _UNFOLLOWED_REASONS: Final = {
 
 
 def find_unfollowed_write_doubts(record: RunRecord, checks: Sequence[CheckRecord]) -> list[Reason]:
-    """Returns a reason for each fault that could follow no file of some pod, unless damage was shown."""
+    """Returns a doubt for each fault whose power failure could follow the writes to no file of some pod.
+
+    Returns none if a check shows damage anyway.
+    """
     if any(map(_shows_damage, checks)):
         return []
     reasons: list[Reason] = []

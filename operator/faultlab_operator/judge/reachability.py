@@ -10,7 +10,10 @@ from faultlab_operator.systems import SYSTEMS
 
 
 def find_system_hit_by(fault: FaultRecord, record: RunRecord) -> str:
-    """Returns the system with the most members among the pods that the fault affected."""
+    """Returns the name of the system with the most members among the pods that the fault affected.
+
+    The name is empty if the run has no members.
+    """
     touched = {*fault.cut_off, *fault.onsets}
     for edge in fault.cut_edges:
         touched.update((edge.source, edge.target))

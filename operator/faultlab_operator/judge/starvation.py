@@ -78,7 +78,7 @@ class Starvation:
         return any(self._busy) or bool(self._load_stalls)
 
     def busy_ns(self, windows: Sequence[Window]) -> int:
-        """Returns for how long other programs kept a machine busy in the windows."""
+        """Returns for how long other programs kept a machine busy in the windows, on the worst machine."""
         longest_ns = 0
         for busy in self._busy:
             longest_ns = max(longest_ns, sum(overlap_ns for overlap_ns, _ in _iter_overlaps(busy, windows)))
@@ -180,7 +180,10 @@ def _read_intervals(machine: MachineCpu, zero_ns: int) -> Iterator[_Interval]:
 
 
 def _select_busy(intervals: Sequence[_Interval], cores: int, onset_ns: int | None) -> Iterator[_Interval]:
-    """Yields the intervals in which other programs caused the pressure. A spinning pod makes its own."""
+    """Yields the intervals in which other programs caused the pressure, and the interval after each.
+
+    A spinning pod makes its own pressure. The intervals before `onset_ns` show what is usual.
+    """
     before = [interval for interval in intervals if onset_ns is None or interval.window.end_ns <= onset_ns]
     usual_pressure = median([interval.pressure for interval in before] or [0.0])
     usual_own = median([interval.own_cores for interval in before] or [0.0])
@@ -217,7 +220,10 @@ def _sum_waits_ns(intervals: Sequence[_Interval], window: Window) -> int:
 
 
 def _average(intervals: Sequence[_Interval], windows: Sequence[Window]) -> tuple[float, float, float] | None:
-    """Returns the mean pressure, the run's cores and those of others."""
+    """Returns the mean pressure, the run's cores and those of others in the windows, weighted by time.
+
+    Returns None if no interval overlaps a window.
+    """
     total_ns, pressure, own, outside = 0, 0.0, 0.0, 0.0
     for overlap_ns, interval in _iter_overlaps(intervals, windows):
         total_ns += overlap_ns

@@ -101,7 +101,10 @@ def timed_out_before_faults(record: RunRecord) -> bool:
 
 
 def find_load_stall_doubts(measured: Measurements) -> list[Reason]:
-    """Returns the reasons if the load's own process stalled, in which case requests only seem to hang."""
+    """Returns the reasons if the load's own process stalled for a second or more before the final reads.
+
+    Requests only seem to hang during such a stall.
+    """
     record, operations = measured.record, measured.run.operations
     if not operations or record.load_started_at is None:
         return []

@@ -17,6 +17,7 @@ class Span(NamedTuple):
 
     @property
     def length_s(self) -> float:
+        """The span's length, or 0 if it ends before it starts."""
         return max(self.end_s - self.start_s, 0.0)
 
 
@@ -28,7 +29,10 @@ class Series:
         self._totals = array("q", [0])
 
     def add(self, time_s: float, count: int) -> None:
-        """Adds `count` to the counter at this time. Times must not decrease."""
+        """Adds `count` to the counter at this time.
+
+        Times must not decrease. Beyond MAX_READINGS, neighbours in the middle of the series are merged.
+        """
         if self.times_s and self.times_s[-1] >= time_s:
             self._totals[-1] += count
             return

@@ -105,7 +105,10 @@ class Streams:
                     yield flow
 
     def _has_only_probes_from_node(self, trace: Trace, times: RunSpans) -> bool:
-        """Returns whether all traffic from the pod's node is the kubelet's or the operator's."""
+        """Returns whether all traffic from the pod's node is the kubelet's or the operator's.
+
+        This is assumed without a load, and for a pod that is polled.
+        """
         if self.load is None or trace.pod.is_polled:
             return True
         from_node: list[Series] = []

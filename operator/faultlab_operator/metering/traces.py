@@ -89,10 +89,11 @@ class Traces:
 
     @property
     def now_s(self) -> float:
-        """The time of the latest reading."""
+        """The time of the latest reading, or 0 before the first."""
         return self.readings.times_s[-1] if self.readings.times_s else 0.0
 
     def get_pod_by_address(self, address: str) -> Pod | None:
+        """Returns the tracked pod that last had this address, or None if none did."""
         return self._pod_at.get(address)
 
     def are_partners(self, pod: Pod, address: str) -> bool:
@@ -101,7 +102,11 @@ class Traces:
         return other is not None and (pod.is_load or other.is_load or other.group == pod.group)
 
     def add(self, time_s: float, pods: Iterable[Pod], readings: Mapping[str, MeterReading]) -> None:
-        """Adds one round of meter readings, which are keyed by the pod's name."""
+        """Adds one round of meter readings, keyed by the pod's name, to the traces of up to MAX_PODS pods.
+
+        A missing or incomplete reading leaves a gap in the trace, and why a pod has no trace goes into
+        `problems`.
+        """
         self.readings.add(time_s, 1)
         tracked = [pod for pod in pods if pod.uid in self.by_uid or len(self.by_uid) < MAX_PODS]
         for pod in tracked:

@@ -127,7 +127,10 @@ class MemberTracker:
         return sorted(timeline, key=lambda change: change[0])
 
     def _infer_start_events(self, events: Sequence[RunEvent]) -> Iterator[RunEvent]:
-        """Yields a start event for members that report none: the run only proceeds once they are up."""
+        """Yields a start event at the beginning of WarmUp for each member that reports no events at all.
+
+        The run only proceeds once the members are up.
+        """
         reporting = {event.subject for event in events if event.source == "member"}
         warm_up_times = [
             event.wall_time for event in events if event.type == "PhaseChanged" and event.subject == "WarmUp"

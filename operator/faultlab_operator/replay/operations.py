@@ -58,9 +58,9 @@ class _TickCache(msgspec.Struct):
 def load_ticks(
     path: Path, since_ms: int, load: str, system: str | None, requests: RequestClassifier | None = None
 ) -> Iterable[Tick | Holds]:
-    """Returns the result of `compute_ticks`.
+    """Returns a history's outcome counts per tick and its holders of locks, as `compute_ticks` does.
 
-    For a long history, which takes minutes, it is cached on disk.
+    For a long history, which takes minutes, the result is cached on disk.
     """
     if not is_long(path):
         return compute_ticks(path, since_ms, load, system, requests)
@@ -137,7 +137,7 @@ class _TickBuilder:
         self._end_ms = since_ms - since_ms % TICK_MS + TICK_MS
 
     def advance(self, events: Iterable[Event]) -> Iterator[Tick | Holds]:
-        """Yields the ticks that end before the last of the events, and the changes of holder."""
+        """Counts the events, and yields the ticks that end before the last, and the changes of holder."""
         due, requests, system = self._due, self._requests, self._system
         end_ns = (self._end_ms - self._since_ms) * NS_PER_MS
         for event in events:

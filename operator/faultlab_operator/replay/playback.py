@@ -201,7 +201,10 @@ def _iter_load_documents(run: RecordedRun) -> Iterator[Load]:
 
 
 def _find_history_writers(run: RecordedRun) -> tuple[tuple[str, ...], str | None]:
-    """Returns the pods that wrote the history of a run without a load, and the id of their system."""
+    """Returns the pods that wrote the history of a run without a load, and the id of their system.
+
+    Returns no pods and None if no system writes its own history.
+    """
     for name in run.record.members:
         kind = run.record.kinds_of_systems.get(name, "")
         histories = SYSTEMS[kind].clients.histories if kind in SYSTEMS else None
@@ -349,7 +352,10 @@ def _create_request_classifier(run: RecordedRun) -> RequestClassifier | None:
 
 
 def _iter_history_documents(run: RecordedRun, marks: Sequence[Mark]) -> Iterator[Change]:
-    """Yields the documents that come from the history: ticks, lock holders, and marks that systems add."""
+    """Yields the documents that come from the history: ticks, lock holders, and marks that systems add.
+
+    A damaged history ends them with a mark that says so, and a missing one yields nothing.
+    """
     path, since_ms = run.directory / HISTORY_FILE, parse_unix_ms(run.record.load_started_at)
     if since_ms is None or not path.exists():
         return

@@ -225,7 +225,10 @@ def _iter_value_intervals(possible_values: ValueTrace, since_ms: int) -> Iterato
 
 
 def _format_state(state: str) -> str:
-    """Formats a model's state like the values of operations."""
+    """Formats a model's state, given as JSON, like the values of operations.
+
+    Other text is returned unchanged.
+    """
     try:
         value = json.loads(state)
     except ValueError:

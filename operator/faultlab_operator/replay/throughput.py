@@ -35,7 +35,10 @@ class Throughput:
         self._sampled_ns = -1
 
     def add_status(self, status: LoadStatus, now_ms: int) -> None:
-        """Records a status, ignoring duplicates."""
+        """Adds a status's totals as a sample, unless the status repeats the last one.
+
+        Starts afresh if the time or the totals go back, as after a restart of the load.
+        """
         if status.monotonic_ns == self._sampled_ns:
             return
         self._sampled_ns = status.monotonic_ns
@@ -54,7 +57,10 @@ class Throughput:
         return bool(self._samples) and self._samples[-1].at_ms >= end_ms
 
     def take_slice(self, end_ms: int) -> Slice:
-        """Returns the counts between the previous slice and `end_ms`."""
+        """Returns the interpolated counts from the previous slice to `end_ms`, where the next begins.
+
+        The slice has latencies only if some operation succeeded and a sample reaches `end_ms`.
+        """
         until = self._interpolate_totals(end_ms)
         ok, fail, info = (max(now - before, 0) for now, before in zip(until, self._emitted, strict=True))
         self._emitted = until

@@ -108,7 +108,10 @@ def get_workload_names(manifest: Mapping[str, Any]) -> dict[str, str]:
 
 
 def get_drawing(manifest: Mapping[str, Any]) -> Drawing | None:
-    """Returns how the web UI draws a system, with the settings that its diagram may read."""
+    """Returns how the web UI draws a system, with the settings that its diagram may read.
+
+    Returns None if the system's kind is unknown or has no drawing.
+    """
     system = SYSTEMS.get(manifest["kind"])
     if system is None or (drawing := system.display.drawing) is None:
         return None

@@ -92,7 +92,7 @@ def draw_lanes(
 
 
 def _assign_colours(roles: Mapping[str, Sequence[RoleSpan]]) -> dict[str, str]:
-    """Assigns colours to non-leader roles; the most common role gets the most muted one."""
+    """Returns a CSS class for each non-leader role; the role held longest gets the most muted colour."""
     spent_s: dict[str, float] = {}
     for stretch in chain.from_iterable(roles.values()):
         if not stretch.leads:

@@ -156,7 +156,10 @@ def _format_served(share: float | None) -> str:
 
 
 def _match_table_cells(verdicts: Sequence[VerdictDocument]) -> list[Row]:
-    """Matches the cells of the systems' first tables, if they have equal columns and uniquely named rows."""
+    """Returns a comparison row for each cell that the first tables of all verdicts have.
+
+    Returns none unless the tables have equal columns and uniquely named rows.
+    """
     tables = [verdict.tables[0] for verdict in verdicts if verdict.tables]
     if len(tables) < len(verdicts) or any(table.heads != tables[0].heads for table in tables):
         return []
@@ -173,7 +176,10 @@ def _match_table_cells(verdicts: Sequence[VerdictDocument]) -> list[Row]:
 
 
 def render_runs(runs: Sequence[JudgedRun], warnings: Sequence[str] = ()) -> str:
-    """Renders the page that compares any number of labelled runs. Two with `changes` are played together."""
+    """Renders the HTML page that compares any number of labelled runs.
+
+    For exactly two runs with `changes`, it also embeds replays that play together, if they fit.
+    """
     verdicts = [judged.verdict for judged in runs]
     buckets = [
         bucket_operations(judged.run.operations, judged.run.missing_writes.values()) for judged in runs

@@ -43,7 +43,10 @@ class DiagnosticSections(NamedTuple):
 
 
 def render_diagnostics(run: RecordedRun, findings: Diagnosis, time_axis: TimeAxis) -> DiagnosticSections:
-    """Renders the findings. Times count from the start of the load, or of the run if it had none."""
+    """Renders the findings as three parts: the lead, a chart of logged errors, and the details.
+
+    Times count from the start of the load, or of the run if it had none.
+    """
     zero_ns = parse_wall_ns(run.record.load_started_at or run.record.started_at)
     errors: list[tuple[LoggedError, Markup]] = []
     room = MAX_TOTAL_TRACE_BYTES

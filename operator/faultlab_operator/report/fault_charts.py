@@ -40,7 +40,10 @@ def render_fault_charts(run: RecordedRun, time_axis: TimeAxis) -> Markup:
 
 
 def _build_columns(counter: CounterSeries, run: RecordedRun, time_axis: TimeAxis) -> Iterator[_Column]:
-    """Yields the chart's columns. Each runs between two readings, so both rates cover the same time."""
+    """Yields the chart's columns, each with the counter's rate and the load's requests per second.
+
+    Each runs between two readings, so both rates cover the same time.
+    """
     if run.record.load_started_at is None:
         return
     zero_ns = parse_wall_ns(run.record.load_started_at)

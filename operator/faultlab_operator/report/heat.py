@@ -167,7 +167,7 @@ def _draw_marks(marks: Sequence[HeatMark], row_tops: dict[str, float], time_axis
 
 
 def _encode_values(heat: HeatMap, row_tops: dict[str, float], time_axis: TimeAxis) -> str:
-    """Encodes the cell values for `web/src/views/heat.ts`."""
+    """Returns the cells' values and the map's layout as JSON, for `web/src/views/heat.ts`."""
     above = compute_headroom(time_axis)
     rows = [[row.name, above + row_tops[row.name], row.values] for row in heat.rows]
     data = {

@@ -78,7 +78,10 @@ def render_report(run: RecordedRun, verdict: VerdictDocument, changes: Sequence[
 def render_reports(
     run: RecordedRun, verdict: VerdictDocument, changes: Sequence[Change], findings: Diagnosis
 ) -> Iterator[str]:
-    """Yields the page with the findings, and then its variant for readers without the token."""
+    """Yields the run's HTML report twice: in full, and then redacted for readers without the token.
+
+    Both embed a replay of `changes` if it fits.
+    """
     verdict = upgrade_verdict(verdict)
     buckets = bucket_operations(run.operations, run.missing_writes.values())
     time_axis = build_time_axis(run, buckets)
@@ -163,7 +166,10 @@ def _build_glossary(run: RecordedRun, verdict: VerdictDocument, description: str
 def _build_replay(
     run: RecordedRun, verdict: VerdictDocument, changes: Sequence[Change], limit: int
 ) -> _Replay | None:
-    """Encodes the members' changes and the checks' proofs for the page's script, in `limit` characters."""
+    """Encodes the members' changes and the checks' proofs for the page's script, in `limit` characters.
+
+    The replay may be cut short to fit. Returns None if there are no changes, or if nothing fits.
+    """
     if not changes:
         return None
     proofs = tuple(extract_proofs(verdict.checks, parse_unix_ms(run.record.load_started_at) or 0))
@@ -218,7 +224,10 @@ def _format_band_label(fault: FaultRecord, record: RunRecord) -> str:
 
 
 def draw_role_lanes(run: RecordedRun, time_axis: TimeAxis) -> Markup:
-    """Draws the role that each member believed it had over time."""
+    """Draws a lane for each member, with the role that it believed it had and the times when it was cut off.
+
+    Members with neither are left out, and of many pods only representatives are drawn.
+    """
     roles = build_role_lanes(run.events, _list_all_members(run), time_axis.start_s, time_axis.end_s)
     cut_off: dict[str, list[tuple[float, float]]] = {}
     faults_and_bands = zip(

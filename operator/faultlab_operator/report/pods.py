@@ -41,7 +41,10 @@ class Matrix(NamedTuple):
 
 
 def build_matrix(fault: FaultRecord, members: Sequence[str], workloads: Mapping[str, str]) -> Matrix | None:
-    """Returns the matrix of a fault's links, or None if it has none. `members` are those at its time."""
+    """Returns the matrix of the links that a fault cut or degraded, or None if there are none.
+
+    `members` are those at the fault's time. Many pods are grouped by workload.
+    """
     affected = group_sources_by_target(fault.cut_edges or fault.degraded_edges)
     if not affected:
         return None

@@ -55,7 +55,7 @@ def build_check_views(records: Sequence[CheckRecord]) -> tuple[CheckView | None,
 
 
 def render_tables(records: Sequence[TableRecord]) -> Markup:
-    """Renders the systems' own measurements."""
+    """Renders the tables of the systems' own measurements as HTML."""
     return render("tables.html", tables=records)
 
 
@@ -117,7 +117,10 @@ class _EventRow(NamedTuple):
 def render_event_list(
     events: Sequence[RunEvent], members: Mapping[str, Sequence[str]] | None = None
 ) -> Markup:
-    """Renders the events in order, without checkpoints, with a filter by source. `members` are by system."""
+    """Renders the first MAX_EVENTS events in order, without checkpoints, with a filter by source.
+
+    `members` are by system.
+    """
     system_of: dict[str, str] = {}
     for system, names in (members or {}).items():
         system_of.update(dict.fromkeys(names, system))

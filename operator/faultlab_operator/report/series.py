@@ -59,7 +59,10 @@ class Buckets:
 
 
 def bucket_operations(operations: Sequence[Operation], lost_writes: Iterable[Operation] = ()) -> Buckets:
-    """Counts all operations in buckets, from the first invocation to the last completion."""
+    """Counts all operations by outcome in buckets of time, from the first invocation to the last completion.
+
+    Buckets widen so that there are about MAX_BUCKETS at most. `lost_writes` are also counted as `gone`.
+    """
     if not operations:
         return Buckets(0.0, ())
     start = operations[0].start // NS_PER_S * NS_PER_S

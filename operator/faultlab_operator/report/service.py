@@ -74,7 +74,7 @@ class RequestCharts:
         )
 
     def draw_requests(self, time_axis: TimeAxis, highest: float | None = None) -> Markup:
-        """Draws the requests per second.
+        """Draws the served and the failed requests per second, and the number of hanging requests.
 
         `highest` sets the axis, so that several charts can share a scale.
         """

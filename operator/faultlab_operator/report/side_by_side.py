@@ -128,7 +128,7 @@ def build_setting_rows(specs: Sequence[Any]) -> list[Row]:
 
 
 def find_differences(verdicts: Sequence[VerdictDocument]) -> tuple[list[Row], list[Row]]:
-    """Returns all rows in which the runs' setups differ, and the few of them that say most."""
+    """Returns two lists: all rows in which the runs' setups differ, and the few of them that say most."""
     surroundings = build_surrounding_rows(verdicts)
     settings = build_setting_rows([verdict.settings for verdict in verdicts])
     significant = [row for row in settings if not row.name.startswith(_NOT_BRIEF)] or settings

@@ -10,7 +10,7 @@ from faultlab_operator.common import formatting
 
 @functools.cache
 def get_environment(package: str) -> Environment:
-    """Returns the Jinja environment for the folder `templates` of a package."""
+    """Returns the cached Jinja environment for a package's `templates`, which escapes every value."""
     jinja = Environment(
         loader=PackageLoader(package),
         autoescape=True,

@@ -63,7 +63,7 @@ class TimeAxis:
 
 
 def compute_left_margin(names: Sequence[str]) -> int:
-    """Returns the left margin that these names need."""
+    """Returns the left margin that the longest of these names needs, between LEFT and MAX_LEFT_MARGIN."""
     return min(MAX_LEFT_MARGIN, max([LEFT, *(round(16 + LETTER_WIDTH * len(name)) for name in names)]))
 
 
@@ -173,7 +173,10 @@ def _draw_bands(time_axis: TimeAxis, bottom: float) -> list[Markup]:
 
 
 def _lay_out_labels(time_axis: TimeAxis) -> list[_Label]:
-    """Assigns each band's label to a row. A label stays at its band, and goes up if another is in the way."""
+    """Assigns each visible band's label to a row, and leaves out those for which no row has room.
+
+    A label stays at its band, and goes up if another is in the way.
+    """
     labels: list[_Label] = []
     free_from = [UNIT_WIDTH] + [0.0] * (BAND_ROWS - 1)
     for span in _find_visible_spans(time_axis):

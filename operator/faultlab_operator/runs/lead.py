@@ -89,7 +89,10 @@ def write_lead(directory: Path, lead: Lead | None) -> None:
 
 
 def read_quotes(directory: Path, verdict: VerdictDocument) -> list[Quote]:
-    """Returns the lead of this run, if it has one. A damaged file yields a quote that says so."""
+    """Returns the quotes from the run's `lead.json`; none if the file is missing or belongs to another run.
+
+    A damaged file yields a quote that says so.
+    """
     try:
         lead = decode_stored((directory / LEAD_FILE).read_bytes(), Lead)
     except FileNotFoundError:
@@ -100,7 +103,7 @@ def read_quotes(directory: Path, verdict: VerdictDocument) -> list[Quote]:
 
 
 def quote_lead(lead: Lead) -> list[Quote]:
-    """Returns the parts of a lead, the most useful first."""
+    """Returns a labelled quote for each of a lead's errors, its crash, its response and its withheld logs."""
     quotes: list[Quote] = []
     for error in lead.errors:
         location = [format_frame(error.frame)] if error.frame else []

@@ -5,7 +5,7 @@ from typing import Any
 
 
 def apply_merge_patch(document: Mapping[str, Any], patch: Mapping[str, Any]) -> dict[str, Any]:
-    """Returns a copy of the document with the patch applied."""
+    """Returns a copy of the document with the patch merged in recursively. A None removes its field."""
     result = {**document, **patch}
     for field, value in patch.items():
         if isinstance(value, Mapping):

@@ -244,7 +244,7 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
 
     @property
     def load_profile(self) -> LoadProfile:
-        """The load profile of the system under load."""
+        """The load profile of the system under load, or the default if there is no system of a known kind."""
         system = SYSTEMS.get(self.kinds_of_systems.get(self.system_under_load, ""))
         return (
             DEFAULT_PROFILE

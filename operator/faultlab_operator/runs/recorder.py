@@ -131,7 +131,10 @@ class Recorder:
         return self.add(source, type_, message, now, subject=subject)
 
     def add_member_event(self, event: MemberEvent) -> RunEvent | None:
-        """Writes a member's event as `add` does, but only a sample of the log checkpoints in long runs."""
+        """Writes a member's event as `add` does, but only a sample of the log checkpoints in long runs.
+
+        Returns None for an event that is not written.
+        """
         # Sampled by index, so that the checkpoints of different members can still be compared.
         one_in = 1 << self._checkpoints // CHECKPOINTS_PER_HALVING
         if event.type == "Applied" and zlib.crc32(str(event.index).encode()) % one_in:
@@ -172,12 +175,13 @@ class Recorder:
             self._file = self._path.open("ab", buffering=0)
 
     def _give_up(self, error: OSError) -> None:
-        """Stops recording after a write error, such as a full disk."""
+        """Stops recording after a write error, such as a full disk, and sets and logs `write_error`."""
         self.write_error = str(StorageError.from_os_error(error, "the run's events could not be written"))
         log.warning("%s: %s", self._path, self.write_error)
         self.close()
 
     def close(self) -> None:
+        """Closes the events file. Later calls do nothing."""
         if self._file is not None:
             self._file.close()
             self._file = None

@@ -47,7 +47,7 @@ class ExpectEntry(msgspec.Struct, frozen=True, rename="camel", omit_defaults=Tru
 
     @property
     def periods(self) -> tuple[str, ...]:
-        """The periods that the entry measures."""
+        """The periods that the entry measures: `during` and `relative_to`, where they are set."""
         return tuple(period for period in (self.during, self.relative_to) if period)
 
     def get_bound(self, field: str) -> str | None:

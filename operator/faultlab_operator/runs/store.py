@@ -84,7 +84,10 @@ class RunStore:
         _write_summary(run.path, summary)
 
     def remove(self, run: StoredRun) -> None:
-        """Deletes the run's files; failures are logged, and the next scan finds the rest again."""
+        """Deletes the run's directory, and the parents that this leaves empty.
+
+        Failures are logged, and the next scan finds the rest again.
+        """
         shutil.rmtree(
             run.path, onerror=lambda _call, path, exc_info: log.warning("removing %s: %s", path, exc_info[1])
         )
@@ -108,7 +111,7 @@ def start_order_key(run: StoredRun) -> tuple[str, str]:
 
 
 def _read_run(path: Path) -> StoredRun | None:
-    """Reads a run's directory; None if it does not exist."""
+    """Returns a run's summary and the sizes of its files, or None if its directory cannot be read."""
     sizes: dict[str, int] = {}
     try:
         for file in path.iterdir():

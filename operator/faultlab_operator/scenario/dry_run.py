@@ -68,7 +68,7 @@ async def find_refusals(services: Services, scenario: Scenario, seed: int) -> tu
 
 
 async def _describe_masked_values(services: Services, scenario: Scenario) -> str:
-    """Names the fields that have a placeholder which none of the load's Secrets replaces."""
+    """Names the fields with a placeholder that none of the load's Secrets replaces, or returns ""."""
     load, supplied = scenario.spec.load, None
     if load is not None and (own_code := load.own_code) is not None and own_code.secrets:
         with suppress(CannotStart):  # The load reports what is wrong with a Secret.

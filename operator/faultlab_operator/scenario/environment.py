@@ -56,7 +56,7 @@ class Progress:
         return replace(self, phase=phase, phases=entered)
 
     def break_off(self, reason: str, now: datetime) -> "Progress":
-        """Aborts the current phase and goes on to Heal."""
+        """Returns the progress with the reason added, marked as broken off, and in the phase Heal."""
         return replace(self.add_reason(reason), broken_off=True).enter("Heal", now)
 
 
@@ -107,7 +107,7 @@ class ObservedLoad:
 
     @property
     def write_problem(self) -> str | None:
-        """Why no write has succeeded, unless that is intended."""
+        """Why no write has succeeded; None if that is intended, or if the load reports no such problem."""
         return None if self.status is None or self.defers_writes else self.status.write_problem
 
 

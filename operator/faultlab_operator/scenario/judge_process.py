@@ -40,7 +40,10 @@ class JudgeProcess:
             )
 
     async def _judge(self) -> str:
-        """Runs the process to its end, and returns why it failed or an empty string."""
+        """Runs the judge and forwards its output, and returns why it failed or an empty string.
+
+        Kills the process on a timeout or cancellation.
+        """
         try:
             process = await asyncio.create_subprocess_exec(
                 *COMMAND,

@@ -168,7 +168,10 @@ class KubernetesEnvironment:
         return self.observed
 
     async def perform(self, action: Action) -> None:
-        """Performs the action. Raises the error of the API server or a pod, and the state machine retries."""
+        """Performs one of the state machine's actions, such as creating a fault or starting the judge.
+
+        Raises the error of the API server or a pod, and the state machine retries.
+        """
         match action:
             case DryRun():
                 self._run.refusals = await find_refusals(self._services, self._scenario, self._seed)
@@ -229,7 +232,10 @@ class KubernetesEnvironment:
         return observation.observe_load(self._scenario, self._services.cache, status)
 
     def _observe_members(self, load: ObservedLoad, faults: list[ObservedFault]) -> bool:
-        """Follows the members of the system under load, and returns `Observation.awaits_members`."""
+        """Tracks which members of a store under load serve, and returns whether to wait for some.
+
+        The result is `Observation.awaits_members`, and False for a service or while no load runs.
+        """
         key, progress = get_loaded_system(self._scenario), read_progress(self._scenario.status)
         if key is None or progress.phase not in _LOAD_PHASES or load.is_request_load:
             return False
@@ -323,7 +329,10 @@ class KubernetesEnvironment:
             return None
 
     async def _apply_system(self, key: Key) -> None:
-        """Creates the system once nothing of an earlier one of its name is left."""
+        """Creates the system, unless something of an earlier one of its name is left.
+
+        In that case a leftover object is deleted, and a later call creates the system.
+        """
         manifest = build_system_manifest(self._scenario, get_own_systems(self._scenario)[key])
         if is_plain(key.kind):
             # Create, because apply would take over an object that somebody else has just created.

@@ -118,7 +118,11 @@ def get_load_name(scenario: Scenario) -> str:
 
 
 def build_load_manifest(scenario: Scenario, seed: int) -> dict[str, Any]:
-    """Returns the manifest of the scenario's LoadTest. It gets the run's seed unless it has its own."""
+    """Returns the manifest of the scenario's LoadTest, with the run's seed unless it has its own.
+
+    Adds what the load needs from the rest of the scenario, such as timeouts, named endpoints and secrets to
+    mask.
+    """
     load = scenario.spec.load
     assert load is not None, "a scenario without a load creates none"
     spec = load.wire()
@@ -148,7 +152,10 @@ def build_load_manifest(scenario: Scenario, seed: int) -> dict[str, Any]:
 
 
 def _add_system_secrets(locustfile: dict[str, Any], scenario: Scenario) -> None:
-    """Lets the load mask the secrets of the scenario's systems, as many as fit into one variable."""
+    """Adds the secrets of the scenario's systems to `locustfile`'s `env`, so that the load can mask them.
+
+    Adds as many as fit into one variable.
+    """
     systems = [system.wire() for system in scenario.spec.systems]
     secrets, fitting = ManifestSecrets(systems), list[str]()
     for value in secrets.values[:MAX_SYSTEM_SECRETS]:
@@ -160,7 +167,7 @@ def _add_system_secrets(locustfile: dict[str, Any], scenario: Scenario) -> None:
 
 
 def _add_endpoints(locustfile: dict[str, Any], scenario: Scenario) -> None:
-    """Tells the load which endpoints the scenario names, as many as fit into one variable."""
+    """Adds the scenario's named endpoints to `locustfile`'s `env`, as many as fit into one variable."""
     named = [expectation.endpoint for expectation in scenario.spec.expectations if expectation.endpoint]
     named += [entry.endpoint for entry in scenario.spec.endpoint_timeouts or ()]
     endpoints = list(dict.fromkeys(named))

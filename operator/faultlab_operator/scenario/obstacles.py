@@ -26,7 +26,10 @@ def add_obstacles(
     waiting_since: datetime,
     now: datetime,
 ) -> dict[Key, ObservedSystem]:
-    """Returns the systems with a complaint for each that is held up by more than a normal start."""
+    """Returns the systems with a complaint for each that is held up by more than a normal start.
+
+    After MIN_WAIT, a system whose problem is permanent is marked as `hopeless`.
+    """
     pods = {key: _list_pods(key, cache, plain) for key, state in systems.items() if state.exists}
     by_name = {pod["metadata"]["name"]: pod for pod in chain.from_iterable(pods.values())}
     lost = {
@@ -87,7 +90,10 @@ def _list_pods(key: Key, cache: Cache, plain: Mapping[Key, PlainObject]) -> list
 
 
 def _add_refusal(key: Key, state: ObservedSystem, cache: Cache, now: datetime) -> ObservedSystem:
-    """Returns the state with a complaint if the system's own reconciler has not accepted it."""
+    """Returns the state with a complaint if the system's own reconciler has not accepted it.
+
+    The state is `hopeless` once the refusal has lasted longer than its reason allows.
+    """
     conditions = ((cache.get(*key) or {}).get("status") or {}).get("conditions") or ()
     patience_s = SYSTEMS[key.kind].topology.patience_s
     for condition in conditions:

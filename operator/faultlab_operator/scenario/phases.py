@@ -105,7 +105,10 @@ class Step:
 
 
 def plan(name: str, spec: ScenarioSpec, progress: Progress, observed: Observation, now: datetime) -> Step:
-    """Returns the next step of the run of the scenario `name`: its new progress and its actions."""
+    """Returns the next step of the run of the scenario `name`: its new progress and its actions.
+
+    Records new reasons why the run does not count, and breaks off to Heal if the run cannot go on.
+    """
     if progress.phase == "Done":
         return Step(progress, requeue_after_s=None)
     for fault in observed.faults.values():
@@ -158,7 +161,7 @@ class _Context:
         return Step(progress.enter(phase, self.now), requeue_after_s=0.0)
 
     def refuse(self, problems: Sequence[str], *, in_use: bool = False) -> Step:
-        """Ends a run that cannot begin."""
+        """Returns the step straight to Done for a run that cannot begin, with the problems as reasons."""
         reasons = tuple(problems[:MAX_REASONS])
         refused = replace(self.progress, refused="; ".join(reasons), reasons=reasons, in_use=in_use)
         return Step(refused.enter("Done", self.now), requeue_after_s=None)
@@ -212,7 +215,10 @@ def _has_timed_out(context: _Context) -> bool:
 
 
 def _plan_pending(context: _Context) -> Step:
-    """Starts the run only if all objects that it will create would be accepted."""
+    """Requests a dry run, and advances to Deploy if all objects that the run will create would be accepted.
+
+    Refuses the run otherwise, and if somebody else uses one of its names.
+    """
     foreign = [system.foreign for system in context.observed.systems.values() if system.foreign]
     if context.observed.load.foreign:
         foreign.append(context.observed.load.foreign)
@@ -252,7 +258,7 @@ def _plan_healthy(context: _Context) -> Step:
 
 
 def _plan_setup(context: _Context) -> Step:
-    """Starts the load, and waits while it sets the store up and tries the client."""
+    """Starts the load, waits while it sets the store up and tries the client, and then advances to WarmUp."""
     load = context.observed.load
     if load.foreign or (load.status is not None and load.status.phase != "starting"):
         return context.advance_to("WarmUp")
@@ -260,7 +266,10 @@ def _plan_setup(context: _Context) -> Step:
 
 
 def _plan_warm_up(context: _Context) -> Step:
-    """Starts the load and waits until it runs."""
+    """Starts the load, waits until it runs, and then plans the warm-up that leads to Fault.
+
+    Breaks the run off if the load is somebody else's, or has stopped or ended too early.
+    """
     load = context.observed.load
     if load.foreign:
         return context.break_off(load.foreign)
@@ -314,7 +323,7 @@ def _warm_up_left_s(spec: ScenarioSpec, status: LoadStatus) -> float:
 
 
 def _is_too_slow(context: _Context, status: LoadStatus) -> bool:
-    """Returns whether the load is not yet good enough to be the run's baseline."""
+    """Returns whether the load is no baseline yet: it is below its minimum, lacks requests or lags."""
     if is_below_minimum(context.spec, status):
         return True
     if context.observed.load.is_request_load:
@@ -338,7 +347,11 @@ def _has_load_ended(observed: Observation) -> bool:
 
 
 def _plan_fault(context: _Context) -> Step:
-    """Creates the timeline's faults and changes the systems as each is due, then starts the nemesis."""
+    """Creates the timeline's faults and changes the systems as each is due, then starts the nemesis.
+
+    Advances to Heal once all is over or the load has ended, and breaks off if a fault is refused or the
+    timeline overruns.
+    """
     if _has_load_ended(context.observed):
         return context.advance_to("Heal")
     elapsed = context.seconds_since("Fault")
@@ -401,7 +414,10 @@ def _replacing_s(fault: FaultRecord, now: datetime) -> float:
 
 
 def _plan_nemesis(context: _Context, planned: Sequence[ScriptedFault | DrawnFault]) -> Step:
-    """Begins the next drawn fault, or ends the phase, once the last is healed and all have recovered."""
+    """Begins the next drawn fault, or ends the phase, once the last is healed and all have recovered.
+
+    Breaks the run off if a fault is refused, a heal is not verified or the system does not recover in time.
+    """
     observed, index = context.observed, len(context.observed.faults)
     if observed.refusals:
         return context.break_off(observed.refusals[0])
@@ -561,7 +577,10 @@ def _plan_settle(context: _Context) -> Step:
 
 
 def _plan_final_read(context: _Context) -> Step:
-    """Tells the load to finish, and collects its history, even from a load that does not finish in time."""
+    """Tells the load to finish, collects its history, even from a load that is late, and advances to Check.
+
+    A late final read or a history that cannot be fetched adds a reason why the run does not count.
+    """
     observed, elapsed_s = context.observed, context.seconds_since("FinalRead") - context.observed.transfer_s
     if observed.transferring:
         return context.wait(CollectHistory(context.progress))

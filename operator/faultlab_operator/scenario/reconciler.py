@@ -113,7 +113,10 @@ class ScenarioReconciler:
         return step.requeue_after_s
 
     async def _wait_for_room(self, scenario: Scenario, error: StorageError) -> float:
-        """Waits for space in the artifact store; a run cannot start or resume without it."""
+        """Writes the artifact store's error to the status, and returns the seconds until the next try.
+
+        A run cannot start or resume without space in the store.
+        """
         self._set_conditions(scenario, read_progress(scenario.status), str(error))
         metadata = scenario.metadata
         await self._services.kube.patch_status(
@@ -128,7 +131,10 @@ class ScenarioReconciler:
         return CLEANUP_RETRY_S if await clean_up(self._services, scenario) else None
 
     async def _perform(self, environment: KubernetesEnvironment, step: Step) -> str:
-        """Performs the step's actions, and describes those that failed, which will be retried."""
+        """Performs all of the step's actions, and describes those that failed, which will be retried.
+
+        Returns an empty string if all succeeded. Each action has ACTION_TIMEOUT_S.
+        """
         problems: list[str] = []
         for action in step.actions:
             try:

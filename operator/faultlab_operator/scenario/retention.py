@@ -50,7 +50,10 @@ def get_max_history_bytes(settings: Settings) -> int:
 
 
 def select_expired(finished: Sequence[StoredRun], limits: RetentionLimits, now: datetime) -> list[StoredRun]:
-    """Returns the runs to delete, oldest first: those too old, and those displaced by newer ones."""
+    """Returns the runs to delete, oldest first: those too old, or beyond the limits on number and size.
+
+    The newest run is never deleted for its size.
+    """
     expired: list[StoredRun] = []
     count, size, full = 0, 0, False
     for run in sorted(finished, key=_end_order_key, reverse=True):
@@ -90,7 +93,10 @@ def get_current_summary(run: StoredRun, scenario: Mapping[str, Any] | None) -> R
 
 
 def make_final_summary(run: StoredRun, scenario: Mapping[str, Any] | None, now: datetime) -> RunSummary:
-    """Returns the summary of a run that has ended, from its Scenario's status or else from its verdict."""
+    """Returns the summary of a run that has ended, from its Scenario's status or else from its verdict.
+
+    A run that has neither is marked as Abandoned.
+    """
     document = read_verdict(run.path)
     if scenario is not None and scenario["metadata"].get("uid") == run.summary.uid:
         status = scenario.get("status") or {}

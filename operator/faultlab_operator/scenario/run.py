@@ -195,7 +195,10 @@ class OngoingRun:
                 self._first_effects.setdefault(fault.name, fault.does)
 
     def watch_pods(self, scenario: Scenario, faults: Iterable[ObservedFault]) -> None:
-        """Records restarts, and the endpoints of the load's Service. Call it while the load runs."""
+        """Records the restarts that no fault caused, and starts sampling the load's Service's endpoints.
+
+        Call it while the load runs.
+        """
         killed = list(chain.from_iterable(fault.kills for fault in faults))
         self._restarts.add(time.time_ns(), self._list_member_pods(), killed)
         key = get_loaded_system(scenario)
@@ -250,7 +253,11 @@ class OngoingRun:
         return self.serving.find_problems(pods, self._services.clock.now())
 
     def check_members(self, scenario: Scenario, progress: Progress, faults: Sequence[FaultRecord]) -> bool:
-        """Updates `not_serving` while a store settles, and returns whether to wait for a member."""
+        """Updates `not_serving` while a store settles, and returns whether to wait for a member.
+
+        The run waits for required members that may yet recover, and reports this once the settling time is
+        over. Returns False in other phases, or if a heal is unverified.
+        """
         since = progress.started_at("Settle")
         # A run with an unverified heal cannot pass anyway, and its fault says what is missing.
         if progress.phase != "Settle" or since is None or not all(fault.heal_verified_at for fault in faults):
@@ -344,7 +351,7 @@ class OngoingRun:
     def write(
         self, scenario: Scenario, progress: Progress, faults: tuple[FaultRecord, ...], seed: int
     ) -> None:
-        """Writes `run.json` and the resource samples with the run's current state."""
+        """Writes the run's current state to `run.json`, with secrets masked, and the resource samples."""
         self.note_programs()
         if any(fault.replacement for fault in faults):
             # The other faults' descriptions now name successors, which did not exist at the onset that the
@@ -389,7 +396,11 @@ class OngoingRun:
         write_record(self.directory, mask_secrets(record, self.secrets))
 
     async def close(self, *, is_over: bool = True) -> None:
-        """Stops the run's background work. Unless `is_over`, saves what the next operator needs to go on."""
+        """Stops the run's hooks, samplers, recorder and judge.
+
+        Unless `is_over`, also saves the resource samples and diagnostics, which the next operator needs to go
+        on.
+        """
         for hook in self.hooks:
             await hook.close(is_over=is_over)
         self.cpu.close()
@@ -411,12 +422,12 @@ class OngoingRun:
             await self.judge.close()
 
     def set_load_start(self, time_ns: int) -> None:
-        """Records the origin of the history, in wall-clock nanoseconds."""
+        """Sets the history's origin, in wall-clock nanoseconds, for the run and for its events."""
         self.load_started_at = format_wall_ns(time_ns)
         self.recorder.load_start_ns = parse_wall_ns(self.load_started_at)
 
     def _restore(self) -> None:
-        """Restores the state that a previous operator process saved."""
+        """Restores what a previous operator saved in `run.json`, unless that is missing or damaged."""
         if not (self.directory / RUN_FILE).exists():
             return
         with contextlib.suppress(RecordError):
@@ -432,7 +443,10 @@ class OngoingRun:
                 hook.restore(record)
 
     def _collect_versions(self, scenario: Scenario) -> dict[str, str]:
-        """Returns the versions of all participants; several for a system whose members differ."""
+        """Returns the versions of the lab, its platform and each system, by name.
+
+        A system whose members differ has several, separated by commas.
+        """
         versions = {
             "faultlab": __version__,
             "python": platform.python_version(),

@@ -65,7 +65,10 @@ class ServingMonitor:
         faults: Collection[ObservedFault],
         now: datetime,
     ) -> None:
-        """Takes in the current members, the load's status and the faults created so far."""
+        """Keeps the members' current views and the load's outcomes, and notes when a fault has healed.
+
+        Until the first fault exists, also updates the baseline, which is then saved to disk once.
+        """
         self._views = views
         if load is not None:
             self._outcomes = load.members
@@ -82,7 +85,11 @@ class ServingMonitor:
             self._healed_ns = 0 if load is None else load.monotonic_ns
 
     def find_problems(self, pods: Mapping[str, Pod], now: datetime) -> dict[str, str]:
-        """Returns why each member does not serve, by name. Empty until a fault has been healed."""
+        """Returns why each member does not serve, by name.
+
+        The result is empty until a fault has been healed. Members that were down before the faults are left
+        out, and standbys need not be ready.
+        """
         if self._healed_at is None:
             return {}
         standbys = {name for name in self._views if not self._baseline.was_ready.get(name, True)}

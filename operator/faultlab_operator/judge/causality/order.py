@@ -78,7 +78,7 @@ class CausalOrder:
         }
 
     def _find_inversions(self, time: Callable[[StampedEvent], int], *, ties: bool) -> list[Inversion]:
-        """Returns each event whose `time` is before that of a cause.
+        """Returns an inversion for each event whose `time` is before that of a cause, with its latest cause.
 
         With `ties`, an equal time counts too.
         """

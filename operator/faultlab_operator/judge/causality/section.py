@@ -24,7 +24,10 @@ LetteredEvents = Sequence[tuple[str, StampedEvent]]
 
 
 def build_section(order: CausalOrder, since_ns: int) -> ReportSection:
-    """Returns sentences about all events, and tables of a few from `since_ns` on the history's clock."""
+    """Builds the section that compares the orders by wall clock, Lamport time and vector clock.
+
+    Its sentences cover all events, and its tables a few from `since_ns` on the history's clock.
+    """
     total, inversion = (
         format_count(len(order.events), "event"),
         find_widest_inversion(order.wall_clock_inversions),
@@ -161,7 +164,10 @@ def _format_grouped(pairs: Sequence[tuple[str, str]], format_group: Callable[[st
 
 
 def _find_chains(causal: LetteredEvents) -> list[list[str]]:
-    """Covers the direct links of happened-before with chains. `causal` has causes before their effects."""
+    """Returns chains of letters that cover the direct links of happened-before.
+
+    An event without links is a chain by itself. `causal` has causes before their effects.
+    """
     links = [
         (a, b)
         for (a, first), (b, second) in combinations(causal, 2)

@@ -106,7 +106,10 @@ def run_consistency_check(run: RecordedRun, deadline: float, gap_ns: int | None,
 
 
 def _format_short_message(outcome: ConsistencyResult) -> str:
-    """Returns a message that names only the step that closes a cycle. The evidence has the whole cycle."""
+    """Returns a message that names only the step that closes a cycle.
+
+    The evidence has the whole cycle. An outcome without a cycle keeps its own message.
+    """
     if not outcome.cycle:
         return outcome.message
     by_index, last = {operation.index: operation for operation in outcome.window}, outcome.cycle[-1]

@@ -105,9 +105,10 @@ def explain_workload_mismatch(name: str, workload: str | None) -> str:
 
 
 def run_content_check(run: RecordedRun, gap_ns: int | None, name: str) -> CheckRecord:
-    """Runs one of `CONTENT_CHECKS`.
+    """Returns the record of one of `CONTENT_CHECKS`, which is `unknown` without the user's own client.
 
-    From `gap_ns` on, operations may be missing, such as the write of a value that was read.
+    The result is also `unknown` if there is a `gap_ns`, from which operations may be missing, such as the
+    write of a value that was read.
     """
     if run.contents is None:
         return CheckRecord(name, "unknown", 0, 0.0, explain_workload_mismatch(name, None), exercised=False)

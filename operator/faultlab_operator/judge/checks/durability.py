@@ -51,7 +51,10 @@ class DurabilityChecks:
     faults: Sequence[Window]
 
     def check_writes_kept(self) -> CheckRecord:
-        """Checks that no acknowledged write was lost. Passes only if a loss would have shown."""
+        """Fails if an acknowledged write was lost, or if a diverged member has skipped one.
+
+        Passes only if a loss would have shown, and is `unknown` otherwise.
+        """
         name, started = "acknowledgedWritesKept", time.perf_counter()
         durability = self.run.durability
         elapsed_ms = (time.perf_counter() - started) * 1000
@@ -130,7 +133,11 @@ class DurabilityChecks:
         return ""
 
     def check_reads_fresh(self) -> CheckRecord:
-        """Checks that each read shows at least what had been acknowledged before it began."""
+        """Checks that each read shows at least what had been acknowledged before it began.
+
+        A failure counts the stale reads and has the stalest as evidence. The result is `unknown` if no
+        written key was read.
+        """
         name, started = "freshReads", time.perf_counter()
         reads = self.run.staleness
         count = reads.checked

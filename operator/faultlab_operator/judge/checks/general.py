@@ -266,7 +266,7 @@ def _make_duration_damage(prefix: str, length_ms: float, measure: MeasuredDurati
 
 
 def collect_system_checks() -> dict[str, Check[ExpectationRule]]:
-    """Returns all systems' checks of the clients' operations."""
+    """Returns all systems' checks of the clients' operations by name, each as a safety expectation."""
     checks: dict[str, Check[ExpectationRule]] = {}
     for system in SYSTEMS.values():
         for name, check in system.checks.decided_by(OfHistory).items():

@@ -176,7 +176,10 @@ def _check_write_skews(groups: Sequence[TransactionGroup]) -> CheckOutcome:
 
 
 def _check_long_forks(groups: Sequence[TransactionGroup]) -> CheckOutcome:
-    """Finds long forks by comparing every two different snapshots of a group."""
+    """Finds long forks: two snapshots of a group of which each has a commit that the other lacks.
+
+    The outcome counts all such pairs, and has the first as its proof.
+    """
     forks: list[tuple[Operation, ...]] = []
     checked = 0
     for group in groups:
@@ -279,9 +282,9 @@ def build_abort_figures(groups: Sequence[TransactionGroup]) -> tuple[Figure, ...
 
 
 def _build_evidence(rule: PatternRule, proof: Sequence[Operation]) -> dict[str, Any]:
-    """Serializes a proof.
+    """Returns a check's evidence: the proof's transactions, and the cycle of dependencies between them.
 
-    It has no cycle if one of its transactions is missing because its outcome is unknown.
+    The cycle is empty if one of the transactions is missing because its outcome is unknown.
     """
     ring = zip(proof, (*proof[1:], *proof[:1]), strict=True)
     pairs = zip(ring, rule.edges, strict=True) if len(proof) == len(rule.edges) else ()
@@ -299,7 +302,11 @@ def _build_evidence(rule: PatternRule, proof: Sequence[Operation]) -> dict[str, 
 
 
 def run_isolation_check(run: RecordedRun, gap_ns: int | None, name: str) -> CheckRecord:
-    """Runs one of `ISOLATION_CHECKS`. From `gap_ns` on, operations may be missing."""
+    """Runs one of `ISOLATION_CHECKS` on the run's transactions, and returns its record.
+
+    The check is undecided if the load has another pattern, if no transactions overlapped, or if there is a
+    `gap_ns`, from which operations may be missing.
+    """
     rule, started = ISOLATION_CHECKS[name].by, time.perf_counter()
     transactions = run.record.scenario_spec.load.transactions
     if transactions is None or transactions.pattern != rule.pattern:

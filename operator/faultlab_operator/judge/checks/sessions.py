@@ -25,7 +25,7 @@ class _RequiredState:
         return self.version is not None and read.version is not None and read.version < self.version
 
     def require(self, operation: Operation, *, is_list: bool) -> None:
-        """Adds what the operation wrote or read to what later reads must show."""
+        """Makes later reads show what the operation wrote or read: a list's elements, or its version."""
         if is_list:
             self.elements |= _parse_elements(operation.value if operation.is_write else operation.result)
         elif operation.version is not None:

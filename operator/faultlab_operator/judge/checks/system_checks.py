@@ -19,7 +19,11 @@ INCOMPLETE_HISTORY = "operations may be missing from the history, so it proves n
 def run_system_check(
     run: RecordedRun, faults: Sequence[FaultWindow], gap_ns: int | None, name: str
 ) -> CheckRecord:
-    """Runs the check `name` of the system under load. From `gap_ns` on, operations may be missing."""
+    """Runs the check `name` of the system under load, and returns its record.
+
+    The result is `unknown` if the system lacks the check, if the history is malformed, or if there is a
+    `gap_ns`, from which operations may be missing.
+    """
     if gap_ns is not None:
         return CheckRecord(name, "unknown", 0, 0.0, INCOMPLETE_HISTORY)
     try:

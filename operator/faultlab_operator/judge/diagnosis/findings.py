@@ -46,14 +46,18 @@ class Diagnosis:
     redacted: bool = False
 
     def redact(self) -> "Diagnosis":
-        """Returns only what a reader without the token may see."""
+        """Returns a copy for a reader without the token, with no logs, responses, errors or lead."""
         responses = ErrorResponses(withheld=self.responses.withheld)
         has_private_text = bool(self.records or self.responses.responses)
         return Diagnosis(self.containers, responses=responses, redacted=has_private_text)
 
 
 def diagnose(directory: Path, run: RecordedRun, verdict: VerdictDocument) -> Diagnosis:
-    """Analyzes the diagnostics in a run's directory. Raises RecordError if a file is damaged."""
+    """Reads the diagnostics in a run's directory, and finds the errors that are new in the logs.
+
+    Unless the run passed, also picks the lead: the errors, crash or response that may explain the verdict.
+    Raises RecordError if a file is damaged.
+    """
     containers, logs, responses = read_containers(directory), read_logs(directory), read_responses(directory)
     records: list[LogRecord] = []
     for log in logs.containers:
@@ -100,7 +104,10 @@ def diagnose(directory: Path, run: RecordedRun, verdict: VerdictDocument) -> Dia
 
 
 def _build_timeline(run: RecordedRun, verdict: VerdictDocument) -> ErrorTimeline | None:
-    """Returns None for a run whose clients never began."""
+    """Returns when the load began, the faults began and did harm, and the system should have settled.
+
+    Returns None for a run whose clients never began.
+    """
     record, operations = run.record, run.operations
     if record.load_started_at is None or not operations:
         return None
@@ -133,7 +140,10 @@ def _is_crash(termination: Termination) -> bool:
 
 
 def _explain_crash(crash: Termination | None, records: Sequence[LogRecord]) -> list[LoggedError]:
-    """Returns the last error of a container that exited by itself or never started up, if it logged any."""
+    """Returns a list with the last error of a container that exited by itself or never started up.
+
+    The list is empty for any other crash, and if the container logged nothing.
+    """
     if crash is None or crash.cause not in ("exited", "startupProbe"):
         return []
     container = crash.pod, crash.pod_uid, crash.container, crash.instance
@@ -170,7 +180,11 @@ def _pick_errors(errors: Sequence[LoggedError], fatal: list[LoggedError]) -> lis
 def _pick_response(
     responses: Sequence[ErrorResponse], run: RecordedRun, timeline: ErrorTimeline
 ) -> ErrorResponse | None:
-    """Returns the latest response, except for the kinds of failure that also occurred before the faults."""
+    """Returns the latest error response since the onset, or None if there is none.
+
+    The kinds of failure that also occurred before the faults are left out, and an error that no endpoint had
+    before is preferred.
+    """
     if not responses or run.record.load_started_at is None:
         return None
     baseline = Window(0, timeline.onset_ns - parse_wall_ns(run.record.load_started_at))

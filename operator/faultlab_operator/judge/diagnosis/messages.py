@@ -58,7 +58,10 @@ class Message(NamedTuple):
 
 
 def parse_message(lines: Sequence[str]) -> Message:
-    """Summarizes a record, which has at least one line."""
+    """Returns the severity, the shortened text and the application's frame of a record of at least one line.
+
+    If the record has a stack trace, the exception is the text.
+    """
     fields = _parse_fields(lines[0])
     severity, text, embedded = _read_fields(fields) if fields else (*_read_plain(lines[0]), "")
     text, frame = text or lines[0], None

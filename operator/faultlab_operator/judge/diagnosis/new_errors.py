@@ -28,14 +28,17 @@ class ErrorTimeline(NamedTuple):
 
     @property
     def onset_ns(self) -> int:
-        """The time from which errors count."""
+        """The time from which errors count: the first fault's onset, or else the load's start."""
         return self.load_ns if self.fault_ns is None else self.fault_ns
 
 
 def find_new_errors(
     records: Sequence[LogRecord], timeline: ErrorTimeline, targets: set[str]
 ) -> list[LoggedError]:
-    """Returns up to MAX_ERRORS errors, the best lead first. `targets` are the pods that faults hit."""
+    """Returns up to MAX_ERRORS errors that are new since the timeline's onset, the best lead first.
+
+    `targets` are the pods that faults hit, whose ordinary errors are expected and rank lower.
+    """
     target_workloads = {_get_workload(record) for record in records if record.log.pod in targets}
     ranked: list[tuple[tuple[bool, bool, int, int], list[LogRecord], Timing]] = []
     for occurrences in _group_errors(records):

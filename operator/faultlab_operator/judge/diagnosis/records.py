@@ -40,7 +40,7 @@ class LogRecord(NamedTuple):
 
 
 def read_records(log: ContainerLog) -> list[LogRecord]:
-    """Returns the records of a log, in the order of their first lines."""
+    """Groups a log's lines into records and parses their messages, in the order of their first lines."""
     records: list[LogRecord] = []
     ordinary_patterns: dict[object, str] = {}
     for time_ns, lines in sorted(_group_lines(log.lines), key=lambda group: group[0]):
@@ -58,7 +58,10 @@ def read_records(log: ContainerLog) -> list[LogRecord]:
 
 
 def _group_lines(lines: Sequence[LogLine]) -> Iterator[tuple[int, list[str]]]:
-    """Yields the time and the lines of each record."""
+    """Yields the time and the lines of each record, such as a whole stack trace, without color codes.
+
+    The lines of an access log come first, each by itself, so the records are not in order of time.
+    """
     remaining: list[tuple[int, bool]] = []
     texts: list[str] = []
     is_cut = False

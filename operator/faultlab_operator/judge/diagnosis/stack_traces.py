@@ -55,7 +55,10 @@ def _is_library(path: str) -> bool:
 
 
 def _parse_python(lines: Sequence[str]) -> StackTrace | None:
-    """Picks the last exception in a chain or group that passed through the application's code."""
+    """Returns the exception and innermost application frame of a Python traceback, or None if there is none.
+
+    Of a chain or group, picks the last exception that passed through the application's code.
+    """
     traces: list[StackTrace] = []
     frame, in_stack = None, False
     unframed = [_GROUP_MARGIN.sub("", line) if "|" in line else line for line in lines]
@@ -80,7 +83,10 @@ def _parse_python(lines: Sequence[str]) -> StackTrace | None:
 
 
 def _parse_jvm_or_node(lines: Sequence[str]) -> StackTrace | None:
-    """Picks the root cause, which is printed last. Its frames may be elided as those of its wrapper."""
+    """Returns the root cause and application frame of a JVM or Node.js stack trace, or else None.
+
+    The root cause is printed last. Its frames may be elided as those of its wrapper.
+    """
     exception, frame, has_stack, needs_frame = "", None, False, True
     for line in lines:
         text = line.strip()

@@ -33,7 +33,11 @@ class FigureChecks:
         self._sentences: list[Sentence] = []
 
     def check(self, entry: ExpectEntry) -> CheckRecord:
-        """Checks a figure of one period against the entry's bounds, or its ratio to that of `relativeTo`."""
+        """Checks a figure of one period against the entry's bounds, or its ratio to that of `relativeTo`.
+
+        The result is `unknown` if the figure cannot be measured, or if a busy machine may explain a
+        violation.
+        """
         figure, during, baseline = entry.check or "", entry.during or "", entry.relative_to
         name = f"{figure} during {during}"
         try:

@@ -32,7 +32,10 @@ class Period(NamedTuple):
     events: Sequence[RunEvent]
 
     def select_samples(self, field: str) -> list[tuple[RunEvent, dict[str, float]]]:
-        """Returns the period's samples that have this field, oldest first. Raises Unmeasurable."""
+        """Returns the event and counters of each of the period's samples that have this field, oldest first.
+
+        Raises Unmeasurable if there is none.
+        """
         matching = [
             (event, sample.counters)
             for event, sample in with_facts(self.events, StatusSample)

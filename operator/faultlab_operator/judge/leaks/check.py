@@ -31,7 +31,11 @@ MAX_PLATEAU_DRIFT: Final = 0.1
 
 
 def check_leaks(entry: ExpectEntry, run: RecordedRun, starvation: Starvation) -> CheckRecord:
-    """Evaluates an entry of `spec.expect`. Raises SpecError if it has a malformed value."""
+    """Fails if a container's resource usage has grown beyond the entry's tolerance since before the faults.
+
+    The result is `unknown` if samples are missing, or if something other than a leak may explain the growth.
+    Raises SpecError if the entry has a malformed value.
+    """
     usage = run.resource_usage
     if not usage.containers:
         return _make_unknown("the containers' resource usage was not recorded")
@@ -160,7 +164,7 @@ def _report_leaks(leaks: Sequence[Growth], comparison: UsageComparison, zero_ns:
 
 
 def _find_onset_ns(leak: Growth) -> int:
-    """Returns the wall time from which usage stayed above the tolerance."""
+    """Returns the wall time from which usage stayed above the tolerance, or 0 if it did not."""
     onset_ns = 0
     for sample in reversed(leak.container.samples):
         if sample.get(leak.resource) <= leak.before + leak.tolerance:

@@ -75,7 +75,10 @@ class KeyHistory(Protocol):
 
 
 def iter_keys(operations: Iterable[Operation]) -> Iterable[tuple[KeyHistory, list[Operation]]]:
-    """Yields the write history and the successful reads of each key whose type is known."""
+    """Yields the write history and the successful reads of each written key that has one known type.
+
+    Writes that certainly failed are left out.
+    """
     reads: defaultdict[str | None, list[Operation]] = defaultdict(list)
     changes: defaultdict[str | None, list[Operation]] = defaultdict(list)
     for operation in operations:

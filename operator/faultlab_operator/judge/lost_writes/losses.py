@@ -55,7 +55,7 @@ class Losses(NamedTuple):
         )
 
     def to_figures(self, functions: Iterable[str]) -> tuple[Figure, ...]:
-        """Returns a figure for each kind of change among the operations' `functions`, the largest first."""
+        """Returns a figure with the number lost for each kind of change in `functions`, largest first."""
         lost = self.count_by_noun()
         nouns = sorted(
             {get_change_noun(f) for f in functions if f in KINDS or f in COLLECTION_WRITES},

@@ -22,7 +22,10 @@ MAX_OPERATIONS: Final = 10
 
 
 def check_client_assertions(run: RecordedRun) -> list[CheckRecord]:
-    """Returns a check for each assertion that failed, in the order of their first failures."""
+    """Returns a check for each of up to MAX_ASSERTIONS assertions that failed in the user's own client.
+
+    The checks are in the order of their first failures.
+    """
     if not run.record.workload:
         return []
     by_location: defaultdict[str, list[tuple[int, FailedAssertion]]] = defaultdict(list)

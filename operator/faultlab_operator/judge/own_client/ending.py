@@ -183,7 +183,10 @@ def _explain_unproven_loss(missing: Sequence[Operation], state: FinalState) -> s
 def confirm_losses(
     result: DurabilityResult, operations: Sequence[Operation], final_reads: FinalReads | None
 ) -> DurabilityResult:
-    """Applies this module's rules to the losses that the general search found in registers or lists."""
+    """Keeps only those of the general search's losses in registers or lists that the final reads confirm.
+
+    Without final reads, nothing counts as lost and the result is undecided.
+    """
     if final_reads is None:
         return result._replace(lost=[], undecided=_NO_FINAL_READS)
     if not result.lost:

@@ -37,7 +37,7 @@ _MAX_PAIRS_SHOWN: Final = 20
 def analyze_contents(
     operations: Sequence[Operation], final_reads: FinalReads | None, loss_points: Mapping[str, LossPoint]
 ) -> StoreContents:
-    """Compares the polls of a `log` workload with its sends."""
+    """Finds lost, misplaced and reordered messages by comparing a `log` workload's polls and sends."""
     logs = LogHistory(operations)
     by_check: defaultdict[str, list[LogViolation]] = defaultdict(list)
     refuted = None

@@ -31,7 +31,10 @@ def _get_dequeued_values(dequeue: Operation) -> Intervals:
 def analyze_contents(
     operations: Sequence[Operation], final_reads: FinalReads | None, loss_points: Mapping[str, LossPoint]
 ) -> StoreContents:
-    """Compares the dequeues of a `queue` workload with its enqueues."""
+    """Finds lost, repeated and unexpected values by comparing a `queue` workload's dequeues and enqueues.
+
+    Each dequeue whose outcome is unknown may excuse one missing message.
+    """
     # The start of the first dequeue of each value.
     delivered_ns: dict[int, int] = {}
     redelivered: dict[int, Operation] = {}

@@ -69,7 +69,10 @@ class _Scan:
         self._not_yet_due: list[tuple[float, int]] = []
 
     def observe(self, operations: Iterable[Operation]) -> Iterator[Operation]:
-        """Records the operations while yielding them unchanged. They must be ordered by start."""
+        """Yields the operations unchanged, while recording reads and acknowledged or refused adds.
+
+        The operations must be ordered by start.
+        """
         waiting = self._not_yet_due
         for operation in operations:
             while waiting and waiting[0][0] < operation.start:
@@ -106,7 +109,7 @@ class _Scan:
 def analyze_contents(
     operations: Sequence[Operation], final_reads: FinalReads | None, loss_points: Mapping[str, LossPoint]
 ) -> StoreContents:
-    """Compares the reads of a `set` workload with its adds."""
+    """Finds lost, repeated and unexpected values, and stale reads, in a `set` workload's reads and adds."""
     scan = _Scan(final_reads)
     unexpected, first_unexpected = Intervals(), None
     refuted = Intervals()
@@ -213,7 +216,7 @@ def _find_adds(
 
 
 def _find_latest_kept_ns(operations: Sequence[Operation], missing: Intervals) -> float:
-    """Returns when the latest acknowledged add began that is not missing."""
+    """Returns when the latest acknowledged add began that is not missing, or else minus infinity."""
     for operation in reversed(operations):
         if operation.f == "add" and operation.outcome == "ok" and operation.value not in missing:
             return operation.start

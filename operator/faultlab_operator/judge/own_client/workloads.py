@@ -27,7 +27,7 @@ def analyze_contents(
     final_reads: FinalReads | None,
     loss_points: Mapping[str, LossPoint],
 ) -> StoreContents:
-    """Compares what the user's own client read with what it wrote, by the rules of its workload."""
+    """Finds lost writes and other violations in what the user's own client read, by its workload's rules."""
     if workload in COLLECTIONS:
         return COLLECTIONS[workload](operations, final_reads, loss_points)
     # The final reads wait for copies that lag, so no write is too recent for them.
@@ -42,7 +42,10 @@ def analyze_contents(
 def _compare_members(
     durability: DurabilityResult, operations: Sequence[Operation], final_reads: FinalReads
 ) -> DurabilityResult:
-    """Accounts for the writes to registers or lists that only some members show in the end."""
+    """Returns the result with the writes to registers or lists that each member has skipped in the end.
+
+    A missed write that some member still shows is removed from `overwritten_misses`.
+    """
     reads_by_member: defaultdict[str, list[Operation]] = defaultdict(list)
     for read in select_started_between(operations, final_reads.began_ns, 2**63):
         if read.outcome == "ok" and not read.is_write:
@@ -111,6 +114,7 @@ def _find_failed_write_read(operations: Iterable[Operation]) -> Operation | None
 
 
 def _collect_read_values(reads: Iterable[Operation]) -> set[Any]:
+    """Returns every value that the reads showed, including the elements of lists."""
     values: set[Any] = set()
     for read in reads:
         values.update(_iter_read_values(read))

@@ -180,7 +180,10 @@ def _describe_unready_workload(record: RunRecord) -> str:
 
 
 def _describe_final_failures(measured: Measurements, steady: SteadyState) -> str:
-    """Describes the load's last requests, if clearly more of them went unserved than before the fault."""
+    """Says how many of the load's last requests failed, if clearly more went unserved than before the fault.
+
+    Returns an empty string otherwise, and if the load ended by itself.
+    """
     operations = measured.run.operations
     # A load that ended by itself may have done so under a fault, long before the audits.
     if not operations or find_load_end(measured.load_changes):

@@ -68,7 +68,11 @@ class Bounds:
         self._limit_ns = (self._max or 0) * NS_PER_MS if is_limited else None
 
     def compare(self, tally: Tally, during: str) -> BoundResult:
-        """Compares the tally of the period `during` with the bounds."""
+        """Compares the tally of the period `during` with the bounds.
+
+        The result is `unknown` with too few requests, and `fail` if the figure is within the bounds but hides
+        a hang or an outage.
+        """
         entry, figure = self._entry, self._figure
         value, text = measure_figure(figure, tally)
         needed = count_needed_requests(entry)

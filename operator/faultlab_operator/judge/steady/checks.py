@@ -70,7 +70,10 @@ def can_check(state: SteadyState, entry: ExpectEntry) -> bool:
 
 
 def check_steady_state(state: SteadyState, entry: ExpectEntry) -> CheckRecord:
-    """Decides an entry of `expect`. The result is unknown if the run lacks the data for it."""
+    """Decides an entry of `expect` that bounds a figure of a period, or the time to recover.
+
+    The result is unknown if the run lacks the data for it, or was aborted before a pass was proven.
+    """
     figure, during = resolve_check_name(entry), entry.during
     name = f"{figure} of {make_printable(entry.endpoint)}" if entry.endpoint else figure
     name += f" during {during}" if during else ""
@@ -94,7 +97,11 @@ def make_undecided(record: CheckRecord, message: str) -> CheckRecord:
 
 
 def _check_bound(state: SteadyState, name: str, entry: ExpectEntry) -> CheckRecord:
-    """Checks a bound on a figure, and whether the machine or the baseline explains a violation."""
+    """Checks a bound on a figure in the entry's period, with the offending requests as evidence.
+
+    The result is `unknown` if a busy machine or the load's users may explain it, or if a bound on a later
+    period was already broken before the fault.
+    """
     figure, during = resolve_check_name(entry), entry.during or ""
     whole, bounds = state.tally(during), state.make_bounds(entry)
     tally, finding = _compare(state, whole, bounds, during)
@@ -215,7 +222,10 @@ def _add_measured_value(
 
 
 def _check_recovered(state: SteadyState, name: str, entry: ExpectEntry) -> CheckRecord:
-    """Checks that the service was back to normal within the entry's `atMost`. Raises Unmeasurable."""
+    """Checks that the service was back to normal within the entry's `atMost` of each heal.
+
+    Raises Unmeasurable if the run cannot confirm a recovery, for example because the load ended too soon.
+    """
     limit = Duration(entry.at_most or "")
     limit_ns, expected = limit.ms * NS_PER_MS, f"at most {limit.seconds:g} s expected"
     worst, last = max(state.recoveries, key=lambda recovery: recovery.after_ns), state.recoveries[-1]

@@ -43,7 +43,7 @@ class ServiceEndpoints:
         self._starts_ns = [level.window.start_ns for level in self.levels]
 
     def clip_to(self, windows: Sequence[Window]) -> Iterator[EndpointCounts]:
-        """Yields the parts of the levels that lie in these windows."""
+        """Yields the counts of endpoints that held in these windows, each with its own window cut to fit."""
         for window in windows:
             first = max(0, bisect_right(self._starts_ns, window.start_ns) - 1)
             for level in self.levels[first : bisect_right(self._starts_ns, window.end_ns)]:

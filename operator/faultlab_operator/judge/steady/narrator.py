@@ -64,7 +64,7 @@ class ServiceNarrator:
             self._recoveries = [recovery for recovery in self._recoveries if not recovery.is_confirmed]
 
     def build_record(self) -> ServiceRecord:
-        """Returns the service's figures for verdict.json."""
+        """Returns the service's figures for verdict.json: its periods, worst recovery and users."""
         worst = max(
             self._recoveries, key=lambda recovery: (recovery.is_open, recovery.after_ns), default=None
         )
@@ -97,7 +97,10 @@ class ServiceNarrator:
         )
 
     def _tally_while_recovering(self) -> Tally | None:
-        """Tallies the time that no period covers: from each heal until the next fault, or until `after`."""
+        """Tallies the time that no period covers: from each heal until the next fault, or until `after`.
+
+        Returns None if every such stretch is too short.
+        """
         timeline, after = self._steady.timeline, self._tallies.get("after")
         until_ns = timeline.end_ns if after is None else after.period.windows[0].start_ns
         healed_windows = (healed.windows[0] for healed in timeline.list_recovery_periods())
@@ -239,7 +242,10 @@ def summarize_cpu_by_period(steady: SteadyState) -> tuple[PeriodCpu, ...]:
 
 
 def build_cpu_tables(periods: Sequence[PeriodCpu]) -> tuple[TableRecord, ...]:
-    """Returns the table of CPU use by period, which is folded unless the machine was busy."""
+    """Returns the table of CPU use by period, which is folded unless the machine was busy.
+
+    The result is empty without periods.
+    """
     heads = ("period", "CPU pressure", "cores of the run", "cores of others", "busy through others")
     rows = tuple(
         (

@@ -98,7 +98,10 @@ class NewConnections:
         return ""
 
     def build_figures(self, timeline: Timeline, *, has_faults: bool) -> tuple[ConnectionFigures, ...]:
-        """Returns the figures of each period about which anything is known."""
+        """Returns the probe's attempts and failures, and the fewest ready endpoints, by period.
+
+        Periods about which nothing is known are left out.
+        """
         by_period: list[ConnectionFigures] = []
         for name, period in timeline.list_periods(PERIODS if has_faults else PERIODS[:1]).items():
             windows = period.windows
@@ -133,7 +136,10 @@ class NewConnections:
         return self.endpoints.find_min_ready([Window(time_ns, time_ns + NS_PER_MS)]) != 0
 
     def _used_only_new_connections(self, tally: Tally, windows: Sequence[Window]) -> bool:
-        """Returns whether each request opened its own connection, as a new user does."""
+        """Returns whether each request opened its own connection, as a new user does.
+
+        Returns False if the run did not record its connections, or if a window has no successful request.
+        """
         if self._old_connections is None:
             return False
         for window in windows:
@@ -146,8 +152,9 @@ class NewConnections:
         return True
 
     def _describe(self, windows: Sequence[Window]) -> str:
-        """Says for how long the Service had no ready endpoint in the windows, and how many new connections
-        failed.
+        """Says how long the Service had no ready endpoint, and how many new connections failed.
+
+        Returns an empty string if neither happened in the windows.
         """
         clauses: list[str] = []
         attempts = self.select_attempts(windows)

@@ -90,7 +90,7 @@ class Timeline:
         return period
 
     def list_periods(self, names: Iterable[str]) -> dict[str, Period]:
-        """Returns those of the named periods that the run has."""
+        """Returns the named periods by name, without those that the run lacks or that are too short."""
         periods: dict[str, Period] = {}
         for name in names:
             with suppress(Unmeasurable):
@@ -104,7 +104,10 @@ class Timeline:
         return Period.between(self.start_ns, self.end_ns)
 
     def merge_fault_windows(self, windows: Iterable[Window]) -> Period:
-        """Returns the period in which at least one of these faults was active and the load ran."""
+        """Returns the period in which at least one of these faults was active and the load ran.
+
+        The windows must be ordered by start.
+        """
         merged: list[Window] = []
         for window in windows:
             start_ns, end_ns = window.start_ns, min(window.end_ns, self.end_ns)

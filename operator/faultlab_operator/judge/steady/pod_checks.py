@@ -33,7 +33,11 @@ AFTERMATH_NS: Final = 10 * NS_PER_S
 def check_pods(
     entry: ExpectEntry, record: RunRecord, timeline: Timeline, starvation: Starvation
 ) -> CheckRecord:
-    """Checks the entry over its period, or else over the whole run."""
+    """Checks a bound on restarts or ready endpoints over the entry's period, or else over the whole run.
+
+    A violation is `unknown` if starvation explains it or if it also occurred before the faults, and so is a
+    pass in an aborted run.
+    """
     name, when = str(entry.check), describe_period(entry.during) if entry.during else "under load"
     decide = _check_restarts if name == RESTARTS else _check_ready_endpoints
     try:

@@ -157,7 +157,10 @@ def select_recovery_requests(requests: RequestClassifier, period: Period) -> Ite
 
 
 def measure_recovery(requests: RequestClassifier, period: Period, baseline: Baseline) -> Recovery:
-    """Finds the last symptom in `period`, which lasts from a heal to the next fault or the load's end."""
+    """Returns how long after a heal the last failures, slowness or low throughput ended, and which it was.
+
+    `period` lasts from the heal to the next fault or the load's end.
+    """
     window = period.windows[0]
     seconds = [_Second() for _ in range(window.length_ns // NS_PER_S + 1)]
     for request in select_recovery_requests(requests, period):

@@ -143,7 +143,10 @@ class RequestClassifier:
         return any(not self.endpoint or _matches_endpoint(op, self.endpoint) for op in self.operations)
 
     def select(self, period: Period) -> Iterator[JudgedRequest]:
-        """Yields the requests that began in the period or hung in it, in the order in which they began."""
+        """Yields the judged requests that began in the period or hung in it, ordered by start.
+
+        A request that is still open and within its timeout is left out.
+        """
         windows = iter(period.windows)
         window, min_overlap_ns = next(windows), 1 if period.is_fault else self.timeout_ns
         for operation in self._select_open_between(window.start_ns, period.windows[-1].end_ns):
@@ -338,7 +341,7 @@ def get_status_code(operation: Operation) -> int | None:
 
 
 def make_printable(text: str) -> str:
-    """Returns the text as one short line without control characters."""
+    """Returns the text with spaces for control characters, cut off with an ellipsis after MAX_TEXT."""
     line = make_one_line(text[:MAX_TEXT])
     return f"{line}…" if len(text) > MAX_TEXT else line
 

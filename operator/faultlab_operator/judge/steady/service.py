@@ -38,7 +38,10 @@ MAX_REFUSED_SHARE_AFTER: Final = 0.05
 
 
 def check_service(state: SteadyState, entry: ExpectEntry) -> CheckRecord:
-    """Decides an entry of `expect`, unless the result rests on the scenario's `failures` or timeouts."""
+    """Decides an entry of `expect`, unless the result rests on the scenario's `failures` or timeouts.
+
+    The result is then `unknown`, as it is if an expected anomaly did not show in a run with doubts.
+    """
     record = check_steady_state(state, entry)
     with suppress(Unmeasurable):
         if record.result == "fail" and not entry.anomaly:
@@ -73,7 +76,10 @@ def _is_saved_by(state: SteadyState, timeouts_ms: Mapping[str, float], entry: Ex
 
 
 def _describe_unclassified(state: SteadyState, entry: ExpectEntry) -> str:
-    """Describes the errors that `failures` left out if they might break the bound. Raises Unmeasurable."""
+    """Describes the errors that `failures` left out if they might break the bound; empty otherwise.
+
+    Raises Unmeasurable.
+    """
     failures, timeline = state.record.scenario_spec.failures, state.timeline
     if not failures or "rejected" in failures:
         return ""
@@ -86,7 +92,10 @@ def _describe_unclassified(state: SteadyState, entry: ExpectEntry) -> str:
 
 
 def find_service_doubts(state: SteadyState) -> list[Reason]:
-    """Returns the reasons why the run cannot pass, whatever its checks say."""
+    """Returns the reasons why the run cannot pass, whatever its checks say.
+
+    Examples are crashed pods, users who left, and endpoints that fell silent or kept failing.
+    """
     reasons = [
         *state.users.find_doubts(),
         *_find_refused_user_doubts(state),

@@ -82,7 +82,10 @@ class Silences:
         self.endpoints = sorted(distinct, key=lambda silence: -silence.due)
 
     def extend_recovery(self, recovery: Recovery) -> Recovery:
-        """Returns the recovery prolonged until no endpoint is silent any more."""
+        """Returns the recovery prolonged until no endpoint is silent any more.
+
+        The silence becomes its symptom. An unconfirmed recovery is returned unchanged.
+        """
         window = recovery.period.windows[0]
         # Until the other symptoms are over, an endpoint may be silent because its users hang elsewhere.
         healthy = Window(window.start_ns + recovery.after_ns, window.end_ns)
@@ -140,7 +143,10 @@ class Silences:
             yield silence
 
     def _find_partial_silence(self, name: str) -> SilentEndpoint | None:
-        """Looks for a silence of each user that is still running, if others still use the endpoint."""
+        """Returns the silence of running users who left the endpoint after a fault, while others stayed.
+
+        Returns None if no user did, or if too few requests are missing to tell.
+        """
         usage, onset_ns, last_window = self._usages[name], self._timeline.onset_ns, self._recovery_windows[-1]
         tail = Window(last_window.start_ns + last_window.length_ns // 2, last_window.end_ns)
         earlier = usage.get_indexes_before(onset_ns)
@@ -281,7 +287,10 @@ def _get_min_silence_ns(usual_gap_ns: int) -> int:
 
 
 def _find_cause(gap: Window, faults: Sequence[Window], usage: EndpointUsage, pace: Pace) -> Window | None:
-    """Returns the fault that found the endpoint in use, and after which it worked at most briefly."""
+    """Returns the first fault that found the endpoint in use, and after which it worked at most briefly.
+
+    Returns None if no fault explains the gap.
+    """
     served = _list_served_times(usage, gap)
     for fault in faults:
         if gap.end_ns <= fault.end_ns or served[-1] - fault.end_ns > gap.length_ns:

@@ -53,7 +53,10 @@ class SteadyState:
         return SteadyState(self._measured, requests)
 
     def select_endpoint(self, endpoint: str | None) -> "SteadyState":
-        """Returns the state of one endpoint. Raises Unmeasurable if it got no request, as after a typo."""
+        """Returns the state of one endpoint, or of all requests for None.
+
+        Raises Unmeasurable if the endpoint got no request, as after a typo.
+        """
         endpoint = endpoint or ""
         if endpoint not in self._by_endpoint:
             requests = replace(self.requests, endpoint=endpoint)
@@ -83,7 +86,10 @@ class SteadyState:
 
     @cached_property
     def baseline(self) -> Baseline:
-        """The service's normal behaviour before the first fault. Raises Unmeasurable."""
+        """The service's normal behaviour before the first fault.
+
+        Raises Unmeasurable if the service was already unhealthy then, or got too few requests.
+        """
         before = self.tally("before")
         if before.is_unhealthy:
             if self.unstarved.tally(before.period).failed <= MAX_HEALTHY_ERROR_RATE * before.total:
@@ -101,7 +107,11 @@ class SteadyState:
 
     @cached_property
     def recoveries(self) -> list[Recovery]:
-        """The recovery after each heal that left no fault active. Raises Unmeasurable."""
+        """The recovery after each heal that left no fault active.
+
+        A service's silent or still failing endpoints prolong it. Raises Unmeasurable if the run lacks a
+        fault, a settling period or a baseline.
+        """
         # Both calls raise if the run lacks that period.
         self.timeline.get_period("fault")
         self.timeline.get_period("settle")

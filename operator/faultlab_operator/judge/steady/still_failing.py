@@ -91,7 +91,10 @@ class _Outage:
             self._ends_ns[failed.route] = max(self._ends_ns[failed.route], end_ns)
 
     def get_excused_until_ns(self, route: str) -> int:
-        """Returns until when the route may fail: as long as other routes do, if their outage ends."""
+        """Returns until when the route may fail: as long as other routes do, if their outage ends.
+
+        The time is never before the end of the grace period.
+        """
         grace_end_ns = self._window.start_ns + GRACE_PERIOD_NS
         if self._end_ns - OUTAGE_GAP_NS > self._window.end_ns - MIN_HEALTHY_NS:
             return grace_end_ns
@@ -193,8 +196,9 @@ class FailingEndpoints:
                 del route.recent_starts[:]
 
     def _iter_requests(self, start_ns: int, end_ns: int) -> Iterator[tuple[JudgedRequest, _Route]]:
-        """Yields each request that began in this time and either succeeded or counts as failed, with its
-        route.
+        """Yields each request that began in this time and succeeded or counts as failed, with its route.
+
+        Registers new routes, and skips tasks and the routes beyond MAX_ROUTES.
         """
         if start_ns >= end_ns:
             return

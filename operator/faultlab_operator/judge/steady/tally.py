@@ -225,6 +225,7 @@ def _percentile(ordered: Sequence[int], percent: int) -> int | None:
 
 
 def _split_into_seconds(period: Period) -> Iterator[Window]:
+    """Yields the period's windows in pieces of one second, of which each window's last may be shorter."""
     for window in period.windows:
         for start_ns in range(window.start_ns, window.end_ns, NS_PER_S):
             yield Window(start_ns, min(start_ns + NS_PER_S, window.end_ns))

@@ -181,7 +181,8 @@ def find_timeout_doubts(
 ) -> Iterator[Reason]:
     """Yields the reasons why the endpoints' own timeouts rule out a Pass.
 
-    If `judged_until_ns` is 0, the whole load is judged.
+    Either a shorter timeout matched no request, or a request with a long timeout was still open after an
+    unusually long wait. If `judged_until_ns` is 0, the whole load is judged.
     """
     if timeline.end_ns <= timeline.start_ns:
         return

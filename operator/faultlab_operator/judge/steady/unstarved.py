@@ -44,7 +44,10 @@ class UnstarvedClassifier(RequestClassifier):
         return recovery.after_ns - start_ns - failover_ns
 
     def discount(self, request: JudgedRequest) -> JudgedRequest:
-        """Returns the request without the machine's delay, and as served if only that made it fail."""
+        """Returns the request without the machine's delay, and as served if only that delay made it fail.
+
+        A request that would have failed anyway stays failed.
+        """
         operation, delay_ns = request.operation, self.starvation.delay_ns(request.span, self._usual_ns)
         backlog_ns = self.lost_ns(Window(min(operation.due, operation.start), operation.start))
         faster = request._replace(excused_ns=delay_ns + backlog_ns)

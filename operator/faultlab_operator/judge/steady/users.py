@@ -80,7 +80,10 @@ class LoadUsers:
         ]
 
     def find_doubts(self) -> list[Reason]:
-        """Returns the reasons why the run cannot pass. A bound that its requests broke is still broken."""
+        """Returns the reasons why the load rules out a Pass, such as exceptions or an early end.
+
+        A bound that the load's requests broke is still broken.
+        """
         suspects: list[ExceptionTally] = []
         for raised in self._report.exceptions:
             # A task that always raises never gets to its later requests.
@@ -100,7 +103,10 @@ class LoadUsers:
         ]
 
     def describe(self) -> list[str]:
-        """Returns the story's sentences on the users. Empty for the lab's own users, which raise nothing."""
+        """Returns sentences on how many users ran or ended early, and what the Locust file raised.
+
+        The list is empty for the lab's own users, which raise nothing.
+        """
         counts = self.counts
         if counts is None or not self._record.scenario_spec.load.locustfile:
             return []

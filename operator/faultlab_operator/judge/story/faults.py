@@ -23,7 +23,7 @@ from faultlab_operator.systems.contract import Sentence
 
 
 def describe_fault(fault: FaultRecord, record: RunRecord, window: Window) -> list[Sentence]:
-    """Says what the fault did and, if it has figures, what was measured."""
+    """Returns dated sentences on what the fault did, and then on its figures or on the pods' successors."""
     measured = Sentence(window.end_ns, f"Measured during the fault: {fault.measured}.")
     sentences = describe_onset(fault, record, window)
     if fault.replacement is not None:
@@ -54,7 +54,10 @@ def describe_onset(fault: FaultRecord, record: RunRecord, window: Window) -> lis
 
 
 def find_fenced_members(fault: FaultRecord, record: RunRecord, events: Iterable[RunEvent]) -> set[str]:
-    """Returns the members whose pods were ended by the system itself, which this fault affected."""
+    """Returns the members that the system hit by this fault has fenced, by ending their pods itself.
+
+    All of `events` count, whatever their time.
+    """
     system = SYSTEMS.get(record.kinds_of_systems.get(find_system_hit_by(fault, record), ""))
     if system is None:
         return set()

@@ -97,7 +97,10 @@ class LeadershipNarrator:
             yield from self._describe_old_leader(old)
 
     def describe_after_fault(self) -> Iterator[Sentence]:
-        """Describes who led after the heal. Applies only to a fault that ended before the next began."""
+        """Yields sentences on who was elected after the heal, or else on who learned of the leader.
+
+        Applies only to a fault that ended before the next began.
+        """
         healed_ns, new = self.window.end_ns, self.elected_later
         leader = find_leader_at(self.periods, healed_ns - 1)
         if new is not None:
@@ -187,7 +190,10 @@ class LeadershipNarrator:
                 yield Sentence(old.end_ns or self.until_ns, f"{old.leader} {stayed}.")
 
     def _describe_disruption(self, leader: LeadershipPeriod) -> Iterator[Sentence]:
-        """Describes a healthy leader that stepped down because a member came back with a higher term."""
+        """Yields a sentence if a healthy leader stepped down for a returning member's higher term.
+
+        A leader that handed over of its own accord gets a sentence too.
+        """
         term = leader.ended_by_term
         if term is None or leader.end_ns is None or not self._needs_majority or self._is_disabled(leader):
             return

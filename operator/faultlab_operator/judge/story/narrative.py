@@ -128,7 +128,10 @@ def narrate(
 
 
 def _merge_timeline(chapters: Sequence[_Chapter], sections: Sequence[ReportSection]) -> list[str]:
-    """Returns the dated sentences of the faults and of the systems, in the order of time."""
+    """Returns the distinct dated sentences of the faults and of the systems, in the order of time.
+
+    After MAX_SENTENCES, a last sentence refers to the run's events.
+    """
     timed: list[Sentence] = []
     for chapter in chapters:
         timed += chapter.sentences
@@ -259,7 +262,10 @@ def _build_chapter(
 def _describe_writes(
     run: RecordedRun, useful_operations: Sequence[Operation], window: Window, *, some_failed: bool
 ) -> tuple[Sentence | None, int]:
-    """Returns a sentence on the longest gap between writes, and the gap's length if it was an outage."""
+    """Returns a sentence on the longest gap between writes, and its length if it was an outage, or 0.
+
+    The sentence is None if the window has neither an outage nor a successful write.
+    """
     gap = find_longest_write_gap(useful_operations, window)
     if gap is None:
         return None, 0

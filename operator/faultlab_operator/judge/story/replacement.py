@@ -15,7 +15,7 @@ from faultlab_operator.systems.contract import Sentence
 
 
 def describe_removal(fault: FaultRecord, replacement: Replacement, record: RunRecord, window: Window) -> str:
-    """Describes in a clause how the fault removed pods."""
+    """Describes in a clause the fault's rollout, eviction or deletion of pods, and how long it lasted."""
     length = format_duration(window.length_ns) if fault.healed_at else "the rest of the run"
     removed = replacement.removed
     if fault.action == "restart":
@@ -44,7 +44,10 @@ def describe_removal(fault: FaultRecord, replacement: Replacement, record: RunRe
 def describe_succession(
     fault: FaultRecord, replacement: Replacement, record: RunRecord, window: Window
 ) -> Iterator[Sentence]:
-    """Yields sentences on when the old pods were gone, and when their successors were Ready."""
+    """Yields sentences on when the old pods were gone, and when their successors were Ready.
+
+    Refused evictions and workloads that never recovered get a sentence too.
+    """
     if replacement.refused and replacement.removed:
         was_only_delayed = {pod.name for pod in replacement.removed}.issuperset(
             _get_refused_pods(replacement)

@@ -40,7 +40,10 @@ class Blame(NamedTuple):
 
 
 def assign_blame(damages: Sequence[Damage], faults: Sequence[Suspect]) -> Blame:
-    """Names the faults that caused the largest share of the damage. `faults` are ordered by start."""
+    """Names the fault in whose time the largest share of the damage began, or all faults that tie.
+
+    Names none if that share began before the first fault. `faults` are ordered by start.
+    """
     if not faults:
         return Blame("No fault was injected.")
     shares = _compute_shares(damages, faults)
@@ -74,7 +77,10 @@ def assign_blame(damages: Sequence[Damage], faults: Sequence[Suspect]) -> Blame:
 
 
 def describe_withstood_fault(faults: Sequence[Suspect], hardest: str) -> Blame:
-    """Describes the cause for a run without damage: `hardest`, the fault that clients noticed most."""
+    """Describes the cause for a run without damage, and blames no fault.
+
+    The text is about `hardest`, the fault that clients noticed most, or else about the last fault.
+    """
     if not faults:
         return Blame("No fault was injected.")
     sentence = next((fault for fault in faults if fault.name == hardest), faults[-1]).sentence
@@ -107,7 +113,11 @@ def _compute_shares(damages: Sequence[Damage], faults: Sequence[Suspect]) -> dic
 
 
 def _find_suspects(onset_ns: int, faults: Sequence[Suspect], may_precede_fault: bool) -> tuple[Suspect, ...]:
-    """Returns the faults that may have caused damage which began at `onset_ns`."""
+    """Returns the faults that may have caused damage which began at `onset_ns`.
+
+    These are the faults that were active, just over or imminent. If there are none, returns all earlier
+    faults, and with `may_precede_fault` the later ones too.
+    """
     recent = tuple(
         fault for fault in faults if fault.window.start_ns <= onset_ns < fault.window.end_ns + AFTERMATH_NS
     )

@@ -32,7 +32,10 @@ MAX_REMARKS: Final = 2
 def compose_summary(
     run: RecordedRun, verdict: Verdict, checks: Sequence[CheckRecord], story: Story, figures: Iterable[Figure]
 ) -> Summary:
-    """Returns the summary of a verdict. `checks` must still have the onsets of their damage."""
+    """Builds the summary of a verdict: what happened, which fault caused it, remarks, remedies and figures.
+
+    `checks` must still have the onsets of their damage.
+    """
     record, spec = run.record, run.record.scenario_spec
     # What an invalid run finds wrong, other than what it was to show, may be the machine's doing.
     damaged = [
@@ -77,7 +80,10 @@ def strip_onsets(check: CheckRecord) -> CheckRecord:
 
 
 def _find_cause(run: RecordedRun, damaged: Sequence[CheckRecord], story: Story) -> Blame:
-    """Returns the faults to blame. Empty if the clients never began, since their clock dates the faults."""
+    """Returns the faults to blame, or without damage a sentence on the fault that was withstood.
+
+    The result is empty if the clients never began, since their clock dates the faults.
+    """
     record = run.record
     if record.load_started_at is None or not run.operations:
         return Blame("")

@@ -61,7 +61,10 @@ def measure_store_figures(
     windows: Sequence[FaultWindow],
     failover_ms: float | None,
 ) -> Iterator[Figure]:
-    """Yields the figures on what a store's clients noticed. `useful_operations` lack the lost writes."""
+    """Yields what a store's clients noticed: failover, longest outage, operations served and latencies.
+
+    `useful_operations` lack the lost writes.
+    """
     faults = [fault.window for fault in windows]
     if failover_ms is not None:
         yield Figure("failover", "Failover", failover_ms, "ms")
@@ -100,7 +103,7 @@ def _measure_operations(
 
 
 def measure_service_figures(service: ServiceRecord) -> Iterator[Figure]:
-    """Yields the figures on what a service's users noticed during the faults, or in a run without any."""
+    """Yields a service's failed requests, all requests and p99 during the faults, or in a run without any."""
     periods = {period.name: period for period in service.periods}
     period = periods.get("fault") or periods.get("before")
     if period is None or not period.requests:

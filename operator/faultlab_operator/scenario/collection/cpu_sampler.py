@@ -48,7 +48,10 @@ class MachineMeter:
         self._min_gap_ns = 0
 
     def add(self, time_ns: int, by_node: Mapping[str, CpuCounters]) -> None:
-        """Adds a reading from the counters of the machine's nodes. `time_ns` is the wall time."""
+        """Adds a reading of CPU waiting and use, by the run and by others, from the nodes' counters.
+
+        The first call only sets the baseline. `time_ns` is the wall time.
+        """
         earlier, self._counters = self._counters, dict(by_node)
         if self._latest is None:
             self._keep(CpuReading(time_ns, 0.0, 0.0, 0.0))
@@ -144,7 +147,7 @@ class CpuSampler:
         self._task: asyncio.Task[None] | None = None
 
     def start(self) -> None:
-        """Starts sampling. Later calls do nothing."""
+        """Starts sampling in a background task. Does nothing on later calls, or in a world without agents."""
         if self._task is None and self._agents is not None:
             self._task = asyncio.create_task(self._sample_forever(self._agents))
 

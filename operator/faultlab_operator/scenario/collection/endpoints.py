@@ -29,7 +29,11 @@ class EndpointsLog:
         self._read_ns = 0
 
     def add(self, time_ns: int, slices: Iterable[Mapping[str, Any]]) -> None:
-        """Adds a reading of the Service's EndpointSlices. `time_ns` is the wall time."""
+        """Records a change if the Service's ready or draining endpoints differ from the last reading.
+
+        A long gap between readings is recorded as unknown, and nothing is recorded after MAX_CHANGES.
+        `time_ns` is the wall time.
+        """
         if len(self._changes) >= MAX_CHANGES:
             return
         if self._changes and time_ns - self._read_ns > MAX_GAP_NS:

@@ -105,7 +105,10 @@ class EventCollector:
             )
 
     def _sample(self, scenario: Scenario) -> None:
-        """Records the counters of the system under load."""
+        """Records the counters of each reachable member of the system under load, if a sample is due.
+
+        Does nothing before the load has started.
+        """
         now, system = self._services.clock.now(), get_loaded_system(scenario)
         if system is None or now < self._next_sample or self._recorder.load_start_ns is None:
             return
@@ -127,7 +130,10 @@ class EventCollector:
                 )
 
     def _subscribe(self, system: Key, scenario: Scenario, *, external: bool) -> None:
-        """Subscribes to a system's events, leaving out the past of one that the scenario did not create."""
+        """Subscribes to a system's events to record them, and to note its active members and first alarm.
+
+        For an `external` system, which the scenario did not create, events from before the run are left out.
+        """
         began = scenario.status.started_at or format_time(self._services.clock.now())
         since_ns = parse_wall_ns(began) if external else 0
 

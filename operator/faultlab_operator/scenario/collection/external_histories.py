@@ -25,7 +25,7 @@ _ENDED: Final = ("Succeeded", "Failed")
 
 
 def get_writer_statuses(hub: LoadsHub, namespace: str, pods: tuple[str, ...]) -> dict[str, LoadStatus | None]:
-    """Returns each writer's latest status."""
+    """Returns each writer's latest status by pod, or None for a writer whose status is not known."""
     return {pod: hub.get_status(namespace, make_hub_name(pod)) for pod in pods}
 
 
@@ -39,7 +39,10 @@ class HistoryWriters:
         self._ended: set[str] = set()
 
     def refresh(self, pods: tuple[str, ...]) -> ObservedLoad:
-        """Follows the pods that are running, and returns their combined state as that of one load."""
+        """Polls the pods that are running from now on, and returns their combined state as that of one load.
+
+        The load counts as failed once any of the pods has ended.
+        """
         hub = self._services.loads
         for pod in pods:
             status = (self._services.cache.get("Pod", self._namespace, pod) or {}).get("status") or {}

@@ -9,7 +9,10 @@ MAX_EDGES = 512
 
 
 def derive_effect(fault: FaultRecord) -> FaultEffect | None:
-    """Returns whom the fault killed or cut off. Returns None if it replaces pods: its end undoes nothing."""
+    """Returns whom the fault killed, or the two sides of its partition, and otherwise an empty effect.
+
+    Returns None if the fault replaces pods: its end undoes nothing.
+    """
     if fault.replacement is not None:
         return None
     if fault.action == "kill":

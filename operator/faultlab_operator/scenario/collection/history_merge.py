@@ -37,7 +37,11 @@ class Alignment(NamedTuple):
 
 
 def align_histories(statuses: Mapping[str, LoadStatus]) -> Alignment:
-    """Aligns the histories by their writers' clock readings; needs at least one writer."""
+    """Returns when each history began on a common clock, and the uncertainty of those times.
+
+    Writers on one kernel are aligned exactly by its monotonic clock, and others by their wall clocks. Needs
+    at least one writer.
+    """
     boots_ns = [parse_wall_ns(status.wall_time) - status.monotonic_ns for status in statuses.values()]
     if max(boots_ns) - min(boots_ns) > ONE_KERNEL_NS:
         return Alignment(

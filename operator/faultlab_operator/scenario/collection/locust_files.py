@@ -41,7 +41,11 @@ def make_standalone(page: bytes) -> bytes:
 async def save_locust_files(
     loads: LoadsHub, namespace: str, name: str, directory: Path, *, with_log: bool = False
 ) -> None:
-    """Downloads Locust's report files into the run's directory. Only some loads serve a log."""
+    """Downloads Locust's report files into the run's directory, skipping any that fail.
+
+    HTML is made standalone, and formulas in CSV are neutralized. `with_log` adds the log, which only some
+    loads serve.
+    """
 
     async def save(file: str, path: str) -> None:
         try:

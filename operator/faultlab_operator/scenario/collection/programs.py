@@ -24,14 +24,14 @@ class ProgramCollector:
         self._services = services
 
     async def query(self, systems: Mapping[Key, Object]) -> None:
-        """Queries the versions of the servers that the members' hub does not poll."""
+        """Queries and records the versions of the servers that the members' hub does not poll."""
         self.has_queried = True
         for key, manifest in list(systems.items()):
             if programs := SYSTEMS[key.kind].topology.programs:
                 self.by_system[key] |= await programs(self._services, manifest)
 
     def refresh(self, systems: Mapping[Key, Object], other_pods: Iterable[Object]) -> None:
-        """Records the members' last statuses, and the substitutions in their pods and in `other_pods`."""
+        """Records the members' software, and the substitutions in their pods and in `other_pods`."""
         pods = list(other_pods)
         for key, manifest in systems.items():
             views = self._services.members.get_views(key).values()

@@ -30,9 +30,10 @@ class RestartLog:
         """The id of each running container, by the pod's uid and the container's name."""
 
     def add(self, time_ns: int, pods: Iterable[Object], killed: Iterable[str]) -> None:
-        """Adds a reading of the pods at this wall time.
+        """Records the containers that have newly ended at this wall time, except in pods being deleted.
 
-        `killed` has the ids that faults are ending on purpose.
+        Those that had ended by the first reading do not count, nor do those in `killed`, the ids that faults
+        are ending on purpose.
         """
         self._excused.update(killed)
         for pod in pods:
@@ -60,7 +61,10 @@ class RestartLog:
         return RestartsRecord(self._since_ns, tuple(restarts))
 
     def _find_ended(self, pod: Object, name: str) -> Iterator[tuple[str, Object]]:
-        """Yields the ids of the container's instances that are known to have ended, each with its status."""
+        """Yields the ids of the container's instances that are known to have ended, each with its status.
+
+        Remembers the running instance, and yields its predecessor with an empty status once the id changes.
+        """
         status, key = get_container_status(pod, name), (pod["metadata"].get("uid", ""), name)
         for field in ("lastState", "state"):
             ended = (status.get(field) or {}).get("terminated") or {}

@@ -45,7 +45,10 @@ _LOAD_EVENTS: Final = {"running": "LoadStarted", "finishing": "LoadFinishing", "
 def record_step(
     recorder: Recorder, scenario: Scenario, before: Progress, after: Progress, observed: Observation, now: str
 ) -> None:
-    """Records the events that are new. Those without a time of their own get `now`."""
+    """Records the new events of one step: phases, reasons, changes, waiting systems, faults and the load.
+
+    Those without a time of their own get `now`.
+    """
     for phase in after.phases:
         recorder.add("scenario", "PhaseChanged", f"phase {phase.name}", phase.started_at, subject=phase.name)
     _record_reasons(recorder, scenario, after.reasons[len(before.reasons) :], observed.load, now)

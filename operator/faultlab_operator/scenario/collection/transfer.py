@@ -23,7 +23,10 @@ class HistoryTransfer:
         return self._task is not None
 
     async def advance(self, attempt: Callable[[], Coroutine[Any, Any, None]]) -> None:
-        """Starts `attempt` unless one is running, and waits up to WAIT_S for it. Raises what it raised."""
+        """Starts `attempt` in the background unless one is running, and waits up to WAIT_S for it.
+
+        An unfinished attempt goes on, and a finished one raises what it raised.
+        """
         if self._task is None:
             self._task, self._started = asyncio.create_task(attempt()), time.monotonic()
         task = self._task

@@ -102,7 +102,7 @@ class UsageSampler:
             self._task.cancel()
 
     async def sample(self) -> None:
-        """Takes one sample of each running container."""
+        """Adds one sample of each running container to the record, and thins out those that have too many."""
         ids_by_node = self._track_containers(time.time_ns())
         await asyncio.gather(*(self._sample_node(node, ids) for node, ids in ids_by_node.items()))
         self.record.end_ns = time.time_ns()
@@ -118,7 +118,10 @@ class UsageSampler:
             await asyncio.sleep(CHECK_INTERVAL_S if self._leak_checks else CHART_INTERVAL_S)
 
     def _track_containers(self, now_ns: int) -> dict[str, list[str]]:
-        """Updates the containers' states from their pods, and returns the running ones' ids by node."""
+        """Marks the containers as running, ended or killed, and returns the running ones' ids by node.
+
+        New containers are added up to MAX_CONTAINERS, beyond which the record is marked as truncated.
+        """
         containers = self.record.containers
         for container_id, container in containers.items():
             if container_id in self._killed_ids or container.pod_uid in self._removed_uids:

@@ -78,7 +78,10 @@ class DiagnosticsCollector:
         self._is_closed = False
 
     def observe(self, systems: Mapping[Key, Object], faults: Collection[ObservedFault]) -> None:
-        """Takes in the run's current systems and faults. The first call starts the collection."""
+        """Notes the run's current systems, the times of its faults and the containers that they killed.
+
+        The first call starts the collection, and calls after `close` do nothing.
+        """
         if self._is_closed:
             return
         self._scope.systems = systems
@@ -115,7 +118,10 @@ class DiagnosticsCollector:
         self._responses = withheld or await fetch_samples(self._services, self._namespace, name)
 
     async def finish(self, secrets: ManifestSecrets, *, read_rest: bool = True) -> None:
-        """Ends the collection and writes the files. Later calls do nothing."""
+        """Ends the collection, reads the rest of the logs if `read_rest`, and writes the masked files.
+
+        A failure to write is only logged. Does nothing if the collection has ended or never began.
+        """
         if self._is_closed or not self._is_started:
             return
         unfinished = list(self._following)
@@ -239,7 +245,10 @@ class DiagnosticsCollector:
                 await self._changed.wait()
 
     async def _sync(self) -> None:
-        """Reads from the API server what the watch does not deliver. Raises KubeError."""
+        """Reads what the watch does not deliver: pods, the load's secrets and Events of failed probes.
+
+        After `close`, also waits for the logs still being followed. Raises KubeError.
+        """
         kube = self._services.kube
         await self._find_pods()
         if (load_pod := self._load_pod) and self._load_secrets is None and self._scenario.spec.keeps_logs:

@@ -71,7 +71,10 @@ class LogBuffer:
         return self._logs[-1]
 
     def append(self, log: RawLog, lines: bytes) -> None:
-        """Adds complete lines. The work is per block and not per line, so a flood costs little."""
+        """Adds complete lines to the log in blocks, and trims all logs once they are well over the limit.
+
+        The work is per block and not per line, so a flood costs little.
+        """
         start = 0
         while start < len(lines):
             end = lines.rfind(b"\n", start, start + BLOCK_BYTES) + 1 or lines.index(b"\n", start) + 1
@@ -87,7 +90,10 @@ class LogBuffer:
             self.trim()
 
     def trim(self) -> None:
-        """Drops blocks until the logs fit the limit, and marks the cuts."""
+        """Drops blocks until the logs fit the limit, and marks the cuts.
+
+        Each block is taken from the middle of the largest period of any log, so that starts and ends remain.
+        """
         largest: list[tuple[int, int, int, list[Block]]] = []
         for log in self._logs:
             for period, group in groupby(log.blocks, self._find_period):

@@ -99,7 +99,10 @@ def _mask_command(printed_list: re.Match[str]) -> str:
 
 
 def mask_lines(log: RawLog, mask: Callable[[str], str]) -> tuple[LogLine, ...]:
-    """Decodes, masks and then truncates each line."""
+    """Returns the log's lines decoded, masked and then truncated, without color codes or private keys.
+
+    Lines without a timestamp are dropped.
+    """
     lines: list[LogLine] = []
     may_be_key = False
     for block in log.blocks:

@@ -60,7 +60,10 @@ class LogReader:
         self._has_seen_last_line = False
 
     async def follow(self) -> None:
-        """Reads until the instance has ended."""
+        """Streams the log into `raw` until the instance ends or access is forbidden, then reads the rest.
+
+        Reconnects after a broken connection, and polls if MAX_STREAMS are already open.
+        """
         context = self._context
         while self._is_running() and self.problem != "forbidden":
             self.pod_changed.clear()
@@ -80,7 +83,10 @@ class LogReader:
         await self.read_rest()
 
     async def read_rest(self) -> None:
-        """Reads up to the present end of the log, if the kubelet still has it."""
+        """Reads up to the present end of the log, if the kubelet still has it, and then sets `is_complete`.
+
+        Gives up after MAX_FINAL_ATTEMPTS.
+        """
         for _ in range(MAX_FINAL_ATTEMPTS):
             if self._is_available() and await self._read(follow=False):
                 self.is_complete = True
@@ -103,7 +109,10 @@ class LogReader:
         return not self.pod.is_gone and self.problem != "forbidden" and self._count_successors() <= reach
 
     async def _read(self, *, follow: bool) -> bool:
-        """Makes one request, and returns whether it reached the end of the log."""
+        """Makes one request, and returns whether it reached the end of the log.
+
+        Returns False without consent or after an API error, and a 403 also sets `problem`.
+        """
         if not self._check_consent():
             return False
         try:
@@ -176,7 +185,10 @@ class LogReader:
         return True
 
     async def _verify_source(self, successors: int) -> bool:
-        """Checks that neither pod nor instance has been replaced, since a log is requested by name alone."""
+        """Refreshes the pod, and returns whether neither pod nor instance has been replaced.
+
+        A log is requested by name alone. A replaced pod is marked as gone.
+        """
         fields = f"metadata.name={self.pod.name}"
         for manifest in await self._context.kube.list("Pod", self.pod.namespace, fields=fields):
             if manifest["metadata"]["uid"] != self.pod.uid:

@@ -51,7 +51,10 @@ class DiagnosticsScope:
         return is_labelled or self._services.settings.single_user
 
     def includes(self, pod: Object) -> bool:
-        """Returns whether the pod is part of one of the run's systems, or of a workload that it brings."""
+        """Returns whether the pod is part of one of the run's systems or workloads, or may serve its load.
+
+        The load's own pod is never included.
+        """
         if get_controller(pod).get("kind") == "LoadTest":
             return False
         return (

@@ -36,9 +36,9 @@ def save_containers(
 
 
 def save_logs(directory: Path, logs: Iterable[ContainerLog]) -> None:
-    """Writes `logs.json`. Raises OSError.
+    """Writes the logs to `logs.json`, merged with those already there, unless there are none at all.
 
-    An earlier log is kept only if it could not be read again, like that of a removed pod.
+    An earlier log is kept only if it could not be read again, like that of a removed pod. Raises OSError.
     """
     merged = {_identify(log): log for log in logs}
     room = MAX_RUN_BYTES

@@ -54,7 +54,11 @@ class TerminationLog:
         self._deletions: dict[str, _Deletion] = {}
 
     def add_pod(self, now_ns: int, pod: Object, *, is_gone: bool = False) -> None:
-        """Records the terminations that this version of the pod shows for the first time."""
+        """Records the terminations that this version of the pod shows for the first time.
+
+        Also notes a deletion's grace period. With `is_gone`, containers that still seem to run count as ended
+        too.
+        """
         metadata = pod["metadata"]
         # The kubelet's final deletion sets the grace period to 0, which says nothing about the original one.
         if grace_period_s := metadata.get("deletionGracePeriodSeconds"):
@@ -86,7 +90,10 @@ class TerminationLog:
                     )
 
     def build_records(self) -> list[Termination]:
-        """Returns the terminations. A fault that removes a pod does not decide how its containers end."""
+        """Returns the terminations, with the cause `fault` for containers that a fault killed.
+
+        A fault that removes a pod does not decide how its containers end.
+        """
         return [
             msgspec.structs.replace(termination, cause="fault")
             if container_id in self.killed_by_faults and not termination.pod_removed

@@ -57,7 +57,11 @@ def plan_faults(
 
 
 def _draw(nemesis: Nemesis, seed: int, left_out: Collection[str]) -> Iterator[DrawnFault]:
-    """Yields the nemesis's faults from a shuffled deck, so that each occurs once before any occurs twice."""
+    """Yields faults with random rests and durations until they fill the nemesis's duration.
+
+    They come from a shuffled deck, so that each occurs once before any occurs twice. Another fault replaces
+    each that is in `left_out`.
+    """
     rng, drawable = random.Random(seed if nemesis.seed is None else nemesis.seed), list_nemesis_faults()
     bounds, total_ms, deck = sorted(nemesis.interval_ms), 0, list[str]()
     others = itertools.cycle([name for name in nemesis.faults if name not in left_out])

@@ -20,7 +20,10 @@ MAX_FAULTS: Final = 8
 
 
 def build_reproduction(run: RecordedRun, verdict: VerdictDocument) -> str | None:
-    """Returns the reproducing Scenario as YAML, or None unless the run had a nemesis and failed."""
+    """Returns a Scenario as YAML, with only the faults around the violation in place of the nemesis.
+
+    Returns None unless the run had a nemesis and failed.
+    """
     record = run.record
     failed = [check for check in verdict.checks if check.result == "fail"]
     if verdict.verdict != "Fail" or not record.spec.get("nemesis"):
@@ -93,7 +96,10 @@ def _iter_times(evidence: Any) -> Iterator[int]:
 
 
 def _target_by_role(fault: FaultRecord) -> list[dict[str, Any]]:
-    """Replaces the targets' names by their roles, because another member will lead next time."""
+    """Returns specs for the fault that name its targets by role, because another member will lead next time.
+
+    Leader and followers may each get a spec. The spec is unchanged if the roles cannot be derived.
+    """
     sides = list(_find_named_sides(fault.spec))
     if fault.leader is None or len(sides) != 1 or "mode" in sides[0] or "mode" in fault.spec:
         return [fault.spec]

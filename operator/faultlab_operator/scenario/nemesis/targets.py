@@ -10,7 +10,7 @@ from faultlab_operator.systems import SYSTEMS
 
 
 def count_minority(system: Object) -> int:
-    """Returns how many of the system's members may fail at once."""
+    """Returns how many members may fail at once: a minority of the system's smallest group or voters."""
     kind, spec = SYSTEMS[system["kind"]], system.get("spec") or {}
     members = kind.topology.members(system)
     group_size = kind.topology.smallest_group(spec) or len(kind.topology.voters(members, spec) or members)
@@ -31,7 +31,7 @@ def find_target_errors(nemesis: Nemesis, system: Object) -> list[str]:
 
 
 def draw_spec(drawn: DrawnFault, system: Object) -> dict[str, Any]:
-    """Draws the fault's targets and parameters, and returns its spec without a selector."""
+    """Draws the fault's parameters and at most a minority of targets, as a spec without a selector."""
     fault, rng = list_nemesis_faults()[drawn.name][1], random.Random(drawn.seed)
     members, minority = SYSTEMS[system["kind"]].topology.members(system), count_minority(system)
     # Corruption outlasts its fault unnoticed, so it must not add up to a majority over the run.

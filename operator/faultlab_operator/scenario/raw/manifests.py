@@ -106,7 +106,10 @@ def _check_labels(system: SystemManifest) -> Iterator[str]:
 
 
 def _check_config_maps(system: SystemManifest, configs: set[str]) -> Iterator[str]:
-    """Refuses ConfigMaps from outside the scenario: its author may not be allowed to read them."""
+    """Yields an error for each ConfigMap that a workload reads from outside the scenario.
+
+    The scenario's author may not be allowed to read those.
+    """
     if system.kind not in WORKLOAD_KINDS:
         return
     named = {

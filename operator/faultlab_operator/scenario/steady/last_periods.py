@@ -31,7 +31,11 @@ class LastPeriods:
     def count(
         self, spec: ScenarioSpec, progress: Progress, status: LoadStatus | None, now: datetime
     ) -> dict[str, int]:
-        """Returns `Observation.last_requests`. Call it on every reconcile."""
+        """Returns how many requests have completed in `settle` and in `after`; empty before Settle.
+
+        The result is `Observation.last_requests`. Call it on every reconcile, since it notes the total at
+        each period's start.
+        """
         since = progress.started_at("Settle")
         if since is None or status is None:
             return {}

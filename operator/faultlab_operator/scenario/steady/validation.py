@@ -22,7 +22,10 @@ from faultlab_operator.scenario.steady.timeouts import find_timeout_errors
 
 
 def find_steady_state_errors(spec: ScenarioSpec, *, of_requests: bool) -> Iterator[str]:
-    """Yields a message for each mistake. `of_requests` is true for a service's load, as in `RunRecord`."""
+    """Yields a message for each expectation or setting that does not fit the scenario's load or timeline.
+
+    `of_requests` is true for a service's load, as in `RunRecord`.
+    """
     expect, has_faults = (
         [expectation.to_entry() for expectation in spec.expectations],
         bool(spec.timeline or spec.nemesis),
