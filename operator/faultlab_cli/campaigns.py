@@ -51,7 +51,10 @@ class Campaign(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def run(console: Console, campaign: Campaign) -> int:
-    """Runs all seeds and returns the exit code."""
+    """Runs the seeds, up to the first failure unless `go_on` is set, and reports statistics and failures.
+
+    Returns the exit code: 1 if a seed failed or, with `all_marks`, a mark was never reached.
+    """
     tally = CampaignTally()
     started_at = reported_at = time.monotonic()
     columns = (TextColumn("{task.description}"), BarColumn(), MofNCompleteColumn(), TimeRemainingColumn())
@@ -87,7 +90,10 @@ def replay(
     shrink: bool,
     output: Output = Output.table,
 ) -> int:
-    """Runs one case again and writes its files. Returns the exit code: 1 if it violates an invariant."""
+    """Runs one case again, prints the result and writes the case's files.
+
+    With `shrink`, a failing case is shrunk first. Returns the exit code: 1 if the case violates an invariant.
+    """
     outcome = case.run()
     if output is not Output.table:
         result = {"violation": outcome.violation, "hash": outcome.hash, "folder": str(folder)}
@@ -118,7 +124,10 @@ def replay_file(
 
 
 def configure(simulation: SimulationSpec, rule: str | None, settings: Sequence[str]) -> SimulationSpec:
-    """Validates `--break-rule` and applies `--set`; raises CliError."""
+    """Validates `--break-rule`, and returns the simulation with `--set` applied.
+
+    Raises CliError for an invalid rule or setting; only hosted protocols take settings.
+    """
     if not issubclass(simulation.case, HostedCase):
         check_rule(simulation, rule)
         if settings:
@@ -171,7 +180,10 @@ def _explain_failures(console: Console, campaign: Campaign, tally: CampaignTally
 def _explain_failure(
     console: Console, system: str, case: Case, outcome: SimulationOutcome, folder: Path, shrink: bool
 ) -> None:
-    """Prints the violation, shrinks the run and writes its files."""
+    """Prints the violation, shrinks the run if asked, writes its files and prints how to replay it.
+
+    Shrinks and writes nothing if the run cannot be traced.
+    """
     console.print(
         Text.assemble((f"Seed {case.seed} failed: ", "red"), outcome.violation or ""), soft_wrap=True
     )

@@ -30,7 +30,7 @@ OTHER: Final = "Other"
 
 
 def find_chapter(scenario: str) -> str:
-    """Returns the title of the chapter that the scenario of this name belongs to."""
+    """Returns the title of the chapter whose longest pattern matches the scenario's name, or else OTHER."""
     matches: list[tuple[int, str]] = []
     for chapter, patterns in CHAPTERS.items():
         matches += [(len(pattern), chapter) for pattern in patterns.split() if fnmatchcase(scenario, pattern)]

@@ -40,7 +40,10 @@ def complete_faults(incomplete: str) -> list[str]:
 
 
 def complete_kinds(incomplete: str) -> list[str]:
-    """Completes resource kinds. In a list such as `raft,pods`, it completes the last one."""
+    """Returns the built-in kinds and the lab's kinds that begin with the typed text.
+
+    In a list such as `raft,pods`, only the last kind is completed.
+    """
     before, comma, last = incomplete.rpartition(",")
     return [
         f"{before}{comma}{name}"

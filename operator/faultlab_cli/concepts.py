@@ -39,7 +39,7 @@ def get_concepts_page_path() -> Path:
 
 
 def read_concepts() -> list[Concept]:
-    """Returns the concepts in the order of the page."""
+    """Returns a Concept for each paragraph or list item of the concepts page with a bold term, in order."""
     parsed_concepts = []
     for section in get_concepts_page_path().read_text(encoding="utf-8").split("\n## ")[1:]:
         title, _, body = section.partition("\n")

@@ -27,7 +27,10 @@ MIB = 1 << 20
 
 
 def list_scenario_images(scenario: Mapping[str, Any]) -> list[str]:
-    """Returns the images of a scenario's systems. Invalid manifests are left for the API server to reject."""
+    """Returns the sorted images of a scenario's systems, except the lab's own `faultlab/` images.
+
+    Invalid manifests are left for the API server to reject.
+    """
     names: list[object] = []
     for manifest in (scenario.get("spec") or {}).get("systems") or ():
         with suppress(ValidationError, LookupError, TypeError, AttributeError):
@@ -61,7 +64,10 @@ def list_library_images(*, with_findings: bool = False) -> list[str]:
 
 @contextmanager
 def open_resolver() -> Iterator["Resolver"]:
-    """Yields a resolver, and turns its errors into CliError."""
+    """Yields an image resolver, and turns its errors into CliError.
+
+    Raises CliError at once on systems other than Linux.
+    """
     if sys.platform != "linux":
         raise CliError("only the embedded world uses these images, and it needs Linux")
     from faultlab_embedded.images.resolver import Resolver  # Cannot be imported on Windows.
@@ -73,7 +79,10 @@ def open_resolver() -> Iterator["Resolver"]:
 
 
 def prefetch(scenario: Mapping[str, Any], console: Console) -> None:
-    """Fetches a scenario's images before it starts, so that downloads do not count against its timeout."""
+    """Fetches or builds a scenario's images, and installs its load's requirements, before it starts.
+
+    Downloads then do not count against the scenario's timeout. Does nothing on systems other than Linux.
+    """
     if sys.platform != "linux":
         return  # Starting the world explains the alternatives.
     for name in list_scenario_images(scenario):
@@ -116,7 +125,10 @@ def _install_requirements(scenario: Mapping[str, Any], console: Console) -> None
 
 
 def build_folder(resolver: "Resolver", name: str, folder: "Folder", console: Console) -> "BuiltImage":
-    """Installs a folder's packages, and warns of each step of its Dockerfile that was skipped."""
+    """Builds a folder's image by installing its packages, and warns of each skipped Dockerfile step.
+
+    Secrets among the build arguments are masked. Raises CliError if the build fails.
+    """
     from faultlab_embedded.images.folders.builder import build
 
     masker = build_masker(folder.build_args)
@@ -146,7 +158,7 @@ def warn_of_substitution(substitution: str, console: Console) -> None:
 
 @contextmanager
 def show_progress_bar(name: str, console: Console) -> Iterator[Progress]:
-    """Shows a bar on a terminal, and a line for each step elsewhere."""
+    """Yields a progress callback that draws a bar on a terminal, and prints each step once elsewhere."""
     from rich import progress as bars
 
     bar = bars.Progress(

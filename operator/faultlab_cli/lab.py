@@ -34,7 +34,10 @@ def get_home() -> Path:
 
 
 def read_ip_families() -> list[str]:
-    """Returns the pods' address families: FAULTLAB_IP_FAMILIES, as `IPv6` or `IPv4,IPv6`, else IPv4."""
+    """Returns the pods' address families: FAULTLAB_IP_FAMILIES, as `IPv6` or `IPv4,IPv6`, else IPv4.
+
+    Raises CliError for an unknown or repeated family.
+    """
     setting = os.environ.get("FAULTLAB_IP_FAMILIES") or "IPv4"
     known = {"ipv4": "IPv4", "ipv6": "IPv6"}
     names = [family.strip().lower() for family in setting.split(",")]
@@ -101,7 +104,10 @@ def keep_running() -> Iterator[world.WorldInfo]:
 
 
 def _start_and_register(stack: ExitStack) -> world.WorldInfo:
-    """Starts the world and registers as its user. Retries if the world that was found was about to end."""
+    """Starts the world if needed, and registers as its user until `stack` is closed.
+
+    Retries if the world that was found was about to end, and raises CliError if the world keeps exiting.
+    """
     for _ in range(_MAX_START_ATTEMPTS):
         start(persist=False)
         try:
@@ -124,7 +130,7 @@ def has_state() -> bool:
 
 
 def stop(*, purge: bool) -> bool:
-    """Stops the world, and returns whether one was running."""
+    """Stops the world, and returns whether one was running. With `purge`, also deletes its state."""
     try:
         return world.down(get_home(), purge=purge)
     except world.WorldError as error:

@@ -35,7 +35,7 @@ _INHERITED_VARIABLES = ("FAULTLAB_KEEP_BYTES",)
 
 
 def build_initial_objects() -> list[Document]:
-    """Returns the objects to apply at the world's start, in order."""
+    """Returns the namespaces, service accounts and volume claim to apply at the world's start, in order."""
     from faultlab.contract.labels import CHAOS
 
     return [

@@ -67,8 +67,9 @@ def _load_command(name: str, target: str) -> Any:
 
 
 def build_group_class(sections: Sections) -> type[TyperGroup]:
-    """Returns a typer group class with these commands, which also handles a closed output pipe for all of
-    them.
+    """Returns a typer group class that imports these commands on first use and lists them by section.
+
+    The group also handles a closed output pipe for all of them.
     """
 
     class Lazy(TyperGroup):
@@ -91,7 +92,7 @@ def build_group_class(sections: Sections) -> type[TyperGroup]:
                     )
 
         def invoke(self, ctx: Any) -> Any:
-            """Runs the selected command."""
+            """Runs the selected command, and turns a closed output pipe into OutputClosed."""
             with detect_broken_pipe():
                 return super().invoke(ctx)
 

@@ -98,7 +98,11 @@ def _terminate(signum: int, _frame: object) -> None:
 
 
 def main() -> None:
-    """Runs the command line. Every expected error becomes one line on standard error and an exit code."""
+    """Runs the command line.
+
+    Every expected error becomes one line on standard error and an exit code. An unexpected error prints a
+    traceback and exits with 2.
+    """
     # Block optional imports of httpx, which take half of a small command's time: its own command line, with
     # rich and pygments, and HTTP/2, which nothing here uses.
     for module in ("httpx._main", "h2"):

@@ -87,7 +87,10 @@ def read_file(file: Path | None) -> list[Manifest]:
 
 
 def attach_lines(documents: list[Any], text: str, source: str) -> list[Manifest]:
-    """Pairs the documents that were parsed from a text with their syntax trees."""
+    """Pairs the documents that were parsed from a text with their syntax trees, which have line numbers.
+
+    If the counts of documents and trees differ, no document gets a tree.
+    """
     nodes = parsing.compose(text)
     if len(nodes) != len(documents):
         return [Manifest(document, source) for document in documents]
@@ -95,7 +98,10 @@ def attach_lines(documents: list[Any], text: str, source: str) -> list[Manifest]
 
 
 def _read(file: Path | None) -> tuple[str, list[Any]]:
-    """Returns the text of a file (None: standard input) and its documents. Raises CliError."""
+    """Returns the text of a file (None: standard input) and its documents.
+
+    Raises CliError if the file cannot be read or parsed, or is a Compose file.
+    """
     source = str(file or "standard input")
     try:
         text = parsing.read_text(file) if file else parsing.decode(sys.stdin.buffer, source)

@@ -72,7 +72,10 @@ class StoreConnection:
         """The connected member."""
 
     def open(self) -> None:
-        """Connects to a running member. Raises CliError if none can be reached."""
+        """Closes the connection, connects to the first running member that answers, and sets `member`.
+
+        Raises CliError if none can be reached, or if a member speaks another protocol.
+        """
         self.close()
         problem = f"no member of {self._name} is running"
         for pod in self._pod_finder.find_pods(self._member):
@@ -150,7 +153,11 @@ class StoreConnection:
         self._failure = reason
 
     def _exchange(self, words: Sequence[bytes]) -> Any:
-        """Sends one command and returns the raw reply. Raises NoReply."""
+        """Sends one command and returns the raw reply.
+
+        Raises NoReply if there is no connection, it breaks or the reply is late, and InvalidReply for another
+        protocol.
+        """
         if self._socket is None:
             raise NoReply("not connected")
         deadline = time.monotonic() + REPLY_TIMEOUT_S
@@ -172,7 +179,7 @@ class StoreConnection:
 
 
 def _list_map_entries(reply: Any) -> list[tuple[Any, Any]]:
-    """Returns the entries of a map reply, which RESP2 sends as a flat list."""
+    """Returns the pairs of a map reply, which RESP2 sends as a flat list; none for other replies."""
     if isinstance(reply, dict):
         return list(reply.items())
     return list(zip(reply[::2], reply[1::2], strict=False)) if isinstance(reply, list) else []
@@ -252,7 +259,10 @@ def _read_lines_interactively(store: StoreConnection) -> Iterator[str]:
 
 
 def _reopen(store: StoreConnection, console: Console, *, terminal: bool) -> None:
-    """Reconnects to a running member; raises CliError if there is none."""
+    """Reconnects to a running member, and says so on a terminal if the member has changed.
+
+    Raises CliError if there is none.
+    """
     before = store.member
     store.open()
     if terminal and store.member != before:
@@ -260,7 +270,11 @@ def _reopen(store: StoreConnection, console: Console, *, terminal: bool) -> None
 
 
 def _run_command(store: StoreConnection, words: Sequence[bytes], console: Console, *, terminal: bool) -> int:
-    """Runs one command and prints its reply. Returns 1 if it failed, otherwise 0."""
+    """Runs one command, after reconnecting if needed, and prints its reply; `help` is answered locally.
+
+    Returns 1 for an error reply or no reply, otherwise 0. If the command cannot be sent, returns 1 on a
+    terminal and raises CliError elsewhere.
+    """
     if words[0].lower() in (b"help", b"?"):
         console.print(_format_help(store), soft_wrap=True, highlight=False, markup=False)
         return 0
@@ -319,7 +333,10 @@ def format_reply(reply: Any, indent: str = "") -> list[str]:
 
 
 def format_raw_reply(reply: Any) -> Iterator[str]:
-    """Yields the lines of a reply without decoration, for another program."""
+    """Yields the lines of a reply without decoration, for another program.
+
+    Lists are flattened, and None becomes an empty line.
+    """
     if isinstance(reply, list):
         for element in reply:
             yield from format_raw_reply(element)

@@ -71,7 +71,10 @@ class StorePodFinder:
         return CliError(f"{member} is not a running member of {self._name}; running: {running_names}")
 
     def _make_other_port_error(self, pod: Document) -> CliError:
-        """Returns the error for a member that does not listen on the lab's client port."""
+        """Returns the error for a member that does not listen on the lab's client port.
+
+        The message says how to forward the member's own client port, or that it serves no clients.
+        """
         name = pod["metadata"]["name"]
         for container in pod["spec"]["containers"]:
             for port in container.get("ports") or ():
@@ -95,7 +98,10 @@ class StorePodFinder:
         )
 
     def _make_external_system_error(self, member: str | None) -> CliError:
-        """Returns the error for a name that is one of the user's own systems, or no system at all."""
+        """Returns the error for a name that is one of the user's own systems, or no system at all.
+
+        For an own system, the message says how to forward its port, or that `member` does not exist.
+        """
         from faultlab_operator.systems import SYSTEMS
 
         for kind, system in SYSTEMS.items():

@@ -109,7 +109,10 @@ def _read_reports(directory: Path, groups: int) -> "list[WalReport]":
 
 
 def _to_plain_data(value: Any) -> Any:
-    """Converts structs and named tuples to dicts. Those that members exchange would encode as bare arrays."""
+    """Converts structs and named tuples, also nested ones, to dicts with camelCase keys.
+
+    Those that members exchange would otherwise encode as bare arrays.
+    """
     import msgspec
 
     if isinstance(value, msgspec.Struct):

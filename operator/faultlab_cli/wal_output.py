@@ -19,7 +19,7 @@ def format_verdict(report: WalReport) -> Text:
 
 
 def print_report(console: Console, report: WalReport) -> None:
-    """Prints everything that `faultlab wal inspect` shows for one id."""
+    """Prints one id's verdict, facts, snapshots, segments and last groups for `faultlab wal inspect`."""
     console.print(format_verdict(report), soft_wrap=True)
     facts = Table.grid(padding=(0, 2))
     for name, value in _list_facts(report):

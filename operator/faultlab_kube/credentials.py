@@ -41,7 +41,7 @@ class Credential:
 
     @property
     def headers(self) -> dict[str, str]:
-        """The headers of an ordinary request."""
+        """An ordinary request's `Authorization`, if any, and `Connection: close` with a certificate."""
         headers = {"Authorization": self.header} if self.header else {}
         if self.certificate:
             # A connection keeps the certificate of its handshake, and the server checks that at each request.
@@ -130,7 +130,11 @@ def _read_token_file(file: Path) -> str:
 
 
 def _from_plugin(config: Document, cluster: Document, context: ssl.SSLContext | None) -> Credential:
-    """Runs a credential plugin, and returns its credential. A client certificate is loaded into `context`."""
+    """Runs a credential plugin, and returns its credential.
+
+    A client certificate is loaded into `context`. Raises CredentialsError if the plugin fails, or returns
+    neither a token nor a certificate.
+    """
     command, output = config["command"], run_plugin(config, cluster)
     try:
         status = json.loads(output)["status"]
@@ -146,7 +150,11 @@ def _from_plugin(config: Document, cluster: Document, context: ssl.SSLContext | 
 
 
 def _parse_expiration(command: str, timestamp: object) -> float:
-    """Returns Unix time. No timestamp means never, and so does Go's zero time, which is in the year 1."""
+    """Returns a plugin's expirationTimestamp as Unix time, or infinity for never.
+
+    No timestamp means never, and so does Go's zero time, which is in the year 1. Raises CredentialsError for
+    a malformed timestamp.
+    """
     if timestamp is None:
         return math.inf
     with suppress(ValueError):

@@ -117,7 +117,11 @@ def _index_by_name(document: Document, kind: str) -> dict[str, Document]:
 
 
 def _read_and_merge(file: Path | None, environ: Mapping[str, str]) -> tuple[str, Document]:
-    """Returns a description of the configuration's source, and the merged files."""
+    """Merges the kubeconfigs in effect: `file`, else those of KUBECONFIG, else the default file.
+
+    Returns their names as one text, and the merged document, in which the first file wins. Raises
+    KubeconfigError if none exists.
+    """
     listed = [Path(name) for name in environ.get("KUBECONFIG", "").split(os.pathsep) if name]
     files = [file] if file else listed or [DEFAULT_FILE.expanduser()]
     existing = [path for path in files if path.expanduser().is_file()]

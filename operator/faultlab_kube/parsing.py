@@ -58,7 +58,10 @@ def read_text(path: Path) -> str:
 
 
 def decode(stream: BinaryIO, source: str) -> str:
-    """Returns the text of a stream in UTF-8 or, as PowerShell writes it, UTF-16."""
+    """Returns the text of a stream in UTF-8 or, as PowerShell writes it, UTF-16.
+
+    Raises InputError if the stream is too large or in another encoding.
+    """
     content = stream.read(MAX_BYTES + 1)
     if len(content) > MAX_BYTES:
         raise InputError(f"{source}: {_TOO_LARGE}; split it into several files")
@@ -96,7 +99,10 @@ def compose(text: str) -> list[yaml.Node]:
 
 
 def parse_value(text: str, source: str) -> Any:
-    """Returns the only document of a text, or None if the text is empty."""
+    """Parses a text with one YAML document, and returns its value, or None if the text is empty.
+
+    Raises InputError if the text is invalid or has several documents.
+    """
     documents = parse(text, source)
     if len(documents) > 1:
         raise InputError(f"{source}: expected one YAML document, found {len(documents)}")

@@ -107,7 +107,10 @@ class Cluster:
     def delete(
         self, name: str, *, wait: bool = True, timeout_s: float = TIMEOUT_S, namespace: str | None = None
     ) -> None:
-        """Deletes an object and waits until its finalizers have run. Its children are deleted afterwards."""
+        """Deletes an object and, with `wait`, waits until its finalizers have run.
+
+        Its children are deleted afterwards. Raises FaultlabError if the object does not exist.
+        """
         path = self._build_path(name, namespace)
         uid = self._kube.get(path)["metadata"]["uid"]
         self._kube.delete(path)
@@ -163,9 +166,9 @@ class Cluster:
 
     @contextmanager
     def port_forward(self, pod: str, port: int, *, namespace: str | None = None) -> Iterator[int]:
-        """Yields a port on 127.0.0.1 that leads to the pod's.
+        """Yields a port on 127.0.0.1 that leads to the pod's port during the block.
 
-        Pod addresses must not be dialled from outside.
+        Pod addresses must not be dialled from outside. Raises FaultlabError if there is no such pod.
         """
         from faultlab_cli.cluster.remote import Forwarder, build_api_server  # Imports aiohttp, which is slow.
         from faultlab_kube.remote.client import PodName

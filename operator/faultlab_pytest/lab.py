@@ -156,13 +156,16 @@ class Lab:
         return self._resources.enter_context(closing(Cluster(kube, self._test_folder)))
 
     def _locate_pattern(self, pattern: str) -> Path | None:
-        """Resolves a path that may have wildcards, like `locate`."""
+        """Returns the pattern below the test's folder if it matches there, else what `locate` finds."""
         if any(glob.iglob(pattern, root_dir=self._test_folder, recursive=True)):
             return self._test_folder / pattern
         return locate(pattern, self._test_folder)
 
     def _lock_cluster(self) -> None:
-        """Waits until no other xdist worker uses the cluster, as one test's faults would disturb another."""
+        """Waits for the lock that xdist workers share, and holds it until the lab is closed.
+
+        One test's faults would otherwise disturb another test in the cluster. Does nothing on Windows.
+        """
         if self._has_cluster_lock or sys.platform == "win32":
             return
         import fcntl
@@ -195,7 +198,11 @@ class Lab:
         return local_file if local_file.is_file() else SCENARIOS.resolve_file(Path(scenario))
 
     def _prepare_file(self, scenario: str | Path | Mapping[str, Any], only: str | None) -> Path:
-        """Returns a file with only the scenario to run, and writes one if necessary."""
+        """Returns a file with only the scenario to run, and writes one if necessary.
+
+        Raises FaultlabError if the file has several Scenarios and `only` is missing, or if `only` names none
+        of them.
+        """
         if isinstance(scenario, Mapping):
             document = dict(scenario)
         else:

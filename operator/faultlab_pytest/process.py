@@ -68,7 +68,7 @@ class Process:
         return not self._ended_on_purpose and bool(self.exit_code)
 
     def wait(self, timeout_s: float | None = None) -> int | None:
-        """Returns the exit code, or None if the program still runs after `timeout_s`."""
+        """Waits for the program's exit code, and returns None if it still runs after `timeout_s`."""
         try:
             return self._lifeline.wait(timeout_s)
         except subprocess.TimeoutExpired:

@@ -55,7 +55,11 @@ def rewrite_expectations(
 
 
 def _forbid(expect: list[Document], anomaly: str) -> None:
-    """Changes `expect` so that a run with this anomaly fails."""
+    """Changes `expect` so that a run with this anomaly fails.
+
+    Marks the anomaly's entries as forbidden, or adds such an entry unless a check already rules the anomaly
+    out.
+    """
     entries = _find_entries(expect, "anomaly", anomaly)
     for entry in entries:
         entry["forbidden"] = True

@@ -91,7 +91,10 @@ def compare_variants(
     output: Output,
     simulated: bool,
 ) -> int:
-    """Prints the table, writes the report, prints the worst verdict, and returns the worst exit code."""
+    """Prints the table, writes the report, prints the worst verdict, and returns the worst exit code.
+
+    `results` maps a variant's index to its exit code, or to the error that left it without a verdict.
+    """
     judged, failures, codes = [], [], []
     for index, result in results.items():
         variant = variants[index]

@@ -115,7 +115,10 @@ def build_alternatives(scenario: Document, request: RunRequest) -> list[Variant]
 
 
 def _build_alternative(scenario: Document, alternative: Document, request: RunRequest) -> Document:
-    """Returns an alternative's manifest: another scenario that it names, or this one with its settings."""
+    """Returns an alternative's manifest: another scenario that it names, or this one with its settings.
+
+    The expectations are rewritten to those of the alternative.
+    """
     from faultlab_operator.judge.summary.remedies import merge_settings
 
     if alternative.get("scenario"):
@@ -149,7 +152,11 @@ def _match_alternative(scenario: Document, settings: Sequence[str]) -> Document 
 
 
 def _find_other_scenario(name: str, request: RunRequest) -> RunRequest:
-    """Finds the scenario that an alternative names: in the same file, beside it, or in the library."""
+    """Returns a request for the scenario that an alternative names.
+
+    Looks in the same file, beside it, and then in the library. Of `request`, the options carry over, but not
+    the settings.
+    """
     file = SCENARIOS.resolve_file(request.file_or_name)
     # A pipe is empty by now.
     if file.is_file() and any(scenario["metadata"]["name"] == name for scenario in load_series(file, None)):

@@ -56,7 +56,10 @@ def add_field_hints(message: str) -> str:
 
 
 def _shorten_unsupported(match: re.Match[str]) -> str:
-    """Replaces a long list of supported values with the closest one."""
+    """Replaces the list of supported values in an error with the closest value.
+
+    If none is close, a short list stays, and a long list becomes a pointer to `faultlab explain`.
+    """
     choices = re.findall(r'"([^"]*)"', match[2])
     if suggestion := find_closest(match[1].strip('"'), choices):
         return f"Unsupported value: {match[1]}: did you mean {suggestion}?"

@@ -126,14 +126,20 @@ class Kube:
             return self._raise_for_status(self._send(request))
 
     def get(self, path: str, **options: Any) -> Any:
-        """Sends a GET request and returns the decoded JSON body."""
+        """Sends a GET request and returns the decoded JSON body.
+
+        Raises CliError if the request fails or the body is not JSON.
+        """
         try:
             return self.request("GET", path, **options).json()
         except ValueError as error:
             raise CliError(f"{self.origin} did not answer {path} with JSON: is it an API server?") from error
 
     def list_objects(self, path: str, **options: Any) -> list[Document]:
-        """Returns the objects of the list at the path."""
+        """Fetches the list at the path and returns its items.
+
+        Raises CliError if the response is not a list.
+        """
         body = self.get(path, **options)
         if not isinstance(body, dict) or "items" not in body:
             raise CliError(f"{self.origin} did not answer {path} with a list: is it an API server?")
@@ -150,7 +156,11 @@ class Kube:
         return found
 
     def apply(self, document: Document, namespace: str | None = None) -> tuple[Document, str]:
-        """Applies a manifest server-side. Returns the object, and `created`, `configured` or `unchanged`."""
+        """Applies a manifest server-side, overriding conflicts.
+
+        Returns the object, and `created`, `configured` or `unchanged`. `namespace` counts only if the
+        manifest names none.
+        """
         resource = self.find_manifest_resource(document)
         metadata = document["metadata"]
         path = resource.build_path(
@@ -256,7 +266,10 @@ class Kube:
         return of_category or [self.find_resource(name)]
 
     def find_manifest_resource(self, document: Document) -> Resource:
-        """Returns the resource that a manifest belongs to. Raises CliError for an unknown kind."""
+        """Returns the resource that a manifest belongs to.
+
+        Raises CliError for an unknown kind, or if the manifest lacks apiVersion, kind or a name.
+        """
         api_version, kind = document.get("apiVersion"), document.get("kind")
         metadata = document.get("metadata")
         if not api_version or not kind or not isinstance(metadata, dict) or not metadata.get("name"):

@@ -252,7 +252,10 @@ class OperatorPod:
             ) from error
 
     def _observe(self) -> _Observation:
-        """Lists the operator's pods, and returns a ready one or else what is wrong with them."""
+        """Lists the operator's pods, and returns a ready pod with the namespaces that it serves.
+
+        If none is ready, the result says what is wrong, what to do, and whether the problem is permanent.
+        """
         pods = self._list_pods(f"/api/v1/namespaces/{self.lab_namespace}/pods")
         live_pods = [pod for pod in pods if "deletionTimestamp" not in pod["metadata"]]
         for pod in live_pods:

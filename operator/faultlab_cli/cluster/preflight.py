@@ -14,9 +14,9 @@ SCENARIO_KINDS = "/apis/faultlab.dev/v1alpha1"
 
 
 def prepare(kube: Kube, operator: OperatorPod, namespace: str, notify: Callable[[str], None]) -> None:
-    """Checks the CRDs, the operator and the namespace, and creates the namespace if needed.
+    """Checks that the CRDs are installed, waits for the operator, and creates the namespace if needed.
 
-    Raises CliError.
+    Raises CliError if a step fails, or if the operator does not serve the namespace.
     """
     try:
         kube.get(SCENARIO_KINDS)

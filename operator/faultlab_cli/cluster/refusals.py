@@ -18,7 +18,10 @@ FORBIDDEN = re.compile(
 
 
 def explain_unreachable(url: str, origin: str, error: httpx.TransportError) -> str:
-    """Explains why the API server of `origin` (a context, or the embedded world) did not respond."""
+    """Explains why the API server of `origin` (a context, or the embedded world) did not respond.
+
+    Gives specific advice for a certificate that is untrusted or has another name.
+    """
     cause = str(error) or type(error).__name__
     if "certificate is not valid for" in cause:
         return (

@@ -19,7 +19,11 @@ from faultlab_kube.remote.client import ApiServer, PodName, RemoteError, listen
 
 
 def build_api_server(kube: Kube) -> ApiServer:
-    """Returns the address and credentials of the client's cluster, for exec and port-forward connections."""
+    """Returns the address and credentials of the client's cluster, for exec and port-forward connections.
+
+    Obtains the credentials at once, so a plugin may prompt. Raises CliError if there is no kubeconfig or the
+    credentials cannot be used.
+    """
     kube_context = kube.kube_context
     if kube_context is None:
         raise CliError(f"{kube.origin} has no kubeconfig to open connections with")

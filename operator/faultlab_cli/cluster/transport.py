@@ -71,7 +71,10 @@ def create_http_client(kube_context: KubeContext) -> httpx.Client:
 
 
 def create_tls_context(kube_context: KubeContext) -> ssl.SSLContext:
-    """Configures TLS with the trusted CAs and the client certificate. Raises CliError."""
+    """Returns a TLS context with the kubeconfig's trusted CAs and client certificate.
+
+    Raises CliError if they cannot be loaded.
+    """
 
     def create_default_context() -> ssl.SSLContext:
         return httpx.create_ssl_context(trust_env=_trusts_environment(kube_context))

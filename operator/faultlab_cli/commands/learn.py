@@ -118,7 +118,11 @@ def _is_topic(name: str) -> bool:
 
 
 def _search(topic: str, *, has_options: bool) -> None:
-    """Lists the lessons and exercises on a topic. Raises CliError or CourseError if there are none."""
+    """Prints the lessons and exercises on a topic.
+
+    Raises CliError if the topic is an exercise's name, and CourseError if no lesson matches or `has_options`
+    is set.
+    """
     from faultlab.course import catalogue, exercises
     from faultlab_cli.learn import listing, progress, search
 

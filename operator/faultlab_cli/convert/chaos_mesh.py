@@ -66,7 +66,10 @@ class Converter:
         self._generated_name_counts: Counter[tuple[str, str]] = Counter()
 
     def convert(self, document: Document) -> Conversion:
-        """Converts one manifest. Raises NoEquivalent, or CliError for an invalid manifest."""
+        """Converts a Workflow into a Scenario, or an experiment into faults, with notes on what differs.
+
+        Raises NoEquivalent if the lab cannot express the manifest, or CliError if it is invalid.
+        """
         if document.get("apiVersion") != manifests.API_VERSION:
             raise NoEquivalent(f"its apiVersion is not {manifests.API_VERSION}")
         draft, document = Draft(), manifests.normalize(document)
@@ -84,7 +87,11 @@ class Converter:
         return conversion._replace(notes=list(dict.fromkeys(conversion.notes)))
 
     def _convert_metadata(self, document: Document, draft: Draft) -> Document:
-        """Returns the manifest's metadata with a name, because `apply` does not accept a generateName."""
+        """Returns the manifest's metadata with a name, because `apply` does not accept a generateName.
+
+        A generateName becomes the name, numbered if it repeats, with a note. Raises CliError if the manifest
+        has neither.
+        """
         check_fields(document, {"metadata": {"generateName": str}}, f"invalid {document['kind']}")
         metadata = dict(document.get("metadata", {}))
         check_rendered([metadata.get(key) for key in ("name", "generateName", "namespace", "labels")])

@@ -33,7 +33,11 @@ _DATES_COMPARED: Final = 367
 
 
 def translate(schedule: str) -> str:
-    """Returns the lab's schedule for the same times. Raises NoEquivalent, or CliError for a bad duration."""
+    """Returns the lab's schedule for the same times as a Chaos Mesh schedule.
+
+    Raises NoEquivalent for times outside UTC or a schedule that the lab would refuse, and CliError for a bad
+    duration.
+    """
     zone = _ZONE.match(schedule)
     if zone is not None:
         schedule = schedule[zone.end() :].strip()

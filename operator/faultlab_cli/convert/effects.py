@@ -57,7 +57,11 @@ def _convert_network(spec: Spec, draft: Draft) -> Effects:
 
 
 def _convert_packet_effects(spec: Spec, draft: Draft) -> Document:
-    """Returns the NetworkFault's fields for loss, duplication, corruption, delay and rate."""
+    """Returns the NetworkFault's fields for loss, duplication, corruption, delay and rate.
+
+    Records converted paths and notes in `draft`. Raises NoEquivalent if `reorder: 100` cancels the delay and
+    no effect is left.
+    """
     claim = spec.link_claim()
     effects: Document = {}
     for name, chance in (("loss", claim.loss), ("duplicate", claim.duplicate), ("corrupt", claim.corrupt)):
@@ -183,7 +187,10 @@ def _convert_memory(size: str, draft: Draft) -> Document:
 
 
 def _repeat_per_container(effects: Effects, spec: Spec, draft: Draft) -> Effects:
-    """Returns a copy of the effects for each of `containerNames`, because a fault acts in one container."""
+    """Returns a copy of the effects for each of `containerNames`, because a fault acts in one container.
+
+    Without names, the effects are unchanged. Adds a note if Chaos Mesh would hit other containers.
+    """
     draft.converted_paths |= {"containerNames", "containerName"}
     names = dict.fromkeys(spec.containers)
     if spec.hits_all_containers:

@@ -36,7 +36,10 @@ class ConvertedExperiment:
 
     @property
     def duration_ms(self) -> int | None:
-        """How long each fault lasts; None if the experiment lasts until it is deleted."""
+        """How long each fault lasts; None if the experiment lasts until it is deleted.
+
+        A kill has a fixed duration.
+        """
         spec = self.experiment.spec
         if self.experiment.kills:
             return _SUCCESSORS_READY_MS if spec.action == "pod-kill" else KILL_DURATION_MS
@@ -44,7 +47,11 @@ class ConvertedExperiment:
 
 
 def convert_experiment(document: Document, system: Document | None, draft: Draft) -> ConvertedExperiment:
-    """Converts a normalized experiment or Schedule. Raises NoEquivalent, or CliError if it is invalid."""
+    """Converts a normalized experiment or Schedule into the specs of faults and a translated schedule.
+
+    Records the target and notes in `draft`. Raises NoEquivalent if the lab cannot express the experiment, or
+    CliError if it is invalid.
+    """
     schedule = None
     if document.get("kind") == "Schedule":
         document, schedule = unwrap_schedule(document, draft)
@@ -100,7 +107,11 @@ def check_rendered(fields: object) -> None:
 
 
 def unwrap_schedule(document: Document, draft: Draft) -> tuple[Document, Schedule]:
-    """Returns the experiment or Workflow inside a Schedule, and its schedule, which is not yet translated."""
+    """Returns the experiment or Workflow inside a Schedule, and its schedule, which is not yet translated.
+
+    Notes the dropped fields in `draft`. Raises CliError for an invalid Schedule, and NoEquivalent for a kind
+    that the lab lacks.
+    """
     check_fields(document, {"spec": {"schedule": str, "type": str}}, "invalid Schedule")
     spec = dict(document.get("spec", {}))
     if not spec.get("schedule") or not spec.get("type"):

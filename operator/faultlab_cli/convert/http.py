@@ -55,7 +55,10 @@ def _suggest_effect(name: str, source: Document) -> str | None:
 
 
 def convert_http_fault(spec: HttpSpec, draft: Draft) -> Document:
-    """Returns the HttpFault's own fields, and records the converted paths in `draft`."""
+    """Returns the HttpFault's own fields, and records the converted paths and notes in `draft`.
+
+    Raises NoEquivalent for TLS, for an experiment without an effect, and for a condition that the lab lacks.
+    """
     draft.converted_paths |= {"target", "port", "percent"}
     if spec.tls:
         raise NoEquivalent("tls: the lab does not decrypt connections, so it can only delay or cut them")
@@ -77,9 +80,10 @@ def convert_http_fault(spec: HttpSpec, draft: Draft) -> Document:
 
 
 def _convert_conditions(spec: HttpSpec, draft: Draft) -> Document:
-    """Returns the fault's `match`.
+    """Returns the fault's `match`: method, path and headers.
 
-    A condition is never dropped, because the fault would hit more requests.
+    Raises NoEquivalent for a condition that the lab cannot express, because without it the fault would hit
+    more requests.
     """
     draft.converted_paths |= {"method", "path", "request_headers", "code", "response_headers"}
     if spec.selects_responses:

@@ -17,7 +17,10 @@ def check_supported(selector: Document) -> None:
 
 
 def convert_target(experiment: Experiment, system: Document | None, draft: Draft) -> None:
-    """Sets the draft's selector, namespace, side and mode. If `system` is None, labels must select one."""
+    """Sets the draft's selector, namespace, side and mode.
+
+    If `system` is None, the experiment's labels must select a system, or NoEquivalent is raised.
+    """
     spec, own_namespace = experiment.spec, experiment.metadata.namespace
     on_links = experiment.kind == "NetworkChaos"
     far = spec.target.selector if on_links and spec.target else None
@@ -47,16 +50,19 @@ def convert_target(experiment: Experiment, system: Document | None, draft: Draft
 
 
 def convert_far_side(target: Selection, rounds_up: bool, draft: Draft) -> Document:
-    """Converts the `target` of a NetworkChaos."""
+    """Converts the `target` of a NetworkChaos into the members and the mode of the link's far end.
+
+    A target without pods or labels means any member.
+    """
     return (_convert_side(target.selector) or {"role": "any"}) | _convert_mode(target, rounds_up, draft)
 
 
 def _find_shared_namespaces(
     near: Selector, far: Selector | None, own_namespace: str, draft: Draft
 ) -> list[str]:
-    """Returns the namespaces in which both ends select pods.
+    """Returns the namespaces in which both ends select pods, and notes those that are left out.
 
-    An empty name is wherever the manifest is applied.
+    An empty name is wherever the manifest is applied. Raises NoEquivalent if the ends share no namespace.
     """
     near_namespaces, far_namespaces = (
         _list_selected_namespaces(near, own_namespace),
@@ -86,7 +92,11 @@ def _list_selected_namespaces(selector: Selector, own_namespace: str) -> list[st
 
 
 def _choose_namespace(namespaces: list[str], own_namespace: str, draft: Draft) -> str:
-    """Chooses the fault's namespace, because a fault must be in the namespace of the system it names."""
+    """Chooses the fault's namespace, because a fault must be in the namespace of the system it names.
+
+    Returns `own_namespace` if it is among `namespaces`, or else their only entry; raises NoEquivalent if
+    there are several.
+    """
     if own_namespace in namespaces:
         if len(namespaces) > 1:
             note = f"a system is in one namespace, so only the pods in {own_namespace} are affected"
@@ -102,7 +112,10 @@ def _choose_namespace(namespaces: list[str], own_namespace: str, draft: Draft) -
 
 
 def _convert_side(selector: Selector) -> Document | None:
-    """Returns the members that the selector picks, by name or by labels. None means all members."""
+    """Returns the members that the selector picks, by name or by labels.
+
+    None means all members. Raises NoEquivalent if the selector lists pods of several namespaces.
+    """
     if len(selector.pods) > 1:
         raise NoEquivalent("a fault acts on one system: list the pods of one namespace")
     if selector.pods:
@@ -127,7 +140,11 @@ def _convert_mode(selection: Selection, rounds_up: bool, draft: Draft) -> Docume
 
 
 def _get_required_labels(selector: Selector) -> dict[str, str]:
-    """Returns the labels that the selector requires. As in Chaos Mesh, `pods` overrides all labels."""
+    """Returns the labels that the selector requires.
+
+    As in Chaos Mesh, `pods` overrides all labels. Raises NoEquivalent for expressions that contradict each
+    other or do not reduce to one value per label.
+    """
     if selector.pods:
         return {}
     labels = dict(selector.label_selectors)

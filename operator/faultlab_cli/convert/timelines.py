@@ -92,7 +92,11 @@ class Timeline:
         self.notes = list(self._notes)
 
     def _add_step(self, name: str, start_ms: float, limit_ms: float, parents: tuple[str, ...]) -> float:
-        """Adds a step that must end by `limit_ms`, and returns when it ends."""
+        """Adds a step that must end by `limit_ms`, with its children, and returns when it ends.
+
+        A step that cannot be converted is left out with a note. Raises NoEquivalent for a cycle or too many
+        steps, and CliError for an invalid step.
+        """
         if name in parents:
             cycle = " → ".join((*parents[parents.index(name) :], name))
             raise NoEquivalent(f"its steps form a cycle ({cycle}), and a timeline has an end")
@@ -132,7 +136,11 @@ class Timeline:
             raise CliError(f"step {name}: {error}") from error
 
     def _leave_out(self, step: Template, start_ms: float, end_ms: float) -> float:
-        """Notes that a Task or a StatusCheck is not converted, and returns when the next step may begin."""
+        """Marks the timeline as incomplete, and notes that a Task or a StatusCheck is not converted.
+
+        Returns when the next step may begin: `end_ms` after a continuous check with a deadline, otherwise
+        `start_ms`.
+        """
         self.complete = False
         if step.template_type == "Task":
             reason = "a Scenario runs no Task"
@@ -148,7 +156,11 @@ class Timeline:
         return end_ms if waits else start_ms
 
     def _add_experiment(self, step: Template, start_ms: float, end_ms: float) -> float:
-        """Adds the faults of an experiment step, and returns when the step ends."""
+        """Adds the faults and notes of an experiment step, and returns when the step ends.
+
+        Raises NoEquivalent if the step cannot be converted, or is in another namespace than the earlier
+        steps.
+        """
         converted = self._convert(step)
         own_notes = converted.draft.notes
         # A fresh list collects the notes that depend on when this use of the step occurs.
@@ -169,7 +181,10 @@ class Timeline:
         return end_ms
 
     def _convert(self, step: Template) -> ConvertedExperiment:
-        """Converts each step only once, because it may be large and be used a thousand times."""
+        """Returns the step's converted experiment, or raises NoEquivalent.
+
+        Either result is cached, because a step may be large and be used a thousand times.
+        """
         if step.name not in self._converted:
             try:
                 if step.template_type != "Schedule":
@@ -184,9 +199,9 @@ class Timeline:
         return converted
 
     def _admit(self, entries: list[TimelineEntry], selector: Document) -> None:
-        """Validates a step's faults.
+        """Raises NoEquivalent if the lab would refuse one of a step's faults.
 
-        Validation is slow, so the accepted and the refused faults are limited.
+        Validation is slow, so more than MAX_FAULTS accepted or refused faults raise _TooLarge.
         """
         if len(self.entries) + len(entries) > MAX_FAULTS:
             raise _TooLarge(
@@ -205,7 +220,10 @@ class Timeline:
             raise
 
     def _keep_apart(self) -> None:
-        """Shortens each exclusive fault that would end just before the next of its kind begins."""
+        """Shortens each exclusive fault that would end just before the next of its kind begins.
+
+        The fault ends a second early, and gets a note.
+        """
         for entry in self.entries:
             for later in self.entries:
                 follows = later.kind == entry.kind and 0 <= later.at_ms - entry.end_ms < _MIN_GAP_MS
@@ -235,7 +253,10 @@ class Timeline:
 
 
 def _end_without_deadline(converted: ConvertedExperiment, start_ms: float, limit_ms: float) -> float:
-    """Returns when an experiment that has no deadline ends, which is at `limit_ms` at the latest."""
+    """Returns when an experiment without a deadline ends: after its duration, and by `limit_ms`.
+
+    A scheduled or endless experiment lasts until `limit_ms`, or without a limit for MAX_DURATION_MS.
+    """
     duration_ms = KILL_DURATION_MS if converted.experiment.kills else converted.duration_ms
     if converted.schedule is not None or duration_ms is None:
         if limit_ms < math.inf:
@@ -249,7 +270,11 @@ def _end_without_deadline(converted: ConvertedExperiment, start_ms: float, limit
 def _build_entries(
     step: str, converted: ConvertedExperiment, start_ms: float, end_ms: float
 ) -> list[TimelineEntry]:
-    """Returns the timeline entries of an experiment that exists from `start_ms` to `end_ms`."""
+    """Returns an entry for each fault of an experiment that exists from `start_ms` to `end_ms`.
+
+    A schedule becomes repeated rounds, and the list is empty if no round would begin in time. Notes in the
+    draft what is shortened or left out.
+    """
     notes, kills = converted.draft.notes, converted.experiment.kills
     period_ms = None if converted.schedule is None else _parse_period_ms(converted.schedule.times)
     at_ms = start_ms + (period_ms or 0)

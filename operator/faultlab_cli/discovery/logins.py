@@ -35,7 +35,10 @@ class Login(NamedTuple):
 
 
 def detect_login(speaks: str | None, container: Object, files: str) -> Login:
-    """Returns the login that a store asks for. `files` is the text of the pod's mounted ConfigMaps."""
+    """Returns the login that a store asks for; an empty Login for a protocol without a known password.
+
+    `files` is the text of the pod's mounted ConfigMaps.
+    """
     if speaks not in _PASSWORD:
         return Login()
     passwords = [
@@ -79,7 +82,10 @@ def detect_cloudnativepg_login(name: str, cluster: Object) -> Login:
 
 
 def _find_login_secret(passwords: Sequence[Object], container: Object) -> str | None:
-    """Returns the first Secret of these variables that evidently has the keys `username` and `password`."""
+    """Returns the first Secret of these variables that evidently has the keys `username` and `password`.
+
+    The result is the Secret's name, or None if there is no such Secret.
+    """
     for password in passwords:
         name, key = _get_secret_reference(password)
         # Zalando's operator sets PGPASSWORD_SUPERUSER, and writes both keys.

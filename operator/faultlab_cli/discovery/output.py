@@ -43,7 +43,7 @@ def write_plan(plan: Plan, file: Path, *, overwrite: bool) -> None:
 
 
 def describe_plan(inventory: Inventory, plan: Plan, file: Path, cluster_options: str) -> Iterator[str]:
-    """Yields the lines that `faultlab try` prints.
+    """Yields the lines that `faultlab try` prints: workloads, scenarios, omissions and next steps.
 
     `cluster_options` select the same cluster in other commands.
     """

@@ -94,7 +94,10 @@ def _find_network_policies(workloads: Sequence[Workload], inventory: Inventory) 
 
 
 def _parse_logins(inventory: Inventory, logins: Sequence[str]) -> dict[str, str]:
-    """Parses `STORE=SECRET` options into the Secret's name by the store's name. Raises CliError."""
+    """Parses `STORE=SECRET` options into the Secret's name by the store's name.
+
+    Raises CliError for another form or an unknown store.
+    """
     stores, secrets = [derive_store_name(group, inventory) for group in group_stores(inventory)], {}
     for login in logins:
         match = _LOGIN.fullmatch(login)
@@ -165,7 +168,10 @@ def _find_named_port(inventory: Inventory, name: str) -> ServicePort:
 
 
 def _find_stores_behind(port: ServicePort, inventory: Inventory) -> list[list[Workload]]:
-    """Returns the stores that the lab can load directly, if the port leads to a store or to its pooler."""
+    """Returns the stores that the lab can load directly, if the port leads to a store or to its pooler.
+
+    The list is empty for any other port. A pooler whose store is unknown counts as leading to all stores.
+    """
     if port.workload.purpose not in ("store", "pooler"):
         return []
     stores = [group for group in group_stores(inventory) if group[0].store and group[0].store.speaks]
@@ -177,7 +183,10 @@ def _find_stores_behind(port: ServicePort, inventory: Inventory) -> list[list[Wo
 def _add_stores(
     plan: Plan, inventory: Inventory, stores: Sequence[Sequence[Workload]], secrets: Mapping[str, str]
 ) -> None:
-    """Adds a scenario for each testable store to the plan, and a remark for every other workload."""
+    """Adds to the plan a scenario, members and prerequisites for each testable store.
+
+    Every other workload gets a remark.
+    """
     for group in stores:
         if reason := explain_untestable(group, inventory, secrets):
             plan.remarks.append(f"the store of {', '.join(workload.name for workload in group)} {reason}")
@@ -220,7 +229,10 @@ def _explain_not_loaded(workload: Workload, inventory: Inventory) -> str:
 
 
 def _add_service(plan: Plan, inventory: Inventory, port: ServicePort) -> None:
-    """Adds the experiments for the service behind the port to the plan."""
+    """Adds to the plan the members, scenarios, remarks and prerequisites for the service behind the port.
+
+    Adds only remarks if the service has too many pods or its pods cannot be selected.
+    """
     front = port.workload
     if front.replicas > MAX_MEMBERS:
         plan.remarks.append(f"{front.title} {_TOO_MANY_PODS}")
@@ -257,7 +269,10 @@ def _add_service(plan: Plan, inventory: Inventory, port: ServicePort) -> None:
 
 
 def _choose_members(plan: Plan, inventory: Inventory, front: Workload) -> list[Workload]:
-    """Returns the system's workloads: the front, then the stores and what the front calls, while they fit."""
+    """Returns the system's workloads: the front, the stores, what the front calls, and then the rest.
+
+    Adds a remark to the plan for each workload that does not belong or no longer fits.
+    """
     members, reached = [front], inventory.compute_distances(front)
     for workload in sorted(
         inventory.workloads, key=lambda workload: (workload.store is None, workload not in reached)

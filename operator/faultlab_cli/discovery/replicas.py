@@ -22,7 +22,10 @@ _CLUSTER: Final = re.compile(r".+/cluster|cluster-name")
 
 
 def group_stores(inventory: Inventory) -> list[list[Workload]]:
-    """Groups the workloads by the store that they make up. In each group the primary comes first."""
+    """Groups the workloads by the store that they make up, and leaves out those that run no store.
+
+    In each group the primary comes first.
+    """
     groups: list[list[Workload]] = []
     for workload in inventory.workloads:
         if workload.store is None:
@@ -44,7 +47,10 @@ def derive_store_name(group: Sequence[Workload], inventory: Inventory) -> str:
 
 
 def find_external_primary(group: Sequence[Workload], inventory: Inventory) -> str | None:
-    """Returns the host outside the namespace from which these workloads replicate, if none of them leads."""
+    """Returns a host outside the namespace from which these workloads replicate.
+
+    Returns None if one of them leads or is etcd, or if any of their peers may be inside the namespace.
+    """
     peers: set[str] = set()
     for member in group:
         if not member.server or not member.server.peers or member.server.store.speaks == "etcd":
@@ -125,7 +131,10 @@ def _is_replica(workload: Workload) -> bool:
 
 
 def _get_identity_labels(workload: Workload, *, numbered: bool = False) -> set[tuple[str, ...]]:
-    """Returns the labels that select the workload, without its role and, if `numbered`, its shard number."""
+    """Returns the labels that select the workload, each as a tuple of its key and the words of its value.
+
+    Words for the role and, if `numbered`, the shard number are left out.
+    """
     identity = set()
     for key, value in (workload.selector or workload.labels).items():
         words = [word for word in _split_words(value) if word not in _PRIMARY | _REPLICA]

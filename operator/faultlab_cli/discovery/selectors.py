@@ -85,7 +85,10 @@ def _label_values(workloads: Sequence[Workload], keys: Sequence[str]) -> Values:
 def _choose_simplest_selector(
     choices: Sequence[Values], selected: Sequence[Workload], inventory: Inventory
 ) -> Document | None:
-    """Returns the selector of the choice that needs the fewest exceptions; on a tie, the first one's."""
+    """Returns the selector of the choice that needs the fewest exceptions; on a tie, the first one's.
+
+    Returns None if no choice tells the selected workloads from all others.
+    """
     others = [
         *(workload.labels for workload in inventory.workloads if workload not in selected),
         *inventory.off_limits,

@@ -181,7 +181,11 @@ class ServiceExperiments:
         return [caller for caller in dict.fromkeys(callers) if caller in self._members]
 
     def _rank_by_importance(self, component: Component) -> tuple[float, ...]:
-        """Returns a sort key: most called first, then nearest to the front, then least protected."""
+        """Returns a sort key that puts the components that the front reaches first.
+
+        Among those, the most called come first, then the nearest to the front, then the least protected
+        (fewest pods, no readiness probe).
+        """
         distance = min(self._distances.get(workload, math.inf) for workload in component.workloads)
         callers = (
             len(self._list_callers(component))
@@ -403,7 +407,10 @@ class ServiceExperiments:
         yield self._propose("cut", front, title, why, fault_manifest, *expect)._replace(name="cut-zone")
 
     def _propose_replacements(self) -> Iterator[Proposal]:
-        """Yields the experiments that replace the front's pods, as a deployment and a node's drain do."""
+        """Yields the experiments that replace the front's pods, as a deployment and a node's drain do.
+
+        Yields nothing for a store or a bare pod, and adds remarks for experiments that cannot apply.
+        """
         component, front = self._front, self._front.first
         if front.store:
             return
@@ -528,7 +535,11 @@ class ServiceExperiments:
         yield proposal._replace(reconnects=not is_front)
 
     def _find_primary_target(self, store: Component) -> tuple[Document, str] | None:
-        """Returns a target for the store's primary and a phrase that names it; None if no label shows it."""
+        """Returns a target for the store's primary and a phrase that names it.
+
+        If no label shows the primary, targets one pod of the first of several workloads, or else returns
+        None.
+        """
         labels = next((workload.primary for workload in store.workloads if workload.primary), None)
         if labels and "labels" in store.target:
             target = {"labels": {**store.target["labels"], **labels}, "mode": "one"}

@@ -93,7 +93,10 @@ def _iter_gateway_routes(route: Object) -> Iterator[Route]:
 
 
 def find_workloads_behind(service: Object, workloads: Sequence[Workload]) -> list[Workload]:
-    """Returns the workloads to which the Service leads, the largest first."""
+    """Returns the workloads to which the Service leads, the largest first.
+
+    A Service without a selector leads to the store that has its name.
+    """
     selector = service["spec"].get("selector")
     if not selector:
         # Patroni writes the endpoints of the Service that has its cluster's name.
@@ -131,7 +134,11 @@ def list_service_ports(service: Object, workload: Workload, routes: Sequence[Rou
 
 
 def _find_container_port(port: Object, workload: Workload) -> Object:
-    """Returns the container's port to which a Service's port leads, as far as the pod declares it."""
+    """Returns the container's port to which a Service's port leads.
+
+    If the pod does not declare that port, the result has only the number, or is empty for a port given by
+    name.
+    """
     target = port.get("targetPort") or port["port"]
     for container in list_containers(workload.pods[0]):
         for declared in container.get("ports") or ():

@@ -122,7 +122,10 @@ class RelatedObjects(NamedTuple):
 
 
 def find_controllers(built_in: Sequence[Object], pods: Sequence[Object]) -> Iterator[Controller]:
-    """Yields each of the built-in controllers, and then each other controller that owns one of the pods."""
+    """Yields each of the built-in controllers, and then each other controller that owns one of the pods.
+
+    Pods that have ended or are being deleted are ignored.
+    """
     owned: dict[tuple[str, str], list[Object]] = {}
     for pod in pods:
         has_ended = (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
@@ -290,7 +293,11 @@ def _supports_rolling_restart(spec: Object) -> bool:
 
 
 def selector_matches(selector: Object | None, labels: Mapping[str, str]) -> bool:
-    """Returns whether a selector matches the labels. An empty selector matches all, a missing one none."""
+    """Returns whether a selector matches the labels.
+
+    An empty selector matches all; a missing one, or one with more conditions than a system's selector may
+    have, matches none.
+    """
     if selector is None:
         return False
     try:

@@ -72,7 +72,10 @@ class _QuietHandler(SimpleHTTPRequestHandler):
 
 
 def _listen(port: int) -> ThreadingHTTPServer:
-    """Creates the site's server on a loopback port. Port 0 means the preferred port, or else any free one."""
+    """Creates the site's server on a loopback port.
+
+    Port 0 means the preferred port, or else any free one. Raises CliError if the port cannot be bound.
+    """
     handler = functools.partial(_QuietHandler, directory=str(SITE))
     if not port:
         with contextlib.suppress(OSError):
@@ -84,7 +87,10 @@ def _listen(port: int) -> ThreadingHTTPServer:
 
 
 def serve(anchor: Anchor, port: int, open_browser: bool) -> None:
-    """Serves the site on localhost until it is interrupted."""
+    """Serves the site on localhost until it is interrupted.
+
+    First prints the anchor's URL, and opens it if `open_browser` is set.
+    """
     with _listen(port) as server:
         target = build_url(anchor, f"http://127.0.0.1:{server.server_port}")
         typer.echo(target)

@@ -35,7 +35,10 @@ class AnchorGenerator:
         self._seen: Counter[str] = Counter()
 
     def allocate_anchor(self, heading: str) -> str:
-        """Returns the anchor of the next heading, given as plain text."""
+        """Returns the anchor of the next heading, given as plain text.
+
+        A repeated heading gets the suffix -1, -2 and so on.
+        """
         anchor = re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-")
         duplicates = self._seen[anchor]
         self._seen[anchor] += 1
@@ -100,5 +103,5 @@ def read_pages(manual: Path) -> list[Page]:
 
 
 def to_html_path(page: PurePosixPath) -> PurePosixPath:
-    """Returns the file that the site has for a page."""
+    """Returns the path of the site's HTML file for a Markdown page; an index page becomes index.html."""
     return page.with_name("index.html") if page.name == INDEX else page.with_suffix(".html")

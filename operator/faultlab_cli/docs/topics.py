@@ -166,7 +166,10 @@ def _find_sections_by_title(topic: str, pages: Sequence[Page]) -> Iterator[Ancho
 
 
 def _find_definitions(topic: str, pages: Sequence[Page]) -> Iterator[Anchor]:
-    """Finds the sections that have the topic in bold, which is how the manual defines a term."""
+    """Yields the sections that have the topic in bold, which is how the manual defines a term.
+
+    Those of the concepts page come first.
+    """
     topic_key = normalize_term(" ".join(_stem_words(topic)))
     for page in sorted(pages, key=lambda page: str(page.path) != CONCEPTS):
         for term in re.finditer(r"\*\*([^*]+)\*\*", page.text):
@@ -229,7 +232,10 @@ def _is_guide(page: Page) -> bool:
 
 
 def _sort_in_reading_order(pages: Sequence[Page]) -> list[Page]:
-    """Sorts pages by the home page's first link to them. Of those without a link, the reference is first."""
+    """Sorts the reference before the other pages, and each group by the home page's first link to a page.
+
+    Pages without a link come last in their group.
+    """
     home_text = next((page.text for page in pages if str(page.path) == INDEX), "")
 
     def rank_page(page: Page) -> tuple[bool, int, int]:

@@ -73,7 +73,7 @@ class Machine:
             return None
 
     def find_program(self, name: str) -> str | None:
-        """Finds a program on the PATH."""
+        """Returns the path of a program on the PATH, or None if there is none."""
         return shutil.which(name)
 
     def describe_image(self, name: str) -> str | None:

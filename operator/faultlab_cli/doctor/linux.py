@@ -113,7 +113,10 @@ def _check_features(
     *,
     required: bool = False,
 ) -> Check:
-    """Returns one check for the probed features `names`. It is ok only if all of them work."""
+    """Returns one check for the probed features `names`, which is ok only if all of them work.
+
+    `probe_errors` maps each feature to its error, empty if it works, and is None if the probe was not tried.
+    """
     if probe_errors is None:
         return Check(title, "missing", what_for, _NOT_TRIED, required=required)
     if "probe" in probe_errors:

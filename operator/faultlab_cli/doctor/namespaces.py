@@ -21,7 +21,11 @@ class Obstacle:
 
 
 def find_obstacle(machine: Machine | None = None) -> Obstacle | None:
-    """Tries to create the embedded world's namespaces. Returns None if that works."""
+    """Tries to create the embedded world's namespaces.
+
+    Returns None if that works, and otherwise the reason with a remedy. Systems other than Linux always have
+    an obstacle.
+    """
     machine = machine or Machine()
     system = machine.get_system()
     if system != "Linux":

@@ -90,9 +90,9 @@ def _format_heading(nodes: Sequence[NodeSupport]) -> Text:
 
 
 def _build_table(nodes: Sequence[NodeSupport]) -> Table:
-    """Builds the table of a group of equal nodes.
+    """Builds the table of the faults that a group of equal nodes supports, with reasons and remedies.
 
-    Faults with the same result share a row, supported first.
+    Faults with the same result share a row, supported first. The nodes' errors come last.
     """
     faults_by_result: dict[tuple[State, str, str], list[FaultSupport]] = {}
     for fault in sorted(nodes[0].faults, key=lambda fault: fault.state != "supported"):

@@ -18,7 +18,10 @@ from faultlab_chaos.errors import ChaosError
 
 
 def main() -> int:
-    """Tries all features. Always returns 0, because failures are reported in the output."""
+    """Tries all features, and prints each one's error as JSON, empty if the feature works.
+
+    Always returns 0, because failures are reported in the output.
+    """
     errors = {"namespaces": "", "bridge": _attempt(_create_bridge), "veth": _attempt(_create_veth)}
     for capability in detect("doctor").capabilities:
         errors[capability.name] = "" if capability.available else capability.message

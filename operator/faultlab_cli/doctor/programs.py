@@ -47,7 +47,10 @@ def check_programs(machine: Machine) -> list[Check]:
 
 
 def _check_image(machine: Machine, name: str, image: str) -> Check:
-    """Checks the program that the lab's scenarios would run, without fetching anything."""
+    """Checks the program that the lab's scenarios would run, without fetching anything.
+
+    A program that can be fetched on first use counts as ok.
+    """
     what_for = f"{name} as a system under test"
     try:
         description = machine.describe_image(image)

@@ -25,7 +25,10 @@ _STYLES: Final = {"ok": "green", "limited": "yellow", "missing": "red"}
 
 
 def run_checks(machine: Machine | None = None) -> list[Check]:
-    """Checks this machine (or the one given) and changes nothing. Takes a second or two."""
+    """Checks the system, Python, kernel features, programs and resources of this machine (or the one given).
+
+    Changes nothing, and takes a second or two.
+    """
     machine = machine or Machine()
     results = [_check_system(machine), _check_python(machine)]
     if machine.get_system() == "Linux":
@@ -62,7 +65,10 @@ def render(console: Console, results: Sequence[Check]) -> None:
 
 
 def run_doctor(console: Console, as_json: bool, output: Output = Output.table) -> int:
-    """Prints the findings. Returns 0 if the embedded world can run here, else 1."""
+    """Runs all checks and prints them as a table, JSON or YAML.
+
+    Returns 0 if the embedded world can run here, else 1.
+    """
     results = run_checks()
     can_run = can_run_embedded_world(results)
     if as_json or output is not Output.table:

@@ -53,7 +53,10 @@ class Dialogue:
         self.console.print(Text(f"  {command}", style="bold"), soft_wrap=True, end="\n\n")
 
     def read(self, prompt: str = "") -> str:
-        """Prompts for a line, and returns it stripped and in lower case. Raises StudentQuit."""
+        """Prompts for a line, and returns it stripped and in lower case.
+
+        Raises StudentQuit at the end of the input, or for `q`, `quit` or `exit`.
+        """
         if prompt:
             self.console.print(Text(prompt, style="dim"), end=" ", soft_wrap=True)
         line = self._read_line()
@@ -96,7 +99,10 @@ class Dialogue:
             self.print_paragraphs(f"Type {letters_text} and press Enter, or q to leave.")
 
     def is_interrupted_within(self, seconds: float) -> bool:
-        """Waits up to `seconds`, and returns whether the student pressed Enter."""
+        """Waits up to `seconds`, and returns whether the student pressed Enter.
+
+        The typed line is discarded.
+        """
         if sys.platform == "win32":
             import msvcrt
 

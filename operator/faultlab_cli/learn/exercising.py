@@ -73,7 +73,10 @@ class ExerciseSession:
         return self._result is not None and self._result.outcome == "passed"
 
     def _create_file(self) -> bool:
-        """Creates the student's file from the exercise's stub. Returns False if the file exists already."""
+        """Creates the student's file from the exercise's stub.
+
+        Returns False if the file exists already, and raises CliError if it cannot be created.
+        """
         if self._path.exists() and not self._path.is_file():
             raise CliError(f"{self._path} is not a file; name another with --file")
         try:
@@ -88,9 +91,10 @@ class ExerciseSession:
         return True
 
     def _handle_next_event(self) -> None:
-        """Handles the next change of the file, or the next line that the student types.
+        """Waits until the student saves the file or types a line, and acts on that.
 
-        Raises StudentQuit.
+        A changed file is checked, and a letter shows a hint, the run's steps or the solution. Raises
+        StudentQuit if the student leaves.
         """
         run = self._result.run if self._result else None
         keys = f"h: hint, {'w: walk through the steps, ' if run else ''}s: solution, q: leave"
@@ -122,7 +126,7 @@ class ExerciseSession:
                     self.print_solution()
 
     def _check(self, source: bytes) -> None:
-        """Checks this version of the student's code, and prints the result."""
+        """Checks this version of the student's code in a subprocess, and stores and prints the result."""
         dialogue, code = self._dialogue, submission.decode(source)
         dialogue.print_paragraphs(f"Running {self._path} ...", style="dim")
         result = submission.check_in_subprocess(self._exercise.name, code)

@@ -27,7 +27,10 @@ _MIN_TWO_COLUMN_WIDTH: Final = 60
 def take_lesson(
     lesson: Lesson, settings: Mapping[str, Value], make_run: RunFactory, dialogue: Dialogue
 ) -> None:
-    """Leads the student through the lesson. Raises StudentQuit if the student leaves before the end."""
+    """Leads the student through the lesson, from a prediction to a second run with other settings.
+
+    Raises StudentQuit if the student leaves before the end.
+    """
     opening = play.build_opening(lesson, settings)
     _show_situation(dialogue, opening)
 
@@ -103,7 +106,10 @@ def _print_suggestion(dialogue: Dialogue, suggestion: Suggestion) -> None:
 
 
 def _wants_the_answer(dialogue: Dialogue) -> bool:
-    """Asks whether to show a suggestion's answer. A pipe cannot be asked, so it always gets the answer."""
+    """Asks whether to show a suggestion's answer, and returns the choice; quitting counts as no.
+
+    A pipe cannot be asked, so it always gets the answer.
+    """
     if not dialogue.is_interactive:
         return True
     try:

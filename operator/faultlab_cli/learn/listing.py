@@ -26,7 +26,7 @@ class ListEntry(Protocol):
 def print_course(
     contents: Contents, done: Collection[str], exercises: Sequence[ListEntry], solved: Collection[str]
 ) -> None:
-    """Prints the whole course.
+    """Prints the course's chapters and exercises, and marks what the student has done.
 
     The first path and the next lesson come last, so that they stay on the screen.
     """
@@ -60,7 +60,10 @@ def print_matches(
     exercises: Sequence[ListEntry],
     solved: Collection[str],
 ) -> None:
-    """Prints the result of a search, which has at least one lesson."""
+    """Prints the lessons and exercises that a search found, and suggests the first lesson not yet done.
+
+    There must be at least one lesson.
+    """
     column = max(len(entry.name) for entry in (*lessons, *exercises))
     _print_section("Lessons: faultlab learn NAME", lessons, done, column)
     if exercises:

@@ -23,9 +23,9 @@ from faultlab_operator.course.stored import read_lesson_run
 
 
 def run_live(lesson: Lesson, settings: Mapping[str, Value]) -> Run:
-    """Runs the lesson in the embedded world, which is started if necessary.
+    """Runs the lesson in the embedded world, which is started if necessary, after fetching its images.
 
-    Raises CliError or CourseError.
+    Raises CliError or CourseError, for example on a system other than Linux.
     """
     if sys.platform != "linux":
         raise CliError("real processes need Linux: leave --live out")
@@ -40,7 +40,11 @@ def run_live(lesson: Lesson, settings: Mapping[str, Value]) -> Run:
 
 
 def run_in_cluster(kube: Kube, namespace: str, lesson: Lesson, settings: Mapping[str, Value]) -> Run:
-    """Runs the lesson's scenario silently, because its title and its verdict would give the answer away."""
+    """Runs the lesson's scenario in the cluster, and returns the run in the form that the lesson shows.
+
+    Prints nothing, because the title and the verdict would give the answer away. Ctrl-C abandons the
+    scenario.
+    """
     manifest = build_lesson_manifest(lesson.build_live_run(settings), SCENARIOS.folder)
     running = RunningScenario(kube, OperatorPod(kube), manifest, namespace, Console(file=io.StringIO()))
     with tempfile.TemporaryDirectory(prefix="faultlab-lesson-") as folder:

@@ -122,7 +122,10 @@ def _build_logs_table(panel: Logs) -> Table:
 
 
 def _format_entry(entry: Entry) -> str:
-    """Formats a log entry as `[4:t2:x=1]`. It has no spaces, so that no line wraps within it."""
+    """Formats a log entry as `[4:t2:x=1]`, or in parentheses if it is not settled.
+
+    The text has no spaces, so that no line wraps within it.
+    """
     parts = [str(entry.first) if entry.first == entry.last else f"{entry.first}-{entry.last}"]
     if entry.term is not None:
         parts.append(f"t{entry.term}")
@@ -158,7 +161,7 @@ def _build_ring_table(panel: Ring) -> Table:
 
 
 def _schedule_table(panel: Schedule) -> Table:
-    """Tabulates a schedule.
+    """Tabulates a schedule of transactions, with a numbered row for each statement and its result.
 
     Two transactions get a column each; the SQL of more would not fit side by side.
     """

@@ -33,7 +33,10 @@ def find_exercises(topic: str) -> list[ListEntry]:
 
 
 def _mentions(text: str, topic: str) -> bool:
-    """Returns whether each word of the topic is a word of the text, or begins one."""
+    """Returns whether each word of the topic is a word of the text, or begins one.
+
+    A prefix needs MIN_PREFIX_LENGTH letters, and a topic without words matches nothing.
+    """
     words, topic_words = set(split_words(text)), normalize_term(topic)
     for prefix in topic_words:
         begins_word = len(prefix) >= MIN_PREFIX_LENGTH and any(word.startswith(prefix) for word in words)

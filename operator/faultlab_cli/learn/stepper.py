@@ -19,7 +19,10 @@ _KEYS_AT_THE_END: Final = "That was the last step. Enter: go on, b: back, NUMBER
 
 
 def print_steps(run: Run, console: Console | None = None) -> None:
-    """Prints all steps without prompting. A table is printed again only when it has changed."""
+    """Prints all steps without prompting, the folded ones in short form.
+
+    A table is printed again only when it has changed.
+    """
     console = console or create_reading_console()
     folded = find_folded_steps(run.steps)
     last_shown: int | None = None

@@ -32,7 +32,10 @@ class ProcessTree:
         self._known: list[psutil.Process] = []
 
     def find_alive(self) -> list[psutil.Process]:
-        """Returns the running processes, parents first, so a script is signalled before its next line."""
+        """Returns the running processes, parents first, so a script is signalled before its next line.
+
+        Remembers them, so that they are still found after their parents have exited.
+        """
         children = [child for child in psutil.Process().children() if child not in self._inherited]
         found: dict[psutil.Process, None] = {}
         for root in (*children, *self._known):
@@ -43,7 +46,7 @@ class ProcessTree:
         return self._known
 
     def terminate(self) -> None:
-        """Sends SIGTERM to each process that we may signal."""
+        """Sends SIGTERM to each running process of the tree that we may signal, parents first."""
         for process in self.find_alive():
             with suppress(psutil.Error):
                 process.terminate()

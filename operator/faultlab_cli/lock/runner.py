@@ -76,7 +76,11 @@ def _run_job(
     lease_s: float,
     at_most_s: float,
 ) -> JobResult:
-    """Renews the lease until the command and everything that it started have ended."""
+    """Runs the command under supervision, and returns the job's result.
+
+    Renews the lease and forwards signals until the command and everything that it started have ended. The job
+    is aborted if the lease cannot be renewed.
+    """
     grace_s = min(GRACE_S, lease_s / 5)
     # Threads and signal handlers share the writer without a mutex: a short message is one atomic write.
     reader, writer = Pipe(duplex=False)

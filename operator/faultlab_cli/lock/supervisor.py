@@ -94,7 +94,10 @@ def supervise(
 
 
 def main() -> None:
-    """Runs the supervisor process, whose arguments `supervise` provides."""
+    """Runs the job as a subreaper, and sends its result back through a pipe.
+
+    This is the entry point of the supervisor process, whose arguments `supervise` provides.
+    """
     messages, results, grace_s, *command = sys.argv[1:]
     become_subreaper()
     outcome = _Supervisor(float(grace_s), Connection(int(messages))).run(command, os.environ)
@@ -113,7 +116,11 @@ class _Supervisor:
         self._forwarded: set[int] = set()
 
     def run(self, command: Sequence[str], environment: Mapping[str, str]) -> JobResult:
-        """Starts the command, and enforces the lease until the whole job has ended."""
+        """Starts the command, forwards signals to it, and enforces the lease until the whole job has ended.
+
+        Returns the exit code (128 + N after signal N) and the reason for an abort, if any. The command is not
+        started if a signal or an abort came first.
+        """
         if early_signals := self._receive(0.0):
             return JobResult(128 + early_signals[0].number)
         if self._abort_reason:
@@ -172,7 +179,10 @@ class _Supervisor:
         return True
 
     def _step(self) -> list[Signalled]:
-        """Waits briefly and enforces the lease. Returns the signals that arrived meanwhile."""
+        """Handles messages for a short while, and kills the job if an abort's grace period is over.
+
+        Returns the signals that arrived meanwhile.
+        """
         due_at = self._kill_at if self._abort_reason else self._abort_at
         remaining_s = due_at - time.monotonic()
         signals = self._receive(min(POLL_S, max(remaining_s, POLL_S / 10)))
@@ -181,9 +191,10 @@ class _Supervisor:
         return signals
 
     def _receive(self, wait_s: float) -> list[Signalled]:
-        """Handles the pending messages, waiting up to `wait_s` for the first.
+        """Handles the pending messages, waiting up to `wait_s` for the first, and returns the signals.
 
-        Returns the signals among them.
+        A renewal postpones the abort. Aborts the job on request, if `faultlab lock` has died, or if the lease
+        is about to expire.
         """
         signals = []
         if self._messages.closed:
@@ -217,7 +228,10 @@ class _Supervisor:
 
 
 def _prepare_child() -> None:
-    """Runs in the command's process, before exec."""
+    """Makes the command's process die with the supervisor, and unblocks the forwarded signals.
+
+    Runs in that process, before exec.
+    """
     from faultlab_embedded.node.runtime.syscalls import die_with_parent
 
     die_with_parent(signal.SIGKILL)  # in case the supervisor and `faultlab lock` are killed together

@@ -137,7 +137,8 @@ def _build_challenge_runs(
 ) -> list[Options]:
     """Returns the runs of a challenge with the user's changes.
 
-    Raises OptionError for an option that it fixes.
+    A different `nemesis` is popped from `changes`, and gets an additional run. Raises OptionError for an
+    unknown challenge, or for an option that the challenge fixes.
     """
     if name not in CHALLENGES:
         raise OptionError(f"there is no challenge {name!r}; there are {', '.join(CHALLENGES)}")

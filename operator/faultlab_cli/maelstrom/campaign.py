@@ -65,7 +65,11 @@ class Campaign:
         self._console = PipedConsole(stderr=output is not Output.table, highlight=False)
 
     def run(self, first_seed: int | None, seeds: int, *, shrink: bool) -> int:
-        """Runs the job for `seeds` consecutive seeds, until a run does not pass. Returns the exit code."""
+        """Runs the job for `seeds` consecutive seeds, until a run does not pass, and prints each result.
+
+        A `first_seed` of None means a random seed. With `shrink`, a Fail is tried again with fewer faults.
+        Returns the exit code of the last verdict.
+        """
         first_seed = secrets.randbelow(1_000_000) if first_seed is None else first_seed
         runs = list(product(range(first_seed, first_seed + seeds), self._job.runs))
         documents = []

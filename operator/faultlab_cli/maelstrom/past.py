@@ -122,7 +122,10 @@ def mark_latest(results_folder: Path, folder: Path) -> None:
 
 
 def write_list(results_folder: Path) -> Path | None:
-    """Writes the page of past tests. Returns its path, or None if it cannot be written."""
+    """Writes the page that lists the folder's latest tests, newest first.
+
+    Returns the page's path, or None if it cannot be written.
+    """
     tests = find_past_tests(results_folder)
     rows = [
         own_node.ListedTest(

@@ -33,7 +33,11 @@ A sound store can fail the other checks without any fault, as a weak isolation l
 
 
 def remove_faults(scenario: Mapping[str, Any]) -> dict[str, Any]:
-    """Returns a short scenario with the same systems and load, but without faults. Raises CliError."""
+    """Returns a short copy of the scenario, named NAME-check, that tests only whether the client works.
+
+    The copy has the same systems and workload, no faults, a light load, and only the checks for a client.
+    Raises CliError if the load has no client workload.
+    """
     short = copy.deepcopy(dict(scenario))
     spec = short.get("spec") or {}
     load = spec.get("load")
@@ -61,7 +65,10 @@ def has_client(scenario: Mapping[str, Any]) -> bool:
 
 
 def guess_workload(file: Path) -> str:
-    """Guesses a client's workload from the names of the functions in its file. Raises CliError."""
+    """Returns the workload of whose methods the client's file defines the largest share.
+
+    Raises CliError if the file is not valid Python, or if several workloads tie.
+    """
     try:
         nodes = list(ast.walk(ast.parse(file.read_bytes())))
     except SyntaxError as error:
@@ -83,7 +90,7 @@ def guess_workload(file: Path) -> str:
 
 
 def parse_members(options: Sequence[str]) -> list[PeerAddress]:
-    """Parses `HOST:PORT`. Raises CliError."""
+    """Parses `--member HOST:PORT` options into addresses. Raises CliError for a malformed option."""
     members = []
     for option in options:
         host, _, port = option.rpartition(":")
@@ -98,7 +105,10 @@ def parse_members(options: Sequence[str]) -> list[PeerAddress]:
 def try_locally(
     file: Path, workload: str, members: Sequence[PeerAddress], limit_s: float, notify: Callable[[str], object]
 ) -> bool:
-    """Imports the client, and tries it on the members if there are any. Returns whether it works."""
+    """Imports the client in a subprocess, and tries it on the members if there are any.
+
+    Reports progress to `notify`, and returns whether the client works. Raises CliError on Windows.
+    """
     if sys.platform == "win32":
         raise CliError("on Windows a client can be tried only in a cluster: name its scenario")
     from faultlab.load.own_client.process import ClientCode, ClientProcess
@@ -137,7 +147,10 @@ def try_locally(
 
 @contextmanager
 def _forward_log(notify: Callable[[str], object]) -> Iterator[None]:
-    """Passes the lab's log to `notify`. The log has the trial's steps, and all that the client prints."""
+    """Passes the lab's log to `notify` during the block.
+
+    The log has the trial's steps, and all that the client prints.
+    """
 
     class Handler(logging.Handler):
         def emit(self, record: logging.LogRecord) -> None:

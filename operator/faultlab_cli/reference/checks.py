@@ -98,7 +98,7 @@ class CheckReference:
 
     @property
     def applies_to(self) -> str:
-        """The systems that the check can judge, if it is a general check."""
+        """A phrase for the systems that the check can judge, such as `services`, if it is a general check."""
         if self.check.name == ALWAYS_CHECKED:
             return "any"
         if self.check.name == READY_ENDPOINTS:

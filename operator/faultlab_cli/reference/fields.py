@@ -110,7 +110,7 @@ class Field:
 
     @property
     def limits(self) -> list[str]:
-        """Phrases such as `1 to 16 items` and `each at most 63 characters`."""
+        """The field's bounds, as phrases such as `1 to 16 items` and `each at most 63 characters`."""
         phrases = []
         for depth, layer in enumerate(self.layers):
             if get_type_name(layer) != "duration":
@@ -119,7 +119,10 @@ class Field:
 
     @property
     def rules(self) -> list[str]:
-        """The messages with which an API server refuses a value."""
+        """The messages of the field's validation rules, with which an API server refuses a value.
+
+        The rules of durations are left out.
+        """
         messages: list[str] = []
         for layer in self.layers:
             if get_type_name(layer) != "duration":
@@ -232,7 +235,7 @@ def get_type_name(schema: Schema) -> str:
 
 
 def describe_bounds(schema: Schema) -> Iterator[str]:
-    """Yields phrases such as `1 to 16 items`."""
+    """Yields a phrase for each of the schema's bounds, such as `1 to 16 items`."""
     for lower, upper, unit in _BOUNDS:
         minimum, maximum = schema.get(lower), schema.get(upper)
         units = pluralize((minimum if maximum is None else maximum) or 0, unit) if unit else ""

@@ -93,7 +93,11 @@ def _resolve_in_spec(kind: Kind, steps: Sequence[str]) -> Field:
 
 
 def _resolve_in_nested_spec(manifest: Field, steps: Sequence[str]) -> Field:
-    """Looks for a field in every kind that the manifest may have."""
+    """Returns the field that the steps lead to in the `spec` of a manifest that may have several kinds.
+
+    The first step may name the kind. Raises CliError if no kind has the field, or if its schema depends on
+    the kind.
+    """
     step, *rest = steps
     for kind in manifest.nested_kinds:
         if kind.has_name(step):

@@ -110,7 +110,10 @@ def _convert_field(field: Field, definitions: dict[str, Schema], *, patch: bool)
 
 
 def _build_spec_conditions(field: Field, definitions: dict[str, Schema]) -> list[Schema]:
-    """Returns conditional schemas that check a nested `spec` by the kind that is named beside it."""
+    """Returns conditional schemas that check a nested `spec` by the kind that is named beside it.
+
+    Adds the schemas that they refer to to `definitions`.
+    """
     if "kind" in field.children:
         return [
             {
@@ -133,7 +136,10 @@ def _build_spec_conditions(field: Field, definitions: dict[str, Schema]) -> list
 
 
 def _strip_extensions(schema: Schema) -> Schema:
-    """Returns the schema node without Kubernetes' extensions."""
+    """Returns the schema node without `format` and Kubernetes' extensions.
+
+    An int-or-string type and a pattern are restated as plain JSON Schema.
+    """
     kept = {key: value for key, value in schema.items() if key != "format" and not key.startswith("x-")}
     if schema.get(INT_OR_STRING):
         kept["type"] = ["string", "integer"]

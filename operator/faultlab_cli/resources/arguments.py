@@ -16,9 +16,9 @@ class ResourceRef(NamedTuple):
 
 
 def resolve_refs(kube: Kube, words: Sequence[str]) -> list[ResourceRef]:
-    """Resolves resource arguments.
+    """Returns a reference for each kind and name in the arguments; the name is None if none is given.
 
-    Raises CliError if they mix `KIND/NAME` with `KIND NAME`, or are unknown.
+    Raises CliError if the arguments mix `KIND/NAME` with `KIND NAME`, or name an unknown kind.
     """
     if any("/" in word for word in words):
         return [_parse_kind_and_name(kube, word) for word in words]

@@ -72,7 +72,7 @@ def _merge_into_list(documents: Sequence[Document]) -> Document:
 
 
 def apply(kube: Kube, console: Printer, documents: Sequence[Document], *, namespace: str) -> Document:
-    """Applies the manifests in order. Returns the resulting objects in a List."""
+    """Applies the manifests in order, and prints a line for each. Returns the resulting objects in a List."""
     items = []
     for document in documents:
         applied, outcome = kube.apply(document, namespace)
@@ -94,7 +94,11 @@ def delete(kube: Kube, console: Printer, words: Sequence[str], *, namespace: str
 def delete_files(
     kube: Kube, console: Printer, paths: Sequence[str], *, namespace: str, wait_s: float
 ) -> None:
-    """Deletes the objects in the manifests in reverse order, as later ones may depend on earlier ones."""
+    """Deletes the objects in the manifests, and waits until they are gone.
+
+    The order is reversed, as later objects may depend on earlier ones. Raises CliError if the files have no
+    manifest.
+    """
     documents: list[Document] = []
     for path in paths:
         documents += read_manifests(path)
@@ -209,7 +213,7 @@ def print_logs(
 
 
 def _fetch_events(kube: Kube, resource: Resource, document: Document, namespace: str) -> list[Document]:
-    """Fetches the object's latest events, oldest first."""
+    """Fetches the object's latest 20 events, oldest first."""
     selector = f"involvedObject.name={document['metadata']['name']},involvedObject.kind={resource.kind}"
     if "uid" in document["metadata"]:  # not those of an earlier object of this name
         selector += f",involvedObject.uid={document['metadata']['uid']}"

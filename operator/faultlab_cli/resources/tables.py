@@ -68,7 +68,10 @@ def show(
     selector: str | None,
     wide: bool,
 ) -> None:
-    """Prints a table for each kind. If there are several kinds, each name is prefixed with its kind."""
+    """Fetches and prints a table for each kind that has objects, or says that none were found.
+
+    If there are several kinds, each name is prefixed with its kind.
+    """
     kinds = list(dict.fromkeys(resource for resource, _ in refs))
     printed_tables = 0
     for resource in kinds:
@@ -101,7 +104,10 @@ def watch(
     selector: str | None,
     wide: bool,
 ) -> None:
-    """Prints the table of one kind, and then a row for each change, until it is interrupted."""
+    """Prints the table of one kind, and then a row for each change, until it is interrupted.
+
+    Raises CliError unless `refs` is exactly one kind or one existing object.
+    """
     if len(refs) != 1:
         raise CliError("-w watches only one kind or one object")
     resource, name = refs[0]
@@ -144,7 +150,10 @@ class _Watch:
             time.sleep(REWATCH_DELAY_S)
 
     def _list(self) -> None:
-        """Prints the rows that have changed. A deleted object gets its last row, as in a watch."""
+        """Lists the objects, prints the rows that have changed, and stores the version to watch from.
+
+        A deleted object gets its last row, as in a watch.
+        """
         table = self._kube.get(self._path, params=self._params, headers={"Accept": TABLE})
         before, self._rows = self._rows, {_get_identity(row): row for row in table.get("rows") or ()}
         changed_rows = [row for identity, row in before.items() if identity not in self._rows]
@@ -172,9 +181,9 @@ class _Watch:
                 self._handle(event["type"], event["object"])
 
     def _handle(self, event: str, content: Document) -> None:
-        """Prints the rows of one watch event, and updates the resource version.
+        """Prints the rows of one watch event, and updates the known rows and the resource version.
 
-        Raises ApiError for an error.
+        A bookmark only updates the version. Raises ApiError for an ERROR event.
         """
         if event == "ERROR":
             raise ApiError(int(content.get("code") or 0), content, self._kube.origin)

@@ -39,9 +39,10 @@ class CiReports:
                 check_file(path)
 
     def write(self, verdict: VerdictDocument, folder: Path, page: str | None = None) -> None:
-        """Writes the reports of the run in the folder.
+        """Writes the requested JUnit and summary files for the run in the folder.
 
-        `page` is the URL of the run's HTML report, if it has one.
+        Prints the verdict too, if the output is JSON or YAML. `page` is the URL of the run's HTML report, if
+        it has one.
         """
         from faultlab_cli.runs import job_summary, junit
 
@@ -64,7 +65,10 @@ class CiReports:
 
     @contextmanager
     def report_errors(self, scenario: str) -> Iterator[None]:
-        """Wraps a scenario's run. If the block raises CliError, the reports get that error."""
+        """Wraps a scenario's run, so that a CliError is written to the reports and raised again.
+
+        First checks the reports' paths, and replaces an earlier job's files.
+        """
         self.check()
         self._replace_stale_reports(scenario)
         try:
@@ -74,8 +78,9 @@ class CiReports:
             raise
 
     def _replace_stale_reports(self, scenario: str) -> None:
-        """Replaces an earlier job's files at once, so that a command that is killed does not leave them
-        green.
+        """Overwrites an earlier job's report files with reports that say that the scenario has not run.
+
+        Otherwise a command that is killed would leave them green.
         """
         if not (self.junit or self.summary):
             return

@@ -41,7 +41,10 @@ class RunCommand:
     """Advice to add to the last screen of each run."""
 
     def execute(self) -> int:
-        """Validates and runs the scenarios, and returns the exit code. Raises CliError."""
+        """Validates and runs one scenario, its alternatives too if asked, or all scenarios of a file.
+
+        Returns the exit code. Raises CliError for invalid options or scenarios.
+        """
         request = self.request
         with self.ci_reports.report_errors(request.only or request.file_or_name.stem):
             if request.locustfile is None and request.client is None and (request.include or request.exclude):

@@ -98,7 +98,11 @@ class _EventRewriter:
         self._last_message = ""
 
     def rewrite(self, event: RunEvent) -> Iterator[RunEvent]:
-        """Yields the events to print in place of this event."""
+        """Yields the events to print in place of this event, and tracks the run's phase.
+
+        Yields nothing for a redundant event or once the run is done, and may first report that the load was
+        lowered.
+        """
         if self._phase == "Done" or (event.source, event.type) in _REDUNDANT:
             return
         if event.type == "PhaseChanged":
@@ -119,7 +123,10 @@ class _EventRewriter:
             yield replace(event, message=message)
 
     def _format_member_event(self, event: RunEvent) -> str:
-        """Returns the text to print for a member's event, or an empty string to drop the event."""
+        """Returns the text to print for a member's event, or an empty string to drop the event.
+
+        Drops repeats within a term, and before the first fault also campaigns and the elections at the start.
+        """
         if event.term is not None:  # A member that is cut off campaigns several times a second.
             key = (event.subject, event.term, event.message)
             if key in self._reported_in_term:
@@ -133,7 +140,10 @@ class _EventRewriter:
         return "" if event.type in _CAMPAIGNING else event.message
 
     def _format_fault_event(self, event: RunEvent) -> str:
-        """Returns the text to print for a fault's event, with the fault's name replaced by a label."""
+        """Returns the text to print for a fault's event, with the fault's name replaced by a label.
+
+        An Injected event is remembered, and gives its fault the next label, such as `Fault 1`.
+        """
         name, effect = event.subject or "", facts_of(event, FaultEffect)
         if event.type == "Injected":
             self._injection_events[name] = event
@@ -163,7 +173,11 @@ class _EventRewriter:
         return message
 
     def _load_message(self, event: RunEvent) -> str:
-        """Returns the text to print for any other event. Adjustments of the load are merged or dropped."""
+        """Returns the text to print for an event of neither a member nor a fault; empty to drop the event.
+
+        The lab's changes of the load's rate are collected for one later line, and only the first stall of the
+        machine is reported.
+        """
         change = facts_of(event, LoadAdjustment)
         if change is None:
             return event.message

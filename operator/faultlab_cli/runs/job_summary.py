@@ -154,7 +154,10 @@ def _format_report_link(file: Path, page: str | None, environ: Mapping[str, str]
 
 
 def _find_artifact_url(file: Path, environ: Mapping[str, str]) -> str | None:
-    """Returns the file's future artifact URL, if the CI system provides one."""
+    """Returns the URL that the file will have as an artifact on GitHub, GitLab or Jenkins, or else None.
+
+    On GitHub, the URL is that of the job's list of artifacts.
+    """
     if environ.get("GITHUB_RUN_ID"):
         project = f"{environ.get('GITHUB_SERVER_URL')}/{environ.get('GITHUB_REPOSITORY')}"
         return f"{project}/actions/runs/{environ['GITHUB_RUN_ID']}#artifacts"

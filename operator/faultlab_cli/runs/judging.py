@@ -18,7 +18,11 @@ from faultlab_operator.runs.record import VERDICT_FILE
 
 
 def judge_folder(folder: Path, time_limit_s: float | None, output: Output, *, verbose: bool = False) -> int:
-    """Prints the verdict and returns its exit code. Ignores `checkTimeout`, which may have been too short."""
+    """Judges the run in the folder, prints the verdict and returns its exit code.
+
+    Ignores `checkTimeout`, which may have been too short; a `time_limit_s` of None means the default limit.
+    Raises CliError if the run cannot be judged.
+    """
     errors = PipedConsole(stderr=True)
     try:
         limit_s = check_timeout_s({}, folder) if time_limit_s is None else time_limit_s

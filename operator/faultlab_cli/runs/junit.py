@@ -112,7 +112,7 @@ def _iter_summary_lines(verdict: VerdictDocument, summary: Summary) -> Iterator[
 
 
 def _build_cases(verdict: VerdictDocument, summary_text: str) -> Iterator[_TestCase]:
-    """Yields the test cases.
+    """Yields a test case for the run's validity, and then a case for each check.
 
     Many CI systems show only the red ones, so those begin with the run's summary.
     """

@@ -98,7 +98,10 @@ def print_last_screen(
 
 
 def _lay_out(sections: Sequence[Sequence[Paragraph]], console: Console, width: int) -> list[Text]:
-    """Returns the lines above the verdict. A blank line precedes each section."""
+    """Returns the lines above the verdict, with the paragraphs fitted into MAX_LINES.
+
+    A blank line precedes each section, and one line counts what was left out.
+    """
     sections = [section for section in sections if section]
     paragraphs = list(chain.from_iterable(sections))
     height = MAX_LINES - 1 - len(sections)
@@ -147,7 +150,10 @@ def _iter_story_paragraphs(verdict: VerdictDocument, summary: Summary) -> Iterat
 
 
 def _check_paragraphs(verdict: VerdictDocument, width: int) -> Iterator[Paragraph]:
-    """Yields the checks as aligned rows, the failed ones first."""
+    """Yields the checks as aligned rows, the failed ones first.
+
+    Yields nothing for an Inconclusive run that ended before its faults.
+    """
     if verdict.verdict == "Inconclusive" and verdict.timed_out_before_faults is not UNSET:
         return  # The run never started, so there was nothing to check.
     states = list(CHECK_KINDS)
@@ -200,7 +206,10 @@ def _format_lead(quotes: Sequence[Quote]) -> Iterator[Paragraph]:
 def _build_closing_paragraphs(
     outcome: Outcome, verdict: VerdictDocument, summary: Summary, next_steps: Sequence[NextStep], width: int
 ) -> list[Paragraph]:
-    """Returns the reasons, the advice and the links. The links are last, or first if Inconclusive."""
+    """Returns the paragraphs with the reasons, the advice and the links.
+
+    The links are last, or first if Inconclusive.
+    """
     links = [Paragraph(_label("Report"), "", _Priority.REPORT, verbatim=str(outcome.folder / REPORT_FILE))]
     if outcome.page:
         links.insert(0, Paragraph(_label("Page"), "", _Priority.FURTHER_STEP, verbatim=outcome.page))
@@ -267,7 +276,10 @@ def _iter_remedy_paragraphs(verdict: VerdictDocument, width: int) -> Iterator[Pa
 
 
 def _suggest_next_steps(outcome: Outcome, summary: Summary) -> Iterator[NextStep]:
-    """Yields the steps that follow from a Pass or a Fail."""
+    """Yields the next steps to suggest after a Pass or a Fail, such as a replay or a remedy.
+
+    Yields nothing for an Inconclusive run.
+    """
     verdict = outcome.verdict
     if verdict.verdict == "Inconclusive":
         return

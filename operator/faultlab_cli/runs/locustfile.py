@@ -88,8 +88,10 @@ def with_client(
     exclude: Sequence[str] = (),
     notify: Callable[[str], object] = lambda _: None,
 ) -> dict[str, Any]:
-    """Returns the scenario with this file as its load's client, like `with_locustfile` but without Locust's
-    settings.
+    """Returns the scenario with this file as its load's client, together with the files that it needs.
+
+    Works like `with_locustfile` but without Locust's settings, and tells `notify` what is sent. Raises
+    CliError if the load has no workload or the file is invalid.
     """
     spec = scenario.get("spec") or {}
     load = spec.get("load")

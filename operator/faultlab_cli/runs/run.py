@@ -92,9 +92,9 @@ class RunningScenario:
         return f"{self.name} -n {self._namespace}{self._kube.options}"
 
     def start(self) -> None:
-        """Creates the scenario, and replaces a finished one.
+        """Checks the prerequisites, prints and perhaps opens the lab's page, and creates the scenario.
 
-        Raises CliError if one of this name is running.
+        A finished scenario of this name is deleted first. Raises CliError if one is still running.
         """
         prepare(self._kube, self._operator, self._namespace, self._notify)
         page = get_page_url(self._operator)
@@ -153,9 +153,10 @@ class RunningScenario:
         return view
 
     def _poll_views(self) -> Iterator[LiveView]:
-        """Yields the live view until the run is Done.
+        """Yields the live view, with only the new events each time, until the run is Done.
 
-        Raises CliError on a timeout, or if the scenario is gone.
+        Short outages of the operator are tolerated. Raises CliError after a long outage or a timeout, or if
+        the scenario is gone.
         """
         deadline = time.monotonic() + _get_timeout_s(self._scenario) + GRACE_S
         outage = _OutageTracker(self._notify)
@@ -241,7 +242,10 @@ class RunningScenario:
         return None
 
     def abandon(self) -> None:
-        """Deletes the scenario with everything that it owns. The operator heals its faults."""
+        """Deletes the scenario with everything that it owns after an interruption, and tells the user.
+
+        The operator heals its faults. If the deletion fails, prints the command for it instead of raising.
+        """
         if not self._created:
             self._notify("Interrupted before the scenario was created.")
             return
@@ -345,7 +349,10 @@ def run_scenario(
     ci_reports: ci.CiReports = ci.NO_REPORTS,
     open_page: bool | None = False,
 ) -> Outcome:
-    """Runs the scenario and writes its files. On Ctrl-C, deletes the scenario and then re-raises."""
+    """Runs the scenario with a live view, writes its files and the CI reports, and returns the outcome.
+
+    Raises CliError if there is no verdict. On Ctrl-C, deletes the scenario and then re-raises.
+    """
     operator = operator or OperatorPod(kube)
     run = RunningScenario(kube, operator, scenario, namespace, console, open_page=open_page)
     check_folder(out or artifacts.choose_default_folder(run.name, datetime.now()))
@@ -363,7 +370,10 @@ def run_scenario(
 
 
 def _get_timeout_s(scenario: dict[str, Any]) -> float:
-    """Returns the scenario's timeout. The API server has already rejected invalid durations."""
+    """Returns the scenario's timeout, five minutes by default.
+
+    The API server has already rejected invalid durations.
+    """
     from faultlab_operator.resources.duration import Duration
 
     with contextlib.suppress(ValueError):

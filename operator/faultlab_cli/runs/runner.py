@@ -135,7 +135,7 @@ def open_world(
 
 
 def _keep_running(scenario: Document, cli_options: str, console: Console, *, is_embedded: bool) -> None:
-    """Leaves the world running, and prints how to inspect and end it.
+    """Keeps the embedded world running, if it is used, and prints how to inspect and end the systems.
 
     `cli_options` is added to the commands.
     """

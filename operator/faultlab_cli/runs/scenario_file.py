@@ -15,7 +15,11 @@ def load_series(path: Path, only: str | None) -> list[Document]:
 
 
 def select_scenarios(manifests: Sequence[Manifest], path: Path, only: str | None) -> list[Manifest]:
-    """Selects Scenarios like `load_series`, from a file already read: a pipe can be read only once."""
+    """Returns the file's Scenarios, or only the Scenario named `only`.
+
+    Works like `load_series`, from a file already read: a pipe can be read only once. Raises CliError for
+    other kinds, for duplicate names, or if `only` is not there.
+    """
     manifests = [manifest for manifest in manifests if manifest.document]
     kinds = [_describe_kind(manifest.document) for manifest in manifests]
     if set(kinds) != {"Scenario"}:

@@ -31,7 +31,10 @@ def format_verdict_line(verdict: VerdictDocument, summary: Summary, width: int) 
 
 
 def _explain_verdict(verdict: VerdictDocument, summary: Summary) -> tuple[str, list[str]]:
-    """Returns a sentence without its full stop, and clauses that may follow if there is room."""
+    """Returns what the verdict means, as a sentence without its full stop.
+
+    The second result has clauses that may follow if there is room, such as the failed checks.
+    """
     checks = verdict.checks
     match summary.tone:
         case "shown":

@@ -43,9 +43,10 @@ class SimulatedFaults:
         self.states: dict[str, ObservedFault] = {}
 
     def create(self, name: str, manifest: Mapping[str, Any], seed: int) -> None:
-        """Injects the fault for its duration.
+        """Injects the fault, records its state, and schedules its healing after its duration.
 
-        Does nothing if its target depends on a leader that is not yet known.
+        Does nothing if its target depends on a leader that is not yet known. A refused fault is recorded as
+        over, with the reason.
         """
         leader = self._simulation.find_leader()
         leader_name = None if leader is None else leader.machine.name
@@ -67,14 +68,17 @@ class SimulatedFaults:
         self._simulation.loop.after(int(Duration(duration).ms * 1e6), self.heal, name)
 
     def heal(self, name: str) -> None:
-        """Ends the fault, unless it is already over."""
+        """Undoes the fault's effect and records the fault as healed, unless it is already over."""
         if heal := self._heal_functions.pop(name, None):
             state = self.states[name]
             record = structs.replace(heal(state.record), healed_at=self._now())
             self.states[name] = replace(state, record=record, over=True, closed=True)
 
     def _cut(self, record: FaultRecord, manifest: Mapping[str, Any], scope: Scope, seed: int) -> FaultRecord:
-        """Injects a NetworkPartition, and returns its updated record."""
+        """Cuts the links that a NetworkPartition selects, and returns the fault's updated record.
+
+        Stores the function with which `heal` repairs them.
+        """
         spec, links = NetworkPartitionSpec.model_validate(manifest["spec"]), self._simulation.network
         selection = select(spec, scope.roster, scope.load_pods, seed)
 
@@ -98,7 +102,10 @@ class SimulatedFaults:
     def _inject_network_fault(
         self, record: FaultRecord, manifest: Mapping[str, Any], scope: Scope, seed: int
     ) -> FaultRecord:
-        """Injects a NetworkFault, and returns its updated record."""
+        """Degrades the links that a NetworkFault selects, and returns the fault's updated record.
+
+        Stores the function with which `heal` removes the effects.
+        """
         fault = NetworkFault.parse(manifest)
         fault.status.seed = seed
         network.FAULT.choose(fault, scope, ())

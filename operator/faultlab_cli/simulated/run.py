@@ -52,7 +52,10 @@ class PrintingRecorder(Recorder):
         super().__init__(directory)
 
     def add(self, *arguments: Any, **fields: Any) -> RunEvent | None:
-        """Records an event of the simulated run, and queues it for printing."""
+        """Records an event of the simulated run, and queues it for printing.
+
+        Returns the event, or None if the recorder dropped it.
+        """
         event = super().add(*arguments, **fields)
         if event is not None:
             self._log.add([event], parse_wall_ns(event.wall_time) / NS_PER_S)
@@ -75,7 +78,10 @@ def simulate_scenario(
     console: Console,
     ci_reports: ci.CiReports = ci.NO_REPORTS,
 ) -> Outcome:
-    """Simulates the scenario, and writes the same files as a run in another world."""
+    """Simulates the scenario, writes the same files as a run in another world, and returns the outcome.
+
+    The seed is `seed`, else the scenario's, else the default. Raises CliError if there is no verdict.
+    """
     scenario = _admit_scenario(document, choose_namespace(document, namespace, DEFAULT_NAMESPACE))
     chosen_seed = seed if seed is not None else scenario.spec.seed
     chosen_seed = DEFAULT_SEED if chosen_seed is None else chosen_seed

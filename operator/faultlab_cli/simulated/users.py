@@ -77,7 +77,11 @@ class SimulatedLoad:
             self._follow_plan()
 
     def _follow_plan(self) -> None:
-        """Follows the load plan as a load pod does."""
+        """Applies the load plan at the current time as a load pod does, and schedules its own next call.
+
+        Adjusts the rate to the plan's shape, or drains the load once a stop condition is met. The calls end
+        when the load no longer runs.
+        """
         assert self._begun_at_ns is not None
         worker, loop = self._worker, self.simulation.loop
         if worker.phase not in ("starting", "running"):
@@ -98,7 +102,7 @@ class SimulatedLoad:
         loop.after(POLL_INTERVAL_NS, self._follow_plan)
 
     def get_status(self) -> LoadStatus:
-        """Simulates `GET /faultlab/status`."""
+        """Returns the load's phase, counts and plan state, as `GET /faultlab/status` of a load pod does."""
         worker = self._worker
         totals = worker.recorder.totals
         return LoadStatus(
@@ -164,7 +168,10 @@ class _PendingReply:
         self._is_done = False
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """Completes the request and sends the reply."""
+        """Sends the result to the waiting client, which wakes after the network's delay.
+
+        The reply is lost if the load cannot hear the member.
+        """
         simulation = self._users.simulation
         if simulation.network.can_hear(self._users.pod, self._member):
             simulation.loop.after(ONE_WAY_NS, self._wake, (result, member, term))
@@ -205,7 +212,10 @@ class SimConnection:
             raise NotSent(f"connect to {self._member}: connection refused")
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:
-        """Sends the command once. Raises Indefinite if no reply comes in time."""
+        """Sends the command once, and suspends the greenlet until it can return the reply.
+
+        Raises Indefinite if no reply comes in time.
+        """
         pending = _PendingReply(self._users, self._member)
         self._users.simulation.loop.after(ONE_WAY_NS, self._deliver_command, command, pending)
         reply = pending.wait(timeout_s)
@@ -218,7 +228,10 @@ class SimConnection:
         """Does nothing, because the connection has no resources."""
 
     def _deliver_command(self, command: tuple[str, ...], pending: _PendingReply) -> None:
-        """Delivers a command to the member, unless a partition drops it."""
+        """Submits a command to the member, unless a partition drops it.
+
+        An invalid command gets its error reply directly.
+        """
         if not self._can_reach_member():
             return
         spec = COMMANDS[command[0]]

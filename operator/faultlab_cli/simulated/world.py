@@ -104,7 +104,7 @@ class SimulatedEnvironment:
         return self._clock.wall_time()
 
     def advance(self, duration_s: float) -> None:
-        """Advances virtual time and records the members' events."""
+        """Runs the simulation for `duration_s`, and records members' events and invariant violations."""
         loop = self.sim.loop
         until = loop.now + int(duration_s * 1e9)
         while loop.now < until:
@@ -129,7 +129,10 @@ class SimulatedEnvironment:
         )
 
     async def perform(self, action: Action) -> None:
-        """Carries out a scenario action in the simulation."""
+        """Carries out a scenario action in the simulation, such as starting the load or injecting a fault.
+
+        Ignores actions that are already done or that a simulation does not need.
+        """
         match action:
             case ApplySystem() if not self._deployed:
                 self._deployed = True
@@ -189,7 +192,10 @@ class SimulatedEnvironment:
         self.recorder.load_start_ns = parse_wall_ns(self._load_started_at)
 
     def _collect(self, progress: Progress) -> None:
-        """Moves the load's history into the run's directory, and writes the run's record."""
+        """Moves the load's history into the run's directory, and writes the run's record.
+
+        Does nothing if no load was started.
+        """
         if self._users is None:
             return
         self._history_complete = self._users.get_status().phase == "finished"
@@ -237,7 +243,7 @@ class SimulatedEnvironment:
                 self.recorder.add_member_event(event)
 
     def _note_violation(self) -> None:
-        """Records an invariant violation found by the simulator as an event that the judge knows."""
+        """Takes the simulator's pending invariant violation, if any, and records an event for the judge."""
         violation, self.sim.observer.violation = self.sim.observer.violation, None
         if violation is not None:
             # These concern the whole system, but the judge reads members' events.

@@ -48,7 +48,11 @@ def read_and_check(
 
 
 def _diagnose(manifests: Sequence[Manifest], destination: Destination) -> list[Diagnostic]:
-    """Returns the mistakes and warnings of the manifests. Stops once there are more than MAX_MISTAKES."""
+    """Returns the mistakes and warnings of the manifests.
+
+    Stops once there are more than MAX_MISTAKES. Missing fields and broken rules are ignored in a manifest
+    that changes an existing object.
+    """
     planned = [_get_kind_and_name(manifest.document) for manifest in manifests]
     adds_kinds = any(kind in ("CustomResourceDefinition", "APIService") for kind, _ in planned)
     diagnostics: list[Diagnostic] = []
@@ -85,7 +89,10 @@ def _get_kind_and_name(document: object) -> tuple[str, str]:
 
 
 def _unpack_list(manifest: Manifest) -> list[Manifest]:
-    """Returns the items of a `kind: List`, or else the manifest itself."""
+    """Returns the items of a `kind: List`, or else the manifest itself.
+
+    Raises CliError if `items` is not a list.
+    """
     document = manifest.document
     if not isinstance(document, dict) or document.get("kind") != "List":
         return [manifest]

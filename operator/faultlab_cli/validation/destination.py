@@ -59,7 +59,10 @@ class Destination:
         return ""
 
     def has_object(self, document: Document) -> bool:
-        """Returns whether an object with this manifest's name exists already."""
+        """Returns whether an object with this manifest's kind and name exists already.
+
+        Returns False if the cluster cannot be asked.
+        """
         if self.kube is None:
             return False
         try:
@@ -81,7 +84,10 @@ class Destination:
 
     @cached_property
     def _schemas(self) -> Schemas | None:
-        """The cluster's schemas. None if it does not show them, so that only its API server can judge."""
+        """The cluster's schemas, or the bundled schemas if fetching them fails.
+
+        None if the user may not read them, so that only the API server can judge.
+        """
         assert self.kube is not None
         try:
             return fetch_schemas(self.kube, knows_builtin_kinds=self.is_embedded)

@@ -73,7 +73,10 @@ def _find_mistake_line(manifest: Manifest, mistake: Mistake) -> int | None:
 
 
 def _find_field(manifest: Manifest, path: FieldPath) -> tuple[int | None, bool]:
-    """Returns the line of a field or of its nearest ancestor, and whether the field itself is written."""
+    """Returns the line of a field or of its nearest ancestor, and whether the field itself is written.
+
+    The line is None if the manifest has no syntax tree.
+    """
     node = manifest.node
     if node is None:
         return None, False
@@ -88,7 +91,10 @@ def _find_field(manifest: Manifest, path: FieldPath) -> tuple[int | None, bool]:
 
 
 def find_child_node(node: yaml.Node, step: str | int) -> tuple[yaml.Node, yaml.Node] | None:
-    """Returns the node at which a field or item starts, and the node of its value."""
+    """Returns the node at which a field or item starts, and the node of its value; None if there is none.
+
+    Fields that a YAML merge key brings in are found too.
+    """
     if isinstance(node, yaml.SequenceNode) and isinstance(step, int) and step < len(node.value):
         return node.value[step], node.value[step]
     if not isinstance(node, yaml.MappingNode):

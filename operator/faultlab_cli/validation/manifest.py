@@ -71,7 +71,10 @@ class _ManifestCheck:
         self._structure.add(Mistake(path, message, cause))
 
     def _check_identity(self, document: Document) -> str | None:
-        """Checks apiVersion, kind and name. Returns the lab's kind that the document has, or resembles."""
+        """Reports mistakes in apiVersion, kind and metadata.
+
+        Returns the lab's kind that the document has or resembles, or None for any other kind.
+        """
         kind, api_version = document.get("kind"), document.get("apiVersion")
         group, has_group, _ = str(api_version or "").partition("/")
         # Another operator's group may have kinds with the same names as ours.
@@ -181,7 +184,11 @@ class _ManifestCheck:
         self._check_nested(fault, spec, path, name=None)
 
     def _check_nested(self, manifest: Document, spec: Document, path: FieldPath, name: Any) -> None:
-        """Checks a system or fault against its own kind's schema, which a Scenario's schema leaves open."""
+        """Checks a system or fault against its own kind's schema, which a Scenario's schema leaves open.
+
+        Does nothing for an unknown kind. Mistakes about spec fields that were written beside `spec` get
+        advice on indentation.
+        """
         kind = find_closest(str(manifest.get("kind")), self._schemas.kinds)
         if kind is None:
             return
@@ -200,7 +207,11 @@ class _ManifestCheck:
                 )
 
     def _check_reference(self, scenario: Document, reference: Any, path: FieldPath) -> bool:
-        """Reports a reference to a system that does not exist. Returns whether the reference is valid."""
+        """Reports a reference to a system that does not exist, with a suggestion.
+
+        Returns False for such a reference or a malformed one, and True if the system exists or that cannot be
+        known.
+        """
         mistake_paths = [mistake.path for mistake in self._structure.mistakes]
         if not isinstance(reference, dict) or any(
             starts_with(mistake_path, path) for mistake_path in mistake_paths

@@ -61,7 +61,10 @@ def check_scenarios(request: RunRequest, destination: Destination) -> list[tuple
 
 
 def check_alternatives(manifest: Manifest, alternatives: Sequence[Variant], destination: Destination) -> None:
-    """Raises a CliError that lists the mistakes of a valid scenario's alternatives, each at its entry."""
+    """Raises a CliError that lists the mistakes of a valid scenario's alternatives, if they have any.
+
+    Each mistake is located at its alternative's entry.
+    """
     diagnostics = []
     for index, variant in enumerate(alternatives):
         line = find_line(manifest, ("spec", "alternatives", index))

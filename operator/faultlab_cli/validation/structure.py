@@ -82,7 +82,10 @@ class StructureCheck:
             self.mistakes.append(mistake)
 
     def visit(self, node: Node) -> None:
-        """Checks the node's value, and then its fields or items."""
+        """Checks the node's value and, if it is valid, its fields or items.
+
+        Adds to `mistakes` and `valid_nodes`. Does nothing once there are more than MAX_MISTAKES.
+        """
         if len(self.mistakes) > MAX_MISTAKES:
             return
         if problem := _describe_value_problem(node):

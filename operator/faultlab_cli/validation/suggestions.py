@@ -21,7 +21,10 @@ _UNITS: Final = {
 
 
 def find_closest(word: str, choices: Collection[str]) -> str | None:
-    """Returns the choice that `word` is probably a misspelling, a short form or a synonym of."""
+    """Returns the choice that `word` is probably a misspelling, a short form or a synonym of.
+
+    Returns None if there is none, or if the word is a short form of several choices.
+    """
     normalized = _normalize(word)
     by_spelling = {_normalize(choice): choice for choice in choices}
     if normalized not in by_spelling and _SYNONYMS.get(normalized) in by_spelling:

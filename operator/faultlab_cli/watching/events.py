@@ -54,7 +54,10 @@ def fetch_marks_with_clocks(operator: OperatorPod, back_s: int, namespace: str |
 
 
 def read_run_marks(folder: Path, namespace: str | None) -> list[Mark]:
-    """Returns a finished run's events in the order of time; raises CliError if the folder is not a run's."""
+    """Returns a finished run's events in the order of time; none if the run is not in `namespace`.
+
+    Raises CliError if the folder is not a run's.
+    """
     # Imported late, because these modules import pydantic.
     from faultlab_operator.replay.playback import RecordedRun, iter_marks
     from faultlab_operator.runs.errors import RecordError

@@ -28,7 +28,10 @@ class MarkExtractor:
         self._reported: OrderedDict[tuple[str | None, str], int] = OrderedDict()
 
     def iter_new_marks(self, change: Change) -> Iterator[Mark]:
-        """Yields the marks in a change that have not been reported yet."""
+        """Yields the marks in a change that have not been reported yet, and remembers them.
+
+        Marks of other namespaces, and those from before the start time, are left out.
+        """
         match change:
             case Lab():
                 for fault in change.faults:
@@ -51,7 +54,10 @@ class MarkExtractor:
                 yield msgspec.structs.replace(mark, namespace=namespace or None)
 
     def _is_new(self, mark: Mark) -> bool:
-        """Remembers the mark, and returns whether it is not a repeat of one already reported."""
+        """Remembers the mark, and returns whether it is not a repeat of one already reported.
+
+        A member's mark counts as a repeat for QUIET_MS after the last mark with the same message.
+        """
         key = (mark.of, mark.message)
         last_ms = self._reported.pop(key, None)
         self._reported[key] = max(mark.at_ms, last_ms or 0)

@@ -39,7 +39,10 @@ def print_once(operator: OperatorPod, console: Console, namespace: str | None = 
 
 
 def watch(operator: OperatorPod, console: Console, namespace: str | None = None) -> None:
-    """Shows the lab on a full screen until q is pressed, and then restores the terminal."""
+    """Shows the lab live on a full screen until q is pressed, and then restores the terminal.
+
+    The keys for up and down scroll.
+    """
     feed, state, clock = (
         Feed(follow(operator, HISTORY_S)),
         LabState(namespace),
@@ -71,7 +74,10 @@ def watch(operator: OperatorPod, console: Console, namespace: str | None = None)
 def _render_page(
     lines: list[Text], first_line: int, width: int, height: int, stream_error: str
 ) -> list[Text]:
-    """Renders as much as fits above the line of key hints."""
+    """Returns the lines from `first_line` on that fit the screen, padded, and a footer of key hints.
+
+    A `stream_error` replaces the hints.
+    """
     room = max(height - 1, 1)
     visible = lines[first_line : first_line + room]
     visible += [Text()] * (room - len(visible))

@@ -25,7 +25,10 @@ _NOT_A_CLOCK: Final = str.maketrans("{}\u2028\u2029", "()  ")
 
 
 def format_shiviz_log(marks: Iterable[Mark]) -> str:
-    """Returns the file, without the events that have no clocks. Raises CliError if none has any."""
+    """Returns the text of a ShiViz log, with each event's message and vector clock in Lamport order.
+
+    Events without clocks are left out. Raises CliError if none has any.
+    """
     events = {(mark.clocks.host, mark.clocks.step): (mark, mark.clocks) for mark in marks if mark.clocks}
     if not events:
         raise CliError(

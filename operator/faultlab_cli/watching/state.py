@@ -50,7 +50,11 @@ class LabState:
         """Ticks by load, each with its end time."""
 
     def apply(self, change: Change) -> None:
-        """Updates the state with one change from the operator's stream."""
+        """Updates the state with one change from the operator's stream.
+
+        A Lab replaces all objects, a Gone removes one, a Tick extends the loads' history, and marks are
+        ignored.
+        """
         self.at_ms = max(self.at_ms, change.at_ms)
         match change:
             case Lab():
@@ -99,7 +103,7 @@ class LabState:
                 self.runs[state.id] = state
 
     def _drop_deleted(self) -> None:
-        """Drops the state of deleted objects."""
+        """Drops the members' lanes and the loads' ticks of objects that no longer exist."""
         self.lanes = {key: lane for key, lane in self.lanes.items() if key[0] in self.systems}
         self.ticks = {load: ticks for load, ticks in self.ticks.items() if load in self.loads}
 

@@ -100,7 +100,7 @@ class Feed:
         threading.Thread(target=self._run, args=(events,), name="lab's stream", daemon=True).start()
 
     def take(self, wait_s: float) -> list[StreamEvent]:
-        """Returns the received events, waiting up to `wait_s` for the first.
+        """Removes and returns the queued events, waiting up to `wait_s` for the first; empty if none came.
 
         Raises the error that ended the stream.
         """
@@ -129,7 +129,7 @@ class Feed:
 def read_until_now(feed: Feed, back_s: int) -> Iterator[Change]:
     """Yields the changes of a feed that began `back_s` ago, up to the present.
 
-    Raises CliError if the stream breaks off.
+    Also ends when the feed falls silent, or after MAX_WAIT_S. Raises CliError if the stream breaks off.
     """
     now_ms: int | None = None
     deadline = time.monotonic() + MAX_WAIT_S

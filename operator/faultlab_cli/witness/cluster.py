@@ -174,7 +174,10 @@ class WitnessCluster(ExitStack):
         return self.enter_context(Forwarder(build_api_server(self._kube)))
 
     def _forward_to_agent(self, node: str) -> int:
-        """Returns a local port that leads to the node's agent, and opens it on first use."""
+        """Returns a local port that leads to the node's agent, and opens it on first use.
+
+        Raises AgentError if no agent runs on the node.
+        """
         if node not in self._ports:
             agents = map(locate_container, self._list("pods", self._lab_namespace, {APP_NAME: AGENT_APP}))
             agent = next(

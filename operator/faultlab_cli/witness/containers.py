@@ -60,7 +60,10 @@ class Target:
         return observation.figures
 
     def get_limit(self, resource: str) -> float:
-        """Returns the container's limit for `cpu` or `memory`, or infinity if it has none."""
+        """Returns the container's limit for `cpu` or `memory`, or infinity if it has none.
+
+        Raises AgentError for an unknown unit.
+        """
         limit = (
             get_container_spec(self.pod, self.container).get("resources", {}).get("limits", {}).get(resource)
         )
@@ -209,7 +212,11 @@ def _judge_memory(stressor: Stressor, figures: dict[str, float], target: Target)
 
 
 async def _measure_dns_chaos(experiment: Experiment, target: Target) -> Result:
-    """Resolves names in the pod. A name may fail for everybody, so a pod under no fault resolves it too."""
+    """Resolves names in the pod, and judges whether they fail or get invented addresses, as claimed.
+
+    A name may fail for everybody, so a pod under no fault resolves it too. The result is inconclusive if only
+    wildcard patterns are known.
+    """
     patterns = experiment.spec.patterns
     exact = [pattern for pattern in patterns if not {"*", "?"} & set(pattern)]
     if patterns and "*" not in patterns and not (exact or target.lookups):

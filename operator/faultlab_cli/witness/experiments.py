@@ -58,7 +58,11 @@ class Witness:
         self._links: dict[tuple[PodLocation, PodLocation], asyncio.Task[Verdict]] = {}
 
     async def report(self, now: Callable[[], datetime] = lambda: datetime.now(UTC)) -> Report:
-        """Measures the experiment, and returns its verdict with all findings."""
+        """Measures the experiment, and returns its verdict with all findings.
+
+        If the experiment is paused or over, an effect that remains is a mismatch, and a missing effect is
+        inconclusive.
+        """
         experiment, spec = self._experiment, self._spec
         claim = (
             KINDS[experiment.kind].describe_claim(spec)
@@ -83,7 +87,11 @@ class Witness:
         return Report(name, verdict, claim, summary, findings)
 
     async def _judge(self, start: ExperimentStart) -> tuple[Verdict, str]:
-        """Measures the selected pods. Returns the overall verdict, and a sentence that sums it up."""
+        """Measures the selected pods, and judges whether as many show the effect as the `mode` demands.
+
+        Returns the overall verdict, and a sentence that sums it up. The verdict is inconclusive for a remote
+        cluster, or for no pods or too many.
+        """
         spec = self._spec
         if spec.remote_cluster:
             return "inconclusive", f"it acts on the cluster {spec.remote_cluster}"
@@ -121,7 +129,11 @@ class Witness:
         return Selection(Selector(pods=chosen), "all") if chosen else selection
 
     def _judge_missing_pods(self, pods: list[Document], selector: Selector) -> list[Verdict]:
-        """Judges the pods that Chaos Mesh chose, or that are named for a pod-kill, and that do not exist."""
+        """Judges the pods that Chaos Mesh chose, or that are named for a pod-kill, and that do not exist.
+
+        Records a finding for each, and returns their verdicts: confirmed for a chosen pod of a pod-kill,
+        otherwise inconclusive.
+        """
         present = {(pod["metadata"]["namespace"], pod["metadata"]["name"]) for pod in pods}
         named: set[tuple[str, str]] = set()
         for namespace, names in selector.pods.items():
@@ -205,7 +217,10 @@ class Witness:
         return combine_verdicts(verdicts)
 
     async def _run_measurement(self, subject: str, measuring: Awaitable[Result]) -> Verdict:
-        """Awaits a measurement within the concurrency limit, and records it as a finding on `subject`."""
+        """Awaits a measurement within the concurrency limit, and records it as a finding on `subject`.
+
+        Returns its verdict, which is inconclusive after an AgentError.
+        """
         try:
             async with self._slots:
                 result = await measuring

@@ -54,7 +54,10 @@ def combine_verdicts(verdicts: Iterable[Verdict]) -> Verdict:
 
 
 def judge_count(verdicts: Sequence[Verdict], minimum: int, maximum: int) -> Verdict:
-    """Judges the claim that between `minimum` and `maximum` of the subjects show the effect."""
+    """Judges the claim that between `minimum` and `maximum` of the subjects show the effect.
+
+    The verdict is inconclusive without subjects, or if the minimum depends on inconclusive subjects.
+    """
     confirmed = verdicts.count("confirmed")
     if not verdicts:
         return "inconclusive"

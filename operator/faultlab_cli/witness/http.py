@@ -25,7 +25,11 @@ _PATIENCE_MS: Final = 3000
 async def witness_http(
     agents: AgentClient, source: PodLocation, target: PodLocation, spec: HttpSpec
 ) -> Result:
-    """Sends requests from `source` to `target`, and judges the responses by the spec. Raises AgentError."""
+    """Sends requests from `source` to `target`, and judges the responses by the spec.
+
+    Sends nothing and is inconclusive if the spec cannot be measured or the pods share no address family.
+    Raises AgentError if the agent fails.
+    """
     if reason := _explain_unmeasurable(spec):
         return Result("inconclusive", reason)
     addresses = find_reachable_addresses(source.addresses, target.addresses)
@@ -61,7 +65,11 @@ def _explain_unmeasurable(spec: HttpSpec) -> str:
 
 
 def judge_responses(responses: Sequence[Fetched], spec: HttpSpec) -> Result:
-    """Judges the responses by the spec. Their bodies and headers are compared, but never shown."""
+    """Judges whether the responses show the spec's abort, or its delay and changes.
+
+    The result is inconclusive if no HTTP server answers in time. Bodies and headers are compared, but never
+    shown.
+    """
     outcomes = {response.outcome for response in responses}
     if outcomes & {"unreachable", "notHttp"}:
         return Result("inconclusive", f"no HTTP server could be reached on port {spec.port}")

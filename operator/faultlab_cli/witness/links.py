@@ -145,7 +145,10 @@ def _plan_saturating_train(claim: LinkClaim, packet_bits: int) -> tuple[int, flo
 
 
 def summarize(arrivals: Sequence[Arrival], sent: int, claim: LinkClaim) -> dict[str, float]:
-    """Returns the counts, the delay and the jitter of the datagrams that arrived."""
+    """Returns the counts of sent, received, duplicated, corrupted and reordered datagrams.
+
+    If enough datagrams arrived, the result also has their median delay and their jitter.
+    """
     first_copies: dict[int, Arrival] = {}
     for arrival in arrivals:
         first_copies.setdefault(arrival.sequence, arrival)
@@ -207,7 +210,11 @@ def _select_arrivals_after_burst(
 
 
 def judge_effects(figures: dict[str, float], claim: LinkClaim, *, same_clock: bool) -> Iterator[Verdict]:
-    """Yields a verdict for each claimed effect."""
+    """Yields a verdict for each claimed effect, from the measured figures.
+
+    An empty claim is judged as an undisturbed link. If nothing arrived, the verdict is inconclusive, unless
+    total loss is claimed.
+    """
     sent, received = int(figures["sent"]), int(figures["received"])
     lost, duplicated, corrupted = sent - received, int(figures["duplicated"]), int(figures["corrupted"])
     if claim.loss == 1:

@@ -88,7 +88,10 @@ class Selection(_ManifestStruct, frozen=True):
     value: str = ""
 
     def compute_bounds(self, candidates: int, rounds_up: bool = True) -> tuple[int, int]:
-        """Returns how many of the candidates are affected at least and at most."""
+        """Returns how many of the candidates are affected at least and at most.
+
+        Raises CliError if the mode needs a `value` and that is not a number.
+        """
         if self.mode in ("one", "all"):
             return (1, 1) if self.mode == "one" else (candidates, candidates)
         if not (self.value.isdecimal() and len(self.value) < 10):
@@ -215,8 +218,9 @@ class Spec(Selection, frozen=True):
         return adjusted
 
     def link_claim(self) -> LinkClaim:
-        """Returns what a NetworkChaos claims to do to a link, with the shares as written; see
-        `compute_adjusted_shares`.
+        """Returns what a NetworkChaos claims to do to a link; a partition is total loss.
+
+        The shares are as written; see `compute_adjusted_shares`. Raises CliError if `delay` is not an object.
         """
         if self.action == "partition":
             return LinkClaim(loss=1)
@@ -279,7 +283,7 @@ class Experiment(_ManifestStruct, frozen=True):
         return self.spec.action in ("pod-kill", "container-kill")
 
     def list_chosen_pods(self, selector_key: str) -> dict[str, tuple[str, ...]]:
-        """Returns the pods that Chaos Mesh says it chose, by namespace."""
+        """Returns the names of the pods that Chaos Mesh says it chose for this selector key, by namespace."""
         pods: dict[str, dict[str, None]] = {}
         for record in self.status.experiment.container_records or ():
             if record.selector_key == selector_key:
@@ -335,7 +339,10 @@ def _tidy(value: Any, name: str = "") -> Any:
 
 
 def parse(document: Document) -> Experiment:
-    """Parses and validates an experiment's manifest. Raises CliError."""
+    """Parses an experiment's manifest.
+
+    Raises CliError for an invalid field, action or quantity, or a missing name.
+    """
     try:
         experiment = _decode(normalize(document))
     except msgspec.ValidationError as error:
@@ -370,7 +377,7 @@ def split_host_and_port(external_target: str) -> tuple[str, int]:
 
 
 def _check_units(experiment: Experiment) -> None:
-    """Reads every quantity once, so that an error names its field."""
+    """Parses every quantity of the spec once, and raises a CliError that names the first invalid field."""
     spec, delay, memory = experiment.spec, experiment.spec.delay, experiment.spec.stressors.memory
     fields: list[tuple[str, str, Callable[[str], float]]] = [
         ("duration", spec.duration or "0", parse_seconds)

@@ -57,7 +57,11 @@ class WitnessRequest(NamedTuple):
         step: str | None = None,
         since: str | None = None,
     ) -> Self:
-        """Reads the command's arguments. Raises CliError."""
+        """Builds a request from two pods' names, from manifest files, or from KIND/NAME.
+
+        Files are read at once, and `-` is standard input. Raises CliError for invalid arguments, or for
+        options that do not go with them.
+        """
         began = None if since is None else _parse_since(since)
         several_files = len(arguments) > 1 and all(
             Path(argument).suffix in SUFFIXES for argument in arguments
@@ -79,7 +83,10 @@ class WitnessRequest(NamedTuple):
 
 
 def _parse_kind_and_name(argument: str) -> tuple[str, str]:
-    """Reads an argument that names no file as KIND/NAME. Raises CliError."""
+    """Splits an argument that names no file into a Chaos Mesh kind, in its proper case, and a name.
+
+    Raises CliError unless the argument is KIND/NAME with a kind that can be measured.
+    """
     kind_text, _, name = argument.partition("/")
     kind = next((known_kind for known_kind in ACTIONS if known_kind.lower() == kind_text.lower()), None)
     if kind is None or not name:
@@ -88,7 +95,10 @@ def _parse_kind_and_name(argument: str) -> tuple[str, str]:
 
 
 def _parse_since(text: str) -> datetime:
-    """Parses a timestamp, or a duration before now. Rounds down to seconds, like Kubernetes' timestamps."""
+    """Parses a timestamp, or a duration before now.
+
+    Rounds down to seconds, like Kubernetes' timestamps. Raises CliError for any other text.
+    """
     try:
         since = datetime.now(UTC) - timedelta(seconds=parse_seconds(text))
     except (CliError, OverflowError):
@@ -100,7 +110,10 @@ def _parse_since(text: str) -> datetime:
 
 
 def _read_experiments(files: Sequence[str], step: str | None) -> list[Experiment]:
-    """Returns the files' experiments, and prints what it leaves out, which the verdict does not cover."""
+    """Returns the files' experiments or, with `step`, that step of each Workflow.
+
+    Prints what it leaves out, which the verdict does not cover. Raises CliError if there is no experiment.
+    """
     experiments = []
     for source in chain.from_iterable(map(read_sources, files)):
         if isinstance(source, SkippedFile):

@@ -49,7 +49,10 @@ class SkippedFile(NamedTuple):
 
 
 def read_sources(path: str) -> Iterator[FoundManifest | SkippedFile]:
-    """Reads a file, a folder with its subfolders, or standard input (`-`). Raises CliError."""
+    """Yields the manifests of a file, a folder with its subfolders, or standard input (`-`).
+
+    Also yields each file that is skipped. Raises CliError if the input cannot be read or is invalid.
+    """
     if path == "-":
         yield from _parse_manifests(sys.stdin.buffer.read(parsing.MAX_BYTES + 1), "standard input")
     elif os.path.isdir(path):
@@ -63,7 +66,11 @@ def read_sources(path: str) -> Iterator[FoundManifest | SkippedFile]:
 
 
 def _walk(top: Path) -> Iterator[Path | SkippedFile]:
-    """Yields the manifest files below a folder, breadth first, and what it skips. Raises CliError."""
+    """Yields the manifest files below a folder, breadth first, and a SkippedFile for each other file.
+
+    Hidden and linked folders are skipped too. Raises CliError for an unreadable folder, or more than
+    MAX_FILES entries.
+    """
     folders, entry_count = [top], 0
     while folders:
         folder = folders.pop(0)
@@ -95,9 +102,9 @@ def _read_content(file: Path) -> bytes:
 
 
 def _read_unnamed_file(file: Path) -> Iterator[FoundManifest | SkippedFile]:
-    """Reads a file that was found in a folder.
+    """Yields the manifests of a file that was found in a folder, or a SkippedFile if it has none.
 
-    If it is invalid, that is an error only if it is for Chaos Mesh.
+    An invalid file raises CliError only if it is for Chaos Mesh and is not a template.
     """
     content, source = _read_content(file), str(file)
     has_experiments = any(_GROUP.encode(encoding) in content for encoding in ("utf-8", "utf-16-le"))
@@ -140,7 +147,10 @@ def _parse_manifests(content: bytes, source: str) -> Iterator[FoundManifest]:
 
 
 def _unpack_items(document: Any, source: str) -> list[Any]:
-    """Unpacks an array, a List, and a list of one kind such as PodChaosList."""
+    """Returns the items of an array, a List, or a list of one kind such as PodChaosList.
+
+    Any other document is returned as the only item.
+    """
     if isinstance(document, list):
         return document
     if isinstance(document, dict) and str(document.get("kind")).endswith("List") and "items" in document:

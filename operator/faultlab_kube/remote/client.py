@@ -65,7 +65,10 @@ class ApiServer:
     async def open_websocket(
         self, path: str, query: Sequence[tuple[str, str]], protocols: Sequence[str]
     ) -> AsyncIterator[aiohttp.ClientWebSocketResponse]:
-        """Opens a WebSocket to a path. Raises RemoteError with the server's reason."""
+        """Yields a WebSocket to a path of the API server, and closes it after the block.
+
+        Raises RemoteError if the server cannot be reached, or with the server's reason if it refuses.
+        """
         url = f"{self.url.rstrip('/')}{path}?{urlencode(query)}"
         options: dict[str, Any] = {"ssl": self.tls} if self.tls is not None else {}
         timeout = aiohttp.ClientTimeout(total=CONNECT_TIMEOUT_S)
@@ -175,7 +178,11 @@ async def _run_session(
     stdin: AsyncIterator[bytes] | None,
     terminal: TerminalSizes | None,
 ) -> int:
-    """Runs an exec or attach session to its end, and returns the program's exit code."""
+    """Runs an exec or attach session to its end, and returns the program's exit code.
+
+    Relays input and terminal sizes to the pod, and the program's output to `output`. Raises RemoteError if
+    the session fails, or an OSError that `output` raised.
+    """
     query += [("stdout", "true"), ("stderr", "true") if terminal is None else ("tty", "true")]
     query += [("container", pod.container)] if pod.container else []
     query += [("stdin", "true")] if stdin is not None else []
@@ -226,7 +233,10 @@ async def _send_sizes(socket: aiohttp.ClientWebSocketResponse, sizes: TerminalSi
 
 
 def _parse_exit_code(status_bytes: bytes) -> int:
-    """Extracts the exit code from the error channel's final status. Raises RemoteError."""
+    """Extracts the exit code from the error channel's final status.
+
+    Raises RemoteError if the status is missing or malformed, or reports another failure.
+    """
     if not status_bytes:
         raise RemoteError("the connection to the pod was lost before the program ended")
     try:
@@ -297,7 +307,11 @@ async def _forward_connection(
     writer: asyncio.StreamWriter,
     on_failure: Callable[[str], None],
 ) -> None:
-    """Relays data between a local connection and a port-forward's WebSocket until either side ends."""
+    """Relays data between a local connection and a port-forward's WebSocket until either side ends.
+
+    After the local side has stopped sending, replies are relayed until the pod is idle for HALF_CLOSE_IDLE_S.
+    An error from the pod goes to `on_failure`.
+    """
     activity = asyncio.Event()
 
     async def to_pod() -> None:

@@ -51,7 +51,10 @@ async def interact(
 
 @contextlib.contextmanager
 def _enter_raw_mode(stream: IO[str]) -> Iterator[None]:
-    """Puts the terminal into raw mode, which passes keys on as they are pressed, without echo."""
+    """Puts the terminal into raw mode during the block.
+
+    Raw mode passes keys on as they are pressed, without echo.
+    """
     import termios  # Not available on Windows.
     import tty
 

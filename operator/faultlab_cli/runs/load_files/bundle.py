@@ -61,7 +61,7 @@ class Bundle:
             self._include(pattern)
 
     def _include(self, pattern: str) -> None:
-        """Adds the files that one `--include` pattern matches.
+        """Adds to `included` the file, the folder's files, or the matches that one `--include` names.
 
         Raises CliError if there are none, or too many.
         """
@@ -80,7 +80,10 @@ class Bundle:
         self.included = dict.fromkeys(files, prefix) | self.included
 
     def is_excluded(self, path: Path) -> bool:
-        """Returns whether an `exclude` pattern matches the file or one of its folders, by name or by path."""
+        """Returns whether an `exclude` pattern matches the file or one of its folders, by name or by path.
+
+        The Locust file and the folders above it are never excluded.
+        """
         if not self._exclude:
             return False
         for candidate in (path, *path.parents):
@@ -122,7 +125,7 @@ class Bundle:
     def fill(self, found: SearchResult) -> None:
         """Adds all files that the code names in full, and then each further group that fits.
 
-        Raises CliError.
+        Records why other files are not sent. Raises CliError if the named files alone exceed the limits.
         """
         needed = self._filter_allowed(found.named, Explicitness.NAMED)
         needed += self._filter_allowed(found.matched - found.named, Explicitness.BROUGHT)
@@ -152,7 +155,11 @@ class Bundle:
                 self.contents[path], self._packed[path] = b"", pack(b"")
 
     def _add_groups(self, candidates: Mapping[Path, list[Path] | None]) -> None:
-        """Adds the groups of files that fit, the smallest first. A group is sent whole or not at all."""
+        """Adds the groups of files that fit, the smallest first, and records the others as not sent.
+
+        A group is sent whole or not at all. None stands for a group with too many files, and a pattern
+        directly in a home folder is never sent.
+        """
         groups = {
             name: self._filter_allowed(files or (), Explicitness.BROUGHT)
             for name, files in candidates.items()
@@ -172,7 +179,10 @@ class Bundle:
             self.not_sent[path] = self.withheld[path] = reason
 
     def _filter_allowed(self, paths: Iterable[Path], request: Explicitness) -> list[Path]:
-        """Returns the new paths that may be sent, and records the others as withheld."""
+        """Returns the new paths that may be sent, and records the others as withheld.
+
+        Excluded paths are dropped without a record.
+        """
         allowed, size = [], 0
         for path in sorted(set(paths) - self.contents.keys() - self.not_sent.keys()):
             if self.is_excluded(path):
@@ -187,7 +197,10 @@ class Bundle:
         return allowed
 
     def _add_if_fits(self, paths: list[Path]) -> bool:
-        """Adds all the files, or none if they do not fit. Returns whether they fit."""
+        """Adds all the files, or none if they do not fit.
+
+        Returns whether they fit. An unreadable file is skipped, and recorded as withheld.
+        """
         paths = [path for path in paths if path not in self.contents]
         unpacked = sum(map(len, self.contents.values())) + sum(map(_get_file_size, paths))
         if len(self.contents) + len(paths) > MAX_FILES or unpacked > MAX_UNPACKED_BYTES:

@@ -64,7 +64,10 @@ def find_far_paths(texts: Iterable[str], starts: Sequence[Path]) -> FarPaths:
 
 
 def _note_climb(far: FarPaths, climbing_path: Path, code_folder: Path) -> None:
-    """Records in `far` the folders to which a path with `..` leads."""
+    """Records in `far` the nearest existing folder to which a path with `..` leads, as named or as reached.
+
+    System folders are ignored. For a file or a home folder, only the climbing path is recorded.
+    """
     path = normalize_path(climbing_path)
     folder = next(ancestor for ancestor in (path, *path.parents) if os.path.isdir(ancestor))
     if _is_system_path(folder):

@@ -112,7 +112,10 @@ class _Listing:
             self._list(self._queue.popleft())
 
     def _list(self, folder: Path) -> None:
-        """Records the unsent files of one folder, and queues its subfolders."""
+        """Records the unsent files of one folder, and queues its subfolders.
+
+        If the limits cut the listing short, records the folder itself too.
+        """
         is_full = len(self.files) + len(self._seen) > MAX_NAMES
         paths = [] if is_full else _list_entries(folder)
         is_incomplete = is_full or len(paths) > MAX_ENTRIES_PER_FOLDER

@@ -82,7 +82,11 @@ class _MentionReader:
         ]
 
     def read(self) -> Mentions:
-        """Walks the module's syntax tree, and returns the texts, identifiers and imports that it mentions."""
+        """Walks the module's syntax tree, and returns the texts, identifiers and imports that it mentions.
+
+        Paths that are only written to are left out, and `conftest` counts as imported if a test needs an
+        unknown fixture.
+        """
         mentions = self._mentions
         pending: list[ast.AST] = [self._tree]
         while pending:
@@ -105,7 +109,10 @@ class _MentionReader:
         return mentions
 
     def _visit(self, node: ast.AST) -> Iterable[ast.AST]:
-        """Notes what the node names, and returns the nodes within it that may name more."""
+        """Records the node's imports, file accesses, names and text, and returns the children to visit next.
+
+        The URL of an HTTP request is skipped.
+        """
         self._fragments.update(filter(_is_word, _list_keys_and_tags(node)))
         if isinstance(node, ast.Import):
             self._mentions.imports += [alias.name for alias in node.names]
@@ -233,7 +240,10 @@ def _get_receiver(call: ast.Call) -> ast.expr | None:
 
 
 def _list_keys_and_tags(node: ast.AST) -> Iterable[ast.expr | None]:
-    """Returns the node's keys and tags: `answer["data"]` does not mean the folder of that name."""
+    """Returns the node's children that are keys, tags or operands of a comparison, and so are no paths.
+
+    For example, `answer["data"]` does not mean the folder of that name.
+    """
     match node:
         case ast.Subscript(slice=key) | ast.Call(ast.Attribute(attr="get"), [key, *_]):
             return [key]

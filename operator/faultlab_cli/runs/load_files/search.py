@@ -196,7 +196,10 @@ class FileSearch:
                 self._resolve_import(name, module)
 
     def _resolve_import(self, name: str, importer: Path) -> None:
-        """Finds the files that an import of this dotted name in the module `importer` would run."""
+        """Adds the files that an import of this dotted name in the module `importer` would run.
+
+        Records the folder from which an absolute import resolves. Imports of `locust` are ignored.
+        """
         dots = len(name) - len(name.lstrip("."))
         parts = [part for part in name[dots:].split(".") if part]
         if dots:
@@ -235,7 +238,10 @@ class FileSearch:
         return bool(files)
 
     def _find_files(self, texts: list[tuple[str, Path]]) -> None:
-        """Finds the files and folders that these texts name. Each text comes with its module's folder."""
+        """Records the files, folders, markers and patterns that these texts name.
+
+        Each text comes with its module's folder.
+        """
         names = []
         for text, module_folder in dict.fromkeys(texts):
             if not _may_be_a_path(text):
@@ -358,7 +364,11 @@ class FileSearch:
                 return
 
     def _find_pattern(self, text: str, starts: list[Path]) -> None:
-        """Records the files that a pattern matches, looked up from each of `starts`."""
+        """Records the files that a pattern matches, looked up from each of `starts`.
+
+        Matches of a fully known pattern with a suffix count as needed, and others as a likely group. Patterns
+        outside the root, and those without a suffix in a folder with code, are skipped.
+        """
         pattern = re.sub(f"{UNKNOWN}+", "*", text)
         has_suffix = re.search(r"\.\w+$", pattern) is not None
         hits = []
@@ -392,7 +402,10 @@ class FileSearch:
             self._only_at[hits[0]].add(text)
 
     def _list_whole_folders(self) -> list[Path]:
-        """Returns the named folders, except the mere starts of longer paths and names of packages."""
+        """Returns the named folders that are to be sent whole, except the mere starts of longer paths.
+
+        Packages with data count only if the code lists folders.
+        """
         modules = self._modules.values()
         only_joined: set[str] = set()
         for mentions in modules:

@@ -47,7 +47,8 @@ class SendPolicy:
     ) -> Reason | None:
         """Returns why the file must not be sent, or None if it may.
 
-        The names of the folder `below` and of its parents are not judged.
+        An included file may always be sent, and a named file even if it looks suspect or git ignores it. The
+        names of the folder `below` and of its parents are not judged.
         """
         if request is Explicitness.INCLUDED:
             return None
@@ -76,7 +77,7 @@ class SendPolicy:
         return None if ignored.isdisjoint(own_paths) else Reason.IGNORED
 
     def _find_ignored(self, path: Path) -> set[Path] | None:
-        """Returns the paths that git ignores in the file's repository.
+        """Returns the paths that git ignores in the file's repository, or an empty set outside a repository.
 
         Returns None if git fails and a .gitignore may apply to the file.
         """
