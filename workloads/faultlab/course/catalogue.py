@@ -22,7 +22,10 @@ def list_lesson_names() -> list[str]:
 
 @functools.cache
 def load(name: str) -> Lesson:
-    """Loads the lesson of this name. Raises CourseError."""
+    """Reads the built-in lesson of this name, and caches it.
+
+    Raises CourseError if the lesson is unknown or invalid.
+    """
     if name not in list_lesson_names():
         raise make_unknown_lesson_error(name)
     return read(FOLDER / f"{name}.toml")
@@ -44,7 +47,10 @@ def read(path: Path) -> Lesson:
 
 
 def decode(path: Path) -> Lesson:
-    """Reads a lesson file and checks only its types, which is enough for a list of lessons."""
+    """Reads a lesson file and checks only its types, which is enough for a list of lessons.
+
+    Raises CourseError if the file is too large, is not TOML in UTF-8, or has wrong fields.
+    """
     if path.stat().st_size > MAX_FILE_BYTES:
         raise CourseError(f"{path.name}: a lesson has at most {MAX_FILE_BYTES:,} bytes")
     try:

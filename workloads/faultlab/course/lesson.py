@@ -215,7 +215,10 @@ class Lesson(_Table, frozen=True, kw_only=True):
         return {name: choice.value for name, choice in self.resolve_choices(given).items()}
 
     def resolve_choices(self, given: Mapping[str, Value] | None = None) -> dict[str, Choice]:
-        """Returns the choice for each setting: the given one, or else the default. Raises CourseError."""
+        """Returns the choice for each setting: the given one, or else the default.
+
+        Raises CourseError for a setting or a value that the lesson does not offer.
+        """
         given = given or {}
         names = [setting.name for setting in self.settings]
         for name in given:
@@ -237,7 +240,10 @@ class Lesson(_Table, frozen=True, kw_only=True):
         return settings | {changed.name: changed.values[1 if is_default else 0].value}
 
     def build_experiment(self, given: Mapping[str, Value] | None = None) -> dict[str, Any]:
-        """Returns the `simulated` table with these settings applied. Raises CourseError."""
+        """Returns the `simulated` table with these settings merged in and each `$name` replaced.
+
+        Raises CourseError if the lesson cannot be simulated, or does not offer a setting.
+        """
         if self.simulated is None:
             raise CourseError(f"{self.name} is about real servers, which the simulator does not have")
         table = self.simulated
@@ -246,7 +252,10 @@ class Lesson(_Table, frozen=True, kw_only=True):
         return dict(_substitute(table, {f"${name}": value for name, value in self.resolve(given).items()}))
 
     def build_live_run(self, given: Mapping[str, Value] | None = None) -> Live:
-        """Returns `live` with these settings applied. Raises CourseError."""
+        """Returns the scenario and changes for a run on real processes, with these settings applied.
+
+        Raises CourseError if the lesson runs only in the simulator, or does not offer a setting.
+        """
         if self.live is None:
             raise CourseError(f"{self.name} runs only in the simulator. {self.not_live}")
         name, changes = self.live.scenario, self.live.set

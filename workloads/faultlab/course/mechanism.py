@@ -197,7 +197,7 @@ def make_row(name: str, *cells: Cell | str) -> Row:
 
 
 def make_votes(members: Iterable[str], answers: Mapping[str, bool]) -> tuple[Vote, ...]:
-    """Returns a vote for each member, given the answers of those that have answered."""
+    """Returns a vote for each member: `yes` or `no` as in `answers`, or `none` if it has not answered."""
     result: list[Vote] = []
     for member in members:
         if member in answers:
@@ -232,7 +232,10 @@ def align_logs(logs: Sequence[Log]) -> tuple[Log, ...]:
 
 
 def _fold_entries(entries: Sequence[Entry], spans: Iterable[tuple[int, int]]) -> tuple[Entry, ...]:
-    """Returns one entry for each (first, last) span of indexes that the log has."""
+    """Returns one entry for each (first, last) span of indexes whose first entry the log has.
+
+    A span of several entries is folded into one with the text `…`.
+    """
     by_index = {entry.first: entry for entry in entries}
     folded: list[Entry] = []
     for first, last in spans:

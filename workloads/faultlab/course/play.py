@@ -89,7 +89,10 @@ def _build_control(setting: Setting) -> Control:
 
 
 def format_command(lesson: Lesson, settings: Mapping[str, Value] | None = None) -> str:
-    """Returns the `faultlab learn` command that starts the lesson with these settings."""
+    """Returns the `faultlab learn` command that starts the lesson with these settings.
+
+    Only settings that differ from their defaults get a `--set`.
+    """
     words = ["faultlab", "learn", lesson.name]
     defaults = lesson.resolve()
     for name, value in lesson.resolve(settings).items():
@@ -121,7 +124,10 @@ def build_outcome(lesson: Lesson, run: Run) -> LessonOutcome:
 
 
 def build_side_by_side(lesson: Lesson, run: Run, other: Run) -> SideBySide:
-    """Compares two runs that differ in the lesson's first setting."""
+    """Returns the lesson's comparison of two runs that differ in its first setting: facts and texts.
+
+    The runs appear in the order of the setting's values, and `swapped` tells whether `other` comes first.
+    """
     setting = lesson.settings[0]
     indexes = [
         setting.values.index(lesson.resolve_choices(compared.settings)[setting.name])
@@ -155,7 +161,10 @@ class _TextRenderer:
     def add_values(
         self, lesson: Lesson, settings: Mapping[str, Value], measured: Mapping[str, Value], prefix: str = ""
     ) -> None:
-        """Adds a run's facts and settings, each under its name with `prefix` in front."""
+        """Adds a run's facts and settings, each under its name with `prefix` in front.
+
+        Facts that are not declared are ignored.
+        """
         for name, value in measured.items():
             if fact := facts.get_declared_facts().get(name):
                 self._values[prefix + name] = value
@@ -181,14 +190,20 @@ class _TextRenderer:
         return None
 
     def render_text(self, text: str) -> str:
-        """Fills a text that must be shown. A missing fact appears as "(not measured)"."""
+        """Fills a text that must be shown.
+
+        A missing fact appears as "(not measured)", and is noted as a problem.
+        """
         gaps = dict.fromkeys(sorted(texts.find_names(text) - self._values.keys()), f"({NOT_MEASURED})")
         for name in gaps:
             self._note_missing(name)
         return texts.fill(text, self._values | gaps, self._formatted | gaps)
 
     def render_paragraphs(self, passages: Iterable[Passage]) -> tuple[str, ...]:
-        """Fills the passages whose conditions are true. Those with a missing fact are left out."""
+        """Fills the passages whose conditions are true.
+
+        A passage with a missing fact is left out, and the fact is noted as a problem.
+        """
         paragraphs: list[str] = []
         for passage in passages:
             when, text = ("", passage) if isinstance(passage, str) else (passage.when, passage.text)

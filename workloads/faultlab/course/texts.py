@@ -49,7 +49,11 @@ def fill(text: str, values: Mapping[str, Value], formatted: Mapping[str, str]) -
 
 
 def format_value(value: Value, unit: Unit) -> str:
-    """Formats a value for a reader, with its unit."""
+    """Formats a value for a reader, with its unit.
+
+    Durations and sizes are scaled to a fitting unit, a flag becomes `yes` or `no`, and a string stays as it
+    is.
+    """
     if isinstance(value, str):
         return value
     if unit == "flag" or isinstance(value, bool):
@@ -72,7 +76,10 @@ def format_duration(ms: float) -> str:
 
 
 def _choose_word(value: Value, words: str) -> str:
-    """Fills a placeholder such as `write/writes` or `?was/were`. See the module's table."""
+    """Returns the singular or plural of `write/writes` for a value, with the number in front.
+
+    A flag, or words such as `?was/were`, get no number. See the module's table.
+    """
     singular, plural = words.removeprefix("?").split("/")
     word = singular if value == 1 else plural
     return (

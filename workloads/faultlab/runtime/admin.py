@@ -113,7 +113,11 @@ class AdminServer(Generic[EventT]):
         )
 
     def _make_action_handler(self, action: Action) -> _RequestHandler:
-        """Wraps an action in a handler that checks the key's proof and turns ValueError into status 400."""
+        """Wraps an action in a handler that passes it the request's body and returns its result as JSON.
+
+        The handler answers 403 if the member has a key that the request does not prove, and 400 for a
+        ValueError.
+        """
 
         async def act(request: web.Request) -> web.Response:
             proof = self._member.proof
@@ -151,7 +155,11 @@ class AdminServer(Generic[EventT]):
             self._watchers -= 1
 
     def _parse_resume_id(self, request: web.Request) -> int:
-        """Returns the id of the last event that the client has, or 0 if its stream has to start over."""
+        """Returns the id of the last event that the client has, or 0 if its stream has to start over.
+
+        That is so if the id is from another incarnation or does not exist yet. Raises HTTPBadRequest for a
+        malformed id.
+        """
         id_text = request.query.get("after") or request.headers.get("Last-Event-ID") or "0"
         if not (id_text.isascii() and id_text.isdigit() and len(id_text) < 20):
             raise web.HTTPBadRequest(

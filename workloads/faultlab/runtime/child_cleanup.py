@@ -24,7 +24,11 @@ _guarded_pids: set[int] = set()
 
 
 def end_descendants_with_me() -> None:
-    """Makes all descendants end with this process; call it before starting any (idempotent)."""
+    """Starts a watchdog process that kills all descendants when this process ends.
+
+    Call it before starting any, because they are found by a marker that it adds to the environment. Does
+    nothing outside Linux, or when called again.
+    """
     if sys.platform != "linux" or os.getpid() in _guarded_pids:
         return
     # Imported here, because the watchdog runs this file with nothing but the standard library.

@@ -39,7 +39,10 @@ class DiskQueue(Protocol):
 
 
 def exit_on_disk_failure(error: OSError) -> NoReturn:
-    """Ends the process at once, with nothing more acknowledged."""
+    """Prints the disk error and ends the process at once, with nothing more acknowledged.
+
+    The exit status is `EXIT_DISK_FAILED`, and no cleanup runs.
+    """
     os.write(
         sys.stderr.fileno(),
         f"error disk: writing {error.filename or 'a file'} failed: {error.strerror or error}; nothing since"

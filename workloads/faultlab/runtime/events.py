@@ -39,7 +39,10 @@ class EventRing(Generic[EventT]):
         self._events = deque(((id_, stamp(event)) for id_, event in self._events), self._events.maxlen)
 
     def add(self, event: EventT) -> None:
-        """Appends an event under `next_id`, and wakes the watchers."""
+        """Appends an event under `next_id`, and wakes the watchers.
+
+        The event is stamped first if a stamp function is set. A full ring drops its oldest event.
+        """
         if self._stamp is not None:
             event = self._stamp(event)
         self._last_id += 1

@@ -218,7 +218,7 @@ class RealFiles:
     """The operating system's files."""
 
     def make_directories(self, path: Path) -> None:
-        """Creates a directory and its parents."""
+        """Durably creates a directory and its missing parents. Does nothing if the directory exists."""
         missing = []
         while not path.is_dir():
             missing.append(path)
@@ -228,7 +228,7 @@ class RealFiles:
             self.sync_directory(directory.parent)
 
     def listdir(self, path: Path) -> list[str]:
-        """Lists the names in a directory."""
+        """Returns the names in a directory, sorted."""
         return sorted(os.listdir(path))
 
     def exists(self, path: Path) -> bool:
@@ -239,7 +239,10 @@ class RealFiles:
         return path.read_bytes()
 
     def open(self, path: Path, create: bool = False) -> RealFile:
-        """Opens a file for reading and writing."""
+        """Opens a file for reading and writing, without truncating it.
+
+        With `create`, a missing file is created.
+        """
         flags = os.O_RDWR | os.O_CLOEXEC | (os.O_CREAT if create else 0)
         return RealFile(path, os.open(path, flags, 0o644))
 
@@ -262,7 +265,10 @@ class RealFiles:
             os.close(descriptor)
 
     def lock(self, path: Path) -> RealLock:
-        """Takes an exclusive lock."""
+        """Takes an exclusive lock on a file, without waiting, and writes this process's id into the file.
+
+        Creates the file if it is missing. Raises InUse, which names the holder's pid, if the lock is taken.
+        """
         descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644)
         try:
             fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)

@@ -45,7 +45,10 @@ class LieSwitch:
         self._page[_OFFERED : _OFFERED + len(names)] = names
 
     def current(self) -> Lie | None:
-        """Returns the order in force, and lets the agent know whether there is one."""
+        """Returns the order to lie that is in force, or None if there is none or it has expired.
+
+        Also lets the agent know whether there is one.
+        """
         (until_ms,) = _NUMBER.unpack_from(self._page, _UNTIL_MS)
         lie = self._read_order() if until_ms and os.times().elapsed * 1000 < until_ms else None
         self._page[_LYING] = lie is not None

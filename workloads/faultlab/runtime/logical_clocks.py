@@ -51,7 +51,10 @@ class LogicalClocks:
         return self._lamport, self._vector.copy()
 
     def receive(self, carried: CarriedClocks) -> None:
-        """Takes the step of receiving a message."""
+        """Merges the clocks that a message carried into this host's, and takes a step.
+
+        The oldest hosts are forgotten if the vector grows beyond `MAX_HOSTS`.
+        """
         lamport, sender_vector = carried
         vector = self._vector
         for host, count in sender_vector.items():
@@ -67,7 +70,7 @@ class LogicalClocks:
         return Stamp(self.host, self._lamport, self._vector.copy())
 
     def stamp(self, event: MemberEvent) -> MemberEvent:
-        """Takes a step, and returns the event with its clocks."""
+        """Advances both clocks by one step, and returns a copy of the event that carries their new values."""
         return msgspec.structs.replace(event, clocks=Stamp(self.host, *self.tick(), event.wall_time))
 
     def _forget_oldest(self) -> None:

@@ -24,7 +24,7 @@ label value.
 
 
 def collect_histograms(disk: DiskThread, *servers: RespServer) -> Histograms:
-    """Returns the histograms that all members have."""
+    """Returns the histograms that all members have: the durations of disk jobs and of clients' requests."""
     request_durations: dict[str, list[DurationHistogram]] = {}
     for kind in (Kind.READ, Kind.WRITE):
         request_durations[kind.name.lower()] = [server.durations[kind] for server in servers]

@@ -56,7 +56,10 @@ class MemberShell(ABC):
         """Returns the system's gauges, counters and labelled counters."""
 
     async def start(self) -> None:
-        """Opens the ports and starts ticking; raises ListenError."""
+        """Opens the peer, client and admin ports, and starts dialling the peers and ticking.
+
+        Raises ListenError if a port cannot be opened.
+        """
         components, ports = self._components, self._ports
         await components.transport.start(self._listen, ports.peer_port)
         for port, server in components.servers.items():
@@ -75,7 +78,10 @@ class MemberShell(ABC):
         )
 
     async def stop(self) -> None:
-        """Answers pending requests, then closes the ports and the storage."""
+        """Stops ticking, answers pending requests, then closes the ports and the storage.
+
+        Waits at most `_DISK_CLOSE_S` for a busy disk.
+        """
         components = self._components
         components.ticker.stop()
         self.stop_node()
@@ -91,7 +97,7 @@ class MemberShell(ABC):
         self.close_storage(idle)
 
     async def metrics(self) -> bytes:
-        """Renders the Prometheus metrics."""
+        """Renders the Prometheus metrics: the subclass's own, and those that all members have."""
         metrics = await asyncio.to_thread(importlib.import_module, "faultlab.runtime.metrics")
         components = self._components
         links, servers = components.transport.links.values(), components.servers.values()

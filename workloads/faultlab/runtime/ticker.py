@@ -48,7 +48,10 @@ class Ticker:
             self._on_ticks(count)
 
     def take_due_ticks(self, now_s: float) -> int:
-        """Returns how many ticks to deliver at `now_s` on the loop's clock, and advances the schedule."""
+        """Returns how many ticks to deliver at `now_s` on the loop's clock, and advances the schedule.
+
+        Returns 0 if none is due. Ticks beyond the catch-up limit are skipped, and counted in `missed_ticks`.
+        """
         late_s = now_s - self._next_at
         if late_s < -min(_EARLY_S, self._tick_s / 2):
             return 0

@@ -22,7 +22,10 @@ SIMULATED: Final = {"raft": "raft", "shards": "sharding"} | {name: name for name
 
 
 def package_of(system: str) -> str:
-    """Returns the import path of a system's package."""
+    """Returns the import path of a system's package, normally `faultlab.systems.NAME`.
+
+    Returns `faultlab.NAME` if the package exists only there.
+    """
     here, earlier = f"{__name__}.{system}", f"faultlab.{system}"
     # The guides of earlier releases had users put their system directly into `faultlab`.
     return earlier if not _is_package(here) and _is_package(earlier) else here

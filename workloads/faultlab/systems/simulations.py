@@ -7,6 +7,9 @@ from faultlab.systems import SIMULATED, package_of
 
 
 def simulation_of(system: str) -> SimulationSpec:
-    """Returns the simulation of a system of the table `SIMULATED`."""
+    """Imports and returns a system's simulation.
+
+    Raises KeyError if the table `SIMULATED` lacks the system.
+    """
     found: SimulationSpec = import_module(f"{package_of(SIMULATED[system])}.simulation").SIMULATION
     return found

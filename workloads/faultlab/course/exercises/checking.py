@@ -116,7 +116,10 @@ def _shrink(student: Student, failure: _Failure) -> _Failure:
 
 
 def _replay_as_result(student: Student, failure: _Failure) -> Result:
-    """Plays a failure again while recording its steps, and returns it as a result."""
+    """Plays a failure again while recording its steps, and returns it as a result.
+
+    Raises CodeError if the failure does not happen again.
+    """
     harness = failure.harness_type(student.load)
     harness.begin_drawing()
     disaster = _play(student, harness, failure.moves)
@@ -138,7 +141,10 @@ def _replay_as_result(student: Student, failure: _Failure) -> Result:
 
 
 def _play(student: Student, harness: Harness, moves: Sequence[Move]) -> Disaster | None:
-    """Plays the moves with freshly loaded code, and returns the disaster or None."""
+    """Plays the moves with freshly loaded code, and returns the disaster or None.
+
+    Any other exception during the run becomes a CodeError that blames the student's code.
+    """
     student.take_output()
     student.load()
     try:

@@ -146,7 +146,10 @@ class _Client:
             self._end(call, "info")
 
     def _choose_targets(self, words: list[str], member: str) -> Sequence[str]:
-        """Returns the recipients of a command. `any` moves to the next member after each failed request."""
+        """Returns the recipients of a command: the named member, all serving members, or one for `any`.
+
+        `any` moves to the next member after each failed request.
+        """
         serving = self._service.get_serving_members(words)
         if member == ALL:
             return serving
@@ -195,7 +198,11 @@ class _Client:
             self._end(call, "ok")
 
     def _end(self, call: Call, outcome: EventType) -> None:
-        """Records a request's outcome, unless it has one already, and schedules the next request."""
+        """Records a request's outcome, unless it has one already, and schedules the next request.
+
+        Also notifies the service. After an unknown outcome, the client continues as a new process of the
+        history.
+        """
         if call.outcome != "invoke":
             return
         call.outcome = outcome

@@ -21,7 +21,10 @@ class Engine:
         self.simulation = self.adapter.simulation
 
     def play(self) -> Run:
-        """Runs the experiment to its end. Raises ExperimentError."""
+        """Runs the experiment to its end, closes the simulation, and returns the run's facts and steps.
+
+        Raises ExperimentError.
+        """
         operations = self.perform()
         run = Run(
             origin="simulated",
@@ -93,6 +96,6 @@ class Engine:
         return self.adapter.build_panels()
 
     def compute_series(self, operations: Sequence[Operation]) -> tuple[Series, ...]:
-        """Returns the quantities to draw over time."""
+        """Returns the quantities to draw over time. By default there are none."""
         del operations
         return ()

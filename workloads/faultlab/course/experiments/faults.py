@@ -29,7 +29,7 @@ class FaultTarget(NamedTuple):
     others: Sequence[str]
 
     def list_channels(self) -> list[Channel]:
-        """Returns the links that the fault affects."""
+        """Returns the one-way links between the members and the others, in the fault's direction."""
         affected: list[Channel] = []
         for member in self.members:
             for other in self.others:
@@ -199,7 +199,7 @@ _AMOUNT_RANGES = {"loss": (0, 1), "delay": (0, 60_000), "bandwidth": (1, 1e9), "
 
 
 def check_amount(name: str, fault: Fault) -> None:
-    """Raises ExperimentError for an amount that makes no sense for the kind."""
+    """Raises ExperimentError if a fault's amount is outside the range for its kind, if the kind has one."""
     minimum, maximum = _AMOUNT_RANGES.get(fault.kind, (fault.amount, fault.amount))
     if not minimum <= fault.amount <= maximum:
         raise ExperimentError(

@@ -101,19 +101,19 @@ class Stage(Engine):
         """Called when a message between members arrives or is lost. `arrow` has no label yet."""
 
     def on_request(self, call: Call) -> None:
-        """Called when a client sends a request."""
+        """Adds a step when a client sends or retries a request, if the request is scripted."""
         if call.scripted:
             arrows = [Message(source=call.client, target=to, label=call.command) for to in call.targets]
             sends = "sends" if call.attempts == 1 else "has heard nothing, and again sends"
             self.story.add(f"{call.client} {sends} {call.command} to {join_names(call.targets)}.", arrows)
 
     def on_answer(self, call: Call) -> None:
-        """Called when a request has ended."""
+        """Adds a step when a request has ended, if the request is scripted."""
         if call.scripted:
             self.show_answer(call)
 
     def on_lost_answer(self, call: Call, member: str) -> None:
-        """Called when a partition drops a member's answer to a client."""
+        """Adds a step when a partition drops a member's answer to a scripted request."""
         if call.scripted:
             arrow = Message(source=member, target=call.client, label="answer", lost=True)
             self.story.add(
@@ -135,7 +135,7 @@ class Stage(Engine):
         return True
 
     def inject(self, target: FaultTarget) -> ActiveFault:
-        """Begins a fault."""
+        """Applies a link or machine fault, and returns its description and the function that undoes it."""
         return (LINK_FAULTS | MACHINE_FAULTS)[target.fault.kind](target)
 
     def arm_failpoint(self, member: str, failpoint: str, begin_fault: Callable[[], None]) -> None:
@@ -160,7 +160,7 @@ class Stage(Engine):
         return self.names[0] if leader is None else leader.machine.name
 
     def show_answer(self, call: Call) -> None:
-        """Adds a step for the end of a request."""
+        """Adds a step that shows how a request ended: with a result, an error or no answer."""
         if not call.member:
             self.story.add(f"{call.client} gets no answer to {call.command} in time, and gives up.")
             return
@@ -237,7 +237,10 @@ class Stage(Engine):
             self._begin_fault(target)
 
     def _begin_fault(self, target: FaultTarget) -> None:
-        """Injects a fault, adds its step, and schedules its end."""
+        """Injects a fault, adds its step, and schedules its end if it has a duration.
+
+        Also extends `fault_ns`, the period that the run's faults span.
+        """
         loop, for_ms = self.simulation.loop, target.fault.for_ms
         self.changes_ns.append(loop.now)
         injected = self.inject(target)
@@ -270,7 +273,11 @@ class Stage(Engine):
         machine.process.watch.events.stamp_with(stamp)
 
     def _validate(self) -> None:
-        """Raises ExperimentError if the experiment names unknown members, topics, commands or faults."""
+        """Raises ExperimentError if the experiment names unknown members, topics, commands or faults.
+
+        Also refuses duplicate names, a `show_from_ms` after the end, and a fault that affects nobody or has
+        an amount out of range.
+        """
         experiment = self.experiment
         everybody = (*self.names, *experiment.clients)
         if not self.names or len(set(everybody)) < len(everybody):
@@ -299,7 +306,7 @@ class Stage(Engine):
 
 
 def format_result(call: Call) -> str:
-    """Describes the outcome of a request in a word or two."""
+    """Returns a request's result as text, or else `nothing`, `error` or `no answer`."""
     if call.outcome != "ok":
         return "error" if call.member else "no answer"
     return "nothing" if call.result is None else str(call.result)

@@ -77,7 +77,11 @@ def compute_client_facts(
 def _compute_counts_and_latencies(
     kind: str, operations: Sequence[Operation], fault: tuple[int, int] | None
 ) -> dict[str, Value]:
-    """Returns the facts about operations of one kind, "read" or "write", that have all ended."""
+    """Returns the counts and median latencies of ended operations of one kind, "read" or "write".
+
+    Each fact also has an `_in_fault` form. The plain counts cover the whole run, and the plain latency only
+    the time before the fault.
+    """
     before, during = operations, []
     if fault is not None:
         before = [operation for operation in operations if _get_completed_ns(operation) < fault[0]]
@@ -102,7 +106,7 @@ def compute_consistency_facts(operations: Sequence[Operation]) -> dict[str, Valu
 
 
 def compute_write_rate(operations: Sequence[Operation]) -> Series:
-    """Returns the acknowledged writes a second, in the history's time."""
+    """Returns a series of the acknowledged writes a second, in equal buckets of the history's time."""
     end_ns = max((operation.completed or operation.start for operation in operations), default=0) + 1
     width_ns = end_ns / _SERIES_POINTS
     counts = [0] * _SERIES_POINTS
@@ -117,6 +121,7 @@ def compute_write_rate(operations: Sequence[Operation]) -> Series:
 
 
 def _ns_to_seconds(nanoseconds: int) -> float:
+    """Converts nanoseconds to seconds, rounded to two decimals."""
     return round(nanoseconds / 1e9, 2)
 
 
@@ -208,7 +213,7 @@ def _count_lost_writes(operations: Sequence[Operation]) -> int:
 
 
 def _restore_events(operations: Sequence[Operation]) -> list[Event]:
-    """Restores the history, which is what the check of linearizability takes."""
+    """Turns operations back into the history's ordered events, which the check of linearizability takes."""
     numbered: list[tuple[int, Event]] = []
     for op in operations:
         numbered.append(

@@ -45,7 +45,10 @@ def compute_decision_facts(operations: Sequence[Operation]) -> dict[str, Value]:
 
 
 def compute_agreement_facts(events: Iterable[tuple[str, HasFacts]]) -> dict[str, Value]:
-    """Compares the decisions of the members that never lied. Each event comes with its member."""
+    """Counts the members that decided and never lied, and the distinct values that they decided.
+
+    Each event comes with its member.
+    """
     liars: set[str] = set()
     decided: dict[str, object] = {}
     for member, event in events:
@@ -58,7 +61,10 @@ def compute_agreement_facts(events: Iterable[tuple[str, HasFacts]]) -> dict[str,
 
 
 def compute_counter_facts(operations: Sequence[Operation]) -> dict[str, Value]:
-    """Compares the highest value of each counter with the increments that can have taken effect."""
+    """Returns `extra_increments`: how far the counters exceed the increments that can have taken effect.
+
+    Each counter counts with its highest observed value.
+    """
     increments = Counter(op.key for op in operations if op.f == "incr" and op.outcome != "fail")
     highest: Counter[str | None] = Counter()
     for operation in operations:

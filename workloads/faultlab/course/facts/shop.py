@@ -54,7 +54,11 @@ class ModelState(NamedTuple):
 
 
 def compute_request_facts(operations: Sequence[Operation], fault: tuple[int, int] | None) -> dict[str, Value]:
-    """Returns the facts about what customers saw. The operations are those of the workload `customer`."""
+    """Returns the facts about what customers saw, such as blocked, half-done and missed orders.
+
+    The operations are those of the workload `customer`. With a fault, also returns the median answer times
+    before and during the fault.
+    """
     orders, reads = find_placements(operations), find_customer_reads(operations)
     half_done: set[str] = set()
     for customer_read in reads:
@@ -81,7 +85,11 @@ def compute_request_facts(operations: Sequence[Operation], fault: tuple[int, int
 def compute_book_facts(
     audits: Sequence[Audit], operations: Sequence[Operation], fault: tuple[int, int] | None
 ) -> dict[str, Value]:
-    """Returns the facts about what the four databases contain once the shop is idle."""
+    """Returns the facts about what the four databases contain once the shop is idle.
+
+    They count violations and compensations. With a fault, they also give the median times until an order's
+    confirmation and outcome.
+    """
 
     def count_violations(rule: str) -> int:
         return sum(len(list(BOOKS[rule](audit))) for audit in audits)
@@ -110,7 +118,10 @@ def compute_book_facts(
 
 
 def compute_report_facts(reports: Sequence[Report]) -> dict[str, Value]:
-    """Returns the facts about the members' events. `reports` must be in order of time."""
+    """Counts ignored duplicates and timed-out steps, and reports on the order that was in doubt longest.
+
+    If an order is still in doubt, the outcome is `never decided`. `reports` must be in order of time.
+    """
     facts: dict[str, Value] = {
         "duplicates_ignored": sum(report.type == "DuplicateIgnored" for report in reports),
         "steps_timed_out": sum(report.type == "StepTimedOut" for report in reports),
@@ -138,7 +149,10 @@ def compute_report_facts(reports: Sequence[Report]) -> dict[str, Value]:
 
 
 def compute_replay_facts(states: Iterable[ModelState]) -> dict[str, Value]:
-    """Compares each state of a rebuilt read model with the one that an earlier process had there."""
+    """Counts the states of a rebuilt read model that could be compared, and those that differ.
+
+    Each is compared with the state that an earlier process had at the same position.
+    """
     originals: dict[int, ModelState] = {}
     compared = differing = 0
     for state in states:

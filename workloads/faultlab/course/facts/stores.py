@@ -64,7 +64,11 @@ def _compute_percent_served(operations: Sequence[Operation]) -> float:
 def compute_side_facts(
     operations: Sequence[Operation], fault: tuple[int, int], cut_off: Collection[str]
 ) -> dict[str, Value]:
-    """Compares the sides of a partition by the requests that began and ended in it."""
+    """Returns the percentage of requests that each side of a partition served while it lasted.
+
+    Only requests that began and ended in the partition count. `cut_off` is the minority, and a side without
+    requests gets no fact.
+    """
     sides: dict[str, list[Operation]] = defaultdict(list)
     for operation in operations:
         if operation.completed is not None and fault[0] <= operation.start <= operation.completed <= fault[1]:
@@ -145,7 +149,7 @@ def _count_regressing_reads(reads: Iterable[Operation]) -> int:
 
 
 def compute_repair_facts(reports: Iterable[Repairs]) -> dict[str, Value]:
-    """Adds up what the members of a leaderless store have reported."""
+    """Adds up the delivered hints and repaired copies that a leaderless store's members have reported."""
     total: Counter[str] = Counter()
     for report in reports:
         total.update(report.counts)
@@ -156,7 +160,11 @@ def compute_repair_facts(reports: Iterable[Repairs]) -> dict[str, Value]:
 
 
 def compute_clock_facts(stamps: Sequence[Stamp]) -> dict[str, Value]:
-    """Compares wall clocks and Lamport times with the true order, which the vectors give."""
+    """Counts the events that wall clocks and Lamport times put before their causes.
+
+    The vectors give the true order. Also counts concurrent pairs and the size of the vectors. Only the latest
+    `_MAX_STAMPS` stamps are used.
+    """
     stamps = stamps[-_MAX_STAMPS:]
     by_wall_clock: set[int] = set()
     by_lamport_time: set[int] = set()
@@ -185,7 +193,10 @@ def compute_clock_facts(stamps: Sequence[Stamp]) -> dict[str, Value]:
 
 
 def compute_load_facts(snapshots: Iterable[LoadSample]) -> dict[str, Value]:
-    """Compares the busiest node with an even load, over all these snapshots together."""
+    """Returns the busiest node's share of the load and an even share, in percent, over all snapshots.
+
+    Returns no facts if there was no load.
+    """
     loads: dict[str, float] = defaultdict(float)
     for snapshot in snapshots:
         for node, load in snapshot.nodes.items():
@@ -202,7 +213,10 @@ def compute_load_facts(snapshots: Iterable[LoadSample]) -> dict[str, Value]:
 def compute_movement_facts(
     slots: Sequence[int], before: Sequence[str], after: Sequence[str]
 ) -> dict[str, Value]:
-    """Counts the keys that changed nodes. `slots` has each key's slot, and the others each slot's node."""
+    """Returns the percentage of keys that changed nodes, and that would have under modulo hashing.
+
+    `slots` has each key's slot, and the others each slot's node.
+    """
     old_count, new_count = len(set(before)), len(set(after))
     moved = sum(before[slot] != after[slot] for slot in slots)
     by_modulo = sum(slot % old_count != slot % new_count for slot in slots)

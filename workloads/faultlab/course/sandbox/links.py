@@ -49,18 +49,25 @@ class Setup(NamedTuple):
 
     @property
     def verbs(self) -> tuple[str, ...]:
-        """What the student may do."""
+        """The verbs that the student may use: the system's, except those that the challenge forbids."""
         without = self.challenge.without if self.challenge else ()
         return tuple(verb for verb in self.system.verbs if verb not in without)
 
     def parse(self, *texts: str) -> list[Action]:
-        """Reads a student's actions. Raises CourseError."""
+        """Parses a student's actions.
+
+        Raises CourseError if one is malformed, or has a verb or member that this setup lacks.
+        """
         verbs, machines = self.verbs, self.system.machines(self.settings)
         return [parse_action(text, verbs, machines) for text in texts]
 
 
 def resolve_setup(start: Start) -> Setup:
-    """Looks up the system, settings and challenge that a start names. Raises CourseError."""
+    """Looks up the system, settings and challenge that a start names.
+
+    A challenge brings its own settings. Raises CourseError for an unknown name, for settings beside a
+    challenge, and for `safe` or `replay` without one.
+    """
     system = get_system(start.system)
     if not start.challenge:
         if start.safe:
@@ -76,7 +83,7 @@ def resolve_setup(start: Start) -> Setup:
 
 
 def check_limits(actions: list[Action]) -> None:
-    """Raises CourseError if these are more than one sandbox may do."""
+    """Raises CourseError if the actions exceed a sandbox's limit on actions, requests or simulated time."""
     if len(actions) > MAX_ACTIONS:
         raise CourseError(f"a sandbox takes at most {MAX_ACTIONS} actions")
     if sum(action.verb in ("read", "write") for action in actions) > MAX_REQUESTS:
@@ -86,7 +93,7 @@ def check_limits(actions: list[Action]) -> None:
 
 
 def check(start: Start) -> None:
-    """Raises CourseError unless the sandbox can show this state."""
+    """Raises CourseError unless the state's setup, actions and position are valid and within the limits."""
     actions = resolve_setup(start).parse(*start.actions)
     check_limits(actions)
     end = sum((action.number or 0) // TICK_MS if action.verb == "wait" else 1 for action in actions)
@@ -121,7 +128,10 @@ def format_link(start: Start) -> str:
 
 
 def parse_link(fragment: str) -> Start:
-    """Returns the state that a link's fragment names. Raises CourseError."""
+    """Returns the state that a link's fragment names.
+
+    Raises CourseError if the fragment is malformed or too long, or the sandbox cannot show that state.
+    """
     if len(fragment) > MAX_CHARACTERS:
         raise CourseError(f"the link is longer than {MAX_CHARACTERS} characters")
     fields: dict[str, str] = {}

@@ -40,11 +40,15 @@ class System(NamedTuple):
 
     @property
     def verbs(self) -> tuple[str, ...]:
-        """The verbs that apply."""
+        """The verbs of all actions except those that this system lacks."""
         return tuple(verb for verb in VERBS if verb not in self.lacks)
 
     def resolve(self, given: Settings) -> dict[str, Value]:
-        """Returns a value for every setting. Those given may be spelled as in a link. Raises CourseError."""
+        """Returns a value for every setting: the given one, or else the default.
+
+        Those given may be spelled as in a link. Raises CourseError for a setting or value that is not
+        offered, or for invalid quorums.
+        """
         resolved = {setting.name: setting.default for setting in self.settings}
         for name, value in given.items():
             setting = next((candidate for candidate in self.settings if candidate.name == name), None)

@@ -21,7 +21,10 @@ class EventRecorder:
         self._clock = clock
 
     def record(self, event: Event) -> None:
-        """Adds an event to the ring and updates the status."""
+        """Timestamps an event and adds it to the ring.
+
+        Also adopts the role, term and leader that the event reports, if any.
+        """
         self.role = event.role or self.role
         self.term = self.term if event.term is None else event.term
         self.leader = event.leader or self.leader

@@ -169,7 +169,7 @@ class HostedMember(MemberShell):
     # The client port (runtime/resp/handler.py).
 
     def prepare(self, spec: CommandSpec, args: list[bytes], user: str) -> bytes | str:
-        """Validates and encodes a command, or returns an error line."""
+        """Returns a command encoded for `submit`, or an error line if it is not for this member's role."""
         del user
         command = self._system.commands[spec.name.upper()]
         if self._address.role not in command.roles:
@@ -196,7 +196,7 @@ class HostedMember(MemberShell):
         self._node.submit(kind, command, slot)
 
     def info(self) -> dict[str, dict[str, object]]:
-        """Returns this system's sections of INFO."""
+        """Returns one INFO section, named after the system, with the status fields that are not None."""
         status = msgspec.to_builtins(self.status())
         return {
             self._system.name.capitalize(): {
@@ -223,7 +223,11 @@ class HostedMember(MemberShell):
         )
 
     def not_ready(self) -> str | None:
-        """Returns why the process is not ready, or None if it is."""
+        """Returns why the process is not ready, or None if it is.
+
+        The process must reach a majority of the role that the system needs, if any, and the protocol may add
+        a reason of its own.
+        """
         links, role = self._transport.links, self._system.needs
         reachable = {self._address.name, *(name for name, link in links.items() if link.connected)}
         if role is not None:

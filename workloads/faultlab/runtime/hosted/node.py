@@ -89,7 +89,10 @@ class HostedNode:
     # Input.
 
     def submit(self, _kind: Kind, command: bytes, slot: Slot) -> None:
-        """Takes a client's command, encoded by `encode_request`."""
+        """Passes a client's command, encoded by `encode_request`, to the protocol, and starts its deadline.
+
+        `slot` gets the answer later, or `-BUSY` at once if `MAX_CLIENTS` requests are waiting.
+        """
         if len(self._clients) >= MAX_CLIENTS:
             slot.resolve("-BUSY too many requests wait here; nothing happened", None, None)
             return
@@ -133,7 +136,7 @@ class HostedNode:
     process_ended = learned = lambda *_: None
 
     def stop(self) -> None:
-        """Answers all pending requests with an unknown outcome."""
+        """Stops the node for good, and answers all pending requests with an unknown outcome."""
         self._stopped = True
         clients, self._clients = self._clients, {}
         for slot in clients.values():
@@ -151,7 +154,10 @@ class HostedNode:
             self._step([result])
 
     def _step(self, messages: Sequence[Message], ticks: int = 0) -> None:
-        """Feeds messages and ticks to the protocol and flushes its output. An exception ends the member."""
+        """Feeds messages and ticks to the protocol and flushes its output, unless the node has stopped.
+
+        An exception in the protocol stops the node, and goes to the host's `on_broken`.
+        """
         if self._stopped:
             return
         try:
@@ -186,7 +192,11 @@ class HostedNode:
             self._messages.append(message)
 
     def _flush(self) -> None:
-        """Persists the steps since the last sync in one write, then releases their output."""
+        """Persists the steps since the last sync in one write, then releases their output.
+
+        Output that needs no write is released at once. While a sync runs, this does nothing, and is repeated
+        when the sync ends.
+        """
         if self._syncing or self._stopped:
             return
         messages, events, state, changes = (
@@ -213,7 +223,10 @@ class HostedNode:
         self._host.disk.run(lambda: self._storage.save(state, changes), on_synced)
 
     def _release(self, messages: Sequence[Message], events: Sequence[Event]) -> None:
-        """Triggers failpoints, records the events and sends the messages, batched by peer."""
+        """Triggers failpoints, records the events, starts calls, answers clients, and sends the messages.
+
+        Messages are batched by peer. If a failpoint stops the node, nothing else happens.
+        """
         for message in messages:
             if isinstance(message, Moment) and not self._stopped:
                 self._host.on_failpoint(message.name)
@@ -255,7 +268,10 @@ class HostedNode:
         self._host.call(call, self._on_call_result)
 
     def _send(self, link: Link, batch: Sequence[Message]) -> None:
-        """Sends the batch as one frame if it fits. A single message that exceeds a frame is dropped."""
+        """Sends the batch as one frame if it fits, or else one frame for each message.
+
+        A single message that exceeds a frame is dropped.
+        """
         payload = self._encode(batch)
         if len(payload) <= MAX_FRAME_BYTES:
             link.send_urgent(FIRST_CHANNEL, payload)

@@ -135,7 +135,7 @@ class Protocol(Structural):
     """The state machine of one member."""
 
     def step(self, message: Any) -> None:
-        """Handles a message."""
+        """Handles a message. Any output waits for `ready`."""
         ...
 
     def tick(self) -> None:
@@ -249,7 +249,10 @@ class ProtocolRole(Generic[StateT]):
         """Does nothing; protocols with timers override it."""
 
     def ready(self) -> Ready:
-        """Returns the output produced since the last call."""
+        """Returns and clears the messages and events produced since the last call.
+
+        The result includes the durable state only if that has changed.
+        """
         state = self._get_durable_state()
         ready = Ready(None if state == self.__saved else state, self._messages, self._events)
         self.__saved, self._messages, self._events = state, [], []

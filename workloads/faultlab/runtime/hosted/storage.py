@@ -59,7 +59,11 @@ class Storage:
             raise
 
     def save(self, state: msgspec.Struct | None, changes: Mapping[Any, Any]) -> None:
-        """Makes `state` (unless None) and the changed rows durable. On OSError the outcome is unknown."""
+        """Makes `state` (unless None) and the changed rows durable.
+
+        Appends to the table's log, or writes a snapshot once the log is too long. On OSError the outcome is
+        unknown. Raises TypeError for rows in a system without a table.
+        """
         if changes and self._system.table is None:
             raise TypeError(f"{self._system.name} uses self.table: declare its type in HostedSystem.table")
         self._apply(state, changes)
@@ -79,7 +83,10 @@ class Storage:
         self._lock.release()
 
     def _open(self) -> None:
-        """Loads the state and the table from disk, or creates them. Raises DamagedDataError."""
+        """Loads the state and the table from disk, or creates them, and rewrites the table as a snapshot.
+
+        Raises DamagedDataError if a file is corrupt, or if the table has no state file beside it.
+        """
         # A member that has lost its table must not pass for the one that acknowledged the rows.
         lost_table = self._system.table is not None and not self._files.exists(self._log)
         if self._files.exists(self._state_file):
@@ -103,7 +110,11 @@ class Storage:
             self._write_snapshot()
 
     def _replay(self, data: bytes) -> None:
-        """Applies the log's records to the state and rows. Only a torn last record is tolerated."""
+        """Applies the log's records to the state and rows.
+
+        Only a torn last record is tolerated. Any other bad record, or a log without an intact one, raises
+        DamagedDataError.
+        """
         key, value = get_args(self._system.table)
         schema = tuple[type(self.state) | None, dict[key, value | None]]  # type: ignore[misc,valid-type]
         decode = msgspec.msgpack.Decoder(schema).decode

@@ -79,7 +79,10 @@ class HostedSystem(NamedTuple):
         return (*self.own_rules, "ackBeforeSync")
 
     def parse_settings(self, values: Mapping[str, Any], group: Group) -> Any:
-        """Converts plain values to the system's settings; raises ValueError."""
+        """Converts plain values to the system's settings, and checks them against the group.
+
+        Raises ValueError for an unknown name or an invalid value.
+        """
         known = self.settings.__struct_encode_fields__
         for name in values:
             if name not in known:

@@ -66,7 +66,10 @@ class PeerAuthenticator:
         )
 
     def learn(self, member: str, uuid: str) -> None:
-        """Remembers the uuid of an authenticated member."""
+        """Remembers the uuid of an authenticated member, and reports it to `on_learned`.
+
+        Does nothing if the uuid is empty or the member is already known.
+        """
         if uuid and member not in self._known:
             self._known[member] = uuid
             self._on_learned(member, uuid)

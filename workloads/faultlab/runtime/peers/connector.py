@@ -21,7 +21,10 @@ class Connector:
         self._attempts: set[asyncio.Task[socket.socket | OSError | None]] = set()
 
     async def connect(self, family: socket.AddressFamily, address: Any, wait_s: float) -> socket.socket:
-        """Starts another attempt, and returns the first that succeeds. Raises OSError and TimeoutError."""
+        """Starts another attempt, and returns the socket of the first attempt, new or earlier, that succeeds.
+        Raises the OSError of an attempt that fails, or TimeoutError after `wait_s`. Unfinished attempts then
+        go on for the next call.
+        """
         self._attempts.add(asyncio.create_task(_try_connect(family, address, max(wait_s, ATTEMPT_TIMEOUT_S))))
         async with asyncio.timeout(wait_s):
             while self._attempts:
@@ -37,7 +40,7 @@ class Connector:
         raise TimeoutError
 
     def close(self) -> None:
-        """Abandons all attempts."""
+        """Cancels all attempts, and closes the sockets of those that have already connected."""
         while self._attempts:
             attempt = self._attempts.pop()
             if attempt.cancel() or attempt.cancelled():

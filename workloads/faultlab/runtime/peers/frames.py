@@ -50,9 +50,9 @@ class FrameReader:
         return len(self._header) + len(self._payload)
 
     def feed(self, data: bytes) -> list[tuple[int, bytes]]:
-        """Returns the (channel, payload) frames that `data` completes.
+        """Returns the (channel, payload) frames that `data` completes, and buffers the rest.
 
-        Raises ProtocolError if one is too large.
+        Raises ProtocolError if a frame is too large.
         """
         frames: list[tuple[int, bytes]] = []
         offset, end = 0, len(data)

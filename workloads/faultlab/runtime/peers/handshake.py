@@ -183,7 +183,11 @@ class DiallingHandshake:
         return encode_hello(self._hello)
 
     def received(self, channel: int, payload: bytes) -> bytes | None:
-        """Returns the reply, if any; raises Refusal, RefusedByPeer or IdentityRefused."""
+        """Answers a CHALLENGE with the PROOF frame, or sets `done` and returns None on WELCOME.
+
+        Raises RefusedByPeer or IdentityRefused if the peer refuses this member, and Refusal for a frame that
+        is unexpected or not authentic.
+        """
         if channel == REFUSED and not self.done:
             raise RefusedByPeer(f"refused: {payload[:200].decode('utf-8', 'replace')}")
         if channel == CHALLENGE and self._challenge is None:
@@ -243,7 +247,11 @@ class AnsweringHandshake:
         """The peer, once authenticated."""
 
     def received(self, channel: int, payload: bytes) -> bytes:
-        """Returns the reply; raises Refusal, which `encode_refusal` encodes for the other side."""
+        """Answers HELLO with the CHALLENGE frame, and PROOF with WELCOME, which also sets `peer`.
+
+        Raises Refusal for a frame that is unexpected or fails a check. `encode_refusal` encodes that error
+        for the other side.
+        """
         if channel == HELLO and self._hello is None:
             return self._on_hello(_decode(Hello, payload))
         if channel == PROOF and self._hello is not None and self.peer is None:
@@ -251,7 +259,10 @@ class AnsweringHandshake:
         raise Refusal("malformed", f"channel {channel} before the handshake was done")
 
     def encode_refusal(self, refusal: ProtocolError) -> bytes:
-        """Encodes the final frame for a rejected peer."""
+        """Encodes the final frame for a rejected peer, with the reason.
+
+        A refusal of the peer's identity carries a proof, so that nobody without the key can forge it.
+        """
         message = str(refusal)
         if isinstance(refusal, Refusal) and refusal.reason == "identity" and self._hello is not None:
             message = message[:_MAX_REASON_BYTES]
@@ -282,7 +293,10 @@ class AnsweringHandshake:
         return encode_frame(CHALLENGE, msgspec.msgpack.encode(challenge))
 
     def _on_proof(self, hello: Hello, proof: bytes) -> bytes:
-        """Verifies the peer's proof and uuid, and returns the WELCOME frame. Raises Refusal."""
+        """Verifies the peer's proof and uuid, sets `peer`, and returns the WELCOME frame.
+
+        Raises Refusal if either is wrong.
+        """
         own = self._own
         expected = prove(own.key, "dialling", hello, self._nonce, own.uuid)
         if own.key is not None and not hmac.compare_digest(expected, proof):

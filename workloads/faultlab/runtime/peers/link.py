@@ -169,7 +169,11 @@ class PeerLink:
             transport.write(self._frame(channel, payload))
 
     def send_bulk(self, channel: int, payload: bytes) -> None:
-        """Sends in order behind other bulk frames. If the queue is full, its oldest frames are dropped."""
+        """Sends a frame in order behind other bulk frames, or drops it if there is no connection.
+
+        The frame is queued while the socket's buffer is full. If the queue is full, its oldest frames are
+        dropped.
+        """
         transport = self._get_open_transport()
         if transport is None:
             self.dropped_frames += 1
@@ -184,8 +188,11 @@ class PeerLink:
                 self.dropped_frames += 1
 
     def send_request(self, channel: int, payload: bytes) -> bool:
-        """Sends like `send_bulk`; returns False if the message certainly was not sent. A later loss is
-        reported by `on_down`."""
+        """Sends or queues a frame, ahead of queued bulk frames, and returns True.
+
+        Returns False if the frame certainly was not sent, because there is no connection or the queue is
+        full. A later loss is reported by `on_down`.
+        """
         transport = self._get_open_transport()
         if transport is None:
             return False
@@ -260,9 +267,10 @@ class PeerLink:
             self.reconnects += 1
 
     async def _connect(self, connector: Connector) -> "_OutgoingConnection":
-        """Connects to the peer and completes the handshake.
+        """Connects to the peer, completes the handshake, and returns the connection.
 
-        If connecting fails, the next attempt uses the next address.
+        Raises OSError, TimeoutError or the handshake's error. If connecting fails, the next attempt uses the
+        next address.
         """
         loop = asyncio.get_running_loop()
         addresses = await self._resolve()
@@ -314,7 +322,10 @@ class PeerLink:
         return self._resolved
 
     async def _use_connection(self, connection: "_OutgoingConnection") -> None:
-        """Keeps the connection in use until it is lost or silent."""
+        """Reports the link as up, and keeps the connection in use until it is lost or silent.
+
+        Then drops all queued frames, and reports the link as down.
+        """
         transport = connection.transport
         transport.set_write_buffer_limits(high=_HIGH_WATER_BYTES)
         self._writable = True
@@ -337,7 +348,7 @@ class PeerLink:
             self._callbacks.on_link_down(self.peer)
 
     def _log_failure(self, error: Exception) -> None:
-        """Logs why dialling fails, once for each reason."""
+        """Logs why dialling failed, unless the reason is the same as last time."""
         reason = str(error) or type(error).__name__
         if reason != self._last_failure:
             self._last_failure = reason
@@ -360,7 +371,7 @@ class _OutgoingConnection(asyncio.Protocol):
         self.reason = "closed by the other side"
 
     def drop_if_silent(self, now_s: float, limit_s: float) -> None:
-        """Ends the connection when nothing that is in flight was acknowledged for `limit_s`."""
+        """Aborts the connection if nothing in flight was acknowledged for `limit_s` plus two round trips."""
         if self.lost.done():
             return
         silent_s = self._detector.silent_for(now_s)

@@ -65,7 +65,10 @@ class SilenceDetector:
         return now_s - self._waiting_since
 
     def round_trip_s(self) -> float:
-        """Returns `tcpi_min_rtt`, which delayed acknowledgements do not inflate; 0 if it is unknown."""
+        """Returns the connection's shortest round-trip time, or 0 if it is unknown.
+
+        That is `tcpi_min_rtt`, which delayed acknowledgements do not inflate.
+        """
         try:
             info = self._socket.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _MIN_ROUND_TRIP.size)
             (microseconds,) = _MIN_ROUND_TRIP.unpack_from(info)

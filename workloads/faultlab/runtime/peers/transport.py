@@ -119,7 +119,10 @@ class PeerTransport:
         return self._authenticator.refusals
 
     async def start(self, host: str, port: int) -> None:
-        """Listens and begins to dial; raises ListenError."""
+        """Opens the peer port, starts dialling every peer, and begins the periodic check of the links.
+
+        Warns if there is no peer key. Raises ListenError if the port cannot be opened.
+        """
         loop = asyncio.get_running_loop()
         if self._identity.key is None:
             log.warning(
@@ -138,7 +141,7 @@ class PeerTransport:
         self._check_links(loop)
 
     async def stop(self) -> None:
-        """Closes the port and all connections."""
+        """Closes the port and all connections, and stops dialling the peers."""
         self._running = False
         if self._next_check is not None:
             self._next_check.cancel()
@@ -152,7 +155,10 @@ class PeerTransport:
             await asyncio.wait(self._closing)
 
     def update_peers(self, peers: Mapping[str, tuple[str, int]]) -> None:
-        """Dials new members, and stops dialling removed ones unless they are still connected to us."""
+        """Replaces the list of peers: dials new ones, and redials those whose address has changed.
+
+        Stops dialling a removed peer, unless it is still connected to us.
+        """
         listed = {peer: address for peer, address in peers.items() if peer != self._identity.member}
         self._authenticator.listed = frozenset(listed)
         for peer, address in listed.items():
@@ -166,21 +172,25 @@ class PeerTransport:
     # LinkCallbacks.
 
     def create_handshake(self, peer: str) -> DiallingHandshake:
-        """Starts the handshake of an outgoing connection."""
+        """Returns a new handshake for an outgoing connection to `peer`."""
         return DiallingHandshake(self._identity, peer, self._check_uuid)
 
     def on_link_up(self, peer: str, uuid: str, language: int) -> None:
-        """Handles a link that has come up."""
+        """Remembers a peer's uuid, and tells the member the peer's format version and that the link is up."""
         self._authenticator.learn(peer, uuid)
         self._on_language(peer, language)
         self._on_up(peer)
 
     def on_link_down(self, peer: str) -> None:
-        """Handles a link that has gone down."""
+        """Tells the member that the link to `peer` has gone down."""
         self._on_down(peer)
 
     def on_refused(self, error: ProtocolError, peer: str) -> None:
-        """Handles a refused handshake, outgoing or incoming."""
+        """Counts and logs a handshake that this side refused, outgoing or incoming.
+
+        If the peer refused this member's identity, tells the member instead. Other refusals by the peer are
+        ignored.
+        """
         if isinstance(error, IdentityRefused):
             self._on_refused_identity(str(error))
         elif not isinstance(error, RefusedByPeer):  # the peer counts those
@@ -189,7 +199,10 @@ class PeerTransport:
     # IncomingHandler: the callbacks of incoming connections.
 
     def on_connected(self, connection: IncomingConnection) -> AnsweringHandshake:
-        """Starts the handshake of an incoming connection."""
+        """Registers an incoming connection as pending, and returns its handshake.
+
+        If `MAX_PENDING_HANDSHAKES` are already pending, the oldest is refused and dropped.
+        """
         if len(self._pending_handshakes) >= MAX_PENDING_HANDSHAKES:
             oldest = next(iter(self._pending_handshakes))
             del self._pending_handshakes[oldest]
@@ -202,7 +215,11 @@ class PeerTransport:
         return AnsweringHandshake(self._identity, self._authenticator.check_sender, self._check_uuid)
 
     def on_admitted(self, connection: IncomingConnection, hello: Hello) -> None:
-        """Registers an authenticated connection, replacing the peer's earlier one."""
+        """Registers an authenticated connection, and drops the peer's earlier one.
+
+        Also remembers the peer's uuid. An unlisted peer that gave its address is dialled back, up to
+        `MAX_UNLISTED_PEERS` of them.
+        """
         peer = hello.sender
         self._authenticator.learn(peer, hello.uuid)
         self._pending_handshakes.pop(connection, None)
@@ -220,7 +237,11 @@ class PeerTransport:
                 )
 
     def deliver(self, peer: str, channel: int, payload: bytes) -> None:
-        """Delivers a peer's frame to the member."""
+        """Delivers a peer's frame to the member.
+
+        With logical clocks, a CLOCKS frame is kept instead, and merged into the member's clocks when the
+        peer's next frame arrives.
+        """
         if self._clocks is not None:
             if channel == CLOCKS:
                 self._carried[peer] = decode_clocks(payload)
@@ -231,7 +252,11 @@ class PeerTransport:
         self._on_frame(peer, channel, payload)
 
     def on_closed(self, connection: IncomingConnection, by_peer: bool) -> None:
-        """Unregisters a closed incoming connection."""
+        """Unregisters a closed incoming connection, and tells the member if the peer closed it.
+
+        Also stops dialling a peer that is not listed. A connection that was replaced or never admitted has
+        neither effect.
+        """
         self._pending_handshakes.pop(connection, None)
         peer = connection.peer
         if peer is None or self._incoming.get(peer) is not connection:

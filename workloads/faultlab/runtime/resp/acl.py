@@ -74,7 +74,8 @@ class Permissions:
     def allows(self, spec: CommandSpec, args: list[bytes]) -> bool:
         """Returns whether the user has the access that a command needs to each of its keys.
 
-        The command's arity must have been checked.
+        A command without keys is always allowed, and a write that reveals a value also needs read access. The
+        command's arity must have been checked.
         """
         if not spec.first_key:
             return True
@@ -103,7 +104,10 @@ class AccessControl:
         """The number of commands refused for lack of a login or of a rule."""
 
     def login(self, name: bytes, password: bytes) -> Permissions | None:
-        """Returns the user's permissions; counts a failure and returns None for wrong credentials."""
+        """Returns the user's permissions; counts a failure and returns None for wrong credentials.
+
+        First reloads the file of users if that is due.
+        """
         self._reload_if_due()
         user = self._users.get(name.decode("utf-8", "replace"))
         digest = hashlib.sha256(password).hexdigest()
@@ -118,9 +122,10 @@ class AccessControl:
     def check_command(
         self, user: Permissions | None, spec: CommandSpec, args: list[bytes], unwrap: Unwrap
     ) -> str | None:
-        """Returns an error line if `user` may not run the command, or else None.
+        """Returns an error line if `user` may not run the command, and counts the denial; or else None.
 
-        `unwrap` is `Handler.unwrap`.
+        A `user` of None has not logged in, and may run only the commands allowed before login. `unwrap` is
+        `Handler.unwrap`.
         """
         if user is None:
             if spec.name in _BEFORE_LOGIN:

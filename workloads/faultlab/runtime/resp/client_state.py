@@ -21,7 +21,7 @@ class ClientState:
         self.reset()
 
     def reset(self) -> None:
-        """Restores the settings of a new connection."""
+        """Restores the settings of a new connection: RESP2, no name, no login, no transaction, no watches."""
         self.resp3 = False
         self.meta = False
         """Whether each reply comes with the member and the term that answered (`CLIENT META ON`)."""

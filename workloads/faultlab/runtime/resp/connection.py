@@ -164,7 +164,11 @@ class RespConnection(asyncio.Protocol):
             self._transport.pause_reading()
 
     def on_resolved(self, slot: ReplySlot, result: Result, member: str | None, term: int | None) -> None:
-        """Encodes the result of a slot, and sends it once the earlier replies are complete."""
+        """Encodes the result of a slot, and sends it once the earlier replies are complete.
+
+        Adds the member, term and version if the client has turned META on. Does nothing if the connection is
+        closing.
+        """
         if self._closing:
             return
         client = self.client
@@ -177,8 +181,9 @@ class RespConnection(asyncio.Protocol):
         self._fill_slot(slot, reply)
 
     def _fill_slot(self, slot: ReplySlot, reply: bytes) -> None:
-        """Stores a reply in its slot, and queues for sending the complete replies at the front of the
-        pipeline.
+        """Stores a reply in its slot, and queues the complete replies at the pipeline's front for sending.
+
+        Also resumes requests that had to wait.
         """
         slot.reply = reply
         slots = self._slots
@@ -195,7 +200,10 @@ class RespConnection(asyncio.Protocol):
             self._dispatch()
 
     def flush(self) -> None:
-        """Writes the replies that are ready, in one piece."""
+        """Writes the replies that are ready, in one piece, and closes the connection if it is finished.
+
+        Aborts the connection if the client has left more than `MAX_OUTPUT_BYTES` unread.
+        """
         out, transport = self._out, self._transport
         if out and transport is not None and not transport.is_closing():
             transport.write(out[0] if len(out) == 1 else b"".join(out))
@@ -214,7 +222,10 @@ class RespConnection(asyncio.Protocol):
         self.flush()
 
     def _dispatch(self) -> None:
-        """Starts as many requests as may start now."""
+        """Starts as many requests as may start now, and resumes reading if none has to wait.
+
+        A malformed request gets an error reply, and closes the connection.
+        """
         if self._dispatching or self._closing or self._refused:
             return
         self._dispatching = True
@@ -263,7 +274,10 @@ class RespConnection(asyncio.Protocol):
         return True
 
     def _reserve_keys(self, keys: list[bytes]) -> bool:
-        """Records the keys of a write. Returns False if the write must wait for earlier writes."""
+        """Reserves the keys of a write and returns True, or returns False if the write must wait.
+
+        A write waits if an earlier write of the pipeline has one of its keys, or too many keys are reserved.
+        """
         written = self._written_key_hashes
         if not self._slots:
             written.clear()
@@ -344,7 +358,10 @@ class RespConnection(asyncio.Protocol):
         return None if isinstance(carried, str) else get_reply_shape(*carried)
 
     def _queue_in_transaction(self, transaction: Transaction, spec: CommandSpec, args: list[bytes]) -> bool:
-        """Handles a command between MULTI and EXEC. Returns False if it has to run at once instead."""
+        """Queues or refuses a command between MULTI and EXEC, or submits the transaction for its EXEC.
+
+        Returns False, and does nothing, for a local command that has to run at once, such as DISCARD or QUIT.
+        """
         if spec.kind is not Kind.LOCAL:
             carried = self._handler.unwrap(spec, args)
             if not isinstance(carried, str) and carried[0].name == "EXEC":
@@ -372,7 +389,10 @@ class RespConnection(asyncio.Protocol):
         return True
 
     def _submit_transaction(self, transaction: Transaction, spec: CommandSpec, args: list[bytes]) -> None:
-        """Submits the queued commands as one request, or replies with an error if any was refused."""
+        """Ends the client's transaction and watches, and submits the queued commands as one request.
+
+        If any command was refused, replies with an error instead.
+        """
         client = self.client
         watches, client.watches, client.transaction = client.watches, [], None
         command: bytes | str = EXEC_ABORT
@@ -400,7 +420,11 @@ class RespConnection(asyncio.Protocol):
         return "" if self.client.user is None else self.client.user.name
 
     def _answer_locally(self, spec: CommandSpec, args: list[bytes]) -> None:
-        """Replies in the protocol version in force after the command; META's own replies have no metadata."""
+        """Runs a command that the server answers itself, and queues its reply.
+
+        Releases any watches that the command dropped. The reply is in the protocol version in force after the
+        command; META's own replies have no metadata.
+        """
         meta_before, watches = self.client.meta, self.client.watches
         result = run_local(self.client, self._server, spec, args)
         if self.client.watches is not watches:

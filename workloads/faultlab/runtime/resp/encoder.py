@@ -43,7 +43,11 @@ def is_result(value: object, depth: int = 8) -> bool:
 
 
 def encode(result: Result, resp3: bool) -> bytes:
-    """Encodes a result for the wire. A map is flattened to an array in RESP2."""
+    """Encodes a result for the wire, in RESP3 or else RESP2.
+
+    Bytes become a bulk string, and a `str` is a ready line such as `+OK` or `-ERR`. In RESP2, a map is
+    flattened to an array and a float is a bulk string.
+    """
     if result == "+OK":
         return b"+OK\r\n"
     if isinstance(result, bytes):

@@ -66,7 +66,7 @@ def _multi(client: ClientState, _server: ServerInfo, _args: list[bytes]) -> Resu
 
 
 def _abort(client: ClientState, _server: ServerInfo, _args: list[bytes]) -> Result:
-    """Handles EXEC for a system without transactions, by discarding the transaction."""
+    """Handles EXEC for a system without transactions: discards the transaction, and returns an error."""
     if client.transaction is None:
         return error_line("ERR EXEC without MULTI")
     client.transaction = None
@@ -93,7 +93,11 @@ def _select(_state: ClientState, _server: ServerInfo, args: list[bytes]) -> Resu
 
 
 def _log_in(client: ClientState, server: ServerInfo, name: bytes, password: bytes) -> Result:
-    """Logs the client in; returns None on success, otherwise an error."""
+    """Logs the client in; returns None on success, otherwise an error.
+
+    Without access control, only the default user is accepted, with any password. After `MAX_FAILED_LOGINS`
+    failures, the connection is marked to be closed.
+    """
     if server.access is None:
         if name == DEFAULT_USER.encode():
             return None

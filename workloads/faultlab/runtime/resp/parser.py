@@ -112,7 +112,7 @@ class RequestParser:
         return self._parse_slowly()
 
     def _split(self, data: bytes) -> None:
-        """Splits data that starts at a request boundary."""
+        """Splits data that starts at a request boundary into lines, and keeps them for the fast path."""
         lines = data.split(_END)
         if len(lines) > 3 * _MIN_PIPELINE_REQUESTS:
             lines = self._take_uniform_requests(lines)
@@ -141,7 +141,10 @@ class RequestParser:
         return lines[end:]
 
     def _parse_slowly(self) -> list[bytes] | None:
-        """Parses the next request header by header, for input that the fast path cannot handle."""
+        """Parses the next request header by header, for input that the fast path cannot handle.
+
+        Returns None while the request is incomplete. Raises ProtocolError for bad input.
+        """
         while self._refill_buffer():
             if self._missing:
                 if self._read_arguments():
@@ -178,9 +181,9 @@ class RequestParser:
         return False
 
     def _read_number(self, header_kind: str) -> int | None:
-        """Reads the integer after the type byte at the current offset.
+        """Consumes the header at the current offset, and returns the integer after its type byte.
 
-        Returns None while it is incomplete.
+        Returns None while the header is incomplete. Raises ProtocolError if it is too long or not a number.
         """
         end = self._buffer.find(_END, self._offset, self._offset + _MAX_HEADER_BYTES)
         if end < 0:
@@ -200,7 +203,10 @@ class RequestParser:
         return int(text)
 
     def _read_count(self) -> None:
-        """Reads the header of an array. An array without elements is skipped."""
+        """Reads the header of an array, if it is complete, and notes how many arguments are to come.
+
+        An array without elements is skipped. Raises ProtocolError for more than `MAX_ELEMENTS`.
+        """
         count = self._read_number("multibulk")
         if count is None:
             return
@@ -227,7 +233,10 @@ class RequestParser:
         return True
 
     def _read_header(self) -> bool:
-        """Reads the header of an argument, and returns whether it was complete."""
+        """Reads the header of an argument, keeps its length, and returns whether the header was complete.
+
+        Raises ProtocolError if the argument is not a bulk string, or makes the request too large.
+        """
         kind = self._buffer[self._offset : self._offset + 1]
         if not kind:
             return False
@@ -248,7 +257,8 @@ class RequestParser:
     def _read_inline(self) -> list[bytes]:
         """Reads an inline command and returns its words.
 
-        The list is empty if the line is empty or incomplete.
+        The list is empty if the line is empty or incomplete. Raises ProtocolError if the line is too long, or
+        begins with a byte that no inline command has.
         """
         start = self._offset
         if empty := _EMPTY_LINES.match(self._buffer, start):
@@ -272,5 +282,5 @@ class RequestParser:
 
 
 def _format_byte(byte: bytes) -> str:
-    """Formats a byte for an error message."""
+    """Formats a byte for an error message: as a quoted character if it is printable, or else in hex."""
     return f"'{byte.decode()}'" if 32 <= byte[0] < 127 else f"byte 0x{byte[0]:02x}"

@@ -81,7 +81,10 @@ class RespServer:
             connection.close()
 
     def admit(self, connection: RespConnection) -> bool:
-        """Registers a new connection; returns False at the connection limit."""
+        """Registers a new connection, gives its client an id, and returns True.
+
+        At the connection limit, does nothing and returns False.
+        """
         if len(self._connections) >= self.max_connections:
             return False
         self._last_id += 1
@@ -100,7 +103,7 @@ class RespServer:
         self._dirty.append(connection)
 
     def info(self) -> dict[str, dict[str, object]]:
-        """Returns the sections of INFO that do not depend on the system."""
+        """Returns the sections of INFO that do not depend on the system: `Server` and `Clients`."""
         uptime_s = int(time.monotonic() - self._began_s)
         return {
             "Server": {

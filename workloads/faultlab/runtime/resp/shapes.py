@@ -18,7 +18,10 @@ def get_reply_shape(spec: CommandSpec, args: list[bytes]) -> Shape | None:
 
 
 def apply_shape(result: Result, shape: Shape | None, resp3: bool) -> Result:
-    """Converts an empty or null result to the type that Redis would reply with."""
+    """Converts an empty or null result to the type that Redis would reply with.
+
+    Other results, and all results without a `shape`, are returned unchanged.
+    """
     if shape == "arrayIfCount":
         return NULL_ARRAY if result is None and not resp3 else result
     if shape is None or result not in ([], {}):

@@ -48,7 +48,11 @@ class Transaction:
         """Whether a command was refused while it was queued."""
 
     def add(self, command: bytes | LocalCommand, shape: Shape | None = None) -> Result:
-        """Queues a command; returns the reply."""
+        """Queues a command, and returns `+QUEUED`.
+
+        If the transaction would exceed `MAX_TRANSACTION_BYTES`, marks it as broken and returns an error
+        instead.
+        """
         self._bytes += _COMMAND_OVERHEAD_BYTES + (len(command) if isinstance(command, bytes) else 0)
         if self._bytes > MAX_TRANSACTION_BYTES:
             self.broken = True
@@ -62,7 +66,11 @@ class Transaction:
         return "+QUEUED"
 
     def merge(self, result: Result, resp3: bool) -> Result:
-        """Builds EXEC's reply by interleaving the system's replies with the local ones."""
+        """Runs the queued local commands, and returns their replies interleaved with the system's.
+
+        A result that is not a list, such as an error or None, is returned as it is, and no local command
+        runs.
+        """
         if not isinstance(result, list):
             return result
         replies = (
@@ -106,7 +114,10 @@ class WatchSlot:
         self._watches = watches
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """Remembers the watched keys and answers WATCH."""
+        """Remembers the watched keys with the system's integer result, and answers WATCH with OK.
+
+        Any other result, such as an error, is passed on, and nothing is watched.
+        """
         if isinstance(result, int):
             self._watches += [(key, result) for key in dict.fromkeys(self._keys)]
             result = "+OK"

@@ -59,7 +59,10 @@ class Member(Witness):
         return super().would_accuse(member) and not (self._lie and member in self._lie.liars)
 
     def ready(self) -> Ready:
-        """Returns the honest protocol's output, with the messages changed as the current lie demands."""
+        """Returns the honest protocol's output, with the messages changed as the current lie demands.
+
+        Also releases the withheld answers that are due, and shows the latest answer in the status.
+        """
         self._update_lie()
         state, messages, events = super().ready()
         if self._lie is not None:
@@ -85,7 +88,10 @@ class Member(Witness):
                 self.emit("Lies", f"begins to lie: {lie.kind}", detail=lie.kind, facts=Lying(lie.kind))
 
     def _tamper(self, lie: Lie, message: Message) -> list[Message]:
-        """Returns what is sent instead of an honest message, and counts it if that is a lie."""
+        """Returns what is sent instead of an honest message, and counts it if that is a lie.
+
+        A silent member sends nothing, but keeps its answers to clients for later.
+        """
         outgoing = [message]
         match lie.kind, message:
             case "silent", Says() | Repeats():
@@ -112,7 +118,11 @@ class Member(Witness):
         return outgoing
 
     def _falsify(self, lie: Lie, listener: str, statement: Signed) -> list[Signed]:
-        """Returns what `listener` gets instead of one of this member's statements."""
+        """Returns what `listener` gets instead of one of this member's statements.
+
+        Equivocation forges the value for half of the honest members. Amnesia hides in each VIEW-CHANGE what
+        was prepared, and adds such a VIEW-CHANGE to each COMMIT.
+        """
         if lie.kind == "equivocate":
             honest = [name for name in self.members if name not in lie.liars]
             deceived = honest[(len(honest) + 1) // 2 :]

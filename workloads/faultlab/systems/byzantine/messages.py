@@ -109,5 +109,5 @@ class Settings(msgspec.Struct, frozen=True, rename="camel"):
 
 
 def quote_value(value: bytes) -> str:
-    """Quotes a value for a message."""
+    """Returns the first 64 bytes of a value as quoted text, for a message to a reader."""
     return repr(value[:64].decode(errors="replace"))

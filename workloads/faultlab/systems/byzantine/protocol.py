@@ -76,7 +76,7 @@ class Replica(ProtocolRole[DurableState]):
         self.advance()
 
     def advance(self) -> None:
-        """Takes every step that the log allows."""
+        """Takes every step that the log allows, and answers the waiting clients once a value is decided."""
         if not self.durable.committed:
             self.join_view_change()
             self.pre_prepare()
@@ -125,7 +125,10 @@ class Replica(ProtocolRole[DurableState]):
         self.broadcast("PRE-PREPARE", value, proof=tuple(reports.values()))
 
     def prepare(self) -> None:
-        """Votes for the view's first proposal only, so a primary that sends two cannot win two quorums."""
+        """Broadcasts PREPARE for the view's first proposal, if there is one and this member has not voted.
+
+        Only the first gets a vote, so a primary that sends two cannot win two quorums.
+        """
         for proposal in self.log["PRE-PREPARE", self.durable.view].values():
             votes = [statement.value for statement in self.durable.sent if statement.kind == "PREPARE"]
             again = self.rule == BrokenRule.PREPARE_TWICE and proposal.value not in votes
@@ -170,7 +173,10 @@ class Replica(ProtocolRole[DurableState]):
     # View changes (4.4), and when to begin one (4.5.2).
 
     def tick(self) -> None:
-        """Gives up on a primary that takes too long. No member can tell a silent liar from a slow member."""
+        """Moves to the next view if the primary takes too long, and repeats statements after a quiet spell.
+
+        No member can tell a silent liar from a slow member.
+        """
         view = self.durable.view
         self.quiet_ticks += 1
         undecided = self.request and not self.durable.committed
@@ -192,7 +198,11 @@ class Replica(ProtocolRole[DurableState]):
             self.change_view(view)
 
     def change_view(self, view: int) -> None:
-        """Stops voting in the old view, and reports what it has prepared, which may be decided elsewhere."""
+        """Moves to `view`, stops voting in the old one, and broadcasts a VIEW-CHANGE.
+
+        That reports what this member has prepared, which may be decided elsewhere. Old views are dropped from
+        the log.
+        """
         self.durable = replace(self.durable, view=view, sent=())
         self.waited_ticks = 0
         for old in [key for key in self.log if key[1] < view - _VIEWS_KEPT]:
@@ -218,7 +228,10 @@ class Replica(ProtocolRole[DurableState]):
             self.record(statement)
 
     def record(self, statement: Signed) -> None:
-        """Adds a valid statement to the log."""
+        """Adds a valid statement to the log.
+
+        A VIEW-CHANGE also raises the view that its signer is known to be in.
+        """
         self.log[statement.kind, statement.view][statement.member, statement.value] = statement
         if statement.kind == "VIEW-CHANGE":
             self.views[statement.member] = max(self.views[statement.member], statement.view)
@@ -256,7 +269,7 @@ class Replica(ProtocolRole[DurableState]):
         return all(vote.kind == kind and vote.view == view and self.is_valid(vote) for vote in proof)
 
     def find_certificate(self, kind: Kind, view: int) -> Certificate:
-        """Returns a quorum of equal statements, or nothing."""
+        """Returns a quorum of logged statements of this kind and view with one value, or an empty tuple."""
         by_value: dict[bytes, list[Signed]] = defaultdict(list)
         for statement in self.log[kind, view].values():
             by_value[statement.value].append(statement)

@@ -179,7 +179,10 @@ class BroadcastingClient(Client):
 
 
 def _adjust_options(rng: Random, options: Options) -> Options:
-    """Moves the faults early, as the decision is, and allows for a view eight times as long as the first."""
+    """Returns options with early faults, as the decision is early, and sometimes heavy message loss.
+
+    The recovery time allows for a view eight times as long as the first.
+    """
     return replace(
         options,
         network=replace(options.network, loss=rng.choice((options.network.loss, 0.3))),

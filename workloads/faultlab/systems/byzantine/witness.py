@@ -14,7 +14,7 @@ from .protocol import Replica
 
 
 def find_contradiction(first: Signed, second: Signed) -> str | None:
-    """Names the lie that two statements of one member prove, if they prove one."""
+    """Returns the lie that two statements of one member prove, `equivocate` or `amnesia`, or else None."""
     if first.kind == second.kind != "VIEW-CHANGE":
         # An honest member supports one value in each view.
         return "equivocate" if first.view == second.view and first.value != second.value else None
@@ -45,7 +45,10 @@ class Witness(Replica):
         super().step(message)
 
     def tick(self) -> None:
-        """Suspects a member that has been silent for three times as long as an honest one waits to repeat."""
+        """Ticks the protocol, and reports a suspicion against each member that has been silent too long.
+
+        That is three times as long as an honest member waits to repeat.
+        """
         super().tick()
         for member in self.others:
             self.silent_ticks[member] += 1
@@ -55,7 +58,10 @@ class Witness(Replica):
                 self.emit("Suspects", message, detail=member, facts=Suspicion(member))
 
     def record(self, statement: Signed) -> None:
-        """Compares a new statement with its signer's earlier ones, and publishes each kind of lie once."""
+        """Logs a statement, and reports any lie that it proves together with its signer's earlier ones.
+
+        Each kind of lie is kept as evidence and published once for each member.
+        """
         member = statement.member
         for earlier in self.list_signed_by(member):
             lie = find_contradiction(earlier, statement)

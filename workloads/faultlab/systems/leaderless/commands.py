@@ -27,7 +27,10 @@ class Command(NamedTuple):
         return self.name in ("GET", "MVGET")
 
     def build_reply(self, record: Record) -> tuple[Result, int | None]:
-        """Returns the result and its version. Vector clocks have no total order, and so no version."""
+        """Returns the command's reply for this record, and the record's timestamp as its version.
+
+        The version is None for an empty record, and with vector clocks, which have no total order.
+        """
         result: Result = 1 if self.name == "DEL" else "+OK"
         if self.name == "GET":
             result = record.versions[-1].value if record.versions else None

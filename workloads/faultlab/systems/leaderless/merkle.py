@@ -27,7 +27,10 @@ class MerkleTree:
         self._leaves: dict[int, dict[bytes, int]] = defaultdict(dict)
 
     def set(self, key: bytes, record_hash: int) -> None:
-        """Sets the hash of a key's record; 0 removes the key."""
+        """Sets the hash of a key's record, and updates the hashes from its leaf to the root.
+
+        A hash of 0 removes the key.
+        """
         node = _LEAVES + digest(key) % _LEAVES
         # XOR is its own inverse, so `change` takes the old hash out of a node and puts the new one in.
         change = self._leaves[node].pop(key, 0) ^ record_hash
@@ -38,7 +41,7 @@ class MerkleTree:
             node //= _FANOUT
 
     def children(self, nodes: Iterable[int]) -> dict[int, int]:
-        """Returns the hashes one level below `nodes`."""
+        """Returns the hashes of the children of `nodes`, by node number."""
         hashes: dict[int, int] = {}
         for node in nodes:
             for child in range(node * _FANOUT, (node + 1) * _FANOUT):

@@ -102,7 +102,10 @@ class Replica(ProtocolRole[m.DurableState]):
                 self.synchronize(message, self.trees[message.sender])
 
     def tick(self) -> None:
-        """Runs the background work that is due."""
+        """Advances the time, and runs the background work that is due.
+
+        That is pings, hinted handoff, anti-entropy, the purge of tombstones, and the status report.
+        """
         self.now_ms += TICK_MS
         if self.is_due(self.settings.timeout_ms // 4):  # So that one lost ping makes nobody look dead.
             self.send(self.peers, m.Ping)
@@ -159,7 +162,11 @@ class Replica(ProtocolRole[m.DurableState]):
         return record
 
     def store(self, owner: str, key: bytes, record: Record, actor: str = "") -> bool:
-        """Merges a record into a row; returns whether it stored something new."""
+        """Merges a record into a row; returns whether it stored something new.
+
+        The row is a hint if `owner` is another member. An own row that ends up as an expired tombstone is
+        removed, and the result is False.
+        """
         row = self.row(owner, key)
         merged = row.record.merge(record)
         if owner != self.name and self.rule == BrokenRule.DROP_HINTS:
@@ -210,7 +217,10 @@ class Replica(ProtocolRole[m.DurableState]):
             self.trees[peer].set(key, hashed)
 
     def build_batch(self, owner: str, keys: Iterable[bytes]) -> dict[bytes, Record]:
-        """Returns the records for one message. The rest follow in a later round."""
+        """Returns the stored records of `owner` for these keys, until `MAX_BATCH_BYTES` are reached.
+
+        They make one message. The rest follow in a later round.
+        """
         records, room = {}, MAX_BATCH_BYTES
         for key in keys:
             if room > 0 and (owner, key) in self.table:
@@ -260,7 +270,10 @@ class Replica(ProtocolRole[m.DurableState]):
                     self.send(peer, m.Repair, self.build_batch(self.name, newer), [])
 
     def report(self) -> None:
-        """Updates the status for the lab's page, and reports the repairs since the last call."""
+        """Updates the status for the lab's page, and emits and resets the counts of repairs.
+
+        The counts are not emitted while there was only a little hash traffic.
+        """
         hints = sum(len(keys) for keys in self.hints.values())
         key = self.sampler.key
         owners = () if key is None else self.owners(key)
@@ -285,7 +298,10 @@ class Node(Replica):
         self.operations: dict[int, Operation] = {}  # By id, oldest first.
 
     def step(self, message: Message) -> None:
-        """Takes clients' requests, and the replicas' replies to them."""
+        """Starts clients' requests, and answers them once enough replicas have replied.
+
+        Other messages go to the replica. Any message from a member counts as a sign of life.
+        """
         if message.sender in self.heard_ms:
             self.heard_ms[message.sender] = self.now_ms
         match message:
@@ -321,7 +337,10 @@ class Node(Replica):
             self.finish(oldest)
 
     def finish(self, op: Operation) -> None:
-        """Fails an operation whose client still waits, and keeps a hint for each copy that missed it."""
+        """Removes an operation whose time is up, and fails it if its client still waits.
+
+        With hints on, keeps a hint for each copy that missed a write.
+        """
         del self.operations[op.id]
         self.fail(op, f"fewer than {op.quorum} replicas answered in time")
         if self.settings.hints and not op.command.reads:
@@ -330,7 +349,11 @@ class Node(Replica):
                     self.store(owner, op.command.key, op.record)
 
     def begin(self, client: str, command: Command) -> None:
-        """Sends a request to all N replicas. Only the fastest W or R have to answer it (4.5)."""
+        """Starts an operation, and sends its request to all N replicas.
+
+        Only the fastest W or R have to answer it (4.5). With vector clocks, a write goes to one replica
+        first. The operation fails at once if fewer than a quorum seem alive.
+        """
         settings, targets = self.settings, self.choose_targets(command.key)
         quorum = settings.read_quorum if command.reads else settings.write_quorum
         if self.rule == BrokenRule.SHORT_QUORUM:
@@ -410,7 +433,7 @@ class Node(Replica):
         self.answer(op, f"-{code} {reason}")
 
     def answer(self, op: Operation, error: str = "") -> None:
-        """Answers the client, unless it already has its answer."""
+        """Sends the client `error` or else the operation's result, unless it already has its answer."""
         if op.client is None:
             return
         if error:

@@ -89,14 +89,17 @@ class Sampler:
         self._read: _AnsweredRequest | None = None
 
     def on_request(self, key: bytes, now_ms: int) -> None:
-        """Notes that a client or a coordinator asks for a key."""
+        """Notes that a client or a coordinator asks for a key, and may switch to following that key.
+
+        The sampler follows the smallest key, and gives up one that was not used for `FORGET_MS`.
+        """
         if self.key is None or key < self.key or (key > self.key and now_ms - self._used_ms > FORGET_MS):
             self.key, self._write, self._read = key, None, None
         if key == self.key:
             self._used_ms = now_ms
 
     def on_answer(self, op: Operation, now_ms: int, *, ok: bool) -> None:
-        """Notes who made up the quorum of a request, at the time of its answer."""
+        """Notes who made up the quorum of a request for the followed key, at the time of its answer."""
         if op.command.key != self.key:
             return
         if op.command.reads:

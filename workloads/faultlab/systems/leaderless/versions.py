@@ -87,5 +87,5 @@ def digest(*parts: object) -> int:
 
 
 def encoded_size(value: object) -> int:
-    """Returns the encoded size in bytes."""
+    """Returns the size of a value in MessagePack, in bytes."""
     return len(msgspec.msgpack.encode(value))

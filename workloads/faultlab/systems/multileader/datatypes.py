@@ -83,12 +83,15 @@ class Item:
         return self.registers.get(type_, {}).get(register_id) or Register()
 
     def put(self, type_: DataType, register_id: bytes, register: Register) -> None:
-        """Replaces one register."""
+        """Replaces one register, and adds its writes to `seen`, the clock of the whole key."""
         self.registers.setdefault(type_, {})[register_id] = register
         self.seen = join_clocks(self.seen, compute_clock(register))
 
     def read(self, command: str, args: list[bytes]) -> tuple[Result, int | None]:
-        """Returns the reply and, for a value, its version. Raises `CommandRefused`."""
+        """Returns the reply to a read command and, for a plain value, its version, which is otherwise None.
+
+        Raises `CommandRefused` if the command does not fit the key's type, or has a bad argument.
+        """
         match self._resolve_type(command):
             case "counter":
                 return b"%d" % self._sum_counter(), None
@@ -107,7 +110,10 @@ class Item:
         return latest, version
 
     def plan_change(self, command: str, args: list[bytes], site: str, timestamp: int) -> Change:
-        """Turns a command into the write of one register. Raises `CommandRefused`."""
+        """Returns the write of one register that a command makes, and its reply, without applying it.
+
+        Raises `CommandRefused` if the command does not fit the key, has a bad argument or exceeds a limit.
+        """
         type_ = self._resolve_type(command)
         registers = self.registers.get(type_, {})
         register_id = b""
@@ -145,7 +151,11 @@ class Item:
         return Change(type_, register_id, value, replaces, result)
 
     def _compute_replaced(self, context: Clock) -> Clock:
-        """Returns what an MVSET replaces: with `keepBoth`, only the versions that its client has read."""
+        """Returns the clock of the versions that an MVSET replaces.
+
+        With `keepBoth` those are only the versions that its client has read, and otherwise all. Raises
+        `CommandRefused` if `MAX_SIBLINGS` would remain.
+        """
         register = self.register("value")
         replaces = seen = compute_clock(register)
         if self.settings.conflicts == "keepBoth":
@@ -166,7 +176,10 @@ class Item:
         return int(versions[-1].value or 0) if versions else 0
 
     def _get_number(self) -> int:
-        """Returns a plain value as the number that an increment starts from."""
+        """Returns a plain value as the number that an increment starts from, or 0 if there is none.
+
+        Raises `CommandRefused` if the key has siblings, or its value is not an integer.
+        """
         values = self._list_values()
         if len(values) > 1:
             raise CommandRefused(

@@ -75,7 +75,10 @@ class Site(ProtocolRole[m.DurableState]):
                 self.confirm(peer, stream, timestamp)
 
     def tick(self) -> None:
-        """Sends unconfirmed writes again. Sites converge only if every write reaches all of them."""
+        """Sends unconfirmed writes again when they are due, and refreshes the status.
+
+        Sites converge only if every write reaches all of them.
+        """
         self.ticks += 1
         for link, due in self.resend_at.items():
             if due <= self.ticks and self.rule != BrokenRule.SEND_ONCE:
@@ -88,7 +91,8 @@ class Site(ProtocolRole[m.DurableState]):
     def serve(self, client: str, command: str, key: bytes, args: list[bytes]) -> None:
         """Answers from this site's copy alone, so that a partition stops no client (4).
 
-        Raises `CommandRefused`.
+        A write is applied here, and queued for the other sites. Raises `CommandRefused` for an invalid
+        command, or if the outbox is full.
         """
         if max(map(len, (key, *args))) > MAX_ARGUMENT_BYTES:
             raise CommandRefused(f"-ERR an argument may have at most {MAX_ARGUMENT_BYTES} bytes")
@@ -122,7 +126,10 @@ class Site(ProtocolRole[m.DurableState]):
         return timestamp + (self.sites.index(self.name) - timestamp) % len(self.sites)
 
     def apply(self, write: m.Write) -> None:
-        """Merges a write, local or remote, into this site's copy."""
+        """Merges a write, local or remote, into this site's copy, and stores the result.
+
+        Also advances the clock of applied writes.
+        """
         item = self.items[write.key]
         register = merge_write(item.register(write.type, write.part), write)
         if self.rule == BrokenRule.LAST_ARRIVAL_WINS:
@@ -135,7 +142,10 @@ class Site(ProtocolRole[m.DurableState]):
     # Sending. A stream has one batch in flight.
 
     def replicate(self, write: m.Write) -> None:
-        """Saves a local write in the outbox, so that it is sent even after a crash, and starts to send it."""
+        """Saves a local write in the outbox, so that it is sent even after a crash, and starts to send it.
+
+        Does nothing if there are no other sites.
+        """
         if not self.peers:
             return
         self.table[build_outbox_key(write)] = write
@@ -152,7 +162,9 @@ class Site(ProtocolRole[m.DurableState]):
             self.outgoing[peer, stream_of(write.key)].append(write)
 
     def ship(self, peer: str, stream: int) -> None:
-        """Sends a peer the oldest writes of a stream that it has not confirmed."""
+        """Sends a peer one batch of a stream's oldest unconfirmed writes, if any, and resets the resend
+        timer.
+        """
         writes, room = [], MAX_BATCH_BYTES
         for write in islice(self.outgoing[peer, stream], MAX_BATCH_WRITES):
             if room > 0:
@@ -163,7 +175,9 @@ class Site(ProtocolRole[m.DurableState]):
         self.resend_at[peer, stream] = self.ticks + RESEND_TICKS
 
     def confirm(self, peer: str, stream: int, timestamp: int) -> None:
-        """Notes that a peer has applied a stream up to `timestamp`, and sends it the next batch."""
+        """Notes that a peer has applied a stream up to `timestamp`, and if that is new, sends the next batch.
+        Writes that all peers have confirmed leave the outbox.
+        """
         queue = self.outgoing[peer, stream]
         waiting = len(queue)
         while queue and queue[0].version.timestamp <= timestamp:
@@ -185,7 +199,10 @@ class Site(ProtocolRole[m.DurableState]):
     # Receiving. Only applied writes are confirmed, so those that are held need not be durable.
 
     def receive(self, peer: str, stream: int, writes: list[m.Write]) -> None:
-        """Queues a batch's new writes, then applies and confirms every held write that is due."""
+        """Queues a batch's new writes, then applies and confirms every held write that is due.
+
+        A duplicate batch is confirmed again. Writes that conflict with this site's are reported.
+        """
         queue = self.held[peer, stream]
         position = self.durable.positions.get(f"{peer}/{stream}", 0)
         last = queue[-1].version.timestamp if queue else position

@@ -93,7 +93,10 @@ class Acceptor(ProtocolRole[DurableState]):
     """Votes on proposals. The acceptors' disks are the group's only memory."""
 
     def step(self, message: Message) -> None:
-        """Promises or accepts, unless a higher ballot has been promised (phases 1b and 2b)."""
+        """Promises or accepts, or refuses if a higher ballot has been promised (phases 1b and 2b).
+
+        An acceptance goes to all learners and proposers, and is repeated to a member that asks.
+        """
         durable = self.durable
         match message:
             case Prepare(sender, _, ballot) if (promised := promise(durable, ballot)) is not None:
@@ -139,7 +142,10 @@ class Learner(ProtocolRole[DurableState]):
             self.send(self.group["acceptor"], Ask)
 
     def learn(self, ballot: Ballot, value: bytes | None) -> None:
-        """Records the outcome of a ballot. None means that nothing is chosen yet."""
+        """Records a ballot's value as chosen, and emits `ValueChosen` if the value is new.
+
+        None means that nothing is chosen yet, and changes nothing.
+        """
         if value is not None and value != self.chosen:
             self.chosen = value
             text = value.decode(errors="replace")
@@ -162,7 +168,10 @@ class Proposer(Learner):
         self.proposed: bytes | None = None  # The value of the current ballot, once phase 2 has begun.
 
     def step(self, message: Message) -> None:
-        """Takes requests, and collects promises for the current ballot."""
+        """Starts a ballot for a client's request, and proposes once a majority has promised.
+
+        A refusal tells the proposer of a higher ballot. Other messages go to the learner.
+        """
         match message:
             case Request(client, _, _, args):
                 self.waiting[client] = args[0] if args else None
@@ -199,7 +208,11 @@ class Proposer(Learner):
         self.send(self.group["acceptor"], Prepare, self.highest)
 
     def propose(self, ballot: Ballot) -> None:
-        """Asks the acceptors to accept a value, once a majority has promised (phase 2a)."""
+        """Asks the acceptors to accept a value, once a majority has promised (phase 2a).
+
+        The value is one that the promises report, or else a client's. If there is neither, the clients are
+        told that nothing is chosen.
+        """
         self.follow(self.name, ballot[0])
         own = next((value for value in self.clients.values() if value is not None), None)
         value = choose_value(list(self.promises.values()), own)
@@ -213,7 +226,7 @@ class Proposer(Learner):
             self.send(self.group["acceptor"], Accept, ballot, value)
 
     def learn(self, ballot: Ballot, value: bytes | None) -> None:
-        """Answers the clients of this ballot, and starts another for those that have waited."""
+        """Records the outcome, answers this ballot's clients, and starts a ballot for those that waited."""
         super().learn(ballot, value)
         self.send(self.clients, Answer, value)
         self.clients = {}

@@ -85,7 +85,10 @@ class OneValue(Observer):
         return self._chosen
 
     def answered(self, member: str, request: list[bytes], result: Result, remembered: bytes | None) -> None:
-        """Checks a reply against the chosen value."""
+        """Checks a reply against the chosen value, and reports a violation if it differs.
+
+        A proposer also must not say that nothing is chosen if `remembered` was chosen before.
+        """
         if isinstance(result, bytes):
             self._choose(member, result, f"{request[0].decode()} was answered so")
         elif remembered is not None and self.members[member] == "proposer":
@@ -105,7 +108,7 @@ class OneValue(Observer):
 
 
 def draw(rng: Random, number: int) -> list[bytes]:
-    """Generates a client's next request."""
+    """Returns a client's next request: PROPOSE with the value `v<number>` (70 %), or else CHOSEN."""
     return [b"PROPOSE", b"v%d" % number] if rng.random() < 0.7 else [b"CHOSEN"]
 
 

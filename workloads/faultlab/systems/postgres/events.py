@@ -53,7 +53,10 @@ class EventReporter:
         return self._agent.durable.term if self._has_terms else None
 
     def after_step(self, now: float, server: Server | None, action: Action | None) -> None:
-        """Emits an event for each change that the agent's last step made."""
+        """Emits an event for each change that the agent's last step made: of role, leader, fencing or data.
+
+        Also reports the server's position in its log, at most every `_CHECKPOINT_S`.
+        """
         agent = self._agent
         if agent.role != self._role:
             self._emit_role_change()
@@ -100,7 +103,10 @@ class EventReporter:
     def _emit(
         self, kind: str, text: str, weight: Weight = "news", facts: Facts | None = None, **fields: Any
     ) -> None:
-        """Adds a member event, and logs it unless it is a checkpoint. `text` follows the member's name."""
+        """Adds a member event whose message is the member's name followed by `text`.
+
+        Unless the event is a checkpoint, also logs the message and keeps it as `latest`.
+        """
         message = f"{self._agent.name} {text}"
         if weight != "checkpoint":
             self.latest = message

@@ -106,8 +106,9 @@ class FailoverAgentMember:
             exit_broken(log, error)
 
     async def _tick(self) -> None:
-        """Observes the server, steps the agent, stores its state, performs its action, and reports to the
-        peers.
+        """Observes the server, steps the agent, stores its state, and performs its action.
+
+        Also passes the lease on to the server, emits events, and sends the agent's report to the peers.
         """
         agent = self._agent
         self._observed = await self._call_server(self._server.observe())

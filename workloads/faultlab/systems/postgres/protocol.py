@@ -121,7 +121,7 @@ class FailoverAgent:
         self._heard[report.member] = report, now
 
     def confirm_fence(self, fence: Fence) -> None:
-        """Takes the confirmation that these members' pods have ended."""
+        """Clears the pending fence, now that its members' pods have ended. Ignores any other fence."""
         if fence == self.fence:
             self.fence = None
 
@@ -218,7 +218,10 @@ class FailoverAgent:
         self._echo = peer.beat
 
     def _follow(self, now: float, leader: Report) -> Action | None:
-        """Returns the next action that brings the server closer to streaming from `leader`, if any."""
+        """Returns the next action that brings the server closer to streaming from `leader`, if any.
+
+        That is Detach, Follow, or Clone for a server that is empty, has diverged or is stuck.
+        """
         assert leader.server is not None, "a leader without a server resigns"
         server, history = self._server, leader.server.history
         if server is None or server.lsn != self._progress[0] or server.lsn >= leader.server.lsn:
@@ -315,7 +318,10 @@ class FailoverAgent:
         return (*server.written, Epoch(self.durable.term, self.name, server.lsn))
 
     def _renew_lease(self, now: float) -> bool:
-        """Extends the lease as far as the echoes allow; returns whether it still runs."""
+        """Extends the lease as far as the echoes of its backers allow; returns whether it still runs.
+
+        With `by_majority` that takes a majority, including this member, and otherwise no echo at all.
+        """
         echoes = [
             peer.echo
             for peer, _ in self._heard.values()

@@ -88,11 +88,18 @@ class LocalServer:
             return ""
 
     def grant(self, seconds: float) -> None:
-        """Lets the server be a primary for `seconds` from now."""
+        """Writes the lease file, which lets the server be a primary for `seconds` from now.
+
+        A negative time counts as 0.
+        """
         _replace_text(self._run_dir / "lease", f"{time.monotonic_ns()} {int(max(seconds, 0) * 100)}\n")
 
     async def observe(self) -> Server | None:
-        """Returns the server's state, or None while the script carries out an order."""
+        """Returns the server's state.
+
+        On a primary, also reconciles the replication slots when that is due. While the script carries out an
+        order, closes the connection and returns None.
+        """
         if (self._run_dir / "order").exists():
             await self.close()
             return None
@@ -113,7 +120,9 @@ class LocalServer:
         )
 
     async def perform(self, action: Action) -> None:
-        """Carries out the failover agent's action on the PostgreSQL server."""
+        """Starts the failover agent's action on the PostgreSQL server, without waiting for it to take effect.
+        Create and Clone are written as orders for the script, and the others are done over SQL.
+        """
         self._idle_since = None
         match action:
             case Create():

@@ -94,7 +94,10 @@ class Member(ProtocolRole[DurableState]):
         self._procedures[name] = procedure
 
     async def execute(self, server: str, command: Any) -> Any:
-        """Returns a server's result for a command. Raises Unavailable."""
+        """Sends a command to a server once, and returns the result.
+
+        Raises Unavailable if the call fails or times out.
+        """
         result: CallResult = await self.tasks.wait(("call", self.call(server, command)))
         if result.error is not None:
             reason = (str(result.error) or type(result.error).__name__).splitlines()[0]
@@ -102,7 +105,10 @@ class Member(ProtocolRole[DurableState]):
         return result.result
 
     async def execute_until_answered(self, server: str, command: Any) -> Any:
-        """Sends a command until the server answers. It may then have been executed several times."""
+        """Sends a command until the server answers, and returns the result.
+
+        The command may then have been executed several times. The first failure emits a `Retrying` event.
+        """
         reported = False
         while True:
             try:
@@ -114,7 +120,10 @@ class Member(ProtocolRole[DurableState]):
                 await self.tasks.sleep(self.settings.poll_ms // 2)
 
     async def set_up(self, server: str, command: Any) -> None:
-        """Creates tables or queues; the member is not ready until then."""
+        """Runs a command that creates tables or queues, and retries until the server answers.
+
+        The member is not ready until then.
+        """
         self.waits_for.add(server)
         await self.execute_until_answered(server, command)
         self.waits_for.discard(server)
@@ -122,7 +131,10 @@ class Member(ProtocolRole[DurableState]):
     async def call_procedure(
         self, member: str, procedure: str, *arguments: Any, timeout_ms: int = _REQUEST_TIMEOUT_MS
     ) -> Any:
-        """Runs another member's procedure and returns its result. Raises Unavailable."""
+        """Runs another member's procedure and returns its result.
+
+        Raises Unavailable if no reply comes within `timeout_ms`.
+        """
         number = self.rng.getrandbits(62)  # A counter would repeat after a restart.
         self.send(member, Ask, number, procedure, msgspec.to_builtins(list(arguments)))
         reply: Reply | None = await self.tasks.wait(("reply", number), timeout_ms)

@@ -36,7 +36,11 @@ class Projector:
         member.register_procedure("books", self._read_books)
 
     async def handle(self, delivery: Delivery) -> None:
-        """Applies one event. The model depends on nothing but the events, so a replay rebuilds it."""
+        """Applies one event to the read model, and mails a confirmation once for a confirmed order.
+
+        The model depends on nothing but the events, so a replay rebuilds it. With a log, also reports the
+        model's digest at intervals.
+        """
         member, order = self._member, delivery.envelope.order
         state = delivery.envelope.kind.removeprefix("order.")
         if member.settings.projection == "correct" or state not in ("cancelling", "cancelled"):
@@ -55,7 +59,10 @@ class Projector:
             member.report("ModelAt", text, facts, "checkpoint")
 
     def _apply(self, customer: str, order: str, state: str) -> None:
-        """Moves an order to a later state. Earlier ones are ignored, as events may repeat or be reordered."""
+        """Moves an order to a later state, updates the digest, and wakes the customer's waiting reads.
+
+        Earlier states are ignored, as events may repeat or be reordered.
+        """
         states = self.model.setdefault(customer, {})
         before = states.get(order)
         if before is None or PROGRESS[state] > PROGRESS[before]:

@@ -172,7 +172,10 @@ def read_books(states: Mapping[str, FinalState], settings: Settings, customer: s
 
 
 def _subtract_stranded_stock(audits: Sequence[Audit], abandoned: Set[str]) -> list[Audit]:
-    """Puts back what abandoned orders have reserved and not shipped, so that the rest must still add up."""
+    """Returns copies of the audits without the stock that abandoned orders reserved and did not ship.
+
+    The rest must then still add up.
+    """
     stranded = 0
     for audit in audits:
         for order, row in audit.orders.items():

@@ -80,8 +80,10 @@ class Storefront:
         return _format_reply(await self._transactions.cancel(Order(*rows[0])) if rows else TOO_LATE)
 
     async def _read(self, *arguments: str) -> bytes | str:
-        """Answers ORDERS. The arguments after the customer's name are orders that she has placed and not yet
-        seen.
+        """Answers ORDERS with the states of a customer's latest orders, as JSON.
+
+        They come from a random projector if there is a read model, or else from the database. The arguments
+        after the customer's name are orders that she has placed and not yet seen.
         """
         member, (customer, *unseen) = self._member, arguments
         if not member.settings.read_model:
@@ -94,7 +96,11 @@ class Storefront:
         return msgspec.json.encode(states)
 
     async def _handle_audit(self, *arguments: str) -> bytes | str:
-        """Answers AUDIT once no member has had work for a while, as the databases share no snapshot."""
+        """Answers AUDIT with a customer's books from all services and projectors, as JSON.
+
+        First waits until no member has had work for a while, as the databases share no snapshot. Returns
+        `-TRYAGAIN` if that takes longer than `_AUDIT_WAIT_MS`.
+        """
         member, (customer,) = self._member, arguments
         deadline_ms = member.tasks.now_ms + _AUDIT_WAIT_MS
         while busy := await self._find_busy():

@@ -39,7 +39,7 @@ class Tasks:
         self._order = count()
 
     def spawn(self, task: Task) -> None:
-        """Starts a task in this step."""
+        """Queues a task, which starts when `run` is called in this step."""
         self._runnable.append((task, None))
 
     async def wait(self, key: Hashable, timeout_ms: int | None = None) -> Any:
@@ -51,7 +51,7 @@ class Tasks:
         await _Wait(object(), duration_ms)
 
     def wake(self, key: Hashable, value: Any = True) -> None:
-        """Resumes the tasks that wait for `key`, if any."""
+        """Resumes the tasks that wait for `key`, if any, with `value` as the result of their wait."""
         for wait in self._waiting.pop(key, ()):
             self._resume(wait, value)
 

@@ -32,7 +32,10 @@ class WorkLog:
         self._skipped = self._taken = self._ticks = self._waiting_ticks = 0
 
     def step(self, order: Order, result: str) -> None:
-        """Notes a local transaction that has been committed or refused."""
+        """Notes a local transaction that has been committed or refused.
+
+        Beyond `_MAX_STEPS` in one summary, transactions are only counted.
+        """
         if len(self._steps) < _MAX_STEPS:
             self._steps.append(Progress(order.id, order.item, result))
         else:
@@ -43,7 +46,7 @@ class WorkLog:
         self._published.update(recipients)
 
     def record_taken(self, next_offset: int | None) -> None:
-        """Notes a message that was taken from a queue (None) or a log."""
+        """Counts a message that was taken, and keeps the log's next offset, which is None for a queue."""
         self._taken += 1
         self._offset = next_offset
 
@@ -57,7 +60,10 @@ class WorkLog:
             self._is_waiting = False
 
     def tick(self) -> Work | None:
-        """Returns a summary if one is due and there is something to say."""
+        """Counts a tick, and once a second returns a summary of the work and resets the counts.
+
+        Returns None in between, and if there is nothing to say.
+        """
         self._ticks += 1
         self._waiting_ticks += self._is_waiting
         if self._ticks < _TICKS_PER_SUMMARY:

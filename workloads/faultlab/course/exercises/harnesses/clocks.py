@@ -80,7 +80,7 @@ class _ClockHarness(Harness):
         raise NotImplementedError
 
     def check(self, event: _Event) -> None:
-        """Compares a new event with the earlier ones."""
+        """Compares a new event with the earlier ones, and reports a violation of the clock's invariant."""
         raise NotImplementedError
 
     def _record(self, member: str) -> _Event:

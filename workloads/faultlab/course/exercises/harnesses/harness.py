@@ -96,7 +96,7 @@ class Harness:
         return (*steps, Step(at_ms=0, text=disaster.description, members=tuple(members)))
 
     def add_arrow(self, source: str, target: str, label: str, *, lost: bool = False) -> None:
-        """Adds a message to the current step."""
+        """Adds a message's arrow to the current step, if the run is being drawn."""
         if self.is_drawing:
             self._arrows.append(Arrow(source=source, target=target, label=label, lost=lost))
 
@@ -162,7 +162,10 @@ class NetworkHarness(Harness):
         self.end_step(text)
 
     def deliver_all(self) -> None:
-        """Delivers everything, and all that follows from it, in one step for each wave of messages."""
+        """Delivers everything, and all that follows from it, in one step for each wave of messages.
+
+        Stops after `_MAX_WAVES` waves. Raises Disaster as soon as a delivery breaks an invariant.
+        """
         for _ in range(_MAX_WAVES):
             if not self.in_flight:
                 return

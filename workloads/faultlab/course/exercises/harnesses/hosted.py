@@ -51,7 +51,7 @@ class HostedHarness(NetworkHarness):
         self.running[name] = self._system.roles[self._roles[name]](context, self.states[name])
 
     def make_client(self) -> str:
-        """Returns the address for the answer to one request."""
+        """Returns a new client address, which receives the answer to one request."""
         self._requests += 1
         return f"{CLIENT}/{self._requests}"
 
@@ -70,7 +70,10 @@ class HostedHarness(NetworkHarness):
         self.flush(name)
 
     def flush(self, name: str) -> None:
-        """Does a member's pending work."""
+        """Takes a member's pending output: stores its state, calls `observe`, and sends its messages.
+
+        Answers to clients go to `on_answer`, and failpoints are ignored.
+        """
         ready: Ready = self.running[name].ready()
         if ready.state is not None:
             self.states[name] = ready.state

@@ -142,7 +142,11 @@ class _RaftHarness(NetworkHarness):
         return Raft(config, self._hard_states[name], first, list(self._logs[name]), self._rng, lambda: 0)
 
     def _campaign(self, name: str, *, overtakes: bool) -> None:
-        """Lets a member's election timer expire once or, with `overtakes`, until its term is the highest."""
+        """Lets a member's election timer expire once or, with `overtakes`, until its term is the highest.
+
+        A leader is restarted first. The member's earlier messages are dropped, and the election becomes a
+        step.
+        """
         restarts = self._cores[name].role == "leader"
         if restarts:
             self._cores[name] = self._start(name)

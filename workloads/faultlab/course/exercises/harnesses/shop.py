@@ -45,7 +45,10 @@ class _ShopHarness(HostedHarness):
             self._pending.append(message)
 
     def drain_pending(self) -> None:
-        """Lets the servers answer, and delivers the messages that the diagram leaves out."""
+        """Lets the servers answer, and delivers the messages that the diagram leaves out.
+
+        Goes on until nothing is pending, and raises RuntimeError if that takes `_MAX_CALLS` messages.
+        """
         for _ in range(_MAX_CALLS):
             if not self._pending:
                 return

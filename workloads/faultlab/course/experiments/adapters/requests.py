@@ -34,11 +34,14 @@ class KeyValueCommands:
         """The context and the values of the latest read, by client and key."""
 
     def make_read(self, key: str) -> Command:
-        """Returns the command that reads a key."""
+        """Returns the command that reads a key: MVGET if the store keeps siblings, or else GET."""
         return Command(["MVGET" if self._has_siblings else "GET", key], "read")
 
     def make_write(self, client: str, key: str, value: str) -> Command:
-        """Returns the command with which a client sets a key."""
+        """Returns the command with which a client sets a key.
+
+        If the store keeps siblings, the command is an MVSET with the context of the client's last read.
+        """
         if not self._has_siblings:
             return Command(["SET", key, value], "write", value)
         context, replaced = self._last_read.get((client, key), ("", []))

@@ -7,7 +7,10 @@ from faultlab.systems.byzantine.protocol import Replica
 
 
 def build_byzantine_panels(simulation: HostedSimulation) -> tuple[Panel, ...]:
-    """Returns the honest members' state. What a liar believes explains nothing."""
+    """Returns a table of the honest members' state, and the signed statements that each has collected.
+
+    What a liar believes explains nothing.
+    """
     liars = simulation.settings.select_liars(tuple(simulation.machines))
     honest: list[Replica] = [protocol for name, protocol in simulation.protocols.items() if name not in liars]
     return (
@@ -42,7 +45,10 @@ def _build_member_row(replica: Replica) -> Row:
 
 
 def _build_latest_quorum(replica: Replica, liars: tuple[str, ...]) -> Quorum | None:
-    """Returns the statements that agree with the one that decided, or else with the member's latest."""
+    """Returns which members signed the statement that decided, or else the member's latest statement.
+
+    Returns None if the member has neither decided nor sent a statement.
+    """
     statements = replica.durable.committed or replica.durable.sent
     if not statements:
         return None

@@ -20,7 +20,10 @@ class StampedWrite(NamedTuple):
 def build_clock_panels(
     simulation: Simulation[Any], kind: Literal["lamport", "vector", "entries"], writes: Sequence[StampedWrite]
 ) -> tuple[Panel, ...]:
-    """Returns the panels for one kind of clock. The kind `entries` shows each entry of the vectors."""
+    """Returns a table of the members' clocks now, and a table of the writes' stamps.
+
+    The kind `entries` returns only one table, which shows each entry of the vectors.
+    """
     now = {name: machine.logical_clocks.now() for name, machine in simulation.machines.items()}
     if kind == "entries":
         return (_build_entries_table(now),)

@@ -33,7 +33,7 @@ def build_multileader_panels(simulation: HostedSimulation, keys: Sequence[str]) 
 
 
 def format_value_at(site: Site, key: str) -> str:
-    """Returns what a client would read at this site."""
+    """Formats the value that a client would read at this site, or all siblings under `keepBoth`."""
     item = _get_item(site, key)
     if site.settings.conflicts == "keepBoth":
         return format_values([version.value for version in item.register("value").versions])

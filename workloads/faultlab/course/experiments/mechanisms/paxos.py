@@ -71,7 +71,10 @@ def _build_proposer_row(proposer: Proposer) -> Row:
 
 
 def _build_quorums(proposer: Proposer) -> list[Quorum]:
-    """Returns the answers to the proposer's current ballot: of phase 1, and then also of phase 2."""
+    """Returns the answers to the proposer's current ballot: of phase 1, and then also of phase 2.
+
+    The list is empty if the proposer has neither a waiting client nor a promise.
+    """
     ballot = proposer.durable.ballot
     if not proposer.clients and not proposer.promises:
         return []

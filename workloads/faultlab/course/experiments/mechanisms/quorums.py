@@ -36,7 +36,10 @@ class QuorumTracker:
     def build_panels(
         self, simulation: HostedSimulation, keys: Sequence[str], *, clocks: bool = False
     ) -> tuple[Panel, ...]:
-        """Returns the copies of these keys, or else the Merkle trees. `clocks` adds the wall clocks."""
+        """Returns the copies of these keys, and who answered the latest write and read.
+
+        Without keys, returns only the Merkle trees. `clocks` adds the wall clocks.
+        """
         if not keys:
             return (_build_merkle_table(simulation),)
         requests = list(self._latest.values())
@@ -135,7 +138,7 @@ def get_records(simulation: HostedSimulation, member: str, key: str) -> dict[str
 
 
 def merge_records(records: Iterable[Record]) -> Record:
-    """Returns what a read of all these records would find."""
+    """Merges records into the one that a read of them all would find. No records give an empty record."""
     return reduce(Record.merge, records, Record())
 
 
@@ -205,7 +208,11 @@ def _format_vector(record: Record, winner: Record, members: Sequence[str]) -> st
 
 
 def _build_merkle_table(simulation: HostedSimulation) -> Table:
-    """Compares the top of the members' trees. Each has one for every peer, over the keys that both own."""
+    """Returns a table of the members' key counts and top Merkle hashes, with differences marked.
+
+    A member has a tree for every peer, over the keys that both own, so the hashes are shown only if every
+    member owns every key.
+    """
     nodes: dict[str, Node] = simulation.protocols
     rows = [make_row("keys", *(str(len(node.table)) for node in nodes.values()))]
     if simulation.settings.copies >= len(nodes):  # Only then are a member's trees all the same.

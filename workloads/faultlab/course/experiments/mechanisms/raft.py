@@ -74,7 +74,7 @@ def build_raft_panels(
 
 
 def get_role(node: RaftNode) -> str:
-    """Returns a member's role as the lessons call it."""
+    """Returns a member's Raft role as the lessons spell it, with `pre-candidate` for `preCandidate`."""
     return "pre-candidate" if node.core.role == "preCandidate" else node.core.role
 
 
@@ -148,7 +148,10 @@ def _format_command(command: bytes, labels: Mapping[str, str]) -> str:
 
 
 def _build_quorums(process: Process[RaftNode]) -> list[Quorum]:
-    """Returns the votes that have reached a candidate, and who a leader knows to have its last entry."""
+    """Returns the votes that have reached a candidate, or who a leader knows to have its last entry.
+
+    A new leader shows both. The list is empty for a follower and for a process that has ended.
+    """
     core, name = process.node.core, process.machine.name
     if process.ended or core.role == "follower":
         return []

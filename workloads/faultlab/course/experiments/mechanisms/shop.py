@@ -54,12 +54,12 @@ class ShopTracker:
         """The offset up to which each projector's process has applied its log."""
 
     def on_order(self, order: str) -> None:
-        """Adds an order to those that the panels follow."""
+        """Adds an order to those that the panels follow, and drops the oldest beyond `_MAX_ORDERS`."""
         if order not in self._orders:
             self._orders = [*self._orders, order][-_MAX_ORDERS:]
 
     def on_message(self, message: Any, *, lost: bool) -> None:
-        """Records a Prepare or a Vote that has arrived or was lost."""
+        """Records a Prepare, even a lost one, or a Vote that has arrived. Ignores other messages."""
         if isinstance(message, two_phase_commit.Prepare):
             self._votes.setdefault(message.name, {})
             self._items[message.order.id] = message.order.item
@@ -108,7 +108,10 @@ class ShopTracker:
         return list(database.execute("audit", Transaction((Sql(query),), {"id": order})).rows)
 
     def _list_effects(self, service: str, order: str) -> list[str]:
-        """Returns what a service has committed for an order, the oldest first."""
+        """Returns the effects that a service has committed for an order, the oldest first.
+
+        For the orders service, the list holds only the order's current state.
+        """
         query = "SELECT effect FROM ledger WHERE id = :id ORDER BY at"
         if service == "orders":
             query = "SELECT state FROM orders WHERE id = :id"
@@ -278,7 +281,10 @@ class ShopTracker:
         return fake
 
     def _list_readers(self, projectors: Sequence[str]) -> list[str]:
-        """Returns the members whose messages are shown: the projectors, or else all that consume."""
+        """Returns the members whose messages are shown: the projectors, or else all that consume.
+
+        The list is empty if the shop has no broker.
+        """
         if "broker-0" not in self._simulation.protocols:
             return []
         subscribers = self._broker.subscribers

@@ -10,7 +10,7 @@ def format_values(values: Sequence[bytes | None]) -> str:
 
 
 def format_time_of_day(timestamp_us: int) -> str:
-    """Returns microseconds since 1970 as `00:12:03.120`."""
+    """Formats microseconds since 1970 as a time of day in UTC, such as `00:12:03.120`."""
     seconds, microseconds = divmod(timestamp_us, 1_000_000)
     return f"{datetime.fromtimestamp(seconds, UTC):%H:%M:%S}.{microseconds // 1000:03}"
 

@@ -42,15 +42,19 @@ class ScriptClients:
         self.history: list[Event] = []
 
     def read(self, client: str, member: str, key: str) -> Call:
-        """Sends a read."""
+        """Sends a read, and returns the call that gets its outcome as the simulation runs."""
         return self.send(client, member, key, self._commands.make_read(key))
 
     def write(self, client: str, member: str, key: str, value: str) -> Call:
-        """Sends a write."""
+        """Sends a write, and returns the call that gets its outcome as the simulation runs."""
         return self.send(client, member, key, self._commands.make_write(client, key, value))
 
     def send(self, client: str, member: str, key: str, command: Command) -> Call:
-        """Sends a command about `key`. Raises ExperimentError if the store does not accept it."""
+        """Records and sends a command about `key`, and returns the call that will get its outcome.
+
+        The call ends at the reply, or after `TIMEOUT_NS`. Raises ExperimentError if the store does not accept
+        the command.
+        """
         self._store.check_command(command.words)
         # A history's process ends at its first timeout, so each request gets a process of its own. The
         # session links the requests of one client.

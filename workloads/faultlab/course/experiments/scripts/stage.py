@@ -169,7 +169,10 @@ class ScriptStage(Engine):
     # Faults.
 
     def _inject(self, action: s.Delay | s.Cut | s.SetClock | s.Stop | s.Resize) -> str:
-        """Injects a fault, and returns a sentence about it."""
+        """Performs a delay, cut, clock change, pause, kill or resize, and returns a sentence about it.
+
+        Raises ExperimentError for a cut with no member on one side.
+        """
         match action:
             case s.Delay(ms=ms, between=between):
                 names = [self._get_member_name(number) for number in between] or self.adapter.names
@@ -202,7 +205,10 @@ class ScriptStage(Engine):
         return self.adapter.resize(action.by)
 
     def _start_member(self, name: str) -> str:
-        """Resumes or restarts a member, and returns a sentence about it."""
+        """Resumes a member that has a process, or else restarts it with new logical clocks.
+
+        Returns a sentence that says which happened.
+        """
         machine = self.simulation.machines[name]
         if machine.process is not None:
             machine.resume()
@@ -247,7 +253,10 @@ class ScriptStage(Engine):
         self._story.add_step(f"{opening} gets {reply} after {_format_ns(call.took_ns)}.{note}", arrows)
 
     def _stamp_write(self, member: str, write: str) -> str:
-        """Counts a write as an event of the member, and returns a sentence with its clocks."""
+        """Counts a write as an event of the member, keeps its stamp, and returns a sentence with its clocks.
+
+        Does nothing and returns an empty string if the experiment shows no clocks.
+        """
         if self._experiment.clocks == "none":
             return ""
         machine = self.simulation.machines[member]
@@ -263,7 +272,10 @@ class ScriptStage(Engine):
         return f" The write's vector has {format_count(len(stamp.vector), 'entry', 'entries')}."
 
     def _record_query(self, call: Call) -> str:
-        """Keeps the facts of the latest query, and returns a sentence about it."""
+        """Keeps the facts of the latest query, and returns a sentence on how many shards it asked.
+
+        Returns an empty string if the query failed.
+        """
         invocation = call.invocation
         written = {event.key for event in self._clients.history if event.f == "write" and event.type == "ok"}
         in_range = sum(str(key).startswith(str(invocation.key)) for key in written)
@@ -274,7 +286,11 @@ class ScriptStage(Engine):
         return f" {invocation.member} has asked {format_count(call.shards[0], 'shard')}."
 
     def _send_traffic(self, traffic: s.Traffic) -> None:
-        """Sends a `Traffic` action's requests at a steady rate, and adds one step that sums them up."""
+        """Sends a `Traffic` action's requests at a steady rate, and adds one step that sums them up.
+
+        Runs the simulation until all requests have ended. Raises ExperimentError if none of the target
+        members is running.
+        """
         targets = [self._get_member_name(number) for number in traffic.at] or self.adapter.names
         running = [name for name in targets if self.simulation.machines[name].process is not None]
         if not running:

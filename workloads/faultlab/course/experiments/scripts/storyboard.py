@@ -47,12 +47,16 @@ class ScriptStoryboard:
         self._exchanges = 0
 
     def begin(self, action: Action) -> None:
-        """Starts narrating the next action of the script."""
+        """Starts narrating the next action of the script, and forgets the messages not yet shown."""
         self._action, self._exchanges = action, 0
         self._arrivals.clear()
 
     def add_arrival(self, arrow: Message, content: MessageContent) -> None:
-        """Notes a message between members that has arrived or is lost, for one of the next steps."""
+        """Notes a message between members that has arrived or is lost, for one of the next steps.
+
+        A message with other content than the last ends the current exchange. Routine messages are ignored
+        except during a client's request.
+        """
         if content.routine and not isinstance(self._action, Request):
             return
         if self._arrivals and self._arrivals[-1].content != content:
@@ -82,7 +86,11 @@ class ScriptStoryboard:
             )
 
     def add_step(self, text: str, arrows: Iterable[Message] = ()) -> None:
-        """Adds a step, with arrows for the messages that no step has shown yet."""
+        """Adds a step with a snapshot, `arrows`, and arrows for the messages that no step has shown yet.
+
+        Each link gets at most one arrow. If the current action shows nothing, the messages are dropped and no
+        step is added.
+        """
         between = [arrival.arrow for arrival in self._arrivals if not arrival.content.routine]
         self._arrivals.clear()
         if self._action.show == "nothing":

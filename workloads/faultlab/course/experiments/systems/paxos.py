@@ -132,7 +132,7 @@ class PaxosStage(HostedStage):
         return ActiveFault(text, self._scheduler.stop, "The scheduler leaves the network alone.")
 
     def on_held(self, accept: Accept) -> None:
-        """Shows that the scheduler delays an Accept."""
+        """Adds an optional step saying that the scheduler delays an Accept, if its ballot is shown."""
         if self._is_shown(accept.ballot) and self.story.count_occurrence(("held", accept.ballot)):
             self.story.add(
                 f"The scheduler holds back {accept.sender}'s {format_label(accept)}.", essential=False

@@ -364,7 +364,9 @@ class RaftStage(Stage):
         return (compute_write_rate(operations),) if repeats and self._is_topic_shown("outcomes") else ()
 
     def _make_final_reads(self, operations: Sequence[Operation]) -> list[Operation]:
-        """Reads every written key from the most advanced member, so that a lost write would show."""
+        """Returns a read of every written key from the most advanced member, so that a lost write would show.
+        The values come straight from the member's store. The list is empty if no member is running.
+        """
         nodes = [process.node for process in self.simulation.list_processes()]
         if not nodes:
             return []

@@ -63,7 +63,10 @@ class _Pickler(pickle.Pickler):
         return NotImplemented if reduce is None else reduce(self, value)
 
     def share(self, value: object) -> Any:
-        """Stores a value by reference, so that all copies share it."""
+        """Stores a value by reference, so that all copies share it.
+
+        Returns the (function, arguments) pair with which pickle finds the value again.
+        """
         self.shared.append(value)
         return _get_shared, (len(self.shared) - 1,)
 

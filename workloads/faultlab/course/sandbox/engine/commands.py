@@ -30,27 +30,33 @@ def show(link: str) -> View:
 
 
 def act(link: str, action: str) -> View:
-    """Performs a new action, such as `crash node-0`."""
+    """Performs a new action, such as `crash node-0`, and returns the next view.
+
+    Recorded actions after the current position are dropped.
+    """
     return _run(link, lambda session: session.act(*session.setup.parse(action)))
 
 
 def step(link: str) -> View:
-    """Advances to the next event."""
+    """Advances to the next event, and returns the view there."""
     return _run(link, Session.step)
 
 
 def back(link: str) -> View:
-    """Goes back to the previous event."""
+    """Goes back to the previous event, or else to the start, and returns the view there."""
     return _run(link, Session.back)
 
 
 def play(link: str, ticks: int) -> View:
-    """Lets `ticks` times 10 ms pass."""
+    """Lets `ticks` times 10 ms pass, and returns the next view.
+
+    `ticks` is clamped to between 1 and `_MAX_TICKS`.
+    """
     return _run(link, lambda session: session.play(max(1, min(ticks, _MAX_TICKS))))
 
 
 def go(link: str, position: int) -> View:
-    """Goes to a position among the recorded actions."""
+    """Goes to a position among the recorded actions, or to the nearest end, and returns the view there."""
     return _run(link, lambda session: session.seek(position))
 
 

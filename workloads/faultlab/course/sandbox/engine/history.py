@@ -66,7 +66,7 @@ class History:
         return [call for call in self.calls if call.f != "read"]
 
     def begin(self, call: Call) -> None:
-        """Records that a request is sent."""
+        """Gives a request its number and start time, and records its invocation."""
         call.number, call.start_ns = len(self.calls), self._loop.now
         self.calls.append(call)
         self._record(call, call.value)
@@ -98,7 +98,7 @@ class History:
         self._has_new_results = False
 
     def summarize(self) -> str:
-        """Returns the result in a sentence."""
+        """Returns a sentence for the student on whether a single copy could have given the answers so far."""
         if self.result == "unknown":
             return "The checker gave up, because too many requests overlap."
         if self.result == "invalid":

@@ -69,7 +69,7 @@ class DelayingTransport(Transport):
         frame.due_ns += DELAY_MS * MS
 
     def list_flights(self) -> tuple[Flight, ...]:
-        """Returns the frames in flight.
+        """Returns at most `MAX_FLIGHTS` of the frames in flight, each with its progress, for the page.
 
         In a flood, as after a long pause, routine ones are left out first.
         """
@@ -141,7 +141,7 @@ class Links:
         self._set(first, second, cuts=0)
 
     def isolate(self, name: str) -> None:
-        """Cuts all links of a member."""
+        """Cuts all links of a member, and marks it as isolated."""
         self._isolated.add(name)
         for other in self._names:
             if other != name:

@@ -41,7 +41,7 @@ class NoteCollector:
         return bool(self._action or self._arrivals or self._events)
 
     def add_action(self, at_ms: int, text: str) -> None:
-        """Adds what the student did."""
+        """Sets the sentence about what the student did, in place of any earlier one not yet taken."""
         self._action = _Sentence(at_ms, text, "plain")
 
     def add_arrival(self, at_ms: int, frame: Frame, fate: Fate) -> None:
@@ -53,7 +53,10 @@ class NoteCollector:
         self._events.append(_Sentence(at_ms, text, tone))
 
     def take(self, position: int) -> list[Note]:
-        """Returns the sentences, causes before their effects, and forgets them."""
+        """Returns the collected sentences as notes at `position`, and forgets them.
+
+        Causes come before their effects: the student's action is first, and the rest is in order of time.
+        """
         notes: list[Note] = []
         sentences: list[_Sentence] = []
         if self._action is not None:

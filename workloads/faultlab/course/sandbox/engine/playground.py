@@ -81,7 +81,7 @@ class Playground:
         self.adapter.start()
 
     def make_write_call(self, name: str) -> Call:
-        """Returns a write of a value that has not been written before."""
+        """Returns an unsent call that writes a value not written before, through the member `name`."""
         value = str(len(self.history.writes) + 1)
         command = self._commands.make_write(name, KEY, value)
         text = f"write {KEY} = {value}"
@@ -90,7 +90,7 @@ class Playground:
         return Call(name, text, *command)
 
     def make_read_call(self, name: str) -> Call:
-        """Returns a read."""
+        """Returns an unsent call that reads the sandbox's key through the member `name`."""
         return Call(name, f"read {KEY}", *self._commands.make_read(KEY))
 
     def on_request(self, call: Call) -> None:
@@ -137,7 +137,10 @@ class Playground:
         return False
 
     def update_outcomes(self) -> None:
-        """Adds to `outcomes`. Called after each action in which something has happened."""
+        """Adds to `outcomes` that a write was acknowledged or that the history is not linearizable, if so.
+
+        Called after each action in which something has happened.
+        """
         if any(call.outcome == "ok" for call in self.history.writes):
             self.outcomes.add("write acknowledged")
         if self.history.result == "invalid":
@@ -146,7 +149,10 @@ class Playground:
     # Actions.
 
     def apply(self, action: Action) -> None:
-        """Carries out an action. One that cannot have an effect now only adds a sentence about that."""
+        """Carries out an action, runs the simulation briefly, and checks the history if anything happened.
+
+        An action that cannot have an effect now only adds a sentence about that.
+        """
         if action.verb == "wait":
             self._advance((action.number or 0) * MS)
         elif action.verb == "step":
@@ -216,7 +222,10 @@ class Playground:
         return ""
 
     def _act_on_process(self, verb: str, name: str) -> str:
-        """Crashes, restarts, pauses or resumes a member, and returns a sentence about it."""
+        """Crashes, restarts, pauses or resumes a member, and returns a sentence about it.
+
+        A crash is a power loss, after which the member stays down until the student restarts it.
+        """
         machine = self.simulation.machines[name]
         if verb == "crash":
             machine.down_reasons["until the student restarts it"] = None
@@ -268,7 +277,7 @@ class Playground:
 
     @property
     def now_ms(self) -> int:
-        """The time since the student began."""
+        """The simulated time since the student began."""
         return (self.simulation.loop.now - self.origin_ns) // MS
 
     @property
@@ -346,7 +355,10 @@ class Playground:
         return f"You ask {call.member} to {call.text}."
 
     def on_answer(self, call: Call, result: Result, term: int | None) -> None:
-        """Records a member's answer in the history, and adds a note about it."""
+        """Records a member's answer in the history, and adds a note about it.
+
+        An error reply fails the request. An answer to a request that has already ended is ignored.
+        """
         if call.outcome != "invoke":
             return
         if isinstance(result, str) and result.startswith("-"):

@@ -61,7 +61,11 @@ class Session:
         return tuple(self._notes[max(0, count - limit) : count])
 
     def act(self, action: Action) -> None:
-        """Performs an action at the current position, and forgets what had followed. Raises CourseError."""
+        """Performs an action at the current position, and forgets what had followed.
+
+        A wait is cut to the time that is left. Raises CourseError, and changes nothing, if the action exceeds
+        the sandbox's limits.
+        """
         if action.verb in ("wait", "step") and self.playground.is_over:
             raise CourseError(
                 f"the {MAX_TIME_MS // 1000} s of this sandbox are over; go back, or start again"
@@ -80,7 +84,10 @@ class Session:
         self.seek(tape.end)
 
     def forget_future(self) -> None:
-        """Ends the tape at the current position. From then on, the actions are the student's own."""
+        """Drops the actions, notes and checkpoints after the current position.
+
+        From then on, the actions are the student's own, and no longer a replayed solution.
+        """
         self._start = replace(self._start, replay=False)
         self.tape = self.tape.copy_until(self.position)
         del self._notes[bisect_right(self._notes, self.position, key=_POSITION) :]
@@ -88,7 +95,7 @@ class Session:
         self._reached = self.position
 
     def step(self) -> None:
-        """Goes to the next position at which something happens.
+        """Goes to the next position at which something happens, but at most `MAX_STEP_MS` ahead.
 
         At the tape's end, it adds a `step` action.
         """
@@ -100,7 +107,7 @@ class Session:
         self.seek(min(goal, self.position + MAX_STEP_MS // TICK_MS))
 
     def back(self) -> None:
-        """Goes to the previous position at which something happened."""
+        """Goes to the previous position at which something happened, or else to the start."""
         earlier = bisect_left(self._notes, self.position, key=_POSITION)
         self.seek(self._notes[earlier - 1].position if earlier else 0)
 
@@ -118,7 +125,10 @@ class Session:
         self.seek(max(goal, self.position + 1))
 
     def seek(self, position: int) -> None:
-        """Goes to a position, or to the nearest end of the tape."""
+        """Goes to a position, or to the nearest end of the tape, by replaying the recorded actions.
+
+        To go back or far ahead, it first replaces the playground with a restored checkpoint.
+        """
         position = max(0, min(position, self.tape.end))
         saved = next(at for at in reversed(self._checkpoints) if at <= position)
         if not saved <= self.position <= position:
@@ -129,7 +139,7 @@ class Session:
             self._advance()
 
     def close(self) -> None:
-        """Lets the garbage collector free the playground."""
+        """Closes the playground's simulation, so that the garbage collector can free it."""
         self.playground.simulation.close()
 
     def _advance(self) -> None:
@@ -149,7 +159,10 @@ class Session:
             self._work = 0
 
     def _prepare(self) -> None:
-        """Brings a challenge to its first state. The student cannot go back before that."""
+        """Applies a challenge's setup actions, and discards their notes and outcomes.
+
+        The student cannot go back before that state.
+        """
         system, settings, challenge = self.setup
         for text in challenge.setup if challenge else ():
             self.playground.apply(parse_action(text, system.verbs, system.machines(settings)))
@@ -158,7 +171,10 @@ class Session:
 
 
 def _create_playground(setup: Setup) -> Playground:
-    """Imports only the system that is needed, because imports take seconds in a browser."""
+    """Creates the playground of the setup's system.
+
+    Imports only the system that is needed, because imports take seconds in a browser.
+    """
     if setup.system.name == "raft":
         from .raft import RaftPlayground
 

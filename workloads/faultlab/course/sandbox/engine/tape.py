@@ -29,7 +29,10 @@ class Tape:
         return self._ends[-1] if self._ends else 0
 
     def append(self, action: Action) -> None:
-        """Adds an action at the end."""
+        """Adds an action at the end, and merges a wait into a wait just before it.
+
+        A wait takes one position for each tick, and any other action takes one.
+        """
         end = self.end + ((action.number or 0) // TICK_MS if action.verb == "wait" else 1)
         if action.verb == "wait" and self.actions and self.actions[-1].verb == "wait":
             self._ends.pop()
@@ -45,7 +48,7 @@ class Tape:
         return TICK if action.verb == "wait" else action
 
     def copy_until(self, position: int) -> "Tape":
-        """Returns a copy that ends at this position."""
+        """Returns a copy that ends at this position. A wait that spans the position is shortened."""
         whole, tape = bisect_right(self._ends, position), Tape()
         tape.actions, tape.texts, tape._ends = self.actions[:whole], self.texts[:whole], self._ends[:whole]
         if position > tape.end:

@@ -99,7 +99,10 @@ def _build_task(challenge: Challenge, session: Session, start: Start) -> Task:
 
 
 def _find_guide_note(challenge: Challenge, session: Session) -> str:
-    """Returns the note of the move that the latest action belongs to."""
+    """Returns the note of the solution's move that covers the current position.
+
+    Returns an empty string beyond the end of the solution.
+    """
     played = Tape()
     for move in challenge.solution:
         for action in session.setup.parse(*move.actions):

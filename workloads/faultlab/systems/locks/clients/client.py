@@ -81,14 +81,20 @@ class Client:
         return self._stopping.is_set()
 
     def open(self) -> None:
-        """Waits until the client is due, and connects."""
+        """Waits for the configured start delay, and connects.
+
+        If the run has steps, also warms up the locker.
+        """
         self._stopping.wait(self._config.after_ms / 1000)
         self._locker = self._make_locker()
         if self._time_slots.steps:
             self._warm_up(self._locker)
 
     def contend(self) -> None:
-        """Makes one attempt to hold the lock and rests, or waits for the client's turn."""
+        """Makes one attempt to get the lock and, if it succeeds, runs the critical section and rests.
+
+        A client that has no turn in the current step only waits for the step's end.
+        """
         assert self._locker is not None, "the client is open"
         contenders, left_s = self._time_slots.at(time.time(), self.number)
         if self._time_slots.steps and self.number >= contenders:
@@ -111,7 +117,9 @@ class Client:
         self._renewal_guard.close()
 
     def _read_contents(self) -> None:
-        """Reads the final result of all writes."""
+        """Reads the final result of all writes from the guard, and records it, or the failure, in the
+        history.
+        """
         attempt = self._recorder.begin(self.number, CONTENTS)
         (answer,) = self._guard.send("CONTENTS", self._config.backend)
         if isinstance(answer, bytes):
@@ -126,7 +134,11 @@ class Client:
         self._recorder.mark_ready()
 
     def _acquire(self, locker: Locker, contenders: int | None, wait_s: float) -> Hold | None:
-        """Makes one attempt to acquire the lock. `contenders` is their current number, if that varies."""
+        """Waits up to `wait_s` for the lock, records the attempt, and returns the tenure.
+
+        Returns None if the lock stayed busy or an error left the outcome unknown. `contenders` is their
+        current number, if that varies.
+        """
         attempt = self._recorder.begin(self.number, "acquire", contenders)
         began = time.monotonic()
         try:
@@ -167,7 +179,10 @@ class Client:
         return f"{self._config.name}/{self.number}-{self._tenure_count}"
 
     def _run_critical_section(self, locker: Locker, tenure: Hold) -> None:
-        """Runs the critical section."""
+        """Enters at the guard, writes, works for the configured time, leaves, and releases the lock.
+
+        With `extend`, the lease is renewed meanwhile, and its loss ends the work early.
+        """
         self.tenure = tenure
         lost = threading.Event()
         token = "" if tenure.token is None else str(tenure.token)
@@ -200,14 +215,17 @@ class Client:
         self.tenure = None
 
     def _wait_for_work_end(self, lost: threading.Event) -> None:
-        """Stays in the critical section until the work is done or has to stop."""
+        """Blocks for the configured work time, or until the lock is lost or the client is stopping."""
         until = time.monotonic() + self._config.work_ms / 1000
         while not self._stopping.is_set() and (left_s := until - time.monotonic()) > 0:
             if lost.wait(min(left_s, POLL_S)):
                 return
 
     def _write(self, valid_until: Callable[[], float], lost: threading.Event) -> None:
-        """Writes to what the lock protects, unless it is known to be lost."""
+        """Writes to what the lock protects, and reports the result, unless the lock is lost or has expired.
+
+        First raises the marker signal, if there is one.
+        """
         if lost.is_set() or time.monotonic() >= valid_until():
             return
         if MARKER_SIGNAL is not None:
@@ -248,14 +266,21 @@ class Client:
         return int((tenure.valid_until + self._ahead_s) * 1000)
 
     def _on_extended(self, tenure: Hold) -> None:
-        """Reports a renewal; runs in the renewing thread, and so uses its own connection."""
+        """Tells the guard the new end of a renewed lease, if the guard's clock offset is known.
+
+        Runs in the renewing thread, and so uses its own connection.
+        """
         if self._ahead_s is not None:
             self._renewal_guard.send(
                 "EXTEND", self._config.backend, self._tenure_name, self._get_lease_end_ms(tenure)
             )
 
     def _release(self, locker: Locker, tenure: Hold, left_at: float) -> None:
-        """Releases the lock. The tenure ends at `left_at`, or when its lease expired."""
+        """Releases the lock, and records the release.
+
+        The tenure ends at `left_at`, or when its lease expired. A LockError is recorded and reported, not
+        raised.
+        """
         value = [self._tenure_name, tenure.token]
         expired = time.monotonic() >= tenure.valid_until
         began = min(left_at, tenure.valid_until)

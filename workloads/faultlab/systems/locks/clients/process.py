@@ -99,7 +99,10 @@ class LockClientsProcess:
         log.info("%d clients of %s", self._config.clients, self._config.backend)
 
     def _create_users(self) -> None:
-        """Gives each client a Locust user and a thread, and starts reporting their requests."""
+        """Gives each client a Locust user and a thread that is not yet started.
+
+        If there is a dashboard, also starts a thread that reports their requests to it.
+        """
         import_locust_for_threads()
         import psutil
         from locust.env import Environment
@@ -133,12 +136,12 @@ class LockClientsProcess:
                 self._reporter.await_delivery()
 
     async def hand_over(self) -> None:
-        """Makes the clients release their locks."""
+        """Tells the clients to stop, and waits for their threads, so that they release their locks."""
         self._stopping.set()
         await asyncio.to_thread(self._join_threads)
 
     async def stop(self) -> None:
-        """Closes the ports."""
+        """Tells the clients to stop, without waiting for them, and closes the ports."""
         self._stopping.set()
         if self._runner is not None:
             await self._runner.cleanup()
@@ -187,7 +190,10 @@ class LockClientsProcess:
         return rendered
 
     async def _serve_history(self) -> None:
-        """Serves the routes of a load pod, so that a run collects this history in the same way."""
+        """Opens a port with the routes of a load pod, so that a run collects this history in the same way.
+
+        Raises ListenError if the port cannot be opened.
+        """
         from aiohttp import web
 
         app = web.Application()

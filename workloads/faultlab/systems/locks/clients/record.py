@@ -44,7 +44,10 @@ class Recorder:
         self._lock = threading.Lock()
 
     def begin(self, client: int, f: str, value: Any = None, at: float | None = None) -> "Attempt":
-        """Records an invocation, now or at the earlier `time.monotonic()` value `at`."""
+        """Records an invocation, and returns the attempt whose `end` records the outcome.
+
+        The time is now, or the earlier `time.monotonic()` value `at`.
+        """
         with self._lock:
             process = self._processes.get((client, _get_lane(f)))
             if process is None:
@@ -55,7 +58,11 @@ class Recorder:
         return attempt
 
     def end(self, attempt: "Attempt", outcome: EventType, value: Any, at_ns: int, error: str | None) -> None:
-        """Records an attempt's outcome and updates the statistics. Called by `Attempt.end`."""
+        """Records an attempt's outcome and updates the statistics.
+
+        Called by `Attempt.end`. After an unknown outcome, the client continues as a new process of the
+        history.
+        """
         with self._lock:
             at_ns = max(at_ns, attempt.began_ns)
             self.totals[outcome] += 1
@@ -80,7 +87,7 @@ class Recorder:
             self.first_completion_ns = self.first_completion_ns or time.monotonic_ns()
 
     def mark_finished(self) -> int:
-        """Marks a client as finished; returns how many are."""
+        """Counts one more client as finished, and returns how many have finished."""
         with self._lock:
             self._ended += 1
             return self._ended
@@ -92,7 +99,7 @@ class Recorder:
         return [encode_event(event) + b"\n" for event in events]
 
     def window(self) -> LoadWindow:
-        """Summarises the operations that ended in the last second."""
+        """Counts the outcomes of the last second, and adds the percentiles of recent acquisitions."""
         with self._lock:
             since_ns = time.monotonic_ns() - 1_000_000_000
             ended = [outcome for at_ns, outcome in self.recent if at_ns >= since_ns]
@@ -101,7 +108,7 @@ class Recorder:
         return LoadWindow(len(ended), 0.0, counts["ok"], counts["fail"], counts["info"], p50, p99)
 
     def percentile_ms(self, percent: int) -> float | None:
-        """Returns a percentile of the recent acquisition times."""
+        """Returns a percentile of the recent times to acquire the lock, or None if there are none."""
         return round_percentile(sorted(self.acquired_ms), percent)
 
     def _add(self, process: int, type_: Any, f: str, value: Any, at_ns: int, error: str | None) -> None:

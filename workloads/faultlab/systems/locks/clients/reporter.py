@@ -68,7 +68,10 @@ class Reporter:
             self._added += 1
 
     def end_user(self) -> bool:
-        """Notes that a user has ended; returns whether it was the last one."""
+        """Counts a user as ended, and returns whether it was the last one.
+
+        The last one also wakes `run` for the final report.
+        """
         with self._lock:
             self._users -= 1
             if self._users:
@@ -81,7 +84,7 @@ class Reporter:
         self._delivered_all.wait(TIMEOUT_S)
 
     def run(self) -> None:
-        """Reports until the final report has been acknowledged."""
+        """Sends reports at intervals, retrying after failures, until the final one has been acknowledged."""
         while not self._delivered_all.is_set():
             if not self.report():
                 time.sleep(REPORT_INTERVAL_S)
@@ -89,7 +92,10 @@ class Reporter:
                 self._users_ended.wait(REPORT_INTERVAL_S)
 
     def report(self) -> bool:
-        """Sends one report; returns whether the dashboard acknowledged it."""
+        """Sends the oldest buffered calls in one report, and returns whether the dashboard acknowledged it.
+
+        Acknowledged calls leave the buffer, and the others stay for the next report.
+        """
         with self._lock:
             first_call, users = self._added - len(self._pending), self._users
             batch = list(itertools.islice(self._pending, MAX_CALLS_PER_REPORT))
@@ -123,7 +129,7 @@ class DashboardConnection:
         self._connection = http.client.HTTPConnection(host, port, timeout=TIMEOUT_S)
 
     def send(self, report: ClientsReport) -> None:
-        """Raises OSError unless the dashboard acknowledges the report."""
+        """Posts a report to the dashboard. Raises OSError unless the dashboard acknowledges the report."""
         try:
             self._connection.request("POST", REPORTS_PATH, msgspec.json.encode(report))
             with closing(self._connection.getresponse()) as response:

@@ -24,7 +24,11 @@ class LockUser(User):  # type: ignore[misc]
 
     @task  # type: ignore[untyped-decorator]
     def contend(self) -> None:
-        """Makes one attempt to acquire the lock, write and release it."""
+        """Makes one attempt to acquire the lock, write and release it.
+
+        Always raises: StopUser if the client is stopping, or else RescheduleTaskImmediately to skip Locust's
+        wait.
+        """
         if self.client.is_stopping:
             raise StopUser
         self.client.contend()

@@ -247,7 +247,11 @@ class Guard(ProtocolRole[NoState]):
         return int(self._now() * 1000)
 
     def _enter(self, lock: str, section: Section, name: str, token: int | None, until_ms: int) -> str:
-        """Records the start of a tenure, and reports an overlap if another holder's lease is still valid."""
+        """Records the start of a tenure, raises the highest token to its token, and returns `+OK`.
+
+        If another holder's lease is still valid, counts and reports an overlap, but admits the client all the
+        same.
+        """
         now_ms = self._now_ms
         # A client that enters after its own lease has expired knows that, so this is not an overlap.
         inside = [tenure for tenure in section.inside.values() if min(tenure.until_ms, until_ms) > now_ms]
@@ -276,7 +280,11 @@ class Guard(ProtocolRole[NoState]):
         return "+OK"
 
     def _write(self, lock: str, section: Section, name: str, value: str) -> list[int]:
-        """Writes to both registers, and returns 1 or 0 for whether the open and the fenced one accepted."""
+        """Writes to both registers, and returns 1 or 0 for whether the open and the fenced one accepted.
+
+        The open one always accepts, and the fenced one refuses a token below the highest. A write by a holder
+        that is not the latest is reported as stale.
+        """
         tenure = section.tenures.get(name)
         stale = tenure is None or tenure.number < section.entered
         token = None if tenure is None else tenure.token

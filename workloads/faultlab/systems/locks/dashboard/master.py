@@ -40,7 +40,10 @@ class ObservingMaster(MasterRunner):  # type: ignore[misc]
         self._reported_at: dict[str, float] = {}
 
     def add_report(self, report: ClientsReport, now_s: float) -> None:
-        """Counts the report's new calls. `now_s` is Unix time. The pod must be one of `clients`."""
+        """Adds the report's new calls to Locust's statistics, and updates the state of the pod's worker.
+
+        The very first report resets the statistics. `now_s` is Unix time. The pod must be one of `clients`.
+        """
         if not self._reported_at:
             self.stats.reset_all()  # Rates are not to include the time in which the servers started.
         self._reported_at[report.pod] = now_s

@@ -89,7 +89,10 @@ class Dashboard:
         return self._counts.errors()
 
     def run(self, listen: str, page_port: int, reports_port: int) -> None:
-        """Serves until SIGTERM or SIGINT; raises ListenError."""
+        """Serves Locust's page and the workers' reports, each on its own port, until SIGTERM or SIGINT.
+
+        Also clears the arguments in `sys.argv`. Raises ListenError if a port cannot be opened.
+        """
         host = choose_page_host(listen)
         del sys.argv[1:]  # Locust's page would read --config as its own option.
         web_ui = self._environment.create_web_ui(host, page_port, delayed_start=True)

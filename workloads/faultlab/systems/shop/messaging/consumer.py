@@ -40,7 +40,10 @@ class Consumer:
         member.tasks.spawn(self._run())
 
     async def _run(self) -> None:
-        """Declares the topology, and then fetches messages whenever there is room for more."""
+        """Declares the topology, and then for ever fetches messages whenever there is room for more.
+
+        Pauses after an empty or failed fetch, and records whether the consumer is idle.
+        """
         member = self._member
         member.record_poll("consumer", idle=False)
         await member.set_up(self._server, build_topology(member.settings))
@@ -68,7 +71,11 @@ class Consumer:
         return len(self._unfinished) < self._limit
 
     async def _fetch(self) -> bool:
-        """Takes the next messages. Returns False if the broker had nothing new. Raises Unavailable."""
+        """Fetches the next messages, and takes those not read before; False means that there were none.
+
+        If the log has diverged, rewinds the position and returns True. Raises Unavailable if the broker does
+        not answer.
+        """
         member, position = self._member, self._position
         unfinished = tuple(taken.number for taken in self._unfinished)
         fetch = Fetch(self._role, member.settings.poll_ms, self._limit, unfinished)
@@ -97,7 +104,11 @@ class Consumer:
         self._member.tasks.spawn(self._process(delivery))
 
     async def _process(self, delivery: Delivery) -> None:
-        """Handles a delivery, and acknowledges it before or afterwards, as the settings say."""
+        """Handles a delivery, and acknowledges it before or afterwards, as the settings say.
+
+        An unavailable server ends the attempt silently. Either way, the delivery then makes room for the next
+        fetch.
+        """
         # If the broker does not get an acknowledgement, it delivers the message again.
         with suppress(Unavailable):
             if self._member.settings.acknowledge == "first":

@@ -70,7 +70,11 @@ class Relay:
                 await member.tasks.wait(self, member.settings.poll_ms)
 
     async def _relay(self) -> int:
-        """Publishes one batch, and returns its size. Rows are marked last, so a crash loses none."""
+        """Publishes one batch of outbox rows, marks them as sent, and returns their number, which may be 0.
+
+        Rows are marked last, so a crash loses none. Reports a row that was committed after a later row had
+        been sent.
+        """
         rows = await self._database.query(self._query)
         if not rows:
             return 0

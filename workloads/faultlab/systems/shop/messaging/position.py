@@ -77,7 +77,7 @@ class LogPosition:
         self._offset, self._follows = delivery.number + 1, delivery.origin
 
     def take(self, delivery: Delivery) -> None:
-        """Notes the log's next message as read and unfinished."""
+        """Notes the log's next message as read and unfinished, and makes the next fetch begin after it."""
         self.skip(delivery)
         others = [(origin, last) for origin, last in self.read.origins if origin != delivery.origin]
         origins = (*others, (delivery.origin, delivery.number))
@@ -85,7 +85,10 @@ class LogPosition:
         self._taken.append(_Taken(delivery, self.read))
 
     def acknowledge(self, delivery: Delivery) -> None:
-        """Moves `durable` forward, but only up to the oldest message that is not acknowledged."""
+        """Marks a delivery as acknowledged, and moves `durable` forward.
+
+        `durable` moves only up to the oldest message that is not acknowledged.
+        """
         for taken in self._taken:
             if taken.delivery is delivery:
                 taken.acknowledged = True

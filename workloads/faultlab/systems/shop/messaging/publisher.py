@@ -16,7 +16,11 @@ class Publisher:
         self._subscriptions = build_topology(member.settings).subscriptions
 
     async def publish(self, envelopes: Sequence[Envelope]) -> None:
-        """Publishes once. Raises Unavailable, after which the broker may have the messages or not."""
+        """Sends messages to the broker, without retrying, and counts them in the member's work log.
+
+        Raises Unavailable if the queues are not declared yet, or if the call fails. After a failed call the
+        broker may have the messages or not.
+        """
         member = self._member
         if self._server in member.waits_for:  # The member's Consumer declares them.
             raise Unavailable(f"{self._server}: the queues are not declared yet")

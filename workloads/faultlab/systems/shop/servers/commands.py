@@ -127,7 +127,7 @@ class Fetch(NamedTuple):
 
     @property
     def room(self) -> int:
-        """The most deliveries to return."""
+        """The most deliveries to return: the limit, less the messages that are still unfinished."""
         return self.limit - len(self.unfinished)
 
 

@@ -101,7 +101,11 @@ async def _run(cursor: Cursor, command: Install | Transaction | Finish | ListPre
 
 
 async def _transact(cursor: Cursor, transaction: Transaction) -> TransactionResult:
-    """Sends all statements in one round trip, and the commit in a second if it depends on their results."""
+    """Runs a transaction and commits or prepares it; returns the last statement's rows, or a refusal.
+
+    The refusal is LOCKED, or the `otherwise` of a statement that affected no row. All statements go in one
+    round trip, and the commit in a second if it depends on their results.
+    """
     commits_at_once = _may_commit_at_once(transaction)
     text, values = _build_query(transaction)
     try:

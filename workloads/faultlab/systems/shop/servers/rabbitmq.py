@@ -37,7 +37,10 @@ class RabbitMQ:
         self._closing: set[asyncio.Task[None]] = set()
 
     async def execute(self, command: Declare | Publish | Fetch | Acknowledge) -> Any:
-        """Runs a command, connecting first if necessary. Any error drops the connection."""
+        """Runs a command and returns its result, connecting first if necessary.
+
+        Any error drops the connection, and is raised.
+        """
         async with self._connecting:
             if self._session is None:
                 connection = await aio_pika.connect(host=self._server.host, port=self._server.client_port)

@@ -36,17 +36,23 @@ class Database:
         member.register_procedure("books", self._read_books)
 
     def transaction(self, order: Order, statements: Sequence[Sql]) -> Transaction:
-        """Returns a transaction about an order."""
+        """Builds a transaction whose parameters are the order's fields, its `price`, and the time as `at`."""
         values = {**msgspec.structs.asdict(order), "price": order.price, "at": self._member.clock()}
         return Transaction(statements, values)
 
     async def run(self, transaction: Transaction) -> TransactionResult:
-        """Runs a transaction once. Raises Unavailable."""
+        """Runs a transaction once, and returns its rows or its refusal.
+
+        Raises Unavailable if the database does not answer.
+        """
         outcome: TransactionResult = await self._member.execute(self.server, transaction)
         return outcome
 
     async def query(self, statement: Sql, **values: Any) -> Sequence[Sequence[Any]]:
-        """Returns the rows of a statement. Raises Unavailable."""
+        """Runs a statement with these parameters in a transaction of its own, and returns its rows.
+
+        Raises Unavailable if the database does not answer.
+        """
         return (await self.run(Transaction((statement,), values))).rows
 
     async def _read_books(self, customer: str) -> tuple[Sequence[Sequence[Any]], int]:

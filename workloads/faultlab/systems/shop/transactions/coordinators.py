@@ -16,7 +16,7 @@ class NoCoordinator(Exception):
 
 
 async def send_heartbeats(member: Member) -> None:
-    """Sends a coordinator's heartbeats, for ever."""
+    """Sends a coordinator's heartbeats to the orders service, five times in each poll interval, for ever."""
     while True:
         member.send(member.group["orders"], Alive)
         await member.tasks.sleep(member.settings.poll_ms // 5)
@@ -36,7 +36,10 @@ class Coordinators:
         self._heard_ms[alive.sender] = self._member.tasks.now_ms
 
     def choose(self) -> str:
-        """Returns the next live coordinator. Raises NoCoordinator."""
+        """Returns the next in turn of the coordinators that were heard within the last poll interval.
+
+        Raises NoCoordinator if there is none.
+        """
         since_ms = self._member.tasks.now_ms - self._member.settings.poll_ms
         alive = sorted(name for name, heard_ms in self._heard_ms.items() if heard_ms >= since_ms)
         if not alive:

@@ -36,7 +36,7 @@ class LockView:
 
     @contextmanager
     def track_preparing(self, order: Order) -> Iterator[None]:
-        """Marks the time in which the database works on an order, or lets it wait for a lock."""
+        """Lists an order as preparing within the block, while the database works or waits for a lock."""
         entry = WaitingOrder(order.id, self._describe_row(order))
         self._preparing.append(entry)
         try:
@@ -62,7 +62,10 @@ class LockView:
         self._votes.pop(name, None)
 
     def keep_only(self, prepared: Collection[str], asked_ms: int) -> None:
-        """Forgets what the database no longer had when it was asked."""
+        """Forgets the votes on transactions that are not in `prepared`, except those cast since `asked_ms`.
+
+        `prepared` is what the database had when it was asked at that time.
+        """
         self._votes = {
             name: vote for name, vote in self._votes.items() if name in prepared or vote.at_ms >= asked_ms
         }

@@ -58,7 +58,10 @@ class Caller:
                 await self._member.reach_failpoints("refundSent")
 
     async def _call(self, service: str, action: str, order: object) -> str | None:
-        """Returns the service's refusal, if any. Raises Unavailable, which abandons the order."""
+        """Asks a random worker of a service to perform an action, and returns its refusal, or None.
+
+        Raises Unavailable if no answer comes in time, which abandons the order.
+        """
         member = self._member
         worker = member.rng.choice(member.group[service])
         member.record_poll("calls", idle=False)

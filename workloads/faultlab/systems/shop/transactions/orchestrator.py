@@ -76,7 +76,10 @@ class Orchestrator:
             self._member.tasks.spawn(self._run(key))
 
     def _advance(self, key: str, about: Envelope, result: str) -> bool:
-        """Moves a saga to its next command. Returns False for a result that it does not wait for."""
+        """Stores a saga's next command for a result, wakes the saga's task, and returns True.
+
+        Returns False, and changes nothing, for a result that the saga does not wait for.
+        """
         table = self._member.table
         last_command = table[key].kind if key in table else None
         command = _NEXT_COMMAND.get((last_command, result))
@@ -115,7 +118,10 @@ class Orchestrator:
             self._member.report("StepTimedOut", text, SagaAction(command.order.id, command.kind), "detail")
 
     async def _send(self, command: Envelope) -> None:
-        """Publishes until the broker confirms. A copy too many is harmless: the services have inboxes."""
+        """Publishes a command, after its progress event if it has one, until the broker confirms.
+
+        A copy too many is harmless: the services have inboxes.
+        """
         envelopes = [command]
         if command.kind in _PROGRESS:
             envelopes.insert(0, Envelope(_PROGRESS[command.kind], command.order))

@@ -46,7 +46,10 @@ class _Worker:
         raise NotImplementedError
 
     async def commit(self, order: Order, *statements: Sql) -> TransactionResult:
-        """Tries a transaction until the database commits or refuses it."""
+        """Tries a transaction until the database commits or refuses it, and returns the result.
+
+        An unavailable database and a locked row both cause a retry. Afterwards notifies the outbox's relay.
+        """
         while True:
             transaction = self._database.transaction(order, statements)
             outcome: TransactionResult = await self._member.execute_until_answered(
@@ -148,7 +151,10 @@ class SagaOrders(_Worker):
     """The orders service: begins a saga for each order and each cancellation, and records how it ends."""
 
     async def place(self, order: Order) -> str:
-        """Stores the order and announces it: two writes, unless an outbox makes them one."""
+        """Stores the order and announces it: two writes, unless an outbox makes them one.
+
+        The setting `publishing` decides which comes first. Returns `pending`, or the database's refusal.
+        """
         event, publishing = Envelope(PLACED, order), self._member.settings.publishing
         if publishing == "outbox":
             refusal = await self._write(

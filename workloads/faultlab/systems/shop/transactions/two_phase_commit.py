@@ -120,7 +120,10 @@ class Coordinator:
         await self._commit(name)
 
     async def _commit(self, name: str) -> None:
-        """Repeats the decision until all have confirmed it. Only then can nobody ask about it any more."""
+        """Repeats the decision to commit until all have confirmed it, and then deletes it from the log.
+
+        Only then can nobody ask about it any more.
+        """
         member = self._member
         waiting = self._unconfirmed[name] = {member.group[service][0] for service in SERVICES}
         while waiting:
@@ -178,7 +181,10 @@ class Participant:
         member.tasks.spawn(self._inquire())
 
     async def _prepare(self, prepare: Prepare) -> None:
-        """Phase 1: does the work without committing it, and votes. After a yes there is no way back."""
+        """Phase 1: does the work without committing it, and votes.
+
+        After a yes there is no way back. The vote is no if the database refuses the work or is unavailable.
+        """
         database = self._database
         action = database.service.actions[_ACTIONS[prepare.kind][database.service.name]]
         # A duplicate of this message must not prepare again what has been committed.
@@ -192,7 +198,11 @@ class Participant:
         self._member.send(prepare.sender, Vote, prepare.name, refusal)
 
     async def _finish(self, decision: Decision) -> None:
-        """Phase 2: commits or rolls back, which releases the locks. Only a commit is confirmed."""
+        """Phase 2: commits or rolls back, which releases the locks.
+
+        Only a commit is confirmed. If the database is unavailable, the decision is kept for the next poll if
+        a poll has seen the transaction.
+        """
         name, commit = decision.name, decision.refusal is None
         if commit:
             await self._member.reach_failpoints("beforeCommit")
@@ -213,7 +223,10 @@ class Participant:
             self._member.send(decision.sender, Finished, name)
 
     async def _inquire(self) -> None:
-        """Looks for prepared transactions, for ever: their decision may have been lost, or never made."""
+        """Looks for prepared transactions, for ever: their decision may have been lost, or never made.
+
+        Finishes those whose decision is pending here, and treats the others as in doubt.
+        """
         member, reconnected = self._member, False
         while True:
             asked_ms = member.tasks.now_ms
@@ -238,7 +251,11 @@ class Participant:
             await member.tasks.sleep(member.settings.poll_ms)
 
     def _handle_in_doubt(self, prepared: Prepared, reconnected: bool) -> None:
-        """Asks the coordinator, which is all that a participant may do: the others may have committed."""
+        """Asks the coordinator about a transaction that is still prepared at a second poll.
+
+        That is all that a participant may do: the others may have committed. Reports `InDoubt` at poll
+        `_IN_DOUBT_POLLS`, and aborts later only under the broken rule `ABORT_IN_DOUBT`.
+        """
         member, name = self._member, prepared.name
         coordinator, order, polls = parse_coordinator(name), parse_order_id(name), self._polls[name]
         if polls > 1:
@@ -316,7 +333,10 @@ class CommittingOrders(Participant):
 
 
 def _find_first_refusal(participants: list[str], votes: dict[str, str | None]) -> str:
-    """Returns the reason for an abort, on which the customer's answer depends."""
+    """Returns the reason for an abort, on which the customer's answer depends.
+
+    That is the first refusal in the order of `participants`, where a missing vote counts as `_ABORTED`.
+    """
     for participant in participants:
         if refusal := votes.get(participant, _ABORTED):
             return refusal

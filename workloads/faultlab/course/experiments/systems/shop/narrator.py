@@ -59,7 +59,10 @@ class Narrator:
             self._on_event(member, event)
 
     def on_result(self, member: str, result: CallResult) -> None:
-        """Called before a member learns the result of a call."""
+        """Narrates a successful fetch, acknowledgement or publication, before the member learns the result.
+
+        Other calls and failed calls are only forgotten.
+        """
         command = self._calls.pop((member, result.number), None)
         if result.error is not None:
             return
@@ -80,7 +83,10 @@ class Narrator:
         self._add_reaction(member, order.id, sentences.describe_action(order, result))
 
     def on_message(self, message: Any, arrow: Message) -> None:
-        """Shows each phase of two-phase commit as one step."""
+        """Passes a message to the tracker, and shows each phase of two-phase commit as one step.
+
+        Only scripted orders are shown, and only if `show` includes `phases`.
+        """
         self._tracker.on_message(message, lost=arrow.lost)
         if not isinstance(message, Prepare | Vote | Decision) or "phases" not in self._show:
             return
@@ -145,7 +151,10 @@ class Narrator:
             self._add(envelope.order.id, text, [Message(source=member, target=_BROKER, label="ack")])
 
     def _add_reaction(self, member: str, order: str, action: str) -> None:
-        """Adds one step that shows a message's way through the broker, and what its recipient does."""
+        """Adds one step that shows a message's way through the broker, and what its recipient does.
+
+        If no delivery about the order is left to show, the step only tells what the member does.
+        """
         envelope = self._latest.pop((member, order), None)
         if envelope is None:
             self._add(order, f"{member} {action}.")

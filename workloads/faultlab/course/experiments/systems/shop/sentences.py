@@ -72,7 +72,7 @@ def describe_request(client: str, words: Sequence[str]) -> str:
 
 
 def describe_failure(client: str, error: str) -> str:
-    """Describes what an error means for a customer."""
+    """Returns a sentence that tells whether a customer's request hit a lock, is in doubt, or was refused."""
     if LOCKED in error:
         return f"{client}'s request fails: a row that it needs is locked."
     if error.startswith("-UNKNOWN"):

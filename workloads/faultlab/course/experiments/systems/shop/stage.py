@@ -159,7 +159,7 @@ class ShopStage(HostedStage):
         return f"The run ends. The orders service has {format_states(scripted)}."
 
     def on_send(self, member: str, ready: protocol.Ready) -> None:
-        """Called with each output of a member."""
+        """Keeps the events in a member's output for the run's facts, and passes it on to the narrator."""
         for event in ready.events:
             if event.facts is not None:
                 self._reports.append(shop_facts.Report(self.simulation.loop.now, event.type, event.facts))
@@ -170,7 +170,10 @@ class ShopStage(HostedStage):
         self.narrator.on_message(message, arrow)
 
     def on_applied(self, name: str, delivery: Delivery, *, mailed: bool) -> None:
-        """Called when a projector has applied an event."""
+        """Records that a projector has applied an event, and adds a step if `show` includes `model`.
+
+        With a log, also keeps the first projector's read model for the run's facts.
+        """
         model, position = self.adapter.get_read_model(name), delivery.number + 1
         self.adapter.tracker.on_applied(name, position)
         # In a queue a message has no position, only a number for its acknowledgement.
@@ -186,14 +189,17 @@ class ShopStage(HostedStage):
             self.story.add(text, [Message(source="broker-0", target=name, label=kind)])
 
     def on_read_held(self, name: str, missing: Sequence[str]) -> None:
-        """Called when a projector makes a read wait for these orders."""
+        """Adds a step in which a read waits for these orders, if `show` includes `model`."""
         if "model" in self.experiment.show:
             orders = join_names(dict.fromkeys(missing))
             text = f"{name} gets the question. It does not have {orders} yet, and holds it back."
             self.story.add(text, [Message(source="orders-0", target=name, label="her orders?")])
 
     def on_read_answered(self, name: str, held_ms: float | None) -> None:
-        """Called when a projector answers a read."""
+        """Adds a step saying that a projector answers a read, if `show` includes `model`.
+
+        `held_ms` is None if the read did not wait.
+        """
         if "model" in self.experiment.show:
             when = "at once" if held_ms is None else f"after holding it back for {format_duration(held_ms)}"
             text = f"{name} answers the question from its read model, {when}."
@@ -253,7 +259,10 @@ class ShopStage(HostedStage):
         return facts
 
     def take_snapshot(self) -> Snapshot:
-        """Takes a snapshot in which a crashed service keeps its caption, since its database outlives it."""
+        """Takes a snapshot in which a crashed service keeps its caption, since its database outlives it.
+
+        A database is left out unless a fault affects it.
+        """
         snapshot = super().take_snapshot()
         drawn: list[Member] = []
         for member in snapshot.members:
@@ -265,7 +274,10 @@ class ShopStage(HostedStage):
         return snapshot._replace(members=tuple(drawn))
 
     def _to_operation(self, call: Call) -> Operation:
-        """Converts a request to the operation that the lab's load would record."""
+        """Converts a request to the operation that the lab's load would record.
+
+        Every request that did not succeed gets the unknown outcome `info`.
+        """
         command, customer, *arguments = call.words
         succeeded, is_read = call.outcome == "ok", command == "ORDERS"
         result = call.result if succeeded else None
