@@ -74,7 +74,10 @@ def install_finder() -> None:
 
 
 def _find_current_path(name: str) -> str | None:
-    """Returns a moved module's current path, by the longest earlier path that its name begins with."""
+    """Returns a moved module's current path, by the longest earlier path that its name begins with.
+
+    Returns None if the module has not moved.
+    """
     package = name
     while package:
         if package in MOVED_MODULES:

@@ -39,7 +39,10 @@ def find_in_arguments(words: Sequence[str]) -> dict[int, int]:
 
 
 def find_in_script(script: str) -> Iterator[tuple[int, int]]:
-    """Yields the start and end of each password in a shell script, which need not be complete or valid."""
+    """Yields the start and end of each password in a shell script, which need not be complete or valid.
+
+    Skips passwords that begin with a substitution, such as `$PASSWORD`.
+    """
     searched_words: dict[str, list[tuple[int, int]]] = {}
     for program in re.finditer(rf"""{_PROGRAM}["']?(?=[ \t,])""", script):
         if script.endswith(_NAME_OPTIONS, 0, max(0, program.start() - 1)):
@@ -71,7 +74,9 @@ def _find_passwords(program: str, arguments: Sequence[str]) -> Iterator[tuple[in
 
 
 def _split_command(script: str, position: int) -> list[tuple[int, int]]:
-    """Returns the spans of the words from a position to the end of its command, without their quotes."""
+    """Returns the spans of up to `_MAX_WORDS` words from a position to the end of its command, without their
+    quotes.
+    """
     pattern = re.compile(_SHELL_WORD)
     spans: list[tuple[int, int]] = []
     while len(spans) < _MAX_WORDS and (word := pattern.match(script, position)):

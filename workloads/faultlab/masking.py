@@ -263,7 +263,11 @@ class PlaceholderNumbering:
         self._numbers: dict[str, dict[str, int]] = {}
 
     def get_placeholder(self, before: str, secret: str) -> str:
-        """Returns the placeholder for a secret that follows this text."""
+        """Returns the placeholder for a secret that follows this text.
+
+        The first secret after the text gets the plain placeholder, and each different secret gets the next
+        number and keeps it.
+        """
         numbers = self._numbers.setdefault(before, {})
         number = numbers.setdefault(secret, len(numbers) + 1)
         return PLACEHOLDER if number == 1 else f"{PLACEHOLDER}~{number}"
@@ -309,11 +313,15 @@ class Masker:
         return any(map(stems.__contains__, _STEMS)) or any(map(normal.__contains__, self.names))
 
     def for_a_file(self) -> Self:
-        """Returns the masker to use for the content of a file."""
+        """Returns the masker to use for the content of a file: this masker itself, unless a subclass chooses
+        another.
+        """
         return self
 
     def mask(self, text: str, syntax: Syntax = "text", placeholders: Placeholders | None = None) -> str:
-        """Returns the text with a placeholder for each secret."""
+        """Returns the text with a placeholder for each known value, and for each secret that a URL or a name
+        reveals. With the syntax `script` or `config`, passwords in commands are masked too.
+        """
         spans = list(self._find_known_values(text)) if self._forms else []
         candidates = [*self._find_in_urls(text), *self._find_named_values(text, syntax)]
         if syntax in ("script", "config"):
@@ -539,7 +547,10 @@ def _list_escaped_forms(value: str) -> set[str]:
 
 
 def _list_encodings(value: str) -> set[str]:
-    """Returns the forms in which programs may write the value: escaped, URL-encoded or in base64."""
+    """Returns the forms in which programs may write the value: escaped, URL-encoded or in base64.
+
+    The set is empty for a value shorter than `MIN_KNOWN_LENGTH`, and never has a form that short.
+    """
     if len(value) < MIN_KNOWN_LENGTH:
         return set()
     data = value.encode(errors="replace")

@@ -133,7 +133,10 @@ def _describe_valid(count: int, keys: int) -> str:
 
 
 def _buffer_if_short(events: Iterable[Event]) -> Iterable[Event]:
-    """Turns a short stream into a list."""
+    """Turns a stream of at most `MAX_IN_MEMORY_EVENTS` into a list.
+
+    A longer stream stays an iterator, and a sequence or a stored history is returned unchanged.
+    """
     if isinstance(events, Sequence | StoredHistory):
         return events
     stream = iter(events)
@@ -143,7 +146,10 @@ def _buffer_if_short(events: Iterable[Event]) -> Iterable[Event]:
 
 
 def _pair_operations(events: Iterable[Event], ignore: Collection[str]) -> list[Operation] | GroupedBuckets:
-    """Pairs the events into operations: a list if the events are in memory, and otherwise buckets on disk."""
+    """Pairs the events into operations: a list if the events are in memory, and otherwise buckets on disk.
+
+    Without `ignore`, a stored history gives its existing buckets, or raises its error if it is malformed.
+    """
     if isinstance(events, StoredHistory) and not ignore:
         if events.malformed is not None:
             raise events.malformed
@@ -156,7 +162,9 @@ def _pair_operations(events: Iterable[Event], ignore: Collection[str]) -> list[O
 def _build_invalid_result(
     model: Model, searched: HistorySearchResult, count: int, started: float, deadline: float
 ) -> CheckResult:
-    """Shrinks the violation to a small window of operations, and explains it."""
+    """Returns the `invalid` result: the violation shrunk to a small window of operations, with an explanation
+    and any likely cause.
+    """
     finding, operations = searched.finding, searched.operations
     if finding.phantom_read is None:
         key_operations = partition(operations, model)[finding.partition_index][1]

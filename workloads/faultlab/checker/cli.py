@@ -99,7 +99,9 @@ def _run_checker(
     time_limit_s: float | None,
     settle_s: float,
 ) -> _Result:
-    """Picks the checker for the given model and consistency level, and runs it."""
+    """Picks the checker for the given model and consistency level, and returns its result; with neither,
+    checks isolation. Raises UnknownModelError, or CheckerError if the two do not fit together.
+    """
     limit_s = 60 if time_limit_s is None else time_limit_s
     if model is not None and model not in (*MODELS, *isolation.MODELS):
         names = ", ".join(sorted([*MODELS, *isolation.MODELS]))

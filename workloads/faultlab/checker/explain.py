@@ -24,7 +24,9 @@ class PartialOrder(NamedTuple):
 
 
 def find_longest_order(model: Model, window: Sequence[Operation]) -> PartialOrder | None:
-    """Returns a window's longest order from the initial state; None if the window is too large to try."""
+    """Returns the order from the initial state that places the most completed operations of a window, as far
+    as a bounded search finds; None if the window is too large to try.
+    """
     is_lock = all(operation.f in ("acquire", "release") for operation in window)
     if len(window) > (_MAX_LOCK_OPERATIONS if is_lock else _MAX_OPERATIONS):
         return None

@@ -98,7 +98,9 @@ class LogHistory:
                 )
 
     def find_out_of_order(self) -> Iterator[LogViolation]:
-        """Yields the sends of one client that went back, and then the polls that went back or skipped."""
+        """Yields a violation for each send that got a lower offset than its client's previous one, and then
+        for each poll that went back or skipped a known offset.
+        """
         first: dict[str, dict[int, Observation]] = {}
         latest_send: dict[tuple[int | str, str], Observation] = {}
         for observation in self.observations:

@@ -31,11 +31,11 @@ class OwnerAwareMutexModel(FencedMutexModel):
     name = "owner-aware-mutex"
 
     def keys(self, operation: Operation) -> Sequence[str | None]:
-        """Returns the lock's key."""
+        """Returns the lock's key. Raises HistoryError if the operation is not one of a lock."""
         return lock_keys(self.name, operation)
 
     def search(self, operations: Sequence[Operation]) -> Search:
-        """Searches from the free lock."""
+        """Returns a search for an order of the operations, from the free lock."""
         calls = [Call(_to_lock_call(op), False, op.start, op.end) for op in operations]
         return StateSearch(calls, _FREE, _step, find_process_links(operations))
 

@@ -140,7 +140,10 @@ def _expand_configurations(
     predecessors: Mapping[int, int],
     explored: int,
 ) -> set[_Configuration]:
-    """Returns the configurations reachable from `known` by applying open operations."""
+    """Returns `known` and the configurations reachable from it by applying open operations.
+
+    Raises `_TooManyConfigurations` if they and `explored` together exceed `MAX_CONFIGURATIONS`.
+    """
     reached = set(known)
     left = list(reached)
     while left:

@@ -93,7 +93,10 @@ class _CannotCut(Exception):
 
 
 def _find_omittable_segments(groups: GroupedBuckets, bucket: int) -> list[OmittedSegment]:
-    """Returns the segments of the bucket's largest key that can be left out."""
+    """Returns the segments of the bucket's largest key that can be left out: those that have an order and
+    write nothing that an unproven segment needs. The first and the last two always stay, and so do all if the
+    last is unproven or the key cannot be cut.
+    """
     keys = [key for key, key_bucket in groups.bucket_of.items() if key_bucket == bucket]
     key = keys[0] if len(keys) == 1 else Counter(op.key for op in groups.stream(bucket)).most_common(1)[0][0]
     chunks = Buckets()
@@ -124,7 +127,10 @@ def _find_omittable_segments(groups: GroupedBuckets, bucket: int) -> list[Omitte
 
 
 def _split_at_cuts(chunks: Buckets) -> Iterator[list[Operation]]:
-    """Yields one key's operations in segments, of which all but the first start with a cut."""
+    """Yields one key's operations in segments, of which all but the first start with a cut: a successful
+    write that overlaps no other successful operation. Raises `_CannotCut` if the operations are out of order,
+    or too many lack a cut.
+    """
     rest: list[Operation] = []
     for chunk in sorted(chunks.sizes):
         rest += chunks.load(chunk)

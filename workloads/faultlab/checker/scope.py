@@ -46,9 +46,9 @@ def search_in_memory(
 def search_on_disk(
     model: Model, groups: GroupedBuckets, deadline: float, memory_bytes: int, cores: int
 ) -> HistorySearchResult:
-    """Like `search_in_memory`, for operations that are grouped by key on disk.
-
-    Raises HistoryError and OSError.
+    """Searches for an order of operations that are grouped by key on disk, bucket by bucket on several cores,
+    and returns what `search_in_memory` would. Regroups them if operations join keys. Raises HistoryError and
+    OSError.
     """
     if has_tuples(groups):
         groups = GroupedBuckets(split_tuples(groups))

@@ -128,7 +128,9 @@ class _WindowShrinker:
         return self._model.search(operations).run(_CHECK_BUDGET, self._deadline)
 
     def _is_certainly_invalid(self, operations: Sequence[Operation], *, from_start: bool = True) -> bool:
-        """Whether it is certain that the operations have no order."""
+        """Whether it is certain that the operations have no order, from the initial state or, without
+        `from_start`, from any state. False if a search runs out of budget.
+        """
         if from_start:
             return self._has_order(operations) is False
         searches = self._model.searches_from_any_state(operations)
@@ -220,7 +222,9 @@ class _WindowShrinker:
     def leave_out(
         self, operations: list[Operation], *, from_start: bool, until_s: float
     ) -> tuple[list[Operation], bool]:
-        """Drops every operation that can soundly go; also returns whether it finished in time."""
+        """Drops every operation without which the rest is still certainly invalid, keeping what the rest
+        depends on. Returns the rest, and whether it finished before `until_s`.
+        """
         kept = self._keep_last_returns(operations, from_start=from_start, until_s=until_s)
         chunk = max(1, len(kept) // 2)
         while True:

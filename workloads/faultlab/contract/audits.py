@@ -62,7 +62,9 @@ class Audit(msgspec.Struct, frozen=True, rename="camel"):
 
 
 def read_audit_timeout_s(variables: Mapping[str, str]) -> float:
-    """Returns the seconds that a Locust file's variables give to its audits."""
+    """Returns the seconds that a Locust file's variables give to its audits; `DEFAULT_TIMEOUT_S` if the
+    variable is missing, negative or not a finite number.
+    """
     try:
         seconds = float(variables.get(TIMEOUT_VARIABLE, DEFAULT_TIMEOUT_S))
     except ValueError:

@@ -21,7 +21,9 @@ _NOISE: Final = 0.1
 
 
 def compute_node_levels(heat: HeatMap) -> dict[str, list[int | None]]:
-    """Returns each node's level for each column: None for an unknown load, 0 for none."""
+    """Returns each node's level for each column, from its load relative to the column's mean: None for an
+    unknown load, 0 for none.
+    """
     rows = [row for row in heat.rows if row.group == NODES]
     columns: list[list[float]] = []
     for column in zip(*(row.values for row in rows), strict=True):

@@ -358,7 +358,9 @@ class LoadChange(msgspec.Struct, frozen=True, rename="camel"):
 
     @property
     def from_outside(self) -> bool:
-        """Whether the change came from outside the current run."""
+        """Whether the change came from outside the current run: not from the lab, the machine, the plan or
+        the Locust file.
+        """
         return self.by not in ("lab", "machine", "plan", "file")
 
 

@@ -26,8 +26,9 @@ class Timeouts(msgspec.Struct, frozen=True, rename="camel"):
         return max([self.request_ms, *self.endpoints_ms.values()])
 
     def find_entry(self, key: str) -> str | None:
-        """Returns the most exact entry of `endpoints_ms` for a request's type and name, such as `GET
-        /cart?id=1`.
+        """Returns the name of the most exact entry of `endpoints_ms` for a request's type and name, such as
+        `GET /cart?id=1`; None if none matches. An entry may leave out the type or the query, or name the
+        route.
         """
         if not self.endpoints_ms:
             return None

@@ -74,7 +74,7 @@ def encode_event(event: Event) -> bytes:
 
 
 def write_events(path: Path, events: Iterable[Event]) -> int:
-    """Writes one event per line and returns the count."""
+    """Writes one event per line, replacing the file if it exists, and returns the count."""
     count = 0
     with path.open("wb") as out:
         for event in events:

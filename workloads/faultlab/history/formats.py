@@ -66,7 +66,9 @@ def iter_numbered_lines(stream: BinaryIO) -> Iterator[tuple[int, bytes]]:
 
 
 def parse_json_records(stream: BinaryIO) -> Iterator[Record]:
-    """Parses JSON objects that are separated by commas or spaces, or are in one array."""
+    """Yields JSON objects that are separated by commas or spaces, or are in one array, each with its line
+    number. Adds the invocations that Elle's short forms leave out. Raises HistoryError.
+    """
     decoder = json.JSONDecoder(parse_constant=_refuse_constant, parse_float=limits.parse_finite_float)
 
     def parse(text: str, position: int) -> tuple[Any, int]:
@@ -112,7 +114,9 @@ def _parse_edn_elements(stream: BinaryIO) -> Iterator[Record]:
 
 
 def parse_log_records(stream: BinaryIO) -> Iterator[Record]:
-    """Parses lines such as `INFO  jepsen.util - 0 :invoke :read nil`, and skips all others."""
+    """Yields a numbered record for each line such as `INFO  jepsen.util - 0 :invoke :read nil`, and skips all
+    others. Raises HistoryError for a malformed value.
+    """
     for number, line in iter_numbered_lines(stream):
         match = _LOG_LINE.match(line.decode(errors="replace").rstrip())
         if match is None:
@@ -161,7 +165,9 @@ class _Buffer:
         return text[start : start + 1]
 
     def read(self, size_bytes: int) -> None:
-        """Drops the text that is parsed, and appends more from the stream."""
+        """Drops the text that is parsed, and appends more from the stream; clears `has_more` at the stream's
+        end. Raises HistoryError for invalid UTF-8.
+        """
         chunk = self._stream.read(size_bytes)
         self.has_more = bool(chunk)
         self.text, self.position = self.text[self.position :], 0
@@ -185,7 +191,9 @@ class _Buffer:
 
 
 def _parse_elements(stream: BinaryIO, parse: _Parser) -> Iterator[Record]:
-    """Yields the text's elements, which may be in one pair of brackets, without reading all of it at once."""
+    """Yields the text's elements with their line numbers, without reading all of it at once; they may be in
+    one pair of brackets. Raises HistoryError for malformed text.
+    """
     buffer, in_brackets = _Buffer(stream), False
     while True:
         character = buffer.peek_character()
@@ -208,7 +216,9 @@ def _parse_elements(stream: BinaryIO, parse: _Parser) -> Iterator[Record]:
 
 
 def _parse_element(buffer: _Buffer, parse: _Parser) -> Record | None:
-    """Returns the element at the buffer's position and moves past it; None if its end may not be read yet."""
+    """Returns the element at the buffer's position with its line number, and moves past it; None if its end
+    may not be read yet. Raises HistoryError if it is malformed, beyond a limit or not an object.
+    """
     text, start, line = buffer.text, buffer.position, buffer.line
     try:
         element, end = parse(text, start)

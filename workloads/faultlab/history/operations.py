@@ -93,7 +93,7 @@ class Operation(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True,
 
     @property
     def is_write(self) -> bool:
-        """Whether the operation may have changed data."""
+        """Whether the operation's function is not a read, whatever its outcome."""
         return self.f not in READS
 
     @property

@@ -23,7 +23,10 @@ def count_usable_cores() -> int:
 
 
 def parallel_map(function: Callable[[int], T], tasks: Sequence[int], workers: int) -> Iterator[tuple[int, T]]:
-    """Yields (task, result) in any order. Raises what `function` raises, or ChildProcessError."""
+    """Runs the tasks in up to `workers` forked processes, or in this one if there is only one worker or task,
+    and yields (task, result) in any order. Raises what `function` raises, or ChildProcessError if a worker is
+    killed.
+    """
     if min(workers, len(tasks)) <= 1:
         yield from ((task, function(task)) for task in tasks)
         return
@@ -63,7 +66,9 @@ def parallel_map(function: Callable[[int], T], tasks: Sequence[int], workers: in
 
 
 def _serve(function: Callable[[int], object], pipe: "Connection", inherited: Sequence["Connection"]) -> None:
-    """Runs in a worker: receives tasks from the pipe, and sends back `(result, error)` for each."""
+    """Runs in a worker: receives tasks from the pipe, and sends back `(result, error)` for each, until the
+    pipe closes or the parent exits. First closes the `inherited` ends, and ignores Ctrl-C.
+    """
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # The parent handles Ctrl-C.
     for parents_end in inherited:
         parents_end.close()

@@ -20,7 +20,7 @@ _listener: ContextVar[_Listener | None] = ContextVar("progress", default=None)
 
 @contextmanager
 def show_progress(show: Callable[[str], object]) -> Iterator[None]:
-    """Within the block, calls `show` with a message at most once in INTERVAL_S."""
+    """Within the block, passes the messages of `report_progress` to `show`, at most once in INTERVAL_S."""
     token = _listener.set(_Listener(show, time.monotonic()))
     try:
         yield

@@ -165,9 +165,9 @@ class HistoryReader:
             raise build_event_error(line, str(refused)) from refused
 
     def _normalize_key(self, line: int, key: Any) -> str | None:
-        """Returns the key as a string or None.
+        """Returns None or a string key unchanged, and any other key as its JSON text.
 
-        Raises HistoryError if it is written both as a string and otherwise.
+        Raises HistoryError if one key is written both as a string and otherwise.
         """
         if key is None or isinstance(key, str):
             if key in self._numbered_keys:
@@ -188,9 +188,10 @@ class HistoryReader:
                 raise build_ambiguous_key_error(line, str(key), str(key))
 
     def _normalize_time(self, line: int, process: int | str, time: Any) -> int:
-        """Returns a record's time in nanoseconds.
+        """Returns a record's time in nanoseconds; a float counts as seconds.
 
-        In a history without times, the order of lines gives the times.
+        In a history without times, the order of lines gives the times. Raises HistoryError for an invalid
+        time.
         """
         if time is None and process == NEMESIS:
             return self._last_time
@@ -233,7 +234,7 @@ def _parse_lenient_line(
 ) -> dict[str, Any]:
     """Parses the JSON object on a line that the strict decoder rejected with `error`.
 
-    Allows trailing commas.
+    Allows trailing commas, and raises HistoryError if the line is still no object.
     """
     text = line.strip().rstrip(b", \t")
     try:

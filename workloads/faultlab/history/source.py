@@ -38,9 +38,8 @@ def open_plain(path: Path | None) -> Iterator[io.BufferedReader]:
 
 
 def _decode_stream(stream: BinaryIO, layers: int = 0) -> io.BufferedReader:
-    """Decompresses the stream and converts it to UTF-8.
-
-    `layers` counts the compression layers removed so far.
+    """Returns the stream as UTF-8 without a byte-order mark, after removing any gzip, zstd, xz or bzip2
+    compression. `layers` counts the compression layers removed so far; too many raise HistoryError.
     """
     if layers > MAX_COMPRESSION_LAYERS:
         raise HistoryError(f"it has more layers of compression than the limit of {MAX_COMPRESSION_LAYERS}")

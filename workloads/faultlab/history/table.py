@@ -166,7 +166,10 @@ class StoredHistory:
 def select_started_between(
     operations: Sequence[Operation], start_ns: int, end_ns: int
 ) -> Iterator[Operation]:
-    """Yields the operations that started at or after `start_ns` and before `end_ns`."""
+    """Yields the operations that started at or after `start_ns` and before `end_ns`.
+
+    `operations` must be ordered by start time.
+    """
     chunks = (
         operations.load_slots(start_ns, end_ns) if isinstance(operations, OperationTable) else [operations]
     )
@@ -194,7 +197,7 @@ def exclude_operations(operations: Sequence[Operation], excluded: Sequence[Opera
 
 
 def group_by_key(operations: Iterable[Operation]) -> Iterator[tuple[str | None, list[Operation]]]:
-    """Yields each key with its operations, ordered by start time."""
+    """Yields each key with its operations, in their given order, which for a table is by start time."""
     if isinstance(operations, OperationTable):
         for bucket in operations.keyed.sizes:
             yield from group_by_key(operations.sort_and_filter(operations.keyed.load(bucket)))

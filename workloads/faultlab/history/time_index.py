@@ -30,7 +30,11 @@ class TimeIndex:
         self._read_batch = functools.lru_cache(1)(lambda extents: _group_by_slot(stored.read(extents)))
 
     def add(self, batch: Sequence[Operation], extents: Iterable[Extent]) -> None:
-        """Indexes a batch that was written to these extents. Raises OSError if the disk is full."""
+        """Indexes a batch that was written to these extents, and updates each slot's size and time span.
+
+        Operations of a slot that an earlier batch began are copied to disk, which raises OSError if the disk
+        is full.
+        """
         batch_extents = tuple(extents)
         for slot, slot_operations in _group_by_slot(batch).items():
             if slot in self._first_batch:

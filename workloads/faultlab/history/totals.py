@@ -35,7 +35,10 @@ class Totals:
         self.add(operations)
 
     def add(self, operations: Iterable[Operation]) -> None:
-        """Counts more operations. It is fastest if they are roughly in the order of time."""
+        """Adds the operations to the outcomes, members, error codes, writes and end time.
+
+        It is fastest if they are roughly in the order of time.
+        """
         outcomes, members = self.outcomes, self.members
         for op in operations:
             # `Operation.completed`, inlined for speed.

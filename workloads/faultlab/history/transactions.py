@@ -41,7 +41,10 @@ class _Transaction(NamedTuple):
 
 
 def parse_transaction_records(lines: Iterable[tuple[int, bytes]]) -> Iterator[tuple[int, dict[str, Any]]]:
-    """Yields an invocation and a completion for each transaction, with its first line."""
+    """Yields an invocation and a completion for each transaction, with its first line and the time 0.
+
+    A read of 0 becomes a read of the initial value, None, unless a committed transaction wrote 0 to that key.
+    """
     transactions = _parse(lines)
     keys_written_zero: set[str] = set()
     for transaction in transactions:
@@ -111,8 +114,8 @@ class ShortFormExpander:
         """How many transactions without a process have completed."""
 
     def expand(self, record: dict[str, Any]) -> list[dict[str, Any]]:
-        """Returns the record with its missing fields filled in, preceded by its invocation if that was left
-        out.
+        """Fills in a transaction's missing fields in place, and returns the record, preceded by its
+        invocation if that was left out. Any other record is returned alone and unchanged.
         """
         if record.get("process") == NEMESIS:
             return [record]
@@ -142,7 +145,10 @@ class ShortFormExpander:
 def add_implied_invocations(
     records: Iterable[tuple[int, dict[str, Any]]],
 ) -> Iterator[tuple[int, dict[str, Any]]]:
-    """Applies a `ShortFormExpander` to records with their line numbers."""
+    """Yields numbered records with Elle's short forms expanded by a `ShortFormExpander`.
+
+    An invocation that was left out precedes its completion, with the same line number.
+    """
     expand = ShortFormExpander().expand
     for line, record in records:
         for expanded in expand(record):

@@ -54,9 +54,9 @@ class ChangeLog:
             self.record_stall(due_ns, now_ns, None)
 
     def record_stall(self, start_ns: int, end_ns: int, blocker: Blocker | None) -> None:
-        """Records a stall.
+        """Records a stall, unless the log is already half full.
 
-        It is attributed to the machine, unless `blocker` names a line of the Locust file.
+        The stall is attributed to the machine, unless `blocker` names a line of the Locust file.
         """
         if len(self.changes) >= MAX_CHANGES // 2:
             return
@@ -69,13 +69,15 @@ class ChangeLog:
         self._add("heldUp", "file" if blocker else "machine", description, start_ns, lasted_ns, blocker)
 
     def merge_stalls(self, stalls: Iterable[LoadChange]) -> None:
-        """Records the stalls of another process, each once."""
+        """Records the stalls of another process, each once, while the log is less than half full."""
         for stall in stalls:
             if stall not in self.changes and len(self.changes) < MAX_CHANGES // 2:
                 self.changes.append(stall)
 
     def record(self, what: Any, by: Any, description: str, rates: _Rates = (None, None)) -> None:
-        """Records a LoadChange. `description` continues "the load", as in `was stopped`."""
+        """Records a LoadChange at the current time, unless the log is full; a shape may fill only half of the
+        log. `description` continues "the load", as in `was stopped`.
+        """
         # A shape may go on for ever, and must leave room for what others do.
         limit = MAX_CHANGES // 2 if by == "plan" and what != "ended" else MAX_CHANGES
         if len(self.changes) < limit:

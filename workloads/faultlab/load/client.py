@@ -93,7 +93,10 @@ class _MemberChannel:
         self.answered_by: PeerAddress | None = None
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Any:
-        """Sends the command once, under the operation's number if it has one."""
+        """Sends the command once, under the operation's number if it has one, and returns the reply's value.
+
+        Stores the reply's term, version and member on the channel, and raises `_Refused` for an error reply.
+        """
         reply = self._connection.request((*self._number, *command), timeout_s)
         self.term, self.version, self.answered_by = reply.term, reply.version, reply.answered_by
         if isinstance(reply.value, hiredis.ReplyError):
@@ -170,7 +173,9 @@ class LoadClient:
         """When the home member's name stopped resolving."""
 
     def perform(self, operation: Invocation, intended_ns: int | None) -> OperationResult:
-        """Performs the operation once and records its invocation and completion, even if interrupted."""
+        """Performs the operation, with retries if configured, and records one invocation and one completion,
+        even if interrupted. After an unknown outcome, the client continues under a new process number.
+        """
         self._select_member()
         unroutable = self._follow_route(operation)
         first_member, pod = self.member, get_pod_name(self.member)
@@ -230,7 +235,10 @@ class LoadClient:
             self._switch_to(self._guide.target(self._home))
 
     def _follow_route(self, operation: Invocation) -> _AttemptResult | None:
-        """Moves to the key's member, if the client routes by key. Returns a failure if there is none."""
+        """Moves to the key's member, if the client routes by key.
+
+        Returns a failed result if no member is known for the key, and otherwise None.
+        """
         if self._route:
             try:
                 self._switch_to(self._route(operation.key, self._home))
@@ -239,7 +247,10 @@ class LoadClient:
         return None
 
     def _execute(self, operation: Invocation) -> tuple[_AttemptResult, int]:
-        """Sends the operation, retrying if allowed; returns the result and the number of attempts."""
+        """Sends the operation, retrying if allowed; returns the result and the number of attempts.
+
+        If sessions are enabled, a write is numbered first, and fails unsent if no session can be opened.
+        """
         number: tuple[str, ...] = ()
         result = None
         if self._sessions and not operation.reads_only:
@@ -252,7 +263,10 @@ class LoadClient:
         return result, 1
 
     def _take_request_number(self) -> tuple[tuple[str, ...], _AttemptResult | None]:
-        """Returns the `REQ` prefix for the next write, or a failed result if no session can be opened."""
+        """Returns the next write's `REQ` prefix and None, opening a session first if needed.
+
+        Returns an empty prefix and a failed result if no session can be opened.
+        """
         if self._session is None:
             member = self.member
             try:
@@ -268,7 +282,10 @@ class LoadClient:
         return ("REQ", str(self._session), str(self._number)), None
 
     def _send(self, operation: Invocation, number: tuple[str, ...]) -> _AttemptResult:
-        """Sends the operation for the first time, to the current member."""
+        """Sends the operation once to the current member, connecting if needed, and follows a redirect for
+        the next request. A broken connection sends the client back to its home member, with the result `fail`
+        if nothing was sent and `info` otherwise.
+        """
         member = self.member
         try:
             result = self._attempt(operation, number, self._ensure_connection(), member, self._timeout_s)
@@ -285,7 +302,9 @@ class LoadClient:
         return result
 
     def _retry_refused(self, operation: Invocation, result: _AttemptResult) -> tuple[_AttemptResult, int]:
-        """Resends while the refusal is transient; returns the result and the number of attempts."""
+        """Resends while the refusal is transient and the retry limit lasts, then switches back to the home
+        member. Returns the last result and the number of attempts.
+        """
         deadline_ns = self._clock() + int(self._retry_limit_s * 1e9)
         attempts = 1
         while (result.error or "").partition(" ")[
@@ -306,7 +325,9 @@ class LoadClient:
         member: PeerAddress,
         timeout_s: float,
     ) -> _AttemptResult:
-        """Sends one attempt through the workload and classifies the reply."""
+        """Sends one attempt through the workload and classifies the reply: an error reply is `info` if its
+        code is indefinite, and otherwise `fail`. Errors of the connection propagate.
+        """
         channel = _MemberChannel(connection, number)
         try:
             answer = self._mixture.perform(channel, operation, timeout_s)
@@ -329,9 +350,8 @@ class LoadClient:
     def _retry(
         self, operation: Invocation, number: tuple[str, ...], unknown_result: _AttemptResult
     ) -> tuple[_AttemptResult, int]:
-        """Resends an operation with an unknown outcome to one member after another.
-
-        Returns the result and the number of attempts.
+        """Resends an operation with an unknown outcome to one member after another, until the outcome is
+        known, the session is lost or the retry limit is over. Returns the result and the number of attempts.
         """
         deadline_ns = self._clock() + int(self._retry_limit_s * 1e9)
         others = cycle(self._list_members_after(unknown_result.member))
@@ -356,7 +376,10 @@ class LoadClient:
     def _resend(
         self, operation: Invocation, number: tuple[str, ...], member: PeerAddress, timeout_s: float
     ) -> _AttemptResult:
-        """Sends the operation again, over a connection that is opened for this attempt only."""
+        """Sends the operation again, over a connection that is opened for this attempt only.
+
+        The result is `info` if the connection fails or the session is lost.
+        """
         try:
             connection = self._connect(member, timeout_s)
             try:
@@ -402,8 +425,9 @@ class LoadClient:
         return self._members.get((host, int(port))) if port.isdigit() else None
 
     def _replace_lost_home(self, *, gone: bool) -> None:
-        """Moves the client's home to the next member if its home has left for good and any member takes any
-        request.
+        """Moves the client's home to the next member if its home has been gone for more than
+        `MAX_UNRESOLVABLE_S` and any member takes any request. The first call with `gone` only starts that
+        timer.
         """
         if not gone or not self._transient_errors or self.member is not self._home:
             return

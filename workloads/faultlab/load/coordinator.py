@@ -105,7 +105,9 @@ class Coordinator(Generic[WorkerT]):
         self._addresses = addresses.get_first_addresses(config.members)
 
     def attach(self, environment: Environment) -> None:
-        """Connects this process to Locust's runner, and starts its worker and background tasks."""
+        """Connects this process to Locust's runner, registers the handlers of the lab's messages, and starts
+        the background tasks. Every process except a master also gets a worker.
+        """
         self.environment = environment
         runner = environment.runner
         if self._user_log is not None and self._config.locustfile is not None and SCHEDSTAT.exists():
@@ -145,7 +147,9 @@ class Coordinator(Generic[WorkerT]):
             self.worker.finish()
 
     def fail(self, problem: str) -> None:
-        """Fails the load from any of its processes."""
+        """Fails the load from any of its processes: a worker gives up, and a master stores the problem unless
+        the load is already finishing.
+        """
         if self.worker:
             self.worker.give_up(problem)
         elif not self._finishing:
@@ -153,7 +157,9 @@ class Coordinator(Generic[WorkerT]):
 
     @property
     def rate(self) -> float | None:
-        """The operations per second that are due now; None if replies set the pace."""
+        """The operations per second that are due now: the requested rate, capped by `at_most`, times the
+        shape's multiplier. None if replies set the pace.
+        """
         requested = self._offer.arrival.rate if self._offer.arrival else None
         if requested is None:
             return None
@@ -161,7 +167,7 @@ class Coordinator(Generic[WorkerT]):
 
     @property
     def stopped(self) -> bool:
-        """Whether Locust's target user count is zero."""
+        """Whether Locust's runner is stopping, has stopped or is cleaning up."""
         runner = self.environment and self.environment.runner
         return getattr(runner, "state", None) in (STATE_CLEANUP, STATE_STOPPING, STATE_STOPPED)
 
@@ -200,7 +206,11 @@ class Coordinator(Generic[WorkerT]):
         return find_config_problem(msgspec.structs.replace(self._config, users=users or 0, arrival=arrival))
 
     def apply_offer(self, offer: LoadOffer) -> bool:
-        """Applies the lab's offer idempotently; returns False once the load is ending."""
+        """Merges the lab's offer into the current one, and applies and records a new rate or user count.
+
+        Repeating an offer changes nothing. Returns False, without applying the offer, once the load is
+        ending.
+        """
         if self._finishing or self._ended:
             return False
         merged = LoadOffer(
@@ -240,7 +250,10 @@ class Coordinator(Generic[WorkerT]):
         addresses.update(self._config.members, table)
 
     def on_users_requested(self, users: int, by: str) -> None:
-        """Records a requested user count before Locust applies it."""
+        """Records a restart or a changed user count before Locust applies it, unless the load is finishing.
+
+        A count that does not come from the plan also becomes the base that a shape multiplies.
+        """
         runner = self.environment and self.environment.runner
         if self._finishing or runner is None:
             return
@@ -253,7 +266,10 @@ class Coordinator(Generic[WorkerT]):
         self._users_wanted = users
 
     def on_stopping(self) -> None:
-        """Records that Locust is stopping its users, unless the lab itself is ending the load."""
+        """Records that Locust is stopping its users, unless the lab itself is ending the load.
+
+        With a Locust file, a stop that does not come from Locust's page also ends the load.
+        """
         if self._finishing or self._locust_stops or self.phase == "failed":
             return
         if self._config.locustfile is not None and not has_request_context():
@@ -329,7 +345,9 @@ class Coordinator(Generic[WorkerT]):
         return errors.merge_errors([*own, *(report.errors for report in self._reports.values())], ahead_ms)
 
     def history(self) -> Iterator[bytes]:
-        """Yields the history so far, merged by time over all workers, including the changes to the load."""
+        """Yields the history so far as NDJSON, merged by time over all workers, including the changes to the
+        load. Any extra events and the report on the users come last.
+        """
         if self.worker:
             self.worker.recorder.flush()
         yield from merge_history(self._config, list(self._change_log.events()))
@@ -359,7 +377,10 @@ class Coordinator(Generic[WorkerT]):
         return "running" if any(phase == "running" for phase in phases) else "starting"
 
     def _start_users(self, users: int) -> None:
-        """Starts the users once all workers are connected; stopped workers take a moment to return."""
+        """Starts the users once all workers are connected; stopped workers take a moment to return.
+
+        Does nothing if by then the load is finishing or another count is wanted.
+        """
         runner = self.environment and self.environment.runner
         while isinstance(runner, MasterRunner) and runner.worker_count < self._config.workers:
             gevent.sleep(WORKER_POLL_INTERVAL_S)
@@ -367,7 +388,10 @@ class Coordinator(Generic[WorkerT]):
             runner.start(users, users)
 
     def _watch(self) -> None:
-        """Watches for failure and for process stalls, which a history cannot tell from slow operations."""
+        """Records process stalls, which a history cannot tell from slow operations, until the load finishes.
+
+        If the load fails, logs the reason, drains the load and returns.
+        """
         while not self._finishing:
             due_ns = time.monotonic_ns() + int(WATCH_INTERVAL_S * 1e9)
             gevent.sleep(WATCH_INTERVAL_S)
@@ -422,7 +446,7 @@ class Coordinator(Generic[WorkerT]):
             self.environment.runner.send_message("faultlab-steer", {"rate": self.rate})
 
     def end(self, why: str) -> None:
-        """Ends the load at a stop condition."""
+        """Ends the load at a stop condition, and records the end with `why` in the change log."""
         self._change_log.record("ended", "plan", f"ended {why},")
         self._end(why)
 
@@ -474,7 +498,9 @@ class Coordinator(Generic[WorkerT]):
         return [self.worker.phase] if self.worker else [report.phase for report in self.reports()]
 
     def reports(self) -> list[WorkerReport]:
-        """Returns the latest report of each worker that has sent one."""
+        """Returns a fresh report of the local worker or, on a master, the latest report of each worker that
+        has sent one. A dead worker's report is marked as failed.
+        """
         return (
             [build_report(self.worker)]
             if self.worker

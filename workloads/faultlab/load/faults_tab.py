@@ -70,7 +70,9 @@ class FaultsTab:
         gevent.spawn(self._update_timeline)
 
     def _update_timeline(self) -> None:
-        """Updates the timeline, whether or not the tab is open."""
+        """Adds the new ticks and the load's state to the timeline every `TICK_MS`, forever, whether or not
+        the tab is open.
+        """
         coordinator = self._coordinator
         while True:
             gevent.sleep(TICK_MS / 1000)

@@ -64,7 +64,9 @@ class FinalRead:
         together([partial(self._read_range, *stretch) for stretch in pairwise(ends)])
 
     def _read_range(self, begin: int, end: int) -> None:
-        """Reads one reader's range of keys."""
+        """Reads one reader's range of keys, at any member or at every member as configured, with clients that
+        it closes afterwards. Counts the keys not read in time in `unread`.
+        """
         clients = self._clients()
         choices = [[client] for client in clients] if self._every_member else [list(clients)]
         failures: Counter[LoadClient] = Counter()
@@ -79,7 +81,10 @@ class FinalRead:
     def _read_from_any(
         self, number: int, clients: Sequence[LoadClient], failures: Counter[LoadClient]
     ) -> bool:
-        """Tries the read with the clients in turn until one succeeds; returns False if time ran out."""
+        """Tries the read with the clients in turn until one succeeds; returns False if time ran out.
+
+        Counts each client's failures in a row in `failures`, and skips those with too many unless all have.
+        """
         attempt = number
         while self._clock() < self._give_up_ns:
             if all(failures[client] >= MAX_FAILURES_IN_A_ROW for client in clients):

@@ -70,8 +70,9 @@ class MemberUser(User):
 
     @task
     def operate(self) -> None:
-        """Runs several operations, because Locust's overhead between two tasks takes as long as one
-        operation.
+        """Runs operations for `TASK_DURATION_S` and reports each to Locust's statistics; stops the user when
+        the worker has no more. One task runs several, because Locust's overhead between two tasks takes as
+        long as one operation.
         """
         worker = coordinator.worker
         if worker is None:

@@ -12,7 +12,10 @@ MIN_MEASURED_OPERATIONS: Final = 20
 
 
 def multiplier_at(shape: Shape | None, at_ms: float) -> float:
-    """Returns the load's multiplier at `at_ms` into the shape."""
+    """Returns the load's multiplier at `at_ms` into the shape; 1 without a shape or before it begins.
+
+    The last step's multiplier stays in force after its end.
+    """
     if shape is None or at_ms < 0:
         return 1.0
     if shape.spikes is not None:
@@ -34,7 +37,10 @@ def multiplier_at(shape: Shape | None, at_ms: float) -> float:
 def describe_met_stop_condition(
     stop: Stop | None, at_ms: float, operations: int, pace: LoadPace | None
 ) -> str:
-    """Describes the stop condition met at `at_ms`; empty if none is."""
+    """Describes the stop condition met at `at_ms`; empty if none is.
+
+    The error rate and the latency count only once `pace` covers enough time and operations.
+    """
     if stop is None:
         return ""
     if stop.after_ms is not None and at_ms >= stop.after_ms:

@@ -27,7 +27,11 @@ class ProtocolCheck:
         self._silent_since: dict[str, int] = {}
 
     def connect(self, member: PeerAddress, timeout_s: float) -> MemberConnection:
-        """Connects to a member, and aborts the load on a protocol mismatch."""
+        """Connects to a member, or raises NotSent.
+
+        A failure at a member that never accepted a connection is checked for a protocol mismatch, which
+        aborts the load.
+        """
         try:
             connection = self._connect(member, timeout_s)
         except NotSent as error:

@@ -105,7 +105,9 @@ class HistoryRecorder:
         intended_ns: int | None,
         session: int | None = None,
     ) -> int:
-        """Records the invocation and returns its time on the clock."""
+        """Counts the operation as open, writes its invocation to the history if there is one, and returns the
+        time on the clock.
+        """
         now_ns = self._clock()
         self.open += 1
         self._members.invoke(process, member)
@@ -137,7 +139,10 @@ class HistoryRecorder:
         attempts: int = 1,
         version: int | None = None,
     ) -> float:
-        """Records the completion and returns its latency in milliseconds, counted from `since_ns`."""
+        """Adds the completion to the statistics and the history, and returns its latency in milliseconds,
+        counted from `since_ns`. Unless the outcome is `ok`, the event has the operation's argument in place
+        of `value`.
+        """
         now_ns = self._clock()
         latency_ms = (now_ns - since_ns) / 1e6
         self.open -= 1
@@ -168,7 +173,10 @@ class HistoryRecorder:
         *,
         waits_by_design: bool = False,
     ) -> None:
-        """Adds a completion to the statistics, and not to the history."""
+        """Adds a completion to the statistics, and not to the history.
+
+        A CAS mismatch counts as an answer, not as an error.
+        """
         self.totals[outcome] += 1
         if self.first_completion_ns is None:
             self.first_completion_ns = now_ns
@@ -186,12 +194,14 @@ class HistoryRecorder:
             self._prune(now_ns)
 
     def note(self, event: Event) -> None:
-        """Records an event that is not an operation."""
+        """Writes an event that is not an operation to the history, if one is being recorded."""
         if self._file:
             self._file.write(encode_event(event) + b"\n")
 
     def pace(self, since_ns: int) -> LoadPace | None:
-        """Measures the last PACE_NS, starting no earlier than `since_ns`; None if that is in the future."""
+        """Returns the throughput, latency percentiles and error rate of the last PACE_NS, starting no earlier
+        than `since_ns`; None if that is not in the past.
+        """
         now_ns = self._clock()
         from_ns = max(since_ns, now_ns - PACE_NS)
         if from_ns >= now_ns:
@@ -216,7 +226,9 @@ class HistoryRecorder:
         return [completion for completion in self._list_completed_since(from_ns) if completion.at_ns < to_ns]
 
     def window(self) -> LoadWindow:
-        """Summarizes the last second."""
+        """Returns the last second's rates, counts by outcome, and latency percentiles of the successful
+        operations.
+        """
         now_ns = self._clock()
         self._prune(now_ns)
         completions = self._list_completed_since(now_ns - WINDOW_NS)
@@ -278,7 +290,10 @@ def merge_windows(windows: list[LoadWindow]) -> LoadWindow:
 
 
 def merge_paces(paces: list[LoadPace | None]) -> LoadPace | None:
-    """Merges the workers' throughput; None until each has a measurement."""
+    """Merges the workers' paces: rates are added, and the worst of each percentile is kept.
+
+    Returns None until each worker has a measurement.
+    """
     known = [pace for pace in paces if pace is not None]
     if not known or len(known) < len(paces):
         return None

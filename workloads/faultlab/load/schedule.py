@@ -70,8 +70,9 @@ class ArrivalSchedule:
         self.generation += 1
 
     def take(self, now_ns: int) -> int | None:
-        """Returns the intended time of the caller's next operation; None in a closed loop, where it starts at
-        once.
+        """Hands out the intended time of the next operation; None in a closed loop, where it starts at once.
+
+        Times that are more than `MISSED_AFTER_NS` overdue are skipped and counted in `missed`.
         """
         if self._interval_ns is None:
             return None

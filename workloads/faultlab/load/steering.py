@@ -40,7 +40,7 @@ class Steering:
         self._config = config
 
     def run(self) -> None:
-        """Applies the shape until the load ends.
+        """Applies the shape until the load ends, and ends the load when a stop condition is met.
 
         While the load is stopped on Locust's page, time goes on but nothing changes.
         """

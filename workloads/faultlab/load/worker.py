@@ -115,12 +115,15 @@ class BaseWorker(ABC):
         return None if self._changed_ns is None else self.recorder.pace(self._changed_ns + SETTLED_AFTER_NS)
 
     def give_up(self, problem: str) -> None:
-        """Fails the load, unless it is ending."""
+        """Sets the phase to `failed` and stores the problem, unless the load is ending or has failed."""
         if self.phase in ("starting", "running"):
             self.phase, self.problem = "failed", problem
 
     def _wait_for_arrival(self) -> int | None:
-        """Waits for the next arrival and returns its scheduled time; a rate change reschedules it."""
+        """Waits for the next arrival and returns its scheduled time; a rate change reschedules it.
+
+        Returns None at once in a closed loop.
+        """
         generation, intended_ns = self._schedule.generation, self._schedule.take(self._clock())
         while intended_ns is not None:
             left_s = max(intended_ns - self._clock(), 0) / 1e9
@@ -178,7 +181,9 @@ class StoreWorker(BaseWorker):
         self._finishing = False
 
     def create_next_client(self) -> LoadClient:
-        """Returns a client for the next user. Home members are assigned round-robin, across workers too."""
+        """Creates and registers a client for the next user; the first moves the load from `starting` to
+        `running`. Home members are assigned round-robin, across workers too.
+        """
         client = self._create_client(
             self._get_home_member(len(self._clients)),
             roam=self._config.roam,
@@ -217,7 +222,10 @@ class StoreWorker(BaseWorker):
         return operation, client.perform(operation, intended_ns)
 
     def drain(self) -> None:
-        """Ends the load and waits for open operations. Repeatable."""
+        """Ends the load, waits for open operations for as long as one may take, and flushes the history.
+
+        Does nothing if the load is already ending or has failed.
+        """
         if self.phase in ("finishing", "finished", "failed"):
             return
         self.phase = "finishing"

@@ -181,7 +181,10 @@ def _parse_options(query: str, backend: Backend, scheme: str) -> dict[str, bool]
 
 
 def _parse_address(text: str, default_port: int, url: str) -> tuple[str, int]:
-    """Parses `HOST`, `HOST:PORT` or `[::1]:PORT` into host and port. `url` is for the error message."""
+    """Parses `HOST`, `HOST:PORT` or `[::1]:PORT` into host and port.
+
+    Raises LockError, which quotes `url`, for anything else.
+    """
     host, colon, port_text = text.rpartition(":")
     if not colon or text.endswith("]"):
         host, port_text = text, str(default_port)

@@ -129,7 +129,9 @@ class EtcdLock(Locker):
                 return hold
 
     def extend(self, hold: Hold, lease_s: float) -> Hold:
-        """Renews the lease; an etcd lease keeps the length that it was granted with."""
+        """Renews the lease, and returns the hold with its new `valid_until`; an etcd lease keeps the length
+        that it was granted with. Raises Lost if the lease has expired or the lock's key is gone.
+        """
         key = _build_queue_key(hold.name, int(hold.secret, 16))
 
         def renew_and_read_key(client: EtcdClient) -> tuple[float, int, Any]:
@@ -146,7 +148,10 @@ class EtcdLock(Locker):
         return hold._replace(valid_until=began + min(ttl_s, _to_ttl_s(lease_s)))
 
     def release(self, hold: Hold) -> None:
-        """Releases the lock."""
+        """Deletes the lock's key, and keeps its lease for the next `acquire` if the lease is reusable.
+
+        Raises Lost if the lock was no longer held, and Unsure if etcd does not answer.
+        """
         lease, rpc, unanswered = int(hold.secret, 16), self._rpc, self._unanswered
         key = _build_queue_key(hold.name, lease)
         is_same_key = rpc.Compare(key=key, target=rpc.Compare.CREATE, create_revision=hold.token)
@@ -206,7 +211,9 @@ class EtcdLock(Locker):
         return Hold(name, f"{lease.id:x}", valid_until, position.revision)
 
     def _enqueue(self, client: EtcdClient, name: str, lease: Lease) -> QueuePosition:
-        """Appends a key to the queue unless this lease already has one, and renews the lease."""
+        """Appends a key to the queue unless this lease already has one, renews the lease, and returns the
+        key's position. Raises Lost if the lease has expired.
+        """
         rpc, key, began = self._rpc, _build_queue_key(name, lease.id), time.monotonic()
         await_ttl = client.keep_alive(lease.id)
         absent = rpc.Compare(key=key, target=rpc.Compare.CREATE, create_revision=0)
@@ -226,7 +233,10 @@ class EtcdLock(Locker):
     def _find_predecessor(
         self, client: EtcdClient, name: str, position: QueuePosition
     ) -> dict[str, Any] | None:
-        """Returns the preceding key and the revision to watch it from; None if ours is first."""
+        """Returns the preceding key and the revision to watch it from; None if ours is first.
+
+        Raises Lost if our key is gone.
+        """
         own = self._build_range_request(key=position.key)
         before = self._build_range_request(
             **_build_queue_key_range(name),
@@ -283,7 +293,10 @@ class EtcdLock(Locker):
         return self._call_first_member(request)
 
     def _call_first_member(self, request: Callable[[EtcdClient], ResultT]) -> ResultT:
-        """Runs the request on the first endpoint, and moves that endpoint to the end if it does not reply."""
+        """Runs the request on the first endpoint, returns the response, and adapts the timeout to how long it
+        took. If the request fails, moves that endpoint to the end and raises Unsure; raises Lost if the lease
+        is not found.
+        """
         (host, port), began = self._endpoints[0], time.monotonic()
         try:
             if self._client is None:
@@ -308,7 +321,7 @@ class EtcdLock(Locker):
 
 
 def _renew_lease(client: EtcdClient, lease: Lease) -> float:
-    """Renews the lease and returns its new `Hold.valid_until`."""
+    """Renews the lease and returns its new `Hold.valid_until`. Raises Lost if the lease has expired."""
     began = time.monotonic()
     if (ttl_s := client.keep_alive(lease.id)()) <= 0:
         raise Lost("the lease expired while its owner waited")
@@ -327,5 +340,5 @@ def _build_queue_key(name: str, lease: int) -> bytes:
 
 
 def _to_ttl_s(lease_s: float) -> int:
-    """Converts a lease to etcd's whole seconds."""
+    """Rounds a lease up to etcd's whole seconds."""
     return math.ceil(lease_s)

@@ -123,7 +123,11 @@ class _KeepAlives:
         threading.Thread(target=self._listen, name="etcd leases", daemon=True).start()
 
     def send(self, request: Any, timeout_s: float) -> Callable[[], int]:
-        """Sends a renewal. Returns a function that waits for the reply and returns the new TTL in seconds."""
+        """Sends a renewal.
+
+        Returns a function that waits for the reply and returns the new TTL in seconds, or raises TimeoutError
+        or the stream's error.
+        """
         until = time.monotonic() + timeout_s
         self._requests.put(request)
 
@@ -146,7 +150,10 @@ class _KeepAlives:
         self._stream.cancel()
 
     def _listen(self) -> None:
-        """Reads replies in the background, because the stream has no per-reply deadline."""
+        """Queues the stream's replies, and finally an exception for its end or failure.
+
+        Runs in the background, because the stream has no per-reply deadline.
+        """
         try:
             for response in self._stream:
                 self._responses.put(response)
@@ -156,7 +163,9 @@ class _KeepAlives:
 
 
 def import_libraries() -> tuple[Any, Any]:
-    """Returns the modules of gRPC and of etcd's messages. Raises LockError if they are not installed."""
+    """Returns the modules of gRPC and of etcd's messages, after making the system's DNS resolver gRPC's
+    default. Raises LockError if they are not installed.
+    """
     # gRPC's own resolver merges lines of /etc/hosts that share a name. If the members share a name besides
     # their own, every member's name would resolve to the first member.
     os.environ.setdefault("GRPC_DNS_RESOLVER", "native")

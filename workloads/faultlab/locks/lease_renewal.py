@@ -86,7 +86,9 @@ class LeaseRenewer:
                 pause_s = RETRY_S
 
     def _watch_expiry(self) -> None:
-        """Watches for expiry in its own thread, since a renewal may be blocked at that moment."""
+        """Reports the lock as lost once the lease is about to expire or the lock has been held for its limit.
+        Runs in its own thread, since a renewal may be blocked at that moment.
+        """
         name = self.hold.name
         while True:
             ends_at = self.hold.valid_until - self._notice_s

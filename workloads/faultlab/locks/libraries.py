@@ -90,7 +90,9 @@ class RedisPyLock(_LibraryLock):
         return self._register_hold(name, lock.local.token.decode(), lock, lease_s)
 
     def extend(self, hold: Hold, lease_s: float) -> Hold:
-        """Renews the lease."""
+        """Renews the lease to `lease_s` from now, and returns the updated hold; see `Locker.extend` for
+        errors.
+        """
         began = time.monotonic()
         self._run_if_held(
             hold, self._locks.get(hold.secret), lambda lock: self._try_as_owner(lock.extend, lease_s, True)
@@ -98,7 +100,7 @@ class RedisPyLock(_LibraryLock):
         return hold._replace(valid_until=began + lease_s)
 
     def release(self, hold: Hold) -> None:
-        """Releases the lock."""
+        """Releases and forgets the lock; see `Locker.release` for errors."""
         self._run_if_held(
             hold, self._locks.pop(hold.secret, None), lambda lock: self._try_as_owner(lock.release)
         )
@@ -147,12 +149,15 @@ class Etcd3Lock(_LibraryLock):
         return hold._replace(valid_until=began + min(lease_s, self._locks[hold.secret].ttl))
 
     def release(self, hold: Hold) -> None:
-        """Releases the lock."""
+        """Releases and forgets the lock; see `Locker.release` for errors."""
         self._run_if_held(hold, self._locks.pop(hold.secret, None), lambda lock: bool(lock.release()))
 
 
 def _import_etcd3() -> Any:
-    """Imports etcd3 0.12 (2020) so that it works with current protobuf and tenacity."""
+    """Imports, patches and returns etcd3 0.12 (2020), so that it works with current protobuf and tenacity.
+
+    Raises LockError if it is missing, or the process already uses protobuf.
+    """
     os.environ["PROTOCOL_BUFFERS_PYTHON_IMPLEMENTATION"] = "python"
     os.environ.setdefault("GRPC_DNS_RESOLVER", "native")
     try:

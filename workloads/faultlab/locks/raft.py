@@ -116,7 +116,7 @@ class RaftLock(Locker):
                     self._leave(name, entry.secret)
 
     def extend(self, hold: Hold, lease_s: float) -> Hold:
-        """Renews the lease; see `Locker.extend` for errors."""
+        """Renews the lease, and returns the updated hold; see `Locker.extend` for errors."""
         began = time.monotonic()
         (exists,) = self._send(("PEXPIRE", _build_entry_key(hold.name, hold.secret), _to_ms(lease_s)))
         if not exists:
@@ -124,7 +124,10 @@ class RaftLock(Locker):
         return hold._replace(valid_until=began + lease_s)
 
     def release(self, hold: Hold) -> None:
-        """Releases the lock."""
+        """Leaves the lock's queue, with up to one attempt for each member while the lease lasts.
+
+        Raises Lost if the entry had expired, and Unsure if no attempt is answered.
+        """
         for attempt in range(len(self._members)):
             try:
                 removed = self._leave(hold.name, hold.secret)
@@ -151,7 +154,10 @@ class RaftLock(Locker):
         self.close()
 
     def _advance(self, entry: "_QueueEntry", deadline: float) -> int | None:
-        """Joins the queue or waits in it for a while; returns the token once the lock is ours."""
+        """Joins the queue or waits in it for a while, by blocking if the store can and otherwise by polling.
+
+        Returns the token once the lock is ours, and otherwise None.
+        """
         entry.blocked = False
         left_s = deadline - time.monotonic()
         if entry.ahead and not entry.expired and not entry.polls and left_s > 0:
@@ -162,9 +168,8 @@ class RaftLock(Locker):
         return self._claim(entry, entry.ahead)
 
     def _block(self, entry: "_QueueEntry", left_s: float) -> int | None:
-        """Blocks in LOCKWAIT, at most until the entry is due for renewal.
-
-        Returns the token if the lock is ours.
+        """Blocks in LOCKWAIT, at most until the entry is due for renewal, and renews the entry if nothing
+        woke it. Returns the token if the lock is ours, and otherwise None.
         """
         renew_in_s = entry.renewed_at + entry.lease_s / RENEWALS_PER_LEASE - time.monotonic()
         blocks_s = max(0.001, min(left_s, renew_in_s, MAX_BLOCK_S))

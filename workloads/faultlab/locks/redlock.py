@@ -94,7 +94,9 @@ class Redlock(Locker):
         self._diagnostics = Diagnostics(servers, self._quorum)
 
     def acquire(self, name: str, lease_s: float, wait_s: float | None) -> Hold:
-        """Acquires the lock; see `Locker.acquire` for arguments and errors."""
+        """Sets a key on all servers, and returns the hold if a majority grants it within the lease; otherwise
+        releases the key and tries again. See `Locker.acquire` for arguments and errors.
+        """
         wait = _Wait.start(wait_s)
         while True:
             self.attempts += 1
@@ -124,7 +126,10 @@ class Redlock(Locker):
             self._pause_or_give_up(name, replies, began, wait)
 
     def extend(self, hold: Hold, lease_s: float) -> Hold:
-        """Renews the lease; see `Locker.extend` for errors."""
+        """Renews the lease on a majority of the servers, and returns the hold with its new `valid_until`.
+
+        Raises Lost if that takes longer than the lease; see `Locker.extend` for other errors.
+        """
         began = time.monotonic()
         self._run_if_owner(hold, EXTEND, _to_ms(lease_s))
         valid_until = began + _compute_validity_s(lease_s)

@@ -53,7 +53,9 @@ class Variants:
         return max(grants) if self._count else None
 
     def _ignore_recently_restarted(self, replies: Sequence[Any], lease_s: float) -> list[Any]:
-        """Replaces by `Refused` the reply of each server that may have forgotten a lock that is held."""
+        """Returns the replies with `Refused` for each server that started less than a lease ago, since it may
+        have forgotten a lock that is held.
+        """
         now = time.monotonic()
         for index, greeting in enumerate(self._servers.greetings):
             if greeting is not self._greetings[index]:  # a new connection, perhaps after a restart

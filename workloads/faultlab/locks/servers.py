@@ -126,7 +126,9 @@ class Servers:
         self.close()
 
     def _wait_for_ready(self, wait_s: float) -> list["_ServerConnection"]:
-        """Waits until a connection is ready, and returns all that are."""
+        """Waits up to `wait_s` until a connection is ready, and returns all that are; an empty list if none
+        is.
+        """
         ready = dict(self._poll.poll(wait_s * 1000))
         return [connection for connection in self._connections if connection.fd in ready]
 
@@ -176,7 +178,10 @@ class _ServerConnection:
         self._waiting_since = 0.0
 
     def send_command(self, packed: bytes, now: float) -> None:
-        """Sends the command now, or once connected."""
+        """Clears `reply`, and sends the command now or once connected, opening the connection if needed.
+
+        First drops a connection whose earlier replies are overdue.
+        """
         self.reply = None
         if not self.pending_replies:
             self._waiting_since = now
@@ -202,7 +207,10 @@ class _ServerConnection:
         return self._socket is not None and self._unsent is None
 
     def handle_ready(self, flags: int = socket.MSG_DONTWAIT) -> None:
-        """Handles a socket that has connected, become readable or closed. Blocks if `flags` is 0."""
+        """Handles a ready socket: once it has connected, sends the queued commands, and later reads and
+        handles replies. An error fails the connection or, while connecting, tries the next address. Blocks if
+        `flags` is 0.
+        """
         assert self._socket is not None
         if self._unsent is not None:
             problem = self._socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
@@ -275,9 +283,8 @@ class _ServerConnection:
         self._connect_next("it has no address")
 
     def _connect_next(self, reason: str) -> None:
-        """Connects to the next address that the server's name resolves to.
-
-        If none is left, fails with `reason`.
+        """Closes any current socket, and starts to connect to the next address that the server's name
+        resolves to. If none is left, fails with the last error, or with `reason`.
         """
         if self._socket is not None:
             self._poll.unregister(self.fd)

@@ -22,7 +22,7 @@ _MAX_SEPARATE_SESSIONS = 8
 
 
 def check_causal(history: ResolvedHistory) -> None:
-    """Checks that each read sees its causal past.
+    """Raises Cycle unless each read sees its causal past.
 
     As in the literature, transactions also need one commit order.
     """
@@ -41,7 +41,9 @@ def check_causal_convergence(history: ResolvedHistory) -> None:
 
 
 def check_causal_memory(history: ResolvedHistory) -> None:
-    """Checks causal consistency, and that each session sticks to one order of concurrent writes."""
+    """Raises Cycle unless the history is causally consistent and each session sticks to one order of
+    concurrent writes.
+    """
     _require_causal_past(history, order=False)
     by_session: dict[Hashable, list[Read]] = {}
     for node in history.nodes:
@@ -60,7 +62,9 @@ def check_causal_memory(history: ResolvedHistory) -> None:
 
 
 def check_read_committed(history: ResolvedHistory) -> None:
-    """Checks that each read sees the transactions that earlier reads of its own transaction observed."""
+    """Raises Cycle unless there is a commit order in which each read sees the transactions that earlier reads
+    of its own transaction observed.
+    """
     graph = DependencyGraph(history)
     for node, _ in graph.iter_causal_pasts():
         observed: dict[Key, int] = {}
@@ -71,8 +75,8 @@ def check_read_committed(history: ResolvedHistory) -> None:
 
 
 def check_read_atomic(history: ResolvedHistory) -> None:
-    """Checks that each read sees every transaction that its own transaction observed, and its session's
-    earlier ones.
+    """Raises Cycle unless there is a commit order in which each read sees every transaction that its own
+    transaction observed, and its session's earlier ones.
     """
     graph = DependencyGraph(history)
     graph.compute_write_order()

@@ -169,7 +169,10 @@ def _describe_no_violation(reads: int) -> str:
 
 
 def find_linearizability_cycle(result: CheckResult) -> Violation | None:
-    """Restates the window of a history that is not linearizable as a cycle, if its values are unique."""
+    """Restates the window of a history that is not linearizable as a violation with a cycle.
+
+    Returns None if the window is too large, its values are not unique, or no cycle is found within a second.
+    """
     if len(result.window) > _MAX_WINDOW_OPERATIONS:
         return None
     try:

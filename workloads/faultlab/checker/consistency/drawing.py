@@ -10,7 +10,10 @@ from faultlab.history.operations import Operation
 def draw(
     operations: Sequence[Operation], cycle: Sequence[Dependency], premises: Sequence[Dependency]
 ) -> list[str]:
-    """Returns the lines of the cycle, followed by the other operations and the premises."""
+    """Returns the lines of the cycle, followed by the other operations and the premises.
+
+    Without a cycle, lists only the operations.
+    """
     labels = {operation.index: describe_operation(operation) for operation in operations}
     if not cycle:
         return [f"  {label}" for label in labels.values()]

@@ -19,7 +19,9 @@ _Reads = dict[str, tuple[Hashable, Operation]]
 
 
 def find_heal_time(nemesis: Iterable[Event]) -> float:
-    """Returns when a Jepsen nemesis last acted, in ns; infinity if that action began a fault."""
+    """Returns when a Jepsen nemesis last acted, in ns; infinity if that action began a fault, and minus
+    infinity if it never acted.
+    """
     healed_ns, kills = -math.inf, False
     for event in nemesis:
         kills |= event.f == "kill"
@@ -71,7 +73,9 @@ def _collect_writes(operations: Sequence[Operation]) -> tuple[dict[str, set[str]
 def _collect_final_reads(
     operations: Sequence[Operation], written: dict[str, set[str]], from_ns: float
 ) -> dict[str, _Reads]:
-    """Returns each member's last read of each written key, among those that began at `from_ns` or later."""
+    """Returns each member's last successful read of each written key, among those that began at `from_ns` or
+    later. A read that names no member counts under its session.
+    """
     final: dict[str, _Reads] = {key: {} for key in sorted(written)}
     for operation in operations:
         if operation.outcome == "ok" and operation.start >= from_ns:

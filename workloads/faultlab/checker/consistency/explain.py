@@ -83,7 +83,9 @@ def _drop_internal_edges(edges: list[Edge]) -> list[Edge]:
 
 
 def _trace_premises(graph: DependencyGraph, edges: list[Edge]) -> list[Edge]:
-    """Traces derived edges back to the paths that they follow from, breadth first."""
+    """Traces derived edges back to the paths that they follow from, breadth first, and returns the additional
+    edges. Stops after about `_MAX_PREMISES`.
+    """
     traced = list(edges)
     for edge in traced:
         read = edge.read

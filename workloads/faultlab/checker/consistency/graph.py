@@ -55,7 +55,9 @@ class DependencyGraph:
         """
 
     def add(self, before: Node, after: Node, kind: EdgeKind, read: Read | None = None) -> None:
-        """Adds an edge, unless it is there already or lies within one transaction."""
+        """Adds a derived edge in the current round, unless the two nodes have one already or are the same
+        transaction.
+        """
         edges = self.derived.setdefault(after, {})
         if before is not after and before not in edges:
             edges[before] = Edge(before, after, kind, read, self.round)
@@ -73,7 +75,10 @@ class DependencyGraph:
         return (*previous, *node.sources, *self.derived.get(node, ()))
 
     def sort_topologically(self) -> dict[Node, tuple[Node, ...]]:
-        """Returns all nodes with their predecessors, in a topological order close to that of the history."""
+        """Returns all nodes with their predecessors, in a topological order close to that of the history.
+
+        Raises Cycle if there is no such order.
+        """
         done: dict[Node, tuple[Node, ...]] = {}
         for root in self.history.nodes:
             if root in done:
@@ -119,7 +124,9 @@ class DependencyGraph:
                 del states[expired]
 
     def iter_causal_pasts(self) -> Iterator[tuple[Node, int]]:
-        """Begins a round: yields each node, in order, with the set of all writes that precede it."""
+        """Begins a round: yields each node, in topological order, with the bit set of all writes that precede
+        it, and updates `earlier`. Raises Cycle if the graph has one.
+        """
         self.round += 1
         writes_up_to: dict[Node, int] = {}
         for node, direct in self.walk(writes_up_to):
@@ -152,9 +159,8 @@ class DependencyGraph:
             writes &= ~(earlier[number] | 1 << number)
 
     def find_path(self, start: Node, end: Node, before_round: float = float("inf")) -> list[Edge]:
-        """Returns a shortest path of at least one edge, or an empty list.
-
-        Of derived edges, it uses only earlier rounds'.
+        """Returns a shortest path of at least one edge from `start` to `end`, or an empty list if there is
+        none. Of derived edges, it uses only those of rounds before `before_round`.
         """
         onward: dict[Node, Edge] = {}
         visited: set[Node] = set()

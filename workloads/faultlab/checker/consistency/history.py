@@ -160,7 +160,9 @@ class ResolvedHistory:
         return ResolvedHistory(self._operations, self.budget, self)
 
     def _add(self, operation: Operation, operation_steps: list[Step]) -> Node:
-        """Creates the node of an operation, and registers it as a writer of each key that it writes."""
+        """Creates and returns the node of an operation, and registers it as a writer of each key that it
+        writes. Sets `doubt` if a step is no read, write or append.
+        """
         node = Node(operation)
         for f, name, value in operation_steps:
             key = self.keys.get(name) or self.keys.setdefault(name, Key(name))
@@ -178,7 +180,9 @@ class ResolvedHistory:
         return node
 
     def _resolve_effective_nodes(self, pending: dict[Node, list[Step]], known: Container[int]) -> list[Node]:
-        """Resolves all reads, and returns the transactions that were acknowledged, `known` or observed."""
+        """Returns the transactions that were acknowledged, `known`, or observed by another of these, and
+        resolves their reads.
+        """
         queue = [node for node in pending if node.operation.outcome == "ok" or node.operation.index in known]
         unobserved = pending.keys() - queue
         for node in queue:
@@ -193,7 +197,10 @@ class ResolvedHistory:
         return [node for node in pending if node not in unobserved]
 
     def _link_nodes(self) -> None:
-        """Sets each node's session, its predecessor in the session, and the writers that it read from."""
+        """Sets each node's session, its predecessor in the session, and the writers that it read from, and
+        lists each read with its key. An unacknowledged operation gets a session of its own, so nothing later
+        must follow it.
+        """
         last: dict[Hashable, Node] = {}
         known: dict[tuple[Hashable, Key], tuple[int, ...]] = {}
         for node in self.nodes:
@@ -293,7 +300,9 @@ class ResolvedHistory:
         return Read(node, key, *resolved, shows_own=bool(own_appends))
 
     def _split_elements(self, node: Node, key: Key, value: Any) -> list[Hashable]:
-        """Splits the result of a read: a JSON list, or the appended strings joined together."""
+        """Splits the result of a read into elements: a JSON list, None, or the appended strings joined
+        together. Raises HistoryError for another type, and _Ambiguous if the strings have no separator.
+        """
         if value is None or isinstance(value, list):
             return [freeze(element) for element in value or ()]
         if not isinstance(value, str):
@@ -311,7 +320,8 @@ class ResolvedHistory:
     def _find_writer(self, node: Node, key: Key, value: Hashable) -> int:
         """Returns the number of the write that produced a value which `node` read.
 
-        Raises Violation or _Ambiguous.
+        Raises Violation if that write failed or nobody wrote the value, and _Ambiguous if the write cannot be
+        told.
         """
         numbers = key.numbers.get(value)
         if numbers is None:

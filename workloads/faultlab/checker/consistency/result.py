@@ -72,7 +72,7 @@ class Budget(NamedTuple):
     memory_bytes: int
 
     def check(self, needed_bytes: int = 0) -> None:
-        """Raises Undecided if a limit is exceeded."""
+        """Raises Undecided if the deadline has passed, or if `needed_bytes` exceeds the memory limit."""
         if time.monotonic() > self.deadline:
             raise Undecided("out of time")
         if needed_bytes > self.memory_bytes:

@@ -50,7 +50,9 @@ def is_easily_sequential(history: ResolvedHistory) -> bool:
 
 
 def find_order(graph: DependencyGraph) -> None:
-    """Searches for a sequential order that also respects the edges already in the graph."""
+    """Searches with backtracking for a sequential order that also respects the edges already in the graph,
+    and adds edges as it goes. Raises Cycle if there is no such order.
+    """
     readers = _index_register_reads(graph.history)
     _order_lists(graph)
     untried: list[tuple[int, Node, Node]] = []
@@ -144,7 +146,9 @@ def _order_lists(graph: DependencyGraph) -> None:
 
 
 def _order_list(graph: DependencyGraph, key: Key) -> None:
-    """Puts each read of a list before the appends that it lacks, which leaves nothing to search for."""
+    """Adds edges that order a list's appends and put each read before the appends that it lacks, which leaves
+    nothing to search for.
+    """
     order_elements(graph, key.reads)
     longest = find_longest_read(key)
     rest = find_unread_appends(longest)
@@ -156,7 +160,10 @@ def _order_list(graph: DependencyGraph, key: Key) -> None:
 
 
 def _saturate(graph: DependencyGraph, readers: _Readers) -> None:
-    """Derives edges from the rule that no write comes between a read and its source, until none is new."""
+    """Adds edges by the rule that no write comes between a read and its source, until none is new.
+
+    Raises Cycle if they close one.
+    """
     size = -1
     while size != graph.size:
         size = graph.size
@@ -193,7 +200,7 @@ class _Execution:
         """The operations that have yet to read each key's current value."""
 
     def run(self) -> tuple[Node, Node] | None:
-        """Returns None if all operations execute.
+        """Executes as many operations as possible, and returns None if all execute.
 
         On a deadlock, returns a blocked write and the write that it should perhaps precede.
         """
@@ -237,7 +244,10 @@ class _Execution:
         return None
 
     def _pick_pair_from_deadlock(self) -> tuple[Node, Node]:
-        """Follows who waits for whom around a cycle, and returns its most doubtful pair of writes."""
+        """Follows who waits for whom around a cycle, and returns its most doubtful pair: a blocked write and
+        its key's current write. The most doubtful is the blocked write that began earliest relative to when
+        the other was due.
+        """
         node = next(iter(self._waiting))
         pairs: list[tuple[Node, Node]] = []
         visited: dict[Node, int] = {}

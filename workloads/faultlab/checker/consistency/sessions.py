@@ -99,7 +99,10 @@ class _SessionCheck:
                 raise Cycle(self._graph, [*self._graph.find_path(edge.after, edge.before), edge])
 
     def _iter_requirements(self) -> Iterator[tuple[Read, int]]:
-        """Yields each read with the writes of its key that it must see."""
+        """Yields each read with the bit set of the writes of its key that the guarantees oblige it to see.
+
+        Also stores in `_carried` the writes that each write carries with it.
+        """
         own_writes, own_reads, pass_writes, pass_reads = (
             guarantee in self._guarantees for guarantee in Guarantee
         )
@@ -139,7 +142,9 @@ class _SessionCheck:
         return not view.overwritten >> source & 1
 
     def _explain(self, read: Read, required: int) -> Cycle:
-        """Finds the required write that is newer than the one that the read returned, and why it is."""
+        """Returns the cycle that proves the read stale: a required write is newer than the one that the read
+        returned, and the premises say why.
+        """
         key, source = read.key, read.observed[0]
         if (newer := self._find_same_or_newer(key, required & ~(1 << source), source)) is not None:
             return self._build_missed_write_cycle(read, newer, self._prove_older(key, source, newer))
@@ -165,7 +170,9 @@ class _SessionCheck:
         raise AssertionError("a write is overwritten only by a required write or through an earlier read")
 
     def _find_same_or_newer(self, key: Key, writes: int, number: int) -> int | None:
-        """Returns one of `writes` that is the write `number` or a newer one."""
+        """Returns the lowest of the bit set `writes` that is the write `number` or a newer one; None if there
+        is none.
+        """
         earlier = self._graph.earlier[key]
         return min(
             (write for write in iter_set_bits(writes) if write == number or earlier[write] >> number & 1),

@@ -58,7 +58,10 @@ def find_inversions(key: Key, earlier: Sequence[int]) -> Iterator[Edge]:
 
 
 def find_longest_read(key: Key) -> Read:
-    """Returns the longest read of a list that was read."""
+    """Returns the longest read of a list, which must have been read.
+
+    Of equally long reads, prefers one that shows its own transaction's append.
+    """
     return max(key.reads, key=lambda read: (len(read.observed), read.shows_own))
 
 

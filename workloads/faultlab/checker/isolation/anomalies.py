@@ -125,7 +125,9 @@ def _choose_plain_name(transactions: Transactions, shape: Shape, cases: Sequence
 
 
 def _find_common_name(transactions: Transactions, cycle: Sequence[Link]) -> str | None:
-    """Returns the name of Berenson et al. (1995) or of Sovran et al. (2011), if the cycle has their form."""
+    """Returns the name of Berenson et al. (1995) or of Sovran et al. (2011), such as `write skew`, if the
+    cycle has their form; otherwise None.
+    """
     # Each rw edge, with the label of the edge that leads to its reader.
     misses = [(cycle[index - 1].label, link) for index, link in enumerate(cycle) if link.label.kind == "rw"]
     missed_keys = {link.label.key for _, link in misses}
@@ -142,7 +144,9 @@ def _find_common_name(transactions: Transactions, cycle: Sequence[Link]) -> str 
 def _name_cycle_with_one_miss(
     transactions: Transactions, cycle: Sequence[Link], entry: Label, miss: Link
 ) -> str | None:
-    """Names a cycle whose only rw edge is `miss`. `entry` is the edge that leads to its reader."""
+    """Names a cycle whose only rw edge is `miss`: a stale read, read skew, non-repeatable read or lost
+    update; None if no name fits. `entry` is the edge that leads to its reader.
+    """
     reader, key = miss.before, miss.label.key
     if entry.kind in ("session", "realtime"):
         return "stale read"
@@ -207,7 +211,10 @@ def _find_wr_values(key: Key, writes: list[Any], reads: list[Any]) -> tuple[Any,
 
 
 def _find_rw_values(key: Key, reads: list[Any], writes: list[Any]) -> tuple[Any, Any]:
-    """Returns (read, write): the first read that misses one of the writes, and the write that it misses."""
+    """Returns (read, write): the first read that misses one of the writes, and the write that it misses.
+
+    Falls back to the first read if none misses any.
+    """
     if key.function != "append":
         writes = writes[-1:]  # Others can see only a transaction's last write to a register.
     for read in reads:

@@ -62,7 +62,9 @@ def check_isolation(
 def check_transactions(
     transactions: Transactions, level: Level, all_levels: bool, started: float, time_limit_s: float
 ) -> IsolationResult:
-    """Like `check_isolation`. `started` is the value of `time.monotonic()` before the history was read."""
+    """Decides `level` and the levels that it includes, or all levels, and returns the verdicts and anomalies,
+    as `check_isolation` does. `started` is the value of `time.monotonic()` before the history was read.
+    """
     levels = [other for other in LEVELS.values() if all_levels or level.includes(other)]
     judge = _LevelChecker(transactions, time.monotonic() + time_limit_s)
     judge.decide(levels)
@@ -102,7 +104,9 @@ class _LevelChecker:
         self.anomalies: dict[tuple[str, str, str], Anomaly] = {}
 
     def decide(self, levels: list[Level]) -> None:
-        """Decides the levels, of which the last includes all others."""
+        """Decides the levels, of which the last includes all others, and stores the results in `verdicts`,
+        `anomalies` and `doubts`.
+        """
         top = levels[-1]
         for finding in self.resolved.findings.values():
             # Such a transaction is internally inconsistent, which the same levels forbid.
@@ -172,7 +176,11 @@ class _LevelChecker:
         return proofs
 
     def _refute(self, resolved: Resolved, level: Level, deadline: float) -> list[Anomaly]:
-        """Returns proofs against the level, or none if it is met. Raises Undecided."""
+        """Returns proofs against the level, or none if it is met.
+
+        Raises Undecided, also if a proof against a real-time level rests only on the order of events with
+        equal times.
+        """
         proofs = self._refute_graph(
             IsolationGraph(self.transactions, resolved, level, by_lines=True), deadline
         )
@@ -229,7 +237,10 @@ class _LevelChecker:
             yield IsolationGraph(transactions, resolved, find_weakest_level(level.rule, Order.SESSION))
 
     def _refute_each_matching(self, level: Level, deadline: float) -> list[Anomaly]:
-        """Tries each way to match the ambiguous reads with writes. Raises Undecided."""
+        """Tries each way to match the ambiguous reads with writes: returns nothing if one meets the level,
+        and one proof, marked ambiguous, if all fail. Raises Undecided if some match stays untried or
+        undecided.
+        """
         ambiguous = self.resolver.ambiguous
         name, _, value = next(iter(ambiguous))
         what = (

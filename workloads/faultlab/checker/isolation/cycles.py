@@ -40,7 +40,9 @@ class Shape(NamedTuple):
 
 
 def classify_cycle(cycle: Sequence[Link]) -> Shape:
-    """Classifies a cycle by the kinds of its edges."""
+    """Returns a cycle's class of Adya's, such as G0 or G-single, by the kinds of its edges, and whether it
+    uses session or real-time order.
+    """
     kinds = [link.label.kind for link in cycle]
     if "realtime" in kinds:
         order = Order.REAL_TIME
@@ -82,7 +84,9 @@ def find_shortest_cycles(graph: IsolationGraph, unordered: list[int]) -> dict[Sh
 
 
 def _rank_origins(graph: IsolationGraph, component: list[int]) -> list[int]:
-    """Returns the nodes of transactions, first those with an edge back in time, which every cycle needs."""
+    """Returns the component's nodes of transactions, first those with an edge furthest back in time; every
+    cycle needs such an edge.
+    """
     count, starts, ends = graph.count, graph.transactions.starts, graph.transactions.ends
 
     def backwardness(node: int) -> int:
@@ -113,7 +117,10 @@ def _find_cycle_through(graph: IsolationGraph, origin: int, inside: Container[in
 
 
 def to_transaction_cycle(graph: IsolationGraph, steps: list[tuple[int, Label | None]]) -> list[Link]:
-    """Turns a cycle of nodes, each with the label of the edge that leaves it, into one of transactions."""
+    """Turns a cycle of nodes, each with the label of the edge that leaves it, into one of transactions.
+
+    Drops the hubs, takes shortcuts, and begins with the transaction that was invoked first.
+    """
     steps = [(node, label) for node, label in steps if node < graph.first_hub]
     while graph.shift:
         # A cycle that passes a transaction's start, and its commit only later, has a shortcut.
@@ -136,7 +143,9 @@ def to_transaction_cycle(graph: IsolationGraph, steps: list[tuple[int, Label | N
 
 
 def _find_strong_components(successors: list[list[int]], roots: list[int]) -> Iterator[list[int]]:
-    """Yields the strongly connected components of more than one node (Tarjan's algorithm)."""
+    """Yields the strongly connected components of more than one node that are reachable from `roots`
+    (Tarjan's algorithm).
+    """
     done = len(successors) + 1
     low = [0] * len(successors)
     stack: list[int] = []

@@ -95,7 +95,10 @@ def _caption_edge(edge: Edge) -> str:
 
 
 def draw(anomaly: Anomaly) -> list[str]:
-    """Returns the lines of the proof. The history's text is in them unescaped."""
+    """Returns the lines that draw the proof's cycle, shortened if it is long, and its other cases.
+
+    The history's text is in them unescaped.
+    """
     cycle, transactions = as_dependencies(anomaly), anomaly.transactions
     if len(cycle) > _MAX_DRAWN_EDGES:
         skipped = cycle[_MAX_DRAWN_EDGES - 2 : -1]

@@ -105,7 +105,9 @@ class IsolationGraph:
         return [number + shift for number in numbers] if shift else numbers
 
     def _add_dependencies(self, label: Label, befores: Sequence[int], afters: Sequence[int]) -> None:
-        """Adds edges from commits to starts."""
+        """Adds a group of edges with this label, from the commit of each of `befores` to the start of its
+        counterpart in `afters`.
+        """
         if shift := self.shift:
             # A loop stays a loop, which is ignored.
             afters = [b if a == b else b + shift for a, b in zip(befores, afters, strict=True)]
@@ -201,7 +203,9 @@ class IsolationGraph:
             yield "rw", reader + self.shift, second.first
 
     def open_keys(self) -> list[Versions]:
-        """Returns the keys on which the order of the loose versions matters."""
+        """Returns the versions of the keys on which the order of several loose versions matters; none below
+        snapshot isolation.
+        """
         if self.level.rule < Rule.SNAPSHOT:
             return []
         # Where transactions run one at a time, any order of them also orders the appends that nobody read.
@@ -246,7 +250,7 @@ class IsolationGraph:
 
 
 def has_times(transactions: Transactions) -> bool:
-    """Whether the history says anything about real time."""
+    """Whether the history says anything about real time: not all of its starts and ends are equal."""
     return len({*transactions.starts, *transactions.ends}) > 1
 
 

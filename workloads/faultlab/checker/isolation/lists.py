@@ -18,7 +18,10 @@ def iter_observed_writers(key: Key) -> Iterator[int | None]:
 
 
 def resolve_list(key: Key, resolved: Resolved) -> None:
-    """Adds the key's versions and findings. Its `scalars` must all be null, and its elements unique."""
+    """Adds the key's versions and findings to `resolved`; only findings if two reads disagree on the order.
+
+    The key's `scalars` must all be null, and its elements unique.
+    """
     reader, order = key.longest_reader, key.longest
     readers = key.readers + [number for number, _ in key.scalars]
     lengths = key.lengths + [0] * len(key.scalars)
@@ -42,7 +45,9 @@ def resolve_list(key: Key, resolved: Resolved) -> None:
 def _add_versions(
     key: Key, resolved: Resolved, order: list[Hashable], readers: list[int], lengths: list[int]
 ) -> None:
-    """Adds the dependencies of a list with this order, of which `readers[i]` saw the first `lengths[i]`."""
+    """Adds to `resolved` the dependencies of a list with this order, of which `readers[i]` saw the first
+    `lengths[i]`. Unread appends become loose versions, and a read of the reader's own later append a finding.
+    """
     writer, size = key.writer, len(order)
     writers = [writer[element] for element in order]
     # A read of nothing has no source, and one of everything no known successor: both become loops.
@@ -63,8 +68,8 @@ def _add_versions(
 
 
 def _remove_invalid_elements(key: Key, resolved: Resolved, reads: list[_Read]) -> list[_Read]:
-    """Records a finding for each element that should not be there, and returns the reads without such
-    elements.
+    """Records a finding for each element that is aborted, never written or duplicated, and returns the reads
+    without such elements. Of duplicates, the first stays.
     """
     cleaned: list[_Read] = []
     for number, read in reads:

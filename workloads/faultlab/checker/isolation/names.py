@@ -30,7 +30,10 @@ _KNOWN: Final = ("linearizable", *CONSISTENCY_MODELS, *SPELLINGS, ALL)
 
 
 def validate_consistency_name(name: str) -> str:
-    """Returns the name, without the colon of an EDN keyword. Raises UnknownModelError."""
+    """Returns the name of a known consistency model or isolation level, without the colon of an EDN keyword.
+
+    Raises UnknownModelError for any other name, with a suggestion if one is near.
+    """
     name = name.removeprefix(":")
     if name in _KNOWN:
         return name

@@ -56,7 +56,9 @@ def is_too_long(path: Path) -> bool:
 
 
 def read_regular_file(path: Path) -> Transactions | None:
-    """Returns the transactions of a file, or None if it needs the general reader. Raises OSError."""
+    """Returns the transactions of a file, or None if it needs the general reader, as a pipe or a malformed or
+    unusual history does. Raises OSError.
+    """
     if not path.is_file():
         return None  # a pipe cannot be read twice
     try:

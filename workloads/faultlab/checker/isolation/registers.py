@@ -37,7 +37,10 @@ def _find_overwritten_writes(key: Key) -> set[tuple[int, Hashable]]:
 
 
 def resolve_register(key: Key, resolved: Resolved, source_of: Mapping[Read, int]) -> None:
-    """Adds the key's versions and findings. Reads that `source_of` lacks are left out."""
+    """Adds the key's versions and findings to `resolved`.
+
+    A read that `source_of` lacks adds no edge, but is a finding if its value was aborted or never written.
+    """
     overwritten = _find_overwritten_writes(key)
     wr, rw = Pairs([], []), Pairs([], [])
     readers: dict[int, list[int]] = {}

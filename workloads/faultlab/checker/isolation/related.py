@@ -28,7 +28,11 @@ _NEXT_STRONGER_LEVEL: Final = LEVELS["strongSessionSnapshotIsolation"]
 def add_related_levels(
     result: IsolationResult, transactions: Transactions, deadline: float
 ) -> IsolationResult:
-    """Returns the result with verdicts on `RELATED` added. `deadline` is a value of `time.monotonic()`."""
+    """Returns the result with verdicts on `RELATED` added.
+
+    If one of them is violated, the stronger levels and the whole result become invalid too. `deadline` is a
+    value of `time.monotonic()`.
+    """
     levels, doubts = dict(result.levels), dict(result.doubts)
     if levels[_NEXT_STRONGER_LEVEL.name] == "valid" or levels[NEXT_WEAKER_LEVEL.name] == "invalid":
         levels |= dict.fromkeys(RELATED, levels[_NEXT_STRONGER_LEVEL.name])

@@ -58,9 +58,9 @@ class Resolver:
                 raise build_operation_error(self._transactions.operation(number), why)
 
     def resolve(self, chosen: Mapping[Read, int]) -> Resolved:
-        """Returns the history with its reads matched.
-
-        `chosen` gives sources for ambiguous reads; the others are left out.
+        """Returns the versions and findings of all keys, with the reads matched; a transaction of unknown
+        outcome counts as committed if it was observed. `chosen` gives sources for ambiguous reads; the others
+        are left out.
         """
         outcomes = self._transactions.outcomes
         source_of = {**self._source_of, **chosen} if chosen else self._source_of

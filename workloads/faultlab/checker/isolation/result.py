@@ -65,7 +65,7 @@ class Anomaly(msgspec.Struct, frozen=True, rename="camel"):
 
     @property
     def title(self) -> str:
-        """Both names: `G2-item (write skew)`."""
+        """Both names, as in `G2-item (write skew)`, or only the plain name if the two are alike."""
         return self.plain if self.name.replace("-", " ") == self.plain else f"{self.name} ({self.plain})"
 
 

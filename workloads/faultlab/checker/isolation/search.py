@@ -106,7 +106,9 @@ class _VersionOrderSearch:
         )
 
     def _decide(self, key: Key, first: Run, second: Run) -> tuple[_Cycle, ...]:
-        """Puts one run first, and settles the conflicts that follow. Returns cycles if there is no order."""
+        """Puts `first` before `second`, and settles the conflicts that follow by reversing the latest
+        decision that each rests on. Returns cycles if there is no order, and otherwise an empty tuple.
+        """
         number = next(self.numbers)
         pending = [_Choice(key, first, second, _Conflict(frozenset([number]), ()))]
         self.decisions[number] = [*pending]
@@ -155,7 +157,11 @@ class _VersionOrderSearch:
         choice.edges.clear()
 
     def _reorder(self, before: int, after: int) -> list[int]:
-        """Moves `after` and what follows from it behind `before`, or returns a path between the two."""
+        """Moves `after` and what follows from it behind `before` in the order, and returns an empty list.
+
+        If `before` itself follows from `after`, changes nothing and returns the path from `after` to
+        `before`.
+        """
         positions, successors = self.positions, self.graph.successors
         low, high = positions[after], positions[before]
         parents = {after: after}

@@ -98,7 +98,9 @@ class Transactions:
         return list(self._keys.values())
 
     def add(self, outcome: str, transaction_steps: Iterable[tuple[str, Any, Any]]) -> None:
-        """Adds a transaction whose values and elements are frozen. The caller fills the other columns."""
+        """Gives a transaction the next number, and indexes its steps by key; its reads count only if it is
+        `ok`. Values and elements must be frozen, and the caller fills the other columns.
+        """
         number, keys = len(self.outcomes), self._keys
         self.outcomes.append(outcome)
         for f, name, value in transaction_steps:
@@ -147,7 +149,9 @@ class Transactions:
         key.function = f
 
     def _read_again(self, key: Key, number: int, value: Any) -> None:
-        """Records a read of a key that its transaction has already read or written."""
+        """Records a read of a key that its transaction has already read or written, and a contradiction if
+        the read does not fit those earlier steps.
+        """
         own, seen = key.own or [], key.seen
         if key.function == "append" or type(value) is list or type(seen) is list:
             value = [] if value is None else value
@@ -179,7 +183,9 @@ class Transactions:
 
 
 def _record_read(key: Key, number: int, value: Any, own_count: int) -> None:
-    """Records a read, whose last `own_count` elements were appended by its own transaction."""
+    """Records a read in the key: as a scalar, as a prefix or an extension of the longest list, or else as a
+    stray. The read's last `own_count` elements were appended by its own transaction.
+    """
     if type(value) is not list:
         key.scalars.append((number, value))
         return
@@ -194,7 +200,9 @@ def _record_read(key: Key, number: int, value: Any, own_count: int) -> None:
 
 
 def from_operations(operations: Iterable[Operation]) -> Transactions:
-    """Indexes operations; a plain read, write or append is a transaction of one step. Raises HistoryError."""
+    """Indexes operations in the order of their ends; a plain read, write or append is a transaction of one
+    step. Raises HistoryError if isolation levels cannot be checked on them.
+    """
     ordered = sorted(operations, key=lambda op: op.start if op.end is None else op.end)
     transactions = Transactions(ordered.__getitem__)
     all_steps = [_validate_steps(operation) for operation in ordered]

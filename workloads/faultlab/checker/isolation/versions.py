@@ -60,7 +60,9 @@ class Resolved:
             self.findings[name] = Finding(name, key, transactions, values)
 
     def note_lost_update(self, key: Key, updates: Iterable[tuple[int, object]]) -> None:
-        """Looks for two committed transactions that read the same version and then wrote."""
+        """Records a `lost-update` finding if two committed transactions read the same version and then wrote.
+        `updates` has each such writer's number and the version that it read.
+        """
         first: dict[object, int] = {}
         for number, version in updates:
             if first.setdefault(version, number) != number:

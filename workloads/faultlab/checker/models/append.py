@@ -31,9 +31,9 @@ class AppendModel:
     name = "append"
 
     def keys(self, operation: Operation) -> Sequence[str | None]:
-        """Validates the operation and returns its key.
+        """Returns the operation's key, or raises HistoryError unless it is a get, put or append.
 
-        Values are strings; a get may return null for the empty one.
+        Values must be strings; a get may return null for the empty one.
         """
         if operation.f in _GETS:
             if operation.outcome == "ok" and not isinstance(operation.result, str | None):
@@ -56,7 +56,7 @@ class AppendModel:
         return operation.f in _GETS
 
     def search(self, operations: Sequence[Operation]) -> Search:
-        """Searches from the empty string."""
+        """Returns a search for an order of the operations, from the empty string."""
         return self._search_from(operations, "")
 
     def searches_from_any_state(self, operations: Sequence[Operation]) -> list[Search] | None:

@@ -119,7 +119,7 @@ class RegisterModel:
         self._known = ("read", "write", "cas", "delete") if cas else ("read", "write", "delete")
 
     def keys(self, operation: Operation) -> Sequence[str | None]:
-        """Validates the operation and returns its key.
+        """Returns the operation's key, or raises HistoryError if it is unknown or malformed.
 
         The result of an ok write or cas must be null or its value.
         """
@@ -172,7 +172,7 @@ class RegisterModel:
         return steps
 
     def search(self, operations: Sequence[Operation]) -> Search:
-        """Searches from null."""
+        """Returns a search for an order of the operations, from a register that is null."""
         values = ValueNumbering()
         steps = self._to_steps(operations, values)
         return RegisterSearch(steps, values.number(None), len(values), find_process_links(operations))
@@ -249,7 +249,7 @@ class MutexModel(RegisterModel):
         super().__init__("mutex", cas=False)
 
     def keys(self, operation: Operation) -> Sequence[str | None]:
-        """Returns the lock's key."""
+        """Returns the lock's key. Raises HistoryError if the operation is not one of a lock."""
         return lock_keys(self.name, operation)
 
     def _get_effect(self, operation: Operation) -> tuple[tuple[Any] | None, tuple[Any] | None]:

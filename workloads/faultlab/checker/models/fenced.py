@@ -42,7 +42,10 @@ class FencedMutexModel:
     name = "fenced-mutex"
 
     def keys(self, operation: Operation) -> Sequence[str | None]:
-        """Validates the operation and returns the lock's key, which is null if there is only one lock."""
+        """Returns the lock's key, which is null if there is only one lock.
+
+        Raises HistoryError if the operation is not one of a lock, or its token is not a whole number.
+        """
         keys = lock_keys(self.name, operation)
         tenure = operation.result if operation.f == "acquire" else operation.value
         token = tenure[-1] if isinstance(tenure, list) and len(tenure) == 2 else tenure
@@ -58,7 +61,7 @@ class FencedMutexModel:
         return False
 
     def search(self, operations: Sequence[Operation]) -> Search:
-        """Searches from the free lock."""
+        """Returns a search for an order of the operations, from the free lock."""
         calls = [Call(_to_lock_call(op), False, op.start, op.end) for op in operations]
         return StateSearch(calls, _LockState(), _step, find_process_links(operations))
 

@@ -78,7 +78,10 @@ class KvModel:
         return _build_search(operations, None) if register is None else _REGISTER.search(register)
 
     def searches_from_any_state(self, operations: Sequence[Operation]) -> list[Search] | None:
-        """Searches once, from unknown values that the first operations determine."""
+        """Returns a single search, from unknown values that the first operations determine.
+
+        Operations that use only one key as a register get the register's search.
+        """
         register = _as_register(operations)
         return (
             [_build_search(operations, ANY)]
@@ -91,8 +94,9 @@ class KvModel:
         return ()
 
     def step(self, state: Any, operation: Operation) -> Hashable | None:
-        """Applies the operation to a state of sorted (key, value) pairs, since it does not know the
-        partition's keys.
+        """Returns the state after the operation, or None if the operation cannot happen in this state.
+
+        A state is sorted (key, value) pairs, since this method does not know the partition's keys.
         """
         cells = dict(state)
         keys = list(dict.fromkeys(list_named_keys(operation)))
@@ -284,7 +288,9 @@ def _list_required_values(kind: KvCommand) -> Iterable[tuple[int, str | int]]:
 
 
 def _replace_unseen_values(kinds: Sequence[KvCommand], slack: int) -> list[KvCommand]:
-    """Replaces each written value that no command observes by UNSEEN_TEXT or UNSEEN_NUMBER."""
+    """Returns the commands with each written value that no command observes replaced by UNSEEN_TEXT or
+    UNSEEN_NUMBER. A number stays if an observed one is at most `slack` above it.
+    """
     observed: set[str] = set()
     for kind in kinds:
         observed.update(value for value in _list_observed_values(kind) if value is not None)

@@ -63,7 +63,10 @@ class KvCommand(NamedTuple):
 
 
 def list_named_keys(operation: Operation) -> Sequence[str | None]:
-    """Returns the keys that the operation touches, in the order of its cells."""
+    """Returns the keys that the operation touches, in the order of its cells.
+
+    Raises HistoryError if the value of a command on several keys is malformed.
+    """
     value = operation.value
     if operation.f == "multi":
         keys: list[str | None] = []
@@ -112,7 +115,9 @@ def parse_command(operation: Operation, cell_by_key: dict[str | None, int]) -> K
 
 
 def _split_transaction(operation: Operation) -> list[Operation]:
-    """Returns the commands of a transaction, each as an operation of its own."""
+    """Returns the commands of a transaction, each as an operation of its own; their outcome is `info` if the
+    transaction has no answers. Raises HistoryError if it is malformed.
+    """
     value, result = operation.value, operation.result
     if not isinstance(value, list) or not all(
         isinstance(command, list) and len(command) == 3 for command in value
@@ -148,9 +153,10 @@ def _split_transaction(operation: Operation) -> list[Operation]:
 
 
 def _parse_multi(operation: Operation, cells: tuple[int, ...]) -> KvCommand:
-    """Converts a transaction.
+    """Converts a transaction to a command.
 
-    Its argument is its commands, whose cells are indexes into the transaction's cells.
+    Its argument is its commands, whose cells are indexes into the transaction's cells; it has none if it was
+    answered with null, and so did not run.
     """
     cell_by_key = {key: index for index, key in enumerate(list_named_keys(operation))}
     happened = operation.outcome != "ok" or operation.result is not None
@@ -245,7 +251,7 @@ def changes_nothing(kind: KvCommand) -> bool:
 
 
 def parse_number(value: str | None) -> int | None:
-    """Returns the value as incr reads it; None if it is not a number."""
+    """Returns the value as incr reads it: 0 for an absent value, and None if it is not a whole number."""
     if value is None:
         return 0
     try:

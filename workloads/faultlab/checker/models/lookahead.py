@@ -29,14 +29,16 @@ class Prefixes:
         self._answers = sorted(set(answers))
 
     def locate(self, text: str) -> Prefix:
-        """Returns the state that represents `text`."""
+        """Returns the state that represents `text`: the number of the first get result that begins with it,
+        and its length. Returns NOWHERE if no result does.
+        """
         number = bisect_left(self._answers, text)
         if number < len(self._answers) and self._answers[number].startswith(text):
             return number, len(text)
         return NOWHERE
 
     def append(self, state: Prefix, text: str) -> Prefix:
-        """Returns the state after `text` is appended."""
+        """Returns the state after `text` is appended; NOWHERE if no get result begins with the new string."""
         number, length = state
         if state == NOWHERE:
             return NOWHERE

@@ -63,7 +63,10 @@ class MixedModel:
         return _BY_F[operation.f]
 
     def get_key_model(self, operations: Sequence[Operation]) -> Model:
-        """Returns the model of one key. Raises HistoryError if the key is used as several data types."""
+        """Returns the model of one key, which is the register's if it has only untyped reads.
+
+        Raises HistoryError if the key is used as several data types.
+        """
         typed = [operation for operation in operations if operation.f != "read" or operation.model]
         if not typed:
             return _REGISTER
@@ -79,7 +82,7 @@ class MixedModel:
         return chosen
 
     def keys(self, operation: Operation) -> Sequence[str | None]:
-        """Delegates to the operation's model."""
+        """Validates the operation with the model of its data type, and returns its keys."""
         return self._get_operation_model(operation).keys(operation)
 
     def is_read_only(self, operation: Operation) -> bool:
@@ -87,11 +90,13 @@ class MixedModel:
         return operation.f == "read"
 
     def search(self, operations: Sequence[Operation]) -> Search:
-        """Searches from null, the empty list, or 0."""
+        """Returns the search of the key's model, which starts from null, the empty list, or 0."""
         return self.get_key_model(operations).search(operations)
 
     def searches_from_any_state(self, operations: Sequence[Operation]) -> list[Search] | None:
-        """Delegates to the key's model."""
+        """Returns the searches of the key's model that start from an unknown state; None if that model has
+        none.
+        """
         return self.get_key_model(operations).searches_from_any_state(operations)
 
     def initial(self) -> Hashable:

@@ -26,7 +26,7 @@ class SiblingsModel:
     name = "siblings"
 
     def keys(self, operation: Operation) -> Sequence[str | None]:
-        """Validates the operation and returns its key."""
+        """Returns the operation's key. Raises HistoryError unless it is a well-formed read or update."""
         value = operation.value
         if operation.f == "read":
             if not isinstance(operation.result, list | None):
@@ -48,7 +48,7 @@ class SiblingsModel:
         return operation.f == "read"
 
     def search(self, operations: Sequence[Operation]) -> Search:
-        """Searches from the empty set."""
+        """Returns a search for an order of the operations, from the empty set."""
         calls = [Call(_get_effect(op), op.f == "read", op.start, op.end) for op in operations]
         return StateSearch(calls, self.initial(), _step, find_process_links(operations))
 
@@ -61,7 +61,9 @@ class SiblingsModel:
         return frozenset()
 
     def step(self, state: Any, operation: Operation) -> Hashable | None:
-        """Applies an update, or compares a read."""
+        """Returns the set of values after an update or a read; None if a read returned other values than the
+        state has.
+        """
         return _step(state, _get_effect(operation))
 
     def format_state(self, state: Any) -> str:

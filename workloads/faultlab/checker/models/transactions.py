@@ -29,7 +29,10 @@ class Step(NamedTuple):
 
 
 def parse_steps(operation: Operation, known: Sequence[str] = ("r", "w")) -> list[tuple[str, str, Any]]:
-    """Returns a transaction's steps, including its reads only if it got a reply. Raises HistoryError."""
+    """Returns a transaction's steps as (f, key, value), including its reads only if it got a reply.
+
+    Raises HistoryError if a step is malformed or its function is not in `known`.
+    """
     answered = operation.outcome == "ok" and operation.result is not None
     steps = operation.result if answered else operation.value or []
     if not isinstance(steps, list) or not all(
@@ -64,7 +67,10 @@ class TransactionsModel:
     name = "txn"
 
     def keys(self, operation: Operation) -> Sequence[str | None]:
-        """Returns the group, or else all keys of the steps."""
+        """Returns the group, or else all keys of the steps.
+
+        Raises HistoryError unless the operation is a well-formed read or txn.
+        """
         if operation.f not in ("read", "txn"):
             raise build_operation_error(operation, f"the model txn knows read, txn, not {operation.f}")
         keys = [key for _, key, _ in parse_steps(operation)]
@@ -75,7 +81,7 @@ class TransactionsModel:
         return all(f == "r" for f, _, _ in parse_steps(operation))
 
     def search(self, operations: Sequence[Operation]) -> Search:
-        """Searches from the empty store."""
+        """Returns a search for an order of the transactions, from the empty store."""
         calls = [Call(_freeze_steps(op), self.is_read_only(op), op.start, op.end) for op in operations]
         return StateSearch(calls, self.initial(), _step, find_process_links(operations))
 
@@ -88,7 +94,7 @@ class TransactionsModel:
         return frozenset()
 
     def step(self, state: Any, operation: Operation) -> Hashable | None:
-        """Applies all steps at once."""
+        """Returns the state after all steps are applied at once; None if a read does not fit."""
         return _step(state, _freeze_steps(operation))
 
     def format_state(self, state: Any) -> str:

@@ -36,7 +36,11 @@ class WriteOnceModel:
     name = "write-once"
 
     def keys(self, operation: Operation) -> Sequence[str | None]:
-        """Validates the operation and returns its key."""
+        """Returns the operation's key.
+
+        Raises HistoryError unless it is a read, or a proposal whose value and, if it is ok, whose result are
+        not null.
+        """
         if operation.f not in ("read", "propose"):
             raise build_operation_error(
                 operation, f"the model write-once knows read, propose, not {operation.f}"
@@ -52,7 +56,7 @@ class WriteOnceModel:
         return operation.f == "read"
 
     def search(self, operations: Sequence[Operation]) -> Search:
-        """Searches from the state in which nothing is chosen."""
+        """Returns a search for an order of the operations, from the state in which nothing is chosen."""
         return _build_search(operations, _UNDECIDED)
 
     def searches_from_any_state(self, operations: Sequence[Operation]) -> list[Search] | None:

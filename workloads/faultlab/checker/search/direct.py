@@ -51,7 +51,9 @@ class _Register:
         self.overlapping[invoke.process] = (self.clock, invoke)
 
     def end_run(self) -> int:
-        """Records the run of operations that were alone, and returns a start after it."""
+        """Ends a run of operations that were alone, records it as one write if it changed the value, and
+        returns a start time after it.
+        """
         self.clock += 3
         if self.value != self.recorded:
             self.accesses.append((self.clock - 2, self.clock - 1, NO_VALUE, self.value))
@@ -74,9 +76,10 @@ class _Register:
 
 
 def prove_registers(events: Sequence[Event], *, cas: bool) -> tuple[int, int] | None:
-    """Tries to prove a history valid.
+    """Tries to prove a history of registers linearizable without the full search.
 
-    Returns its numbers of operations and of keys, or None if it is not proven.
+    Returns its numbers of operations and of keys, or None if it is not proven, which does not make it
+    invalid.
     """
     registers: defaultdict[str | None, _Register] = defaultdict(_Register)
     count = _apply_events(events, registers, cas=cas)

@@ -163,8 +163,8 @@ class RegisterSearch:
         return False
 
     def _settle(self, frontier: int, mask: int, state: int, used: int) -> _Configuration | None:
-        """Moves the frontier past ordered operations, and orders reads and dead writes at once (rules 1 and
-        6).
+        """Moves the frontier past ordered operations, orders reads and dead writes at once (rules 1 and 6),
+        and returns the resulting configuration. A state that no remaining operation observes becomes DEAD.
         """
         count, bits, opened = self.timeline.count, self.timeline.bits, self.timeline.open
         needs, makes, last_observer = self.needs, self.makes, self._last_observer

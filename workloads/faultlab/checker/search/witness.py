@@ -108,7 +108,9 @@ def walk_finds_order(accesses: Sequence[Access]) -> bool:
 
 
 def _split_by_outcome(accesses: Sequence[Access]) -> tuple[list[Access], _Unknown]:
-    """Returns the accesses that certainly happened, and the writes that may have."""
+    """Returns the accesses that certainly happened, and the writes that may have, grouped by value and each
+    with a bit of its own.
+    """
     certain = [access for access in accesses if access[1] is not inf]
     unknown: _Unknown = {}
     for number, access in enumerate([access for access in accesses if access[1] is inf]):
@@ -117,7 +119,7 @@ def _split_by_outcome(accesses: Sequence[Access]) -> tuple[list[Access], _Unknow
 
 
 def _list_next_choices(choice: _Choice, horizon: float, unknown: _Unknown) -> list[_Choice]:
-    """Returns the possible next steps, the most promising last.
+    """Returns the possible next steps, the most promising last; only a read, if one fits the state.
 
     `horizon` is the first end of a pending access.
     """

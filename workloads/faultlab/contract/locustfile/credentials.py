@@ -83,7 +83,9 @@ def has_suspicious_name(name: str) -> bool:
 
 
 def contains_credential(name: str, content: bytes) -> bool:
-    """Whether the content has a private key, or is in the format of a known credential."""
+    """Whether the content has a private key or, unless `name` is a Python file's, is in the format of a known
+    credential.
+    """
     text = _to_ascii(content)
     if any(re.search(key, text) for key in _KEYS):
         return True

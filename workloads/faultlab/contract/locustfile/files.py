@@ -39,7 +39,9 @@ class Files(msgspec.Struct, frozen=True):
     """The files that are compressed with `pack`."""
 
     def check(self) -> None:
-        """Checks all that needs no unpacking. Raises BadFiles."""
+        """Raises BadFiles if the files are too many or too large as sent, or a path is invalid or conflicts
+        with another. Unpacks nothing.
+        """
         entries = [*self.text.items(), *self.packed.items()]
         sizes = {path: count_sent_bytes(path, content) for path, content in entries}
         if len(sizes) > MAX_FILES or sum(sizes.values()) > MAX_SENT_BYTES:
@@ -54,7 +56,10 @@ class Files(msgspec.Struct, frozen=True):
                     raise BadFiles(f"{folder} is a file, and also the folder of {path}: rename one")
 
     def iter_unpacked(self) -> Iterator[tuple[str, bytes]]:
-        """Yields each path with its content. Raises BadFiles."""
+        """Checks the files, and yields each path with its content, unpacked if needed.
+
+        Raises BadFiles if they are invalid or too large when unpacked.
+        """
         self.check()
         room = MAX_UNPACKED_BYTES
         for path, text in self.text.items():
@@ -68,7 +73,9 @@ class Files(msgspec.Struct, frozen=True):
 
 
 def check_path(path: str) -> None:
-    """Raises BadFiles unless the path stays within the load's folder."""
+    """Raises BadFiles unless the path stays within the load's folder, is printable and has at most
+    `MAX_PATH_BYTES`.
+    """
     is_inside = all(name not in ("", ".", "..") for name in path.split("/"))
     if not is_inside or not path.isprintable() or len(path.encode()) > MAX_PATH_BYTES:
         raise BadFiles(
@@ -91,7 +98,10 @@ def pack(content: bytes) -> str:
 
 
 def unpack(path: str, text: str, room: int) -> bytes:
-    """Reverses `pack`, for up to `room` bytes. Raises BadFiles, which names `path`."""
+    """Reverses `pack`: decodes base64 and decompresses gzip.
+
+    Raises BadFiles, which names `path`, if the text is malformed or the content exceeds `room` bytes.
+    """
     try:
         packed = base64.b64decode("".join(text.split()), validate=True)
         with gzip.GzipFile(fileobj=io.BytesIO(packed)) as stream:

@@ -74,12 +74,12 @@ class LeftBehind(msgspec.Struct, frozen=True, rename="camel"):
     """The code's absolute paths and patterns that find something there, each with its relative path."""
 
     def packed(self) -> str:
-        """Returns the text of `locustfile.leftBehind`."""
+        """Returns this object as packed JSON, which is the text of `locustfile.leftBehind`."""
         return pack(msgspec.json.encode(self))
 
 
 def read_left_behind(text: str) -> LeftBehind:
-    """Reads the text of `locustfile.leftBehind`. Raises BadFiles."""
+    """Unpacks and decodes the text of `locustfile.leftBehind`. Raises BadFiles if it is malformed."""
     try:
         return msgspec.json.decode(unpack("leftBehind", text, MAX_UNPACKED_BYTES), type=LeftBehind)
     except (BadFiles, msgspec.DecodeError, UnicodeDecodeError) as error:

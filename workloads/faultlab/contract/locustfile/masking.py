@@ -168,7 +168,10 @@ def _mask_data(masker: Masker, name: str, text: str, content: bytes) -> str:
 
 
 def _start_of_table(masker: Masker, text: str) -> int:
-    """Skips leading comments, except for one that has the headings, as in `#user,password`."""
+    """Returns the offset at which a table begins, after its leading comments.
+
+    A comment with a secret's heading, as in `#user,password`, belongs to the table.
+    """
     start = 0
     comments = _COMMENTS.match(text)
     for line in comments[0].split("\n")[:-1] if comments else ():
@@ -179,7 +182,10 @@ def _start_of_table(masker: Masker, text: str) -> int:
 
 
 def _mask_columns(masker: Masker, table: str) -> str:
-    """Masks each column whose heading is a secret's name."""
+    """Returns a CSV table with each column masked whose heading is a secret's name and has no digit.
+
+    The delimiter is guessed from the first line.
+    """
     first_line = table.partition("\n")[0]
     delimiter = max(",;\t|", key=first_line.count)
     rows = csv.reader(io.StringIO(table, newline=""), delimiter=delimiter)

@@ -46,7 +46,9 @@ def find_secret_literals(masker: Masker, source: str) -> list[Span]:
 
 
 def _iter_secret_expressions(masker: Masker, node: ast.AST) -> Iterator[ast.expr]:
-    """Yields the expressions that this statement or call treats as secrets."""
+    """Yields the expressions that this statement or call treats as secrets: a value assigned to a secret's
+    name, or the second argument of a login.
+    """
     if isinstance(node, ast.Call) and _get_name(node.func) in _LOGINS:
         yield from node.args[1:2]
     elif isinstance(node, ast.Assign | ast.AnnAssign) and node.value is not None:
@@ -61,7 +63,10 @@ def _iter_secret_expressions(masker: Masker, node: ast.AST) -> Iterator[ast.expr
 
 
 def _iter_string_literals(node: ast.expr) -> Iterator[ast.Constant]:
-    """Yields the literals that may become the expression's value or a part of it."""
+    """Yields the string and bytes literals that may become the expression's value or a part of it.
+
+    Of a pair, which is taken for a user and a password, only the second counts.
+    """
     parts: list[ast.expr] = []
     if isinstance(node, ast.Constant) and isinstance(node.value, str | bytes):
         yield node

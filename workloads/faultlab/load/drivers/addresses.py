@@ -77,7 +77,10 @@ def resolve_host(host: str) -> str:
 
 
 def follow_pod_changes(connect: Connect) -> Connect:
-    """Wraps a `Connect`, so that its connections end when another pod replaces the member's."""
+    """Wraps a `Connect`, so that its connections end when another pod replaces the member's.
+
+    Connections to members that are known by host name are left as they are.
+    """
 
     def connect_following(member: PeerAddress, timeout_s: float) -> MemberConnection:
         if is_ip_address(member.host):

@@ -34,9 +34,9 @@ class _MemberConnection:
         finished: threading.Event,
         out: "queue.Queue[Reply | None]",
     ) -> None:
-        """Sends the command and puts the reply into `out`, or None if there is none.
+        """Sends the command, connecting if needed, and puts the reply into `out`, or None if there is none.
 
-        Sends nothing once `finished` is set.
+        Sends nothing once `finished` is set or the deadline has passed.
         """
         reply = None
         with self._lock:
@@ -69,7 +69,9 @@ class BroadcastConnection:
         self._connections = [_MemberConnection(member, connect) for member in members]
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:
-        """Returns the first convincing reply, or an error that all members gave. Raises Indefinite."""
+        """Sends the command to all members at once, and returns the first reply on which enough agree, or an
+        error if all refuse. Otherwise closes the connections and raises Indefinite.
+        """
         deadline, finished, member_count = (
             time.monotonic() + timeout_s,
             threading.Event(),

@@ -139,7 +139,10 @@ class EtcdConnection(TcpConnection):
             raise
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:
-        """Sends `command` once and returns its reply. Raises Indefinite, after closing the connection."""
+        """Sends `command` once, after logging in if needed, and returns its reply; an error reply starts with
+        UNKNOWN unless the failure is definite. Closes the connection and raises Indefinite if the command
+        gets no answer, or NotSent if the login gets none.
+        """
         deadline = time.monotonic() + timeout_s
         path, body, result = _REQUESTS[command[0]](*command[1:])
         if command[0] == "GET" and self._serializable:
@@ -187,7 +190,10 @@ class EtcdConnection(TcpConnection):
         self._get_token(deadline)
 
     def _get_token(self, deadline: float) -> str:
-        """Returns the auth token, logging in if needed; empty if no login is required."""
+        """Returns the auth token, logging in if needed; empty if no login is required.
+
+        Raises NotSent if another client's login lasts beyond the deadline.
+        """
         logged_in = self._logged_in
         if logged_in.login is None or logged_in.token is not None:
             return logged_in.token or ""
@@ -218,7 +224,10 @@ class EtcdConnection(TcpConnection):
     def _exchange(
         self, method: str, path: str, body: Any, deadline: float, token: str = ""
     ) -> tuple[int, _GatewayResponse]:
-        """Sends one request and returns its status and document; raises Indefinite."""
+        """Sends one HTTP request and returns its status and document; raises Indefinite.
+
+        A body that cannot be decoded becomes the document's message.
+        """
         content = msgspec.json.encode(body) if body is not None else b""
         lines = [f"{method} {path} HTTP/1.1", f"Host: {self.address}", f"Content-Length: {len(content)}"]
         if token:
@@ -251,7 +260,9 @@ class EtcdConnection(TcpConnection):
         return int(match["status"]), content
 
     def _read_chunked_body(self, buffer: bytes, deadline: float) -> bytes:
-        """Reads the chunked body that begins in `buffer`. etcd 3.4 sends errors that way, with trailers."""
+        """Reads and returns the chunked body that begins in `buffer`, or raises Indefinite. etcd 3.4 sends
+        errors that way, with trailers.
+        """
 
         def read_line(at_least: int = 0) -> bytes:
             nonlocal buffer

@@ -41,7 +41,10 @@ class MetaConnection(RespConnection):
             raise NotSent(f"{self.address} refuses AUTH or CLIENT META ON: {reply}")
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:
-        """Sends `command` once and returns its reply. Raises Indefinite, after closing the connection."""
+        """Sends `command` once and returns its reply, with the member and term that the reply names.
+
+        Closes the connection and raises Indefinite if no reply in META format arrives.
+        """
         try:
             reply = self.exchange(command, time.monotonic() + timeout_s)
         except Indefinite:

@@ -18,7 +18,9 @@ class FixedSlotMap:
         self._problem = "no reply"
 
     def owner(self, key: str, home: PeerAddress) -> PeerAddress:
-        """Returns the node that had the key in the first map. Raises NotSent while there is no map."""
+        """Returns the node that had the key in the first map, which is fetched from `home` if there is none
+        yet. Raises NotSent while no map covers the key.
+        """
         if not self._ranges:
             with suppress(ClientError):
                 self._fetch(home)

@@ -132,7 +132,10 @@ class PostgresConnection:
             raise
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:
-        """Sends `command` once and returns its reply. Raises ClientError, after closing the connection."""
+        """Runs `command` once as SQL, within the open transaction if there is one, and returns its reply.
+
+        A read may go to a replica. Raises ClientError, after closing the connection.
+        """
         deadline = time.monotonic() + timeout_s
         try:
             if command[0] == "TIMELINE":
@@ -189,7 +192,11 @@ class PostgresConnection:
                 )
 
     def _begin(self, reads_only: bool, keys: tuple[str, ...], deadline: float) -> Reply:
-        """Begins a transaction, on a read server if it only reads. Raises NotSent if it did not begin."""
+        """Begins a transaction, on a read server if it only reads.
+
+        Raises NotSent if it did not begin. With `for_update`, a writing transaction first creates the keys'
+        missing rows, so that they can be locked.
+        """
         settings = self._config.transactions or TransactionSettings()
         self._locking = settings.for_update and not reads_only
         begin = sql.begin(settings.isolation, reads_only=reads_only)
@@ -210,7 +217,11 @@ class PostgresConnection:
     def _send_in_transaction(
         self, member: PeerAddress, wire: "PostgresSession", command: tuple[str, ...], deadline: float
     ) -> Reply:
-        """Sends a command of the open transaction. An error ends the transaction."""
+        """Sends a command of the open transaction and returns its reply.
+
+        COMMIT ends the transaction, and an error reply rolls it back. Raises NotSent if the connection fails
+        before COMMIT.
+        """
         if command[0] == "COMMIT":
             self._transaction = None
             if wire is self._wire:
@@ -274,8 +285,9 @@ class PostgresConnection:
         return Reply(shape(*result.row[1:]), answered_by=member)
 
     def _choose_read_server(self, deadline: float) -> tuple[PeerAddress, "PostgresSession"]:
-        """Returns the member and the connection to read from, waiting for a replica's replay if so
-        configured.
+        """Returns the member and the connection to read from: a replica for the configured share of reads,
+        and otherwise the client's own server. Connects to the replica if needed, and waits for its replay if
+        so configured.
         """
         if not self._others or not next(self._at_replica):
             return self._member, self._wire

@@ -50,7 +50,9 @@ class PrimaryTracker:
                 self._stopped.set()
 
     def target(self, home: PeerAddress) -> PeerAddress:
-        """Returns the primary for a client of `home`, or `home` if there is none."""
+        """Returns `home` if it is a primary or there is none, and otherwise the primary with the highest
+        timeline. First waits, for up to two timeouts, until every member has been polled.
+        """
         with self._answered:
             self._answered.wait_for(lambda: len(self._timelines) == len(self._members), 2 * self._timeout_s)
             primaries = {

@@ -89,7 +89,11 @@ class RedisConnection(RespConnection):
             raise
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:
-        """Sends `command` once and returns its reply. Raises ClientError, after closing the connection."""
+        """Sends `command` once, a CAS as a Lua script, and returns its reply.
+
+        Outside a cluster, a read or write at a replica gets an error reply. Raises ClientError, after closing
+        the connection.
+        """
         if command[0] == "CAS":
             _, key, expected, new = command
             command = ("EVAL", COMPARE_AND_SET, "1", key, expected, new)
@@ -133,7 +137,11 @@ class RedisConnection(RespConnection):
         self._was_replica = _is_replica(self._request_list(("ROLE",), deadline))
 
     def _request_list(self, command: tuple[str, ...], deadline: float) -> list[Any]:
-        """Sends a command to which every Redis replies with a list. Raises NotSent for any other reply."""
+        """Sends a command to which every Redis replies with a list, and returns the list.
+
+        Raises Misconfigured if the login is refused or the server is not Redis 6.2 or later, Unanswered
+        without a reply, and NotSent for any other reply.
+        """
         try:
             reply = self.exchange(command, deadline)
         except NotResp as error:
@@ -187,7 +195,10 @@ class PrimarySelector:
         self._primary: PeerAddress
 
     def target(self, home: PeerAddress) -> PeerAddress:
-        """Returns the primary, asking `home` again if the last answer is old."""
+        """Returns the primary, asking `home` again if the last answer is old.
+
+        If `home` does not reply, returns the last known primary, which at first is `home` itself.
+        """
         if home is not self._home:
             self.close()
             self._home = self._primary = home
@@ -217,9 +228,8 @@ class PrimarySelector:
         return role if isinstance(role, list) else None
 
     def _find_primary(self, replica: PeerAddress, role: list[Any]) -> PeerAddress:
-        """Returns the primary of a replica.
-
-        If none is found it returns the replica, where operations are refused.
+        """Returns the member that a replica names as its primary or, failing that, a primary found by asking
+        the other members. If none is found it returns the replica, where operations are refused.
         """
         _, host, port, link, *_ = role
         named = self._resolve(host, port)

@@ -41,7 +41,7 @@ RETURN_HOME_AFTER_S: Final = 5.0
 def _find_announced_member(
     host: str, port: int, members: tuple[PeerAddress, ...], reporter_host: str
 ) -> PeerAddress | None:
-    """Returns the member at an address that a node announced.
+    """Returns the member at an address that a node announced, or None if no member has the address.
 
     An empty `host` means the announcing node's own.
     """
@@ -83,7 +83,9 @@ class ClusterConnection(redis.RedisConnection):
         self._open = partial(ClusterConnection, members=members, login=login, tls=tls)
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:
-        """Runs `command` on at most one node. Raises ClientError, after closing the connection."""
+        """Runs `command` on at most one node: follows an ASK redirect, and returns a MOVED redirect as an
+        error reply with the member's address. Raises ClientError, after closing the connection.
+        """
         deadline = time.monotonic() + timeout_s
         reply = super().request(command, timeout_s)
         if not isinstance(reply.value, hiredis.ReplyError):
@@ -105,7 +107,9 @@ class ClusterConnection(redis.RedisConnection):
             raise
 
     def _send_to_importer(self, target: PeerAddress, command: tuple[str, ...], deadline: float) -> Reply:
-        """Sends the command to the node that imports its slot."""
+        """Sends ASKING and then the command to the node that imports its slot, over a temporary connection,
+        and returns the reply. Raises NotSent if ASKING gets no answer.
+        """
         with closing(self._open(target, _compute_remaining_s(deadline))) as importer:
             try:
                 importer.exchange(("ASKING",), deadline)
@@ -143,7 +147,9 @@ class SlotMap:
         self._ranges: list[tuple[int, int, PeerAddress | None]] = []
 
     def target(self, home: PeerAddress) -> PeerAddress:
-        """Refreshes the map if it is old; `owner` then says where an operation goes."""
+        """Refreshes the map if it is old, and always returns `home`; `owner` then says where an operation
+        goes. After a failed refresh, the next member is asked next time.
+        """
         if self._clock() < self._poll_at:
             return home
         if self._source is None or (self._source != home and self._clock() >= self._back_home_at):

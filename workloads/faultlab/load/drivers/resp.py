@@ -36,7 +36,7 @@ class RespConnection(TcpConnection):
         return self._read_reply(deadline)
 
     def pipeline(self, commands: Sequence[tuple[str, ...]], deadline: float) -> list[Any]:
-        """Like `exchange`, for several commands that are sent together."""
+        """Sends several commands together, and returns their replies in order. Fails as `exchange` does."""
         self.send(b"".join(map(hiredis.pack_command, commands)), deadline)
         return [self._read_reply(deadline) for _ in commands]
 

@@ -29,7 +29,11 @@ def get_tls_settings(config: LoadConfig) -> TlsSettings | None:
 
 
 def start_tls(wire: Wire, tls: TlsSettings, host: str, address: str, deadline: float) -> Wire:
-    """Performs the TLS handshake with the server at `address`. Raises NotSent, after closing the wire."""
+    """Performs the TLS handshake with the server at `address`, and returns the encrypted wire.
+
+    On failure closes the wire and raises a NotSent: Misconfigured for a certificate problem, and otherwise
+    Unanswered.
+    """
     import ssl
 
     try:

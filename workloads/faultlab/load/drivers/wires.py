@@ -30,7 +30,9 @@ class Wire(Protocol):
 
 
 def wrap_socket(connected: socket.socket) -> Wire:
-    """Wraps the socket in the fastest available wire."""
+    """Wraps the socket in the fastest available wire: a `HubWire` for a gevent socket, and otherwise a
+    `BlockingWire`.
+    """
     if type(connected).__module__.startswith("gevent"):
         return HubWire(connected)
     return BlockingWire(connected)
@@ -123,7 +125,9 @@ class HubWire:
         self._timer.start(self._on_timer)
 
     def _on_timer(self) -> None:
-        """Handles the timer. Runs in the hub, so it must not block."""
+        """Shuts the socket down and marks the wire as timed out if the deadline has passed, or sets the timer
+        again for a later deadline. Runs in the hub, so it must not block.
+        """
         self._timer.close()
         self._timer = None
         if self._deadline == float("inf"):

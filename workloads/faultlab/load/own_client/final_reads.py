@@ -214,7 +214,9 @@ class FinalReadRounds:
         return [member for member in self._clients if self._answered_ns.get(member, -1) < self.last_part_ns]
 
     def run(self, together: TaskRunner) -> None:
-        """Returns once all members that answer show every write, or the time is over."""
+        """Reads at all members in rounds, with pauses, until all members that answer show every write, or the
+        time is over.
+        """
         slice_ns = int(self._limit_s * 1e9 / TIME_SLICES)
         for number, pause_s in enumerate(self._iter_pauses(), 1):
             round_ns = self._clock()

@@ -64,7 +64,9 @@ class ClientHost:
         threading.Thread(target=self._loop.run_forever, daemon=True).start()
 
     def load(self, required: Mapping[str, list[str]], optional: Mapping[str, list[str]]) -> None:
-        """Imports the file, and checks the methods against their parameters. Raises Mistake."""
+        """Imports the file, checks its class `Client` against the required and optional methods, and lists
+        those that it has in `methods`. Raises `ClientContractError` if the import or a check fails.
+        """
         name = self._file.stem
         loader = SourceFileLoader(name, str(self._file))
         spec = importlib.util.spec_from_file_location(name, self._file, loader=loader)
@@ -97,9 +99,10 @@ class ClientHost:
             self.methods.append(method)
 
     def accept(self, control: socket.socket) -> None:
-        """Starts a thread for each socket that the load sends.
+        """Starts a thread that serves each socket that the load sends.
 
-        Returns when the load has closed the control socket.
+        When the load has closed the control socket, waits up to `LAST_CLOSE_S` for those threads, and
+        returns.
         """
         while files := socket.recv_fds(control, 1, 1)[1]:
             os.set_inheritable(files[0], False)
@@ -189,7 +192,9 @@ class ClientHost:
         return "unknown", text
 
     def _find_assertion(self, method: str, error: BaseException) -> tuple[str, str, str] | None:
-        """Returns the location, message and description of the user's failed assertion, if this is one."""
+        """Returns the location, message and description of the user's failed assertion, also within an
+        exception group; None for any other error.
+        """
         if isinstance(error, BaseExceptionGroup):
             for inner_error in error.exceptions:
                 if assertion := self._find_assertion(method, inner_error):
@@ -286,7 +291,9 @@ def send(connection: socket.socket, kind: str, value: Any) -> None:
 
 
 def _watch_files(left_behind: str, file: Path, root: Path) -> Callable[[], Any]:
-    """Returns a function that gives each `Miss` so far, in JSON's types."""
+    """Starts to watch for accesses to files that were not sent, and returns a function that gives each `Miss`
+    so far, in JSON's types. Watches nothing if `left_behind` is empty.
+    """
     if not left_behind:
         return list
     import msgspec

@@ -64,7 +64,9 @@ class LeaderViews:
     def watch(
         self, member: PeerAddress, should_continue: Callable[[], bool], sleep: Callable[[float], None]
     ) -> None:
-        """Polls one member for as long as `should_continue` returns True."""
+        """Polls one member for its leader and stores each answer, for as long as `should_continue` returns
+        True. Reconnects after an error, and forgets the answer of a member that is down.
+        """
         while should_continue():
             with suppress(ClientError), closing(self._connect(member, self._timeout_s)) as connection:
                 while should_continue():

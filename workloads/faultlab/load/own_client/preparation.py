@@ -46,9 +46,8 @@ def find_config_problem(config: LoadConfig) -> str | None:
 
 
 def prepare(client: OwnClient, data_dir: Path) -> None:
-    """Lays out the client's files and packages, changes into its folder, and masks all output.
-
-    Raises Unusable.
+    """Lays out the client's files, installs its missing packages, changes into its folder, and masks all
+    output. Raises `LocustfileError` if the client is unusable.
     """
     code = client.code
     if problem := find_placeholder_problem(code):

@@ -111,7 +111,10 @@ class ClientProcess:
         self._replacing = threading.Lock()
 
     def start(self) -> None:
-        """Starts the process, which imports the file. Raises Mistake."""
+        """Starts the process, waits until it has imported the file, and stores the client's `methods`.
+
+        If the import fails or takes too long, stops the process and raises `ClientContractError`.
+        """
         code = self._code
         control, child_end = socket.socketpair()
         settings = {
@@ -160,7 +163,9 @@ class ClientProcess:
         self.methods = frozenset(value)
 
     def stop(self, timeout_s: float = END_TIMEOUT_S) -> None:
-        """Ends the process. Until the timeout, clients may finish their `close`. Repeatable."""
+        """Asks the process to end, and kills it after the timeout, until which clients may finish their
+        `close`. Does nothing if no process runs.
+        """
         process, control, output = self._process, self._control, self._output
         self._process = self._control = None
         if process is None or control is None or output is None:
@@ -173,7 +178,9 @@ class ClientProcess:
         output.join(END_TIMEOUT_S)
 
     def connect(self, member: PeerAddress, timeout_s: float) -> "ClientConnection":
-        """Opens a new instance of the client. Raises NotSent."""
+        """Creates an instance of the client in the process, calls its `open` for the member, and returns the
+        connection to it. Raises NotSent if that fails; it may take three times `timeout_s`, plus 2 s.
+        """
         # Drivers take longer to connect than to answer. This still fits `LoadConfig.longest_operation_s`.
         timeout_s = 3 * timeout_s + 2
         own_address = format_host_port(addresses.resolve_host(member.host), member.client_port)
@@ -231,7 +238,10 @@ class ClientProcess:
         return connection
 
     def _replace(self, process: "subprocess.Popen[bytes] | None", reason: str) -> None:
-        """Restarts the process, unless another caller has already replaced it."""
+        """Kills and restarts the process, unless another caller has already replaced it.
+
+        Reports the restart, and a failure to start, to `on_problem`.
+        """
         with self._replacing:
             if process is not self._process:
                 return
@@ -260,7 +270,11 @@ class ClientConnection:
         self._process.heard_at = time.monotonic()
 
     def request(self, command: tuple[Any, ...], timeout_s: float) -> Reply:
-        """Calls the method once; closes the client if it raises Indefinite."""
+        """Calls the method once and returns its result, or an error reply if it definitely failed.
+
+        After any other outcome, closes the client and raises Indefinite; a failed assertion or a mistake is
+        reported to the process's handlers too.
+        """
         method, *arguments = command
         deadline = time.monotonic() + timeout_s
         try:

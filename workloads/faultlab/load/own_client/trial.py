@@ -225,7 +225,10 @@ class ClientTrial:
         self._first_problem = ""
 
     def run(self, workload: str) -> None:
-        """Runs the trial. Raises `ClientContractError`, which says what does not work."""
+        """Calls the client's `setup`, and tries a write and a read, `failed` and `leader`, skipping methods
+        that the client lacks. Retries each step until the deadline, then raises `ClientContractError`, which
+        says what does not work.
+        """
         process = self._process
         previous_handler, process.on_problem = process.on_problem, self._record_problem
         try:
@@ -269,9 +272,10 @@ class ClientTrial:
         return False
 
     def _retry_until_deadline(self, step_name: str, step: Callable[[_Attempt], object]) -> None:
-        """Runs a step at one member after another until it succeeds.
+        """Runs a step with a new client at one member after another until it succeeds.
 
-        Raises `ClientContractError` at the deadline.
+        Raises `ClientContractError` at the deadline, or at once if the client's process has reported a
+        problem.
         """
         max_lag_s, wrong_result = INITIAL_MAX_LAG_S, ""
         errors: dict[str, str] = {}

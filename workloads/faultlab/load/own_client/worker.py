@@ -152,7 +152,8 @@ class OwnClientWorker(StoreWorker):
     def _build_workload_mix(self) -> WorkloadMix:
         """Builds the mix of operations.
 
-        Raises `ClientContractError` if it needs a `cas` that the client lacks.
+        If the client lacks `cas`, the default mix writes instead, and a configured mix with `cas` raises
+        `ClientContractError`.
         """
         config, own_client = self._config, self._own_client
         weights = dict(own_client.weights or CLIENT_WORKLOADS[own_client.workload].weights)

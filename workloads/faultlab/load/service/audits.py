@@ -85,7 +85,10 @@ class Auditor:
         self._finish_call(is_finished=True)
 
     def record_exception(self, error: BaseException) -> bool:
-        """Logs an exception of the running listener or of its greenlets. False if no listener runs."""
+        """Marks the running listener as failed by an assertion, or as crashed by any other exception, which
+        is logged too. The exception may come from the listener's greenlets. Returns False if no listener
+        runs.
+        """
         call, source = self._call, self._log.source
         if call is None:
             return False
@@ -97,7 +100,7 @@ class Auditor:
         return True
 
     def abandon_listener(self) -> None:
-        """Gives up on the running listener."""
+        """Gives up on the running listener, and concludes its call as unfinished."""
         self._finish_call(is_finished=False)
 
     def _finish_call(self, *, is_finished: bool) -> None:

@@ -75,7 +75,9 @@ class StallDetector:
         """The recent short delays: when each began, and the blocks in it."""
 
     def add_delay(self, start_ns: int, end_ns: int, samples: Sequence[Sample]) -> Stall | None:
-        """Returns the stall that this delay is, or completes. `samples` must reach beyond its end."""
+        """Returns the stall that this delay is, or completes together with recent short delays of the Locust
+        file; None if there is none. `samples` must reach beyond the delay's end.
+        """
         length_ns = end_ns - start_ns
         shares = list(_attribute_samples(samples, start_ns, end_ns))
         blocks = [share for share in shares if share.is_block]
@@ -127,7 +129,9 @@ def _total_ns(shares: Sequence[_LineShare]) -> int:
 
 
 def _find_blocker(shares: Sequence[_LineShare], *, repeated: bool) -> Blocker:
-    """Returns the line that is responsible for the most time."""
+    """Returns the line that is responsible for the most time, with the total time of all shares and whether
+    that line mostly computed.
+    """
     by_location: Counter[CodeLocation] = Counter()
     for share in shares:
         by_location[share.location] += share.own_ns

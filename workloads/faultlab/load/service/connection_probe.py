@@ -68,7 +68,10 @@ class ConnectionProbe:
             self._process.stdin.close()
 
     def history(self) -> Iterator[bytes]:
-        """Yields one history line with the probe's findings so far, or nothing if it was never started."""
+        """Yields one history line with the probe's findings so far, or nothing if it was never started.
+
+        If the probe was told to stop, first waits up to `STOP_TIMEOUT_S` for it to exit.
+        """
         if self._process is None:
             return
         if self._process.stdin is not None and self._process.stdin.closed:
@@ -81,7 +84,9 @@ class ConnectionProbe:
 
 
 def summarize_attempts(lines: Iterable[str], start_ns: int) -> ConnectionsReport:
-    """Turns the probe's output into a report. `start_ns` is the history's zero on the monotonic clock."""
+    """Turns the probe's output into a report of at most `MAX_ENTRIES` entries, each for a series of like
+    attempts. `start_ns` is the history's zero on the monotonic clock.
+    """
     attempts: list[Attempts] = []
     # The probe may be in the middle of the last line. It prints an attempt when that ends.
     rows = (line.split() for line in lines if line.endswith("\n"))

@@ -24,9 +24,8 @@ def _timeout_ms(config: LoadConfig) -> float:
 
 
 def create_default_user_class(config: LoadConfig, take_turn: Callable[[], bool]) -> Any:
-    """Returns the Locust user class.
-
-    `take_turn` waits until a request is due, and returns whether there is a schedule.
+    """Returns a Locust user class that requests `/` if the service speaks HTTP, and otherwise connects and
+    hangs up. `take_turn` waits until a request is due, and returns whether there is a schedule.
     """
     service, timeout_s = config.members[0], _timeout_ms(config) / 1000
 

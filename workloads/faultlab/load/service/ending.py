@@ -59,9 +59,9 @@ class LoadEnding:
         self._conclusion: Any = None
 
     def attach(self, environment: Environment, is_ending: Callable[[], bool]) -> None:
-        """Hooks into Locust.
-
-        `is_ending` distinguishes the end of the load from a stop on Locust's page, after which it may go on.
+        """Wraps Locust's stopping and its users' `run`, to catch what the file reports and to postpone
+        `test_stop` at the end. `is_ending` distinguishes the end of the load from a stop on Locust's page,
+        after which it may go on.
         """
         self._environment, self.is_over = environment, False
         events, runner = environment.events, environment.runner
@@ -101,7 +101,9 @@ class LoadEnding:
         self._conclusion.join()
 
     def _conclude(self, others_are_over: Callable[[], bool]) -> None:
-        """Waits for the load to stop, calls the listeners within a time limit, and records the exit code."""
+        """Waits for the load to stop, calls the listeners within a time limit, records the exit code, and
+        sets `is_over`. The listeners are not called if the users do not stop in time.
+        """
         try:
             if not self._await_stop():
                 self._log.cut_off_after_s = ENDING_LIMIT_S
@@ -118,7 +120,10 @@ class LoadEnding:
             self.is_over = True
 
     def _await_stop(self) -> bool:
-        """Returns whether Locust has stopped this process's users in time."""
+        """Waits for Locust to stop this process's users, and returns whether it did within `ENDING_LIMIT_S`.
+
+        Kills the users that are left after `ON_STOP_LIMIT_S`.
+        """
         began = time.monotonic()
         while self._is_running or self._open_stops:
             waited_s = time.monotonic() - began
@@ -130,7 +135,7 @@ class LoadEnding:
         return True
 
     def _await_other_processes(self, others_are_over: Callable[[], bool]) -> None:
-        """Waits until this process may audit.
+        """Waits until this process may audit, or a time limit is over.
 
         A worker must not see the requests of another's users, and the master is last.
         """
@@ -145,8 +150,8 @@ class LoadEnding:
             gevent.sleep(POLL_S)
 
     def _call_listeners(self) -> None:
-        """Calls the file's listeners in Locust's order, and removes those that Locust would call again at its
-        exit.
+        """Calls the file's listeners of a postponed `test_stop`, of `quitting` and of `quit`, in Locust's
+        order. Removes those that Locust would call again at its exit.
         """
         environment, deadline = self._environment, time.monotonic() + self._timeout_s
         events, arguments = environment.events, {"environment": environment}

@@ -121,8 +121,8 @@ def classify(error: object, *, has_status: bool = False) -> ErrorKind:
 
 
 def find_status(error: object) -> int | None:
-    """Returns the HTTP error status that an error carries or names, for clients that give Locust no
-    `response`.
+    """Returns the HTTP error status that an error or its causes carry or name, for clients that give Locust
+    no `response`. Returns None if there is none, or if the error is known to be of another kind.
     """
     chain = list(iter_causes(error))
     for cause in chain:

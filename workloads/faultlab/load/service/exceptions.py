@@ -23,8 +23,8 @@ CONTROL_FLOW_EXCEPTIONS: Final = (
 def watch_exceptions(
     environment: Environment, source: UserCode, listener: Callable[[BaseException], object]
 ) -> None:
-    """Calls `listener` with each exception of the file, in the greenlet that raised it, and possibly more
-    than once.
+    """Installs hooks in Locust, logging and gevent that from now on call `listener` with each exception of
+    the file. The call happens in the greenlet that raised the exception, and possibly more than once.
     """
 
     def report(error: BaseException | None) -> None:
@@ -53,7 +53,9 @@ def watch_exceptions(
 
 
 def watch_runner(runner: Any, source: UserCode, fail: Callable[[str], None]) -> None:
-    """Fails the load if its shape or a user's constructor raises: Locust starts no more users then."""
+    """Patches the runner to call `fail` if the shape or a user's constructor raises: Locust starts no more
+    users then.
+    """
 
     def guard(method: Callable[..., Any], description: str) -> Callable[..., Any]:
         @wraps(method)

@@ -156,7 +156,11 @@ class FileWatch:
 
 
 def _shows_need(access: Access, caller: _Caller) -> bool:
-    """Returns whether an access shows that the load needs the files."""
+    """Returns whether an access shows that the load needs the files.
+
+    A library's import does not, nor does a probe by `_PROBING_FUNCTIONS` or a listing through anything but
+    `_LISTING_FUNCTIONS`.
+    """
     if access == "list":
         return caller.functions <= _LISTING_FUNCTIONS
     if access == "import":

@@ -64,7 +64,7 @@ class ListenerTrace:
 
     @property
     def reached(self) -> tuple[str, ...]:
-        """The locations of the assertions that ran."""
+        """The locations of the assertions that ran, sorted, and at most `MAX_LOCATIONS`."""
         folder = self._source.file.parent
         first = sorted(self._reached)[:MAX_LOCATIONS]
         return tuple(format_location(os.path.relpath(file, folder), line) for file, line in first)
@@ -178,7 +178,9 @@ def _get_status(value: object) -> int | None:
 
 
 def _describe_unanswered_status(status: int | None) -> str:
-    """Returns an error text if the status is no real response; empty otherwise, as for 404."""
+    """Returns an error text if the status is 0, a server error or retryable, and so no real response; empty
+    otherwise, as for 404.
+    """
     if status == 0:  # Locust's clients return this in place of an exception.
         return "no answer"
     return (

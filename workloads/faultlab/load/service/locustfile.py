@@ -168,7 +168,10 @@ def _request_failed() -> bool:
 
 
 def _load_classes() -> dict[str, Any]:
-    """Imports the user's file, and returns its user and shape classes by name. Raises `LocustfileError`."""
+    """Imports the user's file, and returns its user and shape classes by name; without a file, the default
+    user class. A file of pytest-style tests gets generated user classes. Raises `LocustfileError`, for
+    example if there is no user class.
+    """
     if CONFIG.locustfile is None:
         user = default_users.create_default_user_class(CONFIG, _take_turn)
         return {user.__name__: user}

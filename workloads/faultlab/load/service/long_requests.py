@@ -20,7 +20,9 @@ class LongRequests:
         self.exist = timeouts.longest_ms > timeouts.request_ms
 
     def is_in_time(self, method: Any, name: Any, waited_ms: float) -> bool:
-        """Returns whether the request has such a longer timeout, and is still within it."""
+        """Returns whether the request's endpoint has a timeout longer than `requestTimeout`, and `waited_ms`
+        is still within that timeout.
+        """
         if not self.exist:
             return False
         timeout_ms = self._timeout_ms(f"{method} {_ORIGIN.sub('', str(name))}")

@@ -83,7 +83,10 @@ class LooseEnds:
             known.held_last = True
 
     def on_exception(self, frame: FrameType, error: BaseException, traceback: TracebackType | None) -> None:
-        """Records an exception that was raised in this frame, or has propagated up to it."""
+        """Records a failed assertion of the user's that was raised in this frame, or has propagated up to it,
+        with the current stack. Any other exception only marks an assertion on this line that failed before as
+        not having held.
+        """
         location = _locate_assertion(frame)
         if location in self._failed:
             self._failed[location].held_last = False

@@ -65,7 +65,9 @@ class LoadSecrets:
         return self._mask_name(name)
 
     def learn_configuration(self, locustfile: Locustfile, host: str, root: Path, config: Path) -> None:
-        """Learns from the variables, the files in `root`, and the settings that were merged into `config`."""
+        """Learns secret names and values from the variables, the files in `root`, and the settings that were
+        merged into `config`, and rebuilds the masker.
+        """
         files = {str(path): path.read_bytes() for path in sorted(root.rglob("*")) if path.is_file()}
         settings = dict(locustfile.settings)
         with suppress(OSError, BadSettings):
@@ -100,7 +102,10 @@ class LoadSecrets:
         self._rebuild_masker(finder)
 
     def learn_options(self, actions: Iterable[Any], options: Mapping[str, Any]) -> None:
-        """Learns from Locust's parser, and from variables that the file has set, as `load_dotenv` does."""
+        """Learns which options Locust's parser declares secret, and the secrets among the options and the
+        environment, and rebuilds the masker. The environment includes variables that the file has set, as
+        `load_dotenv` does.
+        """
         declared: list[str] = []
         for action in actions:
             if getattr(action, "is_secret", False):
@@ -166,14 +171,18 @@ class _MaskedOutput(io.BufferedIOBase):
 
 
 def mask_output() -> None:
-    """Masks what this process prints or logs from now on, a line at a time."""
+    """Replaces `sys.stdout` and `sys.stderr`, to mask what this process prints or logs from now on, a line at
+    a time.
+    """
     for name in ("stdout", "stderr"):
         masked: Any = _MaskedOutput(getattr(sys, name).buffer)
         setattr(sys, name, io.TextIOWrapper(masked, "utf-8", "backslashreplace", line_buffering=True))
 
 
 def mask_pages(app: "Flask") -> None:
-    """Masks Locust's page, its report and its tables. What the lab's own routes serve is masked already."""
+    """Adds a hook that masks the app's JSON, CSV and HTML responses: Locust's page, its report and its
+    tables. What the lab's own routes serve is masked already.
+    """
     from flask import request
 
     @app.after_request
@@ -213,7 +222,10 @@ def _mask_table(text: str) -> str:
 
 
 def _mask_page(page: str) -> str:
-    """Masks the data in Locust's HTML page, but not its script, which has words such as `password:` too."""
+    """Masks the data in Locust's HTML page, but not its script, which has words such as `password:` too.
+
+    Removes the options that hold a secret from the page's form.
+    """
     before, found, rest = page.partition(_PAGE_DATA + "{")
     if not found:
         return page

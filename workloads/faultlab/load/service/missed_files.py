@@ -80,7 +80,11 @@ class MissedFiles:
         return candidates[0], []
 
     def filter_still_missed(self, access: Access, requested: str, names: Sequence[str]) -> list[str]:
-        """Returns the names without those that the load has since made itself."""
+        """Returns the names without those that the load has since made itself.
+
+        For a glob or a listing, a file also counts as made if the load wrote another with its extension into
+        its folder.
+        """
         if requested in self._absolute:
             return [] if _exists_or_matches(requested) else list(names)
         if access in ("glob", "list"):
@@ -97,7 +101,9 @@ class MissedFiles:
         return [] if os.path.exists(self._to_pod_path(requested)) else list(names)
 
     def build_miss(self, access: Access, requested: str, names: Sequence[str], file: str, line: int) -> Miss:
-        """Returns the fact for the judge, with paths as the user would type them."""
+        """Returns the `Miss` for the judge: the first missed file, why it was not sent, and what to pass to
+        `--include`. Paths are as the user would type them.
+        """
         if requested in self._absolute:
             typed = self._to_user_path(self._absolute[requested])
             return Miss(access, requested[:MAX_PATH_BYTES], file, line, typed, Reason.ABSOLUTE, 1, (typed,))
@@ -117,7 +123,9 @@ class MissedFiles:
         )
 
     def _find_absolute_path(self, path: str, access: Access) -> str | None:
-        """Returns the absolute path or pattern of the code that this request is for, if the pod lacks it."""
+        """Returns the known absolute path or pattern of the code that matches this request or, except for a
+        probe, is a folder above it. Returns None if there is none.
+        """
         parts = PurePosixPath(path).parts
         for known in self._absolute:
             if path == known or _matches(parts, PurePosixPath(known).parts):
@@ -224,7 +232,9 @@ class MissedFiles:
             return set()
 
     def _suggest_includes(self, access: Access, requested: str, names: Sequence[str]) -> Iterable[str]:
-        """Returns the paths or patterns that the user should pass to `--include`."""
+        """Returns the paths or patterns that the user should pass to `--include`: the names themselves if
+        they are few or private, and otherwise a glob or their common folder.
+        """
         if len(names) <= MAX_INCLUDES or self._get_reason(names[0]) in _PRIVATE:
             return names[:MAX_INCLUDES]  # A pattern does not send a credential.
         if access == "glob" and _extension(requested):

@@ -41,7 +41,9 @@ class SharedNumbering:
         self._file.close()
 
     def placeholder(self, before: str, secret: str) -> str:
-        """Returns the placeholder for a secret that follows this text."""
+        """Returns the placeholder for a secret that follows this text, numbering a new secret through the
+        shared file. Beyond `MAX_NUMBERED`, new secrets share one placeholder that ends in `~others`.
+        """
         record = _digest(before) + _digest(secret)
         if record not in self._placeholders and len(self._placeholders) < MAX_NUMBERED:
             self._file.write(record)

@@ -39,8 +39,7 @@ class OldConnections:
         self._spans: list[list[int]] = []
 
     def install(self) -> None:
-        """Patches Python's sockets to see new connections.
-
+        """Patches Python's sockets to see new connections to the service's port, and schedules a name lookup.
         A client in C, such as gRPC's, counts as keeping its own.
         """
         connect: Callable[[Any, Any], None] = socket.socket.connect
@@ -62,7 +61,9 @@ class OldConnections:
         self._look_up_soon()
 
     def record_request(self, greenlet: Any, begin_ns: int, end_ns: int, *, succeeded: bool) -> None:
-        """Accounts for a recorded request that this greenlet has ended."""
+        """Marks the end of this greenlet's request as a time that hides how a new user fares, if it succeeded
+        on an old connection. Also marks the greenlet's failed attempts to connect from before the request.
+        """
         if self._unreported and (failed := self._failed.pop(greenlet, None)):
             del self._unreported[id(failed)]
             if failed[0] < begin_ns:

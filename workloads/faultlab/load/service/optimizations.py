@@ -23,7 +23,9 @@ def apply() -> None:
 
 
 def _cache_by_url(function: Callable[[Any], Any]) -> Callable[[Any], Any]:
-    """Remembers the results of a function that depends only on a request's URL."""
+    """Wraps a function that depends only on a request's URL in a cache, which is cleared at `MAX_CACHED_URLS`
+    entries.
+    """
     known: dict[str, Any] = {}
 
     def cached(request: Any) -> Any:
@@ -38,8 +40,9 @@ def _cache_by_url(function: Callable[[Any], Any]) -> Callable[[Any], Any]:
 
 
 def _skip_absent_cookies() -> None:
-    """Patches Python's cookie jar, which takes a tenth of a fast client's time to find that there is no
-    cookie.
+    """Patches Python's cookie jar to skip its work if it is empty or a response sets no cookie.
+
+    Unpatched, it takes a tenth of a fast client's time to find that there is no cookie.
     """
     add, extract = CookieJar.add_cookie_header, CookieJar.extract_cookies
 

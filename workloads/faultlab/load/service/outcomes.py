@@ -19,7 +19,9 @@ MAX_DETAIL_LENGTH: Final = 200
 
 
 def classify_failure(exception: object, status: int | None) -> tuple[EventType, str]:
-    """Returns the type of the completion and its error. `status` is the response's, if any."""
+    """Returns the type of the completion and its error text: `info` for a timeout or a broken connection, and
+    otherwise `fail`. `status` is the response's, if any.
+    """
     kind = classify(exception, has_status=status is not None)
     if kind == "status" and (status := status or find_status(exception)):
         return "fail", f"status: {status}"

@@ -72,7 +72,10 @@ def _write_files(locustfile: Locustfile, copy: UserCode) -> None:
 
 
 def watch_files(left_behind: str, source: UserCode) -> FileWatch:
-    """Notes from now on which of the files that were not sent the code asks for. Raises Unusable."""
+    """Installs and returns a watch that notes which of the files that were not sent the code asks for.
+
+    Raises `LocustfileError` if `left_behind` is malformed.
+    """
     try:
         watch = FileWatch(read_left_behind(left_behind), source)
     except BadFiles as error:
@@ -82,7 +85,7 @@ def watch_files(left_behind: str, source: UserCode) -> FileWatch:
 
 
 def import_globals(source: UserCode, python_path: str) -> dict[str, Any]:
-    """Imports the file and returns its globals. Raises Unusable, which names the line.
+    """Imports the file and returns its globals. Raises `LocustfileError`, which names the line.
 
     As in Locust, it finds modules beside it and in the working directory, and then in `python_path`.
     """

@@ -30,7 +30,10 @@ def get_ignored_names() -> tuple[str, ...]:
 
 
 def write_config(locustfile: Locustfile, folders: list[Path], target: Path) -> None:
-    """Replaces the configuration files in these folders by `target`, a TOML file. Raises Unusable."""
+    """Merges the configuration files in these folders and the locustfile's settings into `target`, a TOML
+    file, and deletes the files that had settings. Leaves out the settings that the lab controls. Raises
+    `LocustfileError` for a malformed file.
+    """
     settings: dict[str, str] = {}
     for folder, file_name in product(folders, CONFIG_FILES):
         file = folder / file_name
@@ -75,7 +78,9 @@ def remove_lab_variables(host: str) -> None:
 
 
 def _parse_list_or_text(value: str) -> str | list[str]:
-    """Reads `[a, b]` and `["a", "b"]` as Locust does."""
+    """Parses `[a, b]` and `["a", "b"]` into a list of strings, as Locust does; returns any other value
+    unchanged.
+    """
     if not (value.startswith("[") and value.endswith("]")):
         return value
     try:

@@ -25,7 +25,7 @@ PINNED: Final = ("locust", "gevent", "geventhttpclient", "greenlet", "msgspec")
 
 
 def make_importable(requirements: Sequence[str], index_url: str | None, folder: Path) -> None:
-    """Makes a locustfile's requirements importable in this process. Raises Unusable."""
+    """Makes a locustfile's requirements importable in this process. Raises `LocustfileError`."""
     sys.path[:0] = install_missing(requirements, index_url, folder, "locustfile")
 
 
@@ -67,7 +67,10 @@ def _find_missing(requirements: Sequence[str], path: list[str], field: str) -> l
 
 
 def _is_installed(requirement: Requirement, path: list[str], depth: int = 0) -> bool:
-    """Whether a fitting version is there, with the packages of the extras that are asked for."""
+    """Whether a fitting version is on `path`, with the packages of the extras that are asked for.
+
+    A requirement whose marker excludes this environment counts as installed.
+    """
     if depth == 0 and requirement.marker is not None and not requirement.marker.evaluate({"extra": ""}):
         return True
     distribution = next(iter(importlib.metadata.distributions(name=requirement.name, path=path)), None)
@@ -100,7 +103,10 @@ def build_index_options(index_url: str | None) -> list[str]:
 
 
 def _install(requirements: Sequence[str], index_url: str | None, folder: Path) -> str:
-    """Runs pip, and returns its error message; empty if it succeeded."""
+    """Installs the requirements with pip into `folder / "site"`, keeping the versions of `PINNED`.
+
+    Returns pip's error message; empty if it succeeded.
+    """
     folder.mkdir(parents=True, exist_ok=True)
     constraints = folder / "constraints.txt"
     constraints.write_text("".join(f"{name}=={importlib.metadata.version(name)}\n" for name in PINNED))

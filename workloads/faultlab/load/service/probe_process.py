@@ -97,7 +97,9 @@ class Probe:
     def _connect(
         self, addresses: Sequence[Address], port: int, sockets: ExitStack
     ) -> Iterator[socket.socket]:
-        """Yields a connecting socket for each address that is not refused on the spot."""
+        """Yields a connecting socket for each address that is not refused on the spot, trying other local
+        ports if `port` is busy. Raises OSError for an error of the local machine.
+        """
         for family, address in addresses:
             for _ in range(_PORTS_TO_TRY):
                 connection = sockets.enter_context(socket.socket(family))
@@ -112,7 +114,9 @@ class Probe:
 
 
 def _start_connect(connection: socket.socket, port: int, address: Any) -> int:
-    """Starts to connect from this port, and returns the error number."""
+    """Starts a non-blocking connect from this local port, and returns the error number; EADDRINUSE if the
+    port cannot be bound.
+    """
     connection.setblocking(False)
     # All addresses of one attempt share a port.
     connection.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

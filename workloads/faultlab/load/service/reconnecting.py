@@ -36,9 +36,8 @@ class ConnectionLifetimes:
         self._ends[connection] = self._clock() + self._max_lifetime_s * self._random.uniform(0.5, 1)
 
     def must_close(self, connection: Any) -> bool:
-        """Returns whether the connection is to be replaced now.
-
-        An unknown connection is new, and its lifetime begins.
+        """Returns whether the connection's lifetime is over and this second's quota allows a replacement,
+        which is then counted. An unknown connection is new, and its lifetime begins.
         """
         if connection not in self._ends:
             self.begin(connection)
@@ -53,7 +52,9 @@ class ConnectionLifetimes:
 
 
 def install(every_ms: int, workers: int) -> None:
-    """Patches both libraries, so that this process replaces its connections about every `every_ms`."""
+    """Patches the connection pools of urllib3 and geventhttpclient, so that this process replaces its
+    connections about every `every_ms`. The workers share `MAX_RECONNECTS_PER_SECOND`.
+    """
     # Imported late: Locust has to patch `ssl` first.
     from geventhttpclient.connectionpool import ConnectionPool
     from urllib3 import HTTPConnectionPool

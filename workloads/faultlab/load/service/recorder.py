@@ -87,7 +87,9 @@ class RequestRecorder(HistoryRecorder):
         return True
 
     def _process_ended(self) -> None:
-        """Counts the requests that have ended, and makes their events."""
+        """Empties `ended`: adds each request to the statistics and, if a history is recorded, buffers its
+        invocation and completion, with masked names.
+        """
         ended, self.ended = self.ended, []
         zero, buffered, is_recording, mask = (
             self._start_ns,
@@ -152,7 +154,10 @@ class RequestRecorder(HistoryRecorder):
         return super()._list_completed_since(from_ns)
 
     def flush(self) -> None:
-        """Writes the events that have waited long enough."""
+        """Writes the events that are older than `REORDER_WINDOW_NS`, and flushes the file.
+
+        Newer events stay buffered.
+        """
         self._write(self._clock() - self._start_ns - REORDER_WINDOW_NS)
         super().flush()
 
@@ -162,9 +167,8 @@ class RequestRecorder(HistoryRecorder):
         super().close()
 
     def _write(self, until: int) -> None:
-        """Writes the buffered events before `until`.
-
-        Those that are too late for their position go to the late file.
+        """Processes the requests that have ended, and writes the buffered events before `until` in the order
+        of time. Those that are too late for their position go to the late file.
         """
         self._process_ended()
         if self._file is None or self._late_path is None:

@@ -82,7 +82,9 @@ class ResponseSampler:
         self._kinds.put(endpoint, body.status, error, (time.time_ns(), endpoint, error, body))
 
     def build_samples(self) -> list[ResponseSample]:
-        """Decodes, masks and truncates the bodies."""
+        """Returns a sample of the latest error response of each kind, with its body decoded, masked and
+        truncated.
+        """
         return [_build_sample(*failure) for failure in self._kinds.latest.values()]
 
 

@@ -45,7 +45,7 @@ class UserClassTracker:
 
 def _compute_needed_users(classes: Sequence[Any]) -> dict[str, int]:
     """Returns the user count at which each class gets its first user, in Locust's order: fixed counts, then
-    weights.
+    weights. The count is at most `MAX_USERS`, and classes that can never run are left out.
     """
     fixed = {cls.__name__: cls.fixed_count for cls in classes if cls.fixed_count}
     weights = {cls.__name__: cls.weight for cls in classes if not cls.fixed_count}

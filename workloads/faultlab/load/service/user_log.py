@@ -80,7 +80,10 @@ class UserLog:
         *,
         at_end: bool = False,
     ) -> ExceptionTally:
-        """Counts an exception, and returns the entry of its kind."""
+        """Counts an exception, and returns the entry of its kind: its type, line, task and circumstances.
+
+        Once there are too many kinds, the entry of a new kind is returned but not kept.
+        """
         now_ns, kind = self._clock(), type(error).__name__
         file, line = locate(error, self.source)
         key = kind, file, line, task, after, at_end
@@ -102,7 +105,10 @@ class UserLog:
             self.record_exception(error, at_end=True)
 
     def record_failure_at_end(self, endpoint: str, error: str) -> None:
-        """Counts a failed request of `on_stop` or of a listener, when the load ends."""
+        """Counts a failed request of `on_stop` or of a listener, when the load ends.
+
+        Keeps the first error of each endpoint, for up to `MAX_KINDS` endpoints.
+        """
         endpoint = SECRETS.mask_name(endpoint)[:MAX_KEY_LENGTH]
         if endpoint in self._failed_at_end:
             self._failed_at_end[endpoint].count += 1

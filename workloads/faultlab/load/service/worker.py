@@ -132,7 +132,10 @@ class ServiceWorker(BaseWorker):
         gevent.spawn(self._watch)
 
     def on_user_started(self, greenlet: Any, user_class: str) -> None:
-        """Follows a user's greenlet, which must not have run yet."""
+        """Logs a user's start and follows its greenlet, which must not have run yet.
+
+        The first user moves the load from `starting` to `running`.
+        """
         user = self._users[greenlet] = UserState(user_class, active_ns=_now())
         self.log.record_start(user_class)
         greenlet.spawn_tree_locals = {_SPAWN_TREE_KEY: user}
@@ -158,7 +161,9 @@ class ServiceWorker(BaseWorker):
         return due_ns is not None
 
     def begin_request(self, greenlet: Any, method: Any, name: Any) -> OpenRequest:
-        """Registers a request that starts now, and returns it."""
+        """Ends the setup if it still lasts, registers an open request that starts now, and returns the
+        request.
+        """
         self.end_setup()
         request = OpenRequest(method, name, self._users.get(greenlet) or self.get_user(greenlet), _now())
         self._open.add(request)
@@ -174,7 +179,11 @@ class ServiceWorker(BaseWorker):
         context: Any = None,
         **_: Any,
     ) -> None:
-        """Records a request, as the listener of Locust's `request` event."""
+        """Records a request, as the listener of Locust's `request` event.
+
+        A custom client's request is dated back by its `response_time`, and a request that was already
+        recorded is ignored.
+        """
         greenlet = getcurrent()
         request = self.reporting.pop(greenlet, None)
         if request is None:
@@ -208,7 +217,10 @@ class ServiceWorker(BaseWorker):
         self._record(request, end_ns, outcome, status, member, error, body)
 
     def record_unreported(self, request: OpenRequest, error: BaseException | None) -> None:
-        """Records a request of which Locust fires no event. `error` is what its `with` block raised."""
+        """Records a request of which Locust fires no event, unless it is no longer open.
+
+        `error` is what its `with` block raised; an error status of the response takes precedence.
+        """
         if request not in self._open:
             return
         meta = getattr(request.answer, "request_meta", {"request_type": request.method, "name": request.name})
@@ -222,7 +234,10 @@ class ServiceWorker(BaseWorker):
         self.on_request(**{**meta, "exception": error})
 
     def record_abandoned(self, request: OpenRequest) -> None:
-        """Records a request that will get no answer."""
+        """Records a request that is given up: by its response if one has arrived, and otherwise as hung.
+
+        Does nothing if the request is no longer open.
+        """
         if request.answer is not None:
             self.record_unreported(request, None)
         elif request in self._open:
@@ -266,7 +281,10 @@ class ServiceWorker(BaseWorker):
         return (_now() - min(starts)) / 1e6 if starts else 0.0
 
     def drain(self) -> None:
-        """Waits for the requests that are open now, while Locust stops the users. Repeatable."""
+        """Begins the load's end and waits up to `DRAIN_NS` for the users and requests, while Locust stops the
+        users. Then records those still open as abandoned, and flushes the history. A repeated call returns at
+        once.
+        """
         if self._ends_ns is not None:
             return
         self._find_waits()  # A wait that is first seen later would count as begun after the end.
@@ -295,7 +313,9 @@ class ServiceWorker(BaseWorker):
             self.phase = "finished"
 
     def get_user(self, greenlet: Any) -> UserState:
-        """Returns the user that runs in this greenlet, or that has spawned it."""
+        """Returns the user that runs in this greenlet, or that has spawned it; a shared stand-in if there is
+        none.
+        """
         shared = getattr(greenlet, "spawn_tree_locals", None)
         user: UserState = shared.get(_SPAWN_TREE_KEY, self._no_user) if shared else self._no_user
         return user
@@ -316,7 +336,11 @@ class ServiceWorker(BaseWorker):
             self.log.record_end(user.user_class, self._count_exception(user, error))
 
     def _count_exception(self, user: UserState, error: BaseException) -> ExceptionTally:
-        """Logs the exception and makes it a failed request, unless that has been done."""
+        """Logs the exception once, and returns its entry in the log.
+
+        Unless it follows a failed request, it also fails the user's latest request or is recorded as a
+        request of its own.
+        """
         if user.error is not None and user.error[0] is error:
             return user.error[1]
         entry, explained = (
@@ -399,7 +423,9 @@ class ServiceWorker(BaseWorker):
                 self._check_start()
 
     def _check_start(self) -> None:
-        """Fails a load of which no request has ended, if none is to be expected any more."""
+        """Fails a load of which no request has ended, if none is to be expected any more: some time after a
+        user's exception, or after a long silence of a load that is held back.
+        """
         now_ns = _now()
         silent_ns = now_ns - max(self._changed_ns or now_ns, self.setup_ended_ns or now_ns)
         if self._first_error is not None and not self._open:

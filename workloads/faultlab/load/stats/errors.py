@@ -32,7 +32,9 @@ class ErrorCounter:
         self._totals: dict[tuple[EventType, str], ErrorTotal] = {}
 
     def add(self, outcome: EventType, error: str, now_ns: int) -> str:
-        """Counts an error, ignoring variable parts such as ports and terms; returns it as it was counted."""
+        """Counts an error, ignoring variable parts such as ports and terms; returns its text as it was
+        counted. Beyond `MAX_ERRORS` kinds, new errors are counted as `OTHERS`.
+        """
         key = outcome, _VARYING.sub("…", error)[:_MAX_ERROR_LENGTH]
         if key not in self._totals and len(self._totals) >= MAX_ERRORS:
             key = outcome, OTHERS

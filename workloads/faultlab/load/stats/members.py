@@ -42,7 +42,11 @@ class MemberCounter:
             outcomes.error = error
 
     def report(self, now_ns: int) -> dict[str, MemberOutcomes]:
-        """Returns a copy of the counters, by member."""
+        """Returns a copy of the counters, by member.
+
+        `is_addressed` is False for a member that has no open operation and has long been idle, both in time
+        and in operations.
+        """
         awaited = set(self._member_by_process.values())
         report: dict[str, MemberOutcomes] = {}
         for member, outcomes in self._outcomes.items():
@@ -54,7 +58,9 @@ class MemberCounter:
 
 
 def merge_outcomes(reports: Iterable[Mapping[str, MemberOutcomes]]) -> dict[str, MemberOutcomes]:
-    """Combines the reports of several workers."""
+    """Combines the reports of several workers by member: counts are added, and the latest times and error are
+    kept.
+    """
     merged: dict[str, MemberOutcomes] = {}
     for report in reports:
         for member, outcomes in report.items():

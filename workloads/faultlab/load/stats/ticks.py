@@ -48,7 +48,9 @@ class Ticker:
         self._reported_ms = _last_tick_end(wall_ms())
 
     def take_completed(self) -> list[Tick]:
-        """Returns the ticks that have ended since the last call."""
+        """Returns the ticks that have ended since the last call, dropping all but the latest
+        `MAX_TICKS_AT_ONCE`.
+        """
         now_ms, now_ns = self._wall_ms(), self._clock()
         last_ms = _last_tick_end(now_ms)
         self._reported_ms = max(self._reported_ms, last_ms - MAX_TICKS_AT_ONCE * TICK_MS)
@@ -62,7 +64,9 @@ class Ticker:
 
 
 def build_tick(end_ms: int, completions: list[Completion]) -> Tick:
-    """Summarizes the completions of the tick that ends at `end_ms`."""
+    """Returns the tick that ends at `end_ms`: each member's counts of answered, failed and unknown
+    operations, and the latency percentiles of the successful ones.
+    """
     counts = Counter(
         (done.member, 0 if done.answered else _OUTCOME_INDEX[done.outcome]) for done in completions
     )
@@ -90,7 +94,9 @@ class TickAggregator:
                 self._open.setdefault(tick.end_ms, []).append(tick)
 
     def take_completed(self, now_ms: int) -> list[Tick]:
-        """Returns, once and in order, the ticks that all workers have reported or that have timed out."""
+        """Removes and returns, in order and summed over the workers, the ticks that all workers have reported
+        or that have timed out.
+        """
         completed: list[Tick] = []
         for end_ms in sorted(self._open):
             if len(self._open[end_ms]) < self._workers and end_ms > now_ms - TIMEOUT_MS:

@@ -43,7 +43,10 @@ class Timeline:
         self._has_lab_events = False
 
     def add_lab_events(self, events: LabUpdate) -> None:
-        """Adds an update from the operator."""
+        """Adds the changes in an update from the operator, where a `Lab` replaces the lab's whole state.
+
+        Also stores the update's `page`, if it has one.
+        """
         self._has_lab_events = True
         self._page = events.page or self._page
         for change in events.changes:
@@ -53,7 +56,7 @@ class Timeline:
                 self._add(change)
 
     def add_tick(self, tick: Tick) -> None:
-        """Adds the load's counts for one tick."""
+        """Adds the load's counts for one tick, in total and by member."""
         ok = fail = info = 0
         for member_ok, member_fail, member_info in tick.members.values():
             ok, fail, info = ok + member_ok, fail + member_fail, info + member_info
@@ -73,7 +76,9 @@ class Timeline:
         self._load_changes_added = len(changes)
 
     def read(self, after: str, now_ms: int, errors: Iterable[ErrorCount] = ()) -> TimelineUpdate:
-        """Returns the changes after this id, or everything retained if the id is unknown."""
+        """Returns the changes after this id, or everything retained, marked `whole`, if the id is unknown or
+        too old. Stops after about `MAX_READ_BYTES`, and then sets `more`.
+        """
         first = self._end - len(self._kept)
         instance_id, _, number = after.rpartition("-")
         begin = (

@@ -49,7 +49,10 @@ class Customers(Workload):
         self._unseen: dict[str, deque[str]] = defaultdict(lambda: deque(maxlen=_MAX_REMEMBERED_ORDERS))
 
     def draw(self, f: str, number: int) -> Invocation:
-        """Returns an operation of customer `number`. A customer who has nothing to cancel orders instead."""
+        """Returns an operation of customer `number`: a read of the orders not seen yet, a cancellation of the
+        oldest order, which is then forgotten, or a new order. A customer who has nothing to cancel orders
+        instead.
+        """
         customer = self._keyspace.format_numbered_key("c", number)
         if f == READ:
             return Invocation(READ, customer, list(self._unseen[customer]), self.type)

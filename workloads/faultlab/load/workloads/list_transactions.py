@@ -62,9 +62,10 @@ class ListTransactions:
         """
 
     def draw(self, f: str, number: int) -> Invocation:
-        """Draws an operation on this process's current group.
+        """Draws a read of this process's current group, or a transaction of the configured pattern on it.
 
-        For `onCall`, a group lasts until each doctor has asked for leave.
+        A new group begins after `GROUP_TRANSACTIONS` transactions or, for `onCall`, once each doctor has
+        asked for leave.
         """
         pattern = self._settings.pattern
         group_number, position = divmod(self._drawn[number], 2 if pattern == "onCall" else GROUP_TRANSACTIONS)
@@ -88,7 +89,11 @@ class ListTransactions:
         return Invocation("txn", group, steps, self.type)
 
     def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
-        """Runs the transaction within `timeout_s` in total. The result has the steps that were taken."""
+        """Runs the transaction statement by statement, within `timeout_s` in total.
+
+        The result has the steps that were taken: `onCall` skips its append if it has read a leave. A read of
+        `independent` is also checked for a long fork.
+        """
         deadline, pattern = time.monotonic() + timeout_s, self._settings.pattern
 
         def send(*command: str) -> Any:

@@ -41,7 +41,9 @@ class Lists(Workload):
         self._appended: Counter[int] = Counter()
 
     def draw(self, f: str, number: int) -> Invocation:
-        """Draws an operation on this process's current list."""
+        """Draws a read of this process's current list, or an append of a unique value that ends with a comma,
+        and counts the append.
+        """
         key = self._key(number, self._current_list_index(number))
         if f == READ:
             return Invocation(READ, key, None, self.type)
@@ -57,7 +59,11 @@ class Lists(Workload):
         return reads
 
     def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
-        """Sends LRANGE or RPUSH. The reply to RPUSH is the list's length, which the history does not need."""
+        """Sends LRANGE or RPUSH.
+
+        A read's result is the elements joined together, or None for an empty list. The reply to RPUSH is the
+        list's length, which the history does not need.
+        """
         f, key, value, _ = operation
         if f == READ:
             reply = channel.request(("LRANGE", key, "0", "-1"), timeout_s)

@@ -53,7 +53,10 @@ class Registers(Workload):
         return [self.draw(READ, number) for number in range(self._keyspace.count)]
 
     def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
-        """Sends the operation, and remembers what the key holds now, for the next cas."""
+        """Sends GET, SET, DEL or CAS, and remembers what the key holds now, for the next cas.
+
+        A cas that finds another value fails with `CAS_MISMATCH`.
+        """
         f, key, value, _ = operation
         if f == READ:
             reply = channel.request(("GET", key), timeout_s)

@@ -39,7 +39,9 @@ class Transactions(Workload):
         self._orders = cycle(permutations(GROUP))
 
     def draw(self, f: str, number: int) -> Invocation:
-        """Draws an operation on group `number`."""
+        """Draws a read of group `number`, or a transaction that reads two of its keys and writes the second
+        and a third.
+        """
         group, value = self._keyspace.format_numbered_key("t", number), self._keyspace.value
         if f == READ:
             return Invocation(READ, group, None, self.type)
@@ -52,7 +54,10 @@ class Transactions(Workload):
         return [self.draw(READ, number) for number in range(self._keyspace.count)]
 
     def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
-        """Sends all steps as one command."""
+        """Sends all steps as one TXN command, and returns them with the values that were read.
+
+        An operation without steps reads the whole group.
+        """
         steps: list[Any] = operation.value or [["r", f"{operation.key}.{suffix}", None] for suffix in GROUP]
         command = ["TXN"]
         for f, key, value in steps:
