@@ -96,7 +96,7 @@ class AdminCommands:
     async def hand_over(self) -> None:
         """Transfers the leadership, if this member has it, before it exits.
 
-        Waits 1.5 election timeouts at most.
+        Waits 1.5 election timeouts at most, and ignores a transfer that fails.
         """
         if self._core.role != "leader":
             return

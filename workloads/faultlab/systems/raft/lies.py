@@ -34,7 +34,9 @@ class Equivocator:
         return encode(messages if self._switch.current() is None else list(map(self._forge_append, messages)))
 
     def _forge_append(self, message: Message) -> Message:
-        """Returns the message with forged values if it is an append to a deceived follower."""
+        """Returns an append to a deceived follower with forged values, and counts the lie if a value changed.
+        Returns any other message unchanged.
+        """
         if not isinstance(message, Append) or not self._is_deceived(message.to):
             return message
         entries = [

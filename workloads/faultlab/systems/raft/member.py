@@ -200,7 +200,10 @@ class RaftMember(MemberShell):
         return collect_gauges(self._node, self._storage), counters, {}
 
     def _list_configured_peers(self) -> dict[str, tuple[str, int]]:
-        """Returns the peers in the configuration file. A joining member knows no others yet."""
+        """Returns the host and peer port of each other member in the configuration file, by id.
+
+        A joining member knows no others yet.
+        """
         return {
             peer.id or peer.name: (peer.host, peer.peer_port)
             for peer in self._config.members
@@ -214,7 +217,7 @@ class RaftMember(MemberShell):
 
 
 def _log_removed(older: list[str]) -> None:
-    """Logs what was removed, if anything."""
+    """Logs that the data of the replaced members in `older` was removed, if there are any."""
     if older:
         log.info("removed the data of %s, which this member has replaced", ", ".join(older))
 

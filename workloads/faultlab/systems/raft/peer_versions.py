@@ -56,7 +56,11 @@ class PeerVersions:
             self._disk.run(partial(self._save, msgspec.json.encode(self._versions)), lambda: None)
 
     def expected(self, peer: NodeId) -> int:
-        """Returns the version that an absent peer is expected to come back with."""
+        """Returns the version that an absent peer is expected to come back with; 0 if unknown.
+
+        A peer is expected with its last seen version. An initial member that has not started is expected with
+        the lowest version among the known members.
+        """
         known_peers = self._get_known_peers()
         if peer in self._versions or peer in known_peers:
             return self._versions.get(peer, 0)
@@ -66,7 +70,10 @@ class PeerVersions:
         return min([LOG_VERSION, *(self._versions.get(other, 0) for other in known_peers)])
 
     def _save(self, data: bytes) -> None:
-        """Overwrites the file in place: a torn file reads as "unknown", which is safer than a stale one."""
+        """Overwrites the file in place: a torn file reads as "unknown", which is safer than a stale one.
+
+        An OSError is only logged.
+        """
         try:
             with closing(self._files.open(self._path, create=True)) as file:
                 file.truncate(0)

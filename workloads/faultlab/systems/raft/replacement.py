@@ -84,7 +84,9 @@ class _AdminClient:
             )
 
     def fetch_leader_status(self) -> RaftStatus:
-        """Finds the current leader and returns its status."""
+        """Polls the other members until one leads, and returns its status; raises NotReplaced at the
+        deadline.
+        """
         names = ", ".join(peer.name for peer in self._others)
         log.info(
             "looking for the leader of %s among %s, for %.0f s", self._config.cluster, names, _DEADLINE_S
@@ -108,7 +110,9 @@ class _AdminClient:
             return None
 
     def request_until_new_id(self, request: MembershipRequest, lost: list[str]) -> dict[str, str]:
-        """Repeats the request until the member has an id that is not in `lost`; returns all ids by name."""
+        """Repeats the request until the member has a committed id that is not in `lost`; returns all ids by
+        name. Raises NotReplaced at the deadline or if the request is refused.
+        """
         for _ in self._iter_attempts(f"a new id of {self._name}"):
             reply = self._request_membership(request)
             if reply is not None and reply.committed:
@@ -119,13 +123,16 @@ class _AdminClient:
         raise AssertionError
 
     def request_until_reached(self, request: MembershipRequest) -> None:
-        """Repeats the request until the membership change is complete."""
+        """Repeats the request, without a deadline, until the membership change is complete.
+
+        Raises NotReplaced if the request is refused.
+        """
         while (reply := self._request_membership(request)) is None or not reply.reached:
             time.sleep(_REPEAT_S)
 
     def _request_membership(self, request: MembershipRequest) -> MembershipReply | None:
-        """Sends the request to the members in turn, and returns the leader's reply; None if none of them
-        leads.
+        """Sends the request to the members in turn, and returns the leader's reply; None if no leader
+        answers. Raises NotReplaced if a member refuses the request.
         """
         body = msgspec.json.encode(request)
         for peer in self._others:

@@ -90,7 +90,9 @@ def _prepare_range(args: list[bytes]) -> Prepared:
 
 
 def _prepare_aggregate(args: list[bytes]) -> Prepared:
-    """Prepares COUNT or SUM."""
+    """Encodes COUNT or SUM over all keys or between two bounds, with an optional STATS; returns a syntax
+    error for other arguments.
+    """
     name, *bounds = args
     stats = len(bounds) % 2 == 1 and bounds[-1].upper() == b"STATS"
     if stats:

@@ -36,7 +36,11 @@ class CutoverPause:
         return self._redirect is not None
 
     def intercept(self, command: bytes, slot: Slot) -> bool:
-        """Holds, redirects or refuses a request if it has a moving key; returns whether it did."""
+        """Holds, redirects or refuses a request if it has a moving key; returns whether it did.
+
+        Redirects once a redirect is set, and refuses if too many requests wait. A COVERED command always
+        passes.
+        """
         if command[0] == COVERED or not any(map(self._is_moving, all_keys(command))):
             return False
         if self._redirect is not None or len(self._waiting) >= MAX_WAITING:

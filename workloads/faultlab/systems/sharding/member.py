@@ -142,7 +142,9 @@ class ShardMember(MemberShell):
         super().__init__(log, self._address, listen, Components(self._transport, servers, ticker, self._disk))
 
     async def hand_over(self) -> None:
-        """Transfers the leadership of all groups that this node leads."""
+        """Transfers the leadership of all groups that this node leads, and waits up to `_HAND_OVER_TIMEOUT_S`
+        until it leads none. A refused transfer is ignored.
+        """
         leaders = [member.node for member in self._node.groups.values() if member.is_leader]
         for node in leaders:
             try:

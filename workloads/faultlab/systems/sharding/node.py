@@ -189,7 +189,9 @@ class ShardNode:
     # Inputs from peers and timers; matches Node in sim/hardware/machine.py.
 
     def received(self, peer: str, channel: int, payload: bytes) -> None:
-        """Handles a frame from `peer`; raises ProtocolError if it is malformed."""
+        """Passes a frame from `peer`, by its channel, to the groups, the map cache, the load samples or the
+        router. Raises ProtocolError if the frame is malformed.
+        """
         if channel == GROUPS_CHANNEL:
             for group, data in read_group_payloads(payload):
                 self._deliver(peer, group, data)
@@ -201,7 +203,11 @@ class ShardNode:
             self.router.on_frame(peer, channel, payload)
 
     def _deliver(self, peer: str, group: GroupId, data: bytes) -> None:
-        """Passes one payload of a multiplexed frame to its group's member, or to the rejoin manager."""
+        """Passes one payload of a multiplexed frame to its group's member, or to the rejoin manager.
+
+        Drops a payload for an unknown group or another member id, and raises ProtocolError if its sender is
+        not `peer`.
+        """
         sender, to = peer, self._name
         if group == CONTROL:
             self.rejoin.on_message(peer, data)
@@ -226,11 +232,14 @@ class ShardNode:
                 member.node.process_ended(leader)
 
     def learned(self, peer: str, uuid: str) -> None:
-        """Stores the uuid of the disk that `peer` presented."""
+        """Stores the uuid of the disk that `peer` presented, unless one is known already."""
         self.rejoin.remember_disk(peer, uuid)
 
     def ticks(self, count: int) -> None:
-        """Advances all groups, moves and the directory's controller by `count` ticks."""
+        """Advances all groups, moves and the directory's controller by `count` ticks, unless the node has
+        stopped. At intervals, also expires forwarded requests, reports the load, advances a rejoin and
+        gossips the map.
+        """
         if self._stopped:
             return
         for group, member in list(self.groups.items()):
@@ -283,7 +292,11 @@ class ShardNode:
     # The map.
 
     def _poll_directory(self) -> None:
-        """Reads the map from the directory's log, if this node is a member."""
+        """Adopts the map from the directory's store, if this node is a member.
+
+        On the directory's leader, also broadcasts a new map and advances the controller and the rebalancer;
+        on any other member, stops both.
+        """
         directory = self.groups.get(DIRECTORY)
         if directory is None:
             return
@@ -301,7 +314,11 @@ class ShardNode:
             self.rebalancer.advance(self._host.timer.time(), current)
 
     def _on_new_map(self, new: ShardMap) -> None:
-        """Updates the peers, and starts and ends groups, so that they match a new map."""
+        """Updates the peers and preferred leaders, and starts and ends groups, so that they match a new map.
+
+        A group ends only after a grace period. A node that is not admitted only updates its peers, and tells
+        its host if it is superseded.
+        """
         self._host.peers.update_peers(
             {
                 name: (node.address.host, node.address.peer_port)
@@ -335,7 +352,9 @@ class ShardNode:
                 member.shard = shard
 
     def _report_load(self) -> None:
-        """Sends this node's load sample to the directory's leader."""
+        """Takes this node's load sample, and passes it to the directory's leader, or to all members of the
+        directory if the leader is unknown.
+        """
         now_s = self._host.timer.time()
         key_counts = {
             member.shard: len(member.store)
@@ -404,7 +423,10 @@ class ShardNode:
         return check_versions(nodes, self._host.version_of) if nodes else "this node's map is out of date"
 
     def _on_ownership_changed(self, group: GroupId, move: int, ranges: Intervals, owned: bool) -> None:
-        """Handles a change of a group's ownership; only its leader emits the event."""
+        """Ends a group's cutover pause when it gains ranges.
+
+        On its leader, also holds requests for ranges that it gave away, and emits the handover event.
+        """
         pause = self.service.pauses.pop(group, None) if owned else None
         if pause is not None:
             pause.release()
@@ -424,7 +446,9 @@ class ShardNode:
             pause.redirect_to(target)
 
     def _end_group(self, group: GroupId) -> None:
-        """Stops this node's member of a group, and deletes the group's data."""
+        """Stops this node's member of a group, and deletes the group's data, unless the node has stopped or
+        the group is already gone.
+        """
         if self._stopped or group not in self._host.log.groups:
             return
         member = self.groups.pop(group, None)

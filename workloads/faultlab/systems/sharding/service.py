@@ -51,7 +51,11 @@ class AdmissionControl:
         """Whether there is no capacity limit, no queue and no rule to check."""
 
     def serve(self, member: GroupMember, kind: Kind, command: bytes, slot: Slot, is_internal: bool) -> None:
-        """Passes a request to one of this node's groups, unless it must wait or be refused."""
+        """Passes a request to one of this node's groups, unless it must wait or be refused.
+
+        A request waits for a cutover or for capacity, and is refused if the map is outdated or a hot-key rule
+        conflicts with it. An internal request never waits, and is refused only if it needs a newer map.
+        """
         if is_internal:
             if steps.requires_newer_map(command, self._maps.version):
                 # Applying the step would stop this leader, which serves well with its current map.
@@ -94,8 +98,10 @@ class AdmissionControl:
         return isinstance(store, ShardStore) and store.ownership.map_version >= since
 
     def serve_cached(self, command: bytes, key: bytes, result: Result, slot: Slot) -> None:
-        """Replies to a client's read with a cached result, which counts against the capacity like
-        any read."""
+        """Replies to a client's read with a cached result.
+
+        The read counts against the capacity like any other, so it may wait or be refused.
+        """
 
         def reply() -> None:
             current = self._maps.current
@@ -107,7 +113,9 @@ class AdmissionControl:
         self._admit(reply, slot)
 
     def _start(self, member: GroupMember, kind: Kind, command: bytes, slot: Slot) -> None:
-        """Measures an admitted request, and submits it to its group."""
+        """Submits an admitted request to its group without its rule prefix, and measures it if it is sampled.
+        A covered read is not measured, and its reply is checked against the shard's ranges.
+        """
         command = strip_rule_prefix(command)
         if command[0] == COVERED:
             # A covered read has no key, so it does not count towards any hot spot.

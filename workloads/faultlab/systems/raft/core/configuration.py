@@ -62,7 +62,9 @@ class Configuration(msgspec.Struct, frozen=True, array_like=True):
         )
 
     def leave_joint(self) -> "Configuration":
-        """Returns the configuration that ends joint consensus (C_new)."""
+        """Returns the configuration that ends joint consensus (C_new), without the outgoing voters and the
+        addresses of those that leave.
+        """
         members = {*self.voters, *self.learners}
         addresses = {node: address for node, address in self.addresses.items() if node in members}
         return Configuration(self.voters, (), self.learners, addresses)

@@ -15,7 +15,7 @@ class ConfigurationHistory:
 
     @property
     def latest(self) -> Configuration:
-        """The configuration in force."""
+        """The configuration in force: the last in the log, committed or not."""
         return self._configurations[-1][1]
 
     @property
@@ -33,13 +33,13 @@ class ConfigurationHistory:
         self._configurations += configurations
 
     def truncate(self, last: int) -> None:
-        """Drops the configurations after index `last`."""
+        """Drops the configurations after index `last`, but never the snapshot's."""
         configurations = self._configurations
         while len(configurations) > 1 and configurations[-1][0] > last:
             configurations.pop()
 
     def compact(self, index: int) -> None:
-        """Moves the base to the snapshot at `index`."""
+        """Drops the oldest configurations, so that the one in force at `index` becomes the base."""
         configurations = self._configurations
         while len(configurations) > 1 and configurations[1][0] <= index:
             del configurations[0]

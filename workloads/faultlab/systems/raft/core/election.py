@@ -105,7 +105,11 @@ class Election:
         return self._votes
 
     def ignores_campaigns(self) -> bool:
-        """Returns whether this member ignores campaigns for a later term because its leader is alive."""
+        """Returns whether this member ignores campaigns for a later term because its leader is alive.
+
+        Campaigns are ignored during a lease promise and, with pre-vote or check-quorum, if the member leads
+        or has heard its leader within an election timeout.
+        """
         state = self._state
         config = state.config
         if state.promise.is_in_force:
@@ -155,7 +159,7 @@ class Election:
     def record_vote(self, response: VoteResponse) -> Literal["won", "lost", "open"]:
         """Counts a vote, and returns the state of the election.
 
-        A vote from an earlier campaign is ignored.
+        A vote from an earlier campaign is ignored and yields "open". Only a member's first vote counts.
         """
         state = self._state
         if response.pre_vote:
@@ -170,7 +174,11 @@ class Election:
         return state.quorum.outcome(self._votes)
 
     def handle_vote_request(self, request: VoteRequest) -> None:
-        """Grants or refuses a vote for the current term, or a pre-vote for the current or a later term."""
+        """Grants or refuses a vote for the current term, or a pre-vote for the current or a later term.
+
+        A member that waits to be added refuses, unless `votes_unconfigured` is set. So does a member whose
+        lease promise is in force, except in a leadership transfer.
+        """
         state = self._state
         if not (state.config.votes_unconfigured or state.configuration.voters):
             # This member is waiting to be added, or was added and has lost its state.
@@ -210,7 +218,10 @@ class Election:
             self.restart_timer()
 
     def _count_higher_priorities(self) -> int:
-        """Returns the number of higher priorities to wait for, excluding that of the lost leader."""
+        """Returns how many distinct priorities above this member's the voters have, up to
+        `_MAX_RANKS_WAITED`. Remembers the last known leader and leaves it out, since a lost leader is not
+        worth waiting for.
+        """
         state = self._state
         self._last_leader = state.leader or self._last_leader
         priorities = state.config.priorities

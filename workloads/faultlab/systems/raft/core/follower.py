@@ -51,7 +51,11 @@ def handle_append(state: State, append: Append) -> None:
 
 
 def handle_heartbeat(state: State, heartbeat: Heartbeat) -> None:
-    """Updates the commit index, and confirms that no later term was known when the round arrived."""
+    """Updates the commit index, and confirms that no later term was known when the round arrived.
+
+    The response carries this member's lease promise, and waits for the next sync if the promise is not yet on
+    disk.
+    """
     log = state.log
     if heartbeat.commit > log.commit:
         log.commit = max(log.commit, min(heartbeat.commit, log.last_index))
@@ -114,7 +118,11 @@ def _reject(state: State, append: Append) -> None:
 
 
 def _resolve_overlap(state: State, append: Append, prev: int, entries: list[Entry]) -> list[Entry]:
-    """Truncates the log at the first conflict with `entries`, and returns the entries left to append."""
+    """Truncates the log at the first conflict with `entries`, and returns the entries left to append.
+
+    Reports a violation, normally as BadState, if a committed entry would be replaced or entries of equal
+    index and term differ.
+    """
     log = state.log
     existing = log.range(prev + 1, prev + len(entries))
     matching = len(existing)
@@ -141,7 +149,9 @@ def _resolve_overlap(state: State, append: Append, prev: int, entries: list[Entr
 
 
 def _report_mismatch(state: State, append: Append, existing: list[Entry], entries: list[Entry]) -> None:
-    """Reports the first entry that has the same index and term as the leader's, but different data."""
+    """Reports a log matching violation, normally as BadState, for the first entry that has the same index and
+    term as the leader's, but different data.
+    """
     differing = next(entry for entry, theirs in zip(existing, entries, strict=False) if entry != theirs)
     _report_violation(
         state,

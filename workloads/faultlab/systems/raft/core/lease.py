@@ -49,7 +49,10 @@ class Lease:
         self._disabled = not config.lease
 
     def record_heartbeat(self, number: int) -> None:
-        """Records the send time of the next heartbeat round."""
+        """Records now as the send time of round `number`, and forgets the rounds older than a lease.
+
+        Does nothing if the lease is disabled.
+        """
         if self._disabled:
             return
         send_times, now = self._send_times_ns, self._state.clock_ns()
@@ -66,12 +69,12 @@ class Lease:
             self._promise_ends_ns[voter] = max(until, self._promise_ends_ns.get(voter, 0))
 
     def update_expiry(self) -> None:
-        """Recomputes the lease's end from the promises of a quorum."""
+        """Recomputes the lease's end from the promises of a quorum, unless the lease is disabled."""
         if not self._disabled:
             self._end_ns = self._state.quorum.find_agreed_value(self._get_promise_end)
 
     def discard_promises(self) -> None:
-        """Discards the promises so far, because the voters have changed."""
+        """Ends the lease and discards the promises so far, because the voters have changed."""
         self._promise_ends_ns.clear()
         self._end_ns = 0
 
@@ -82,7 +85,7 @@ class Lease:
 
     @property
     def is_valid(self) -> bool:
-        """Whether no other leader can have been elected until now."""
+        """Whether the lease is enabled and has not ended, so that no other leader can have been elected."""
         if self._disabled or not self._end_ns:
             return False
         if self._state.config.break_rule == "leaseForever":

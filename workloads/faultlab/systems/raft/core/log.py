@@ -235,7 +235,7 @@ class RaftLog:
             del self._cumulative_bytes[:count]
 
     def take_unwritten(self) -> list[Entry]:
-        """Returns the entries that the host must write next."""
+        """Returns the entries that the host must write next, and counts them as written but not synced."""
         if self.written == self.last_index:
             return []
         entries = self._entries[self.written - self.offset :]
@@ -244,7 +244,7 @@ class RaftLog:
         return entries
 
     def take_committed(self, limit: int) -> list[Entry]:
-        """Returns up to `limit` entries that the host must apply next."""
+        """Returns up to `limit` committed entries for the host to apply, and counts them as applied."""
         if self.applied >= self.commit:
             return []
         first = self.applied - self.offset

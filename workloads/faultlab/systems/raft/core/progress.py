@@ -81,7 +81,10 @@ class Progress:
         )
 
     def record_sent(self, last_index: int) -> None:
-        """Records an append with entries up to `last_index` as in flight."""
+        """Records an append with entries up to `last_index` as in flight, and moves `next` past them.
+
+        While probing, only pauses sending.
+        """
         if self.probing:
             self.paused = True
             return
@@ -89,7 +92,11 @@ class Progress:
         self._in_flight.append(last_index)
 
     def record_ack(self, index: int) -> bool:
-        """Records an acknowledgement up to `index`; returns False if it was stale."""
+        """Records an acknowledgement up to `index`; returns whether it raised `match`.
+
+        Frees the acknowledged appends, and ends probing and a snapshot transfer, unless `match` is still
+        below that snapshot.
+        """
         advanced = index > self.match
         if advanced:
             self.match = index
@@ -136,7 +143,11 @@ class Progress:
         self._in_flight.clear()
 
     def retry_if_stalled(self) -> None:
-        """Recovers from lost messages when a follower answers heartbeats but lacks entries."""
+        """Recovers from lost messages when a follower answers heartbeats but lacks entries.
+
+        Lets a snapshot transfer retry, resumes probing, or asks for an empty append if `match` has not moved
+        since the last call.
+        """
         self.stall_checked = True
         if self.snapshot_sender is not None:
             self.snapshot_sender.retry_if_stalled()

@@ -37,7 +37,10 @@ class Promise:
         return self._until_ns > 0 and self._clock_ns() < self._until_ns
 
     def renew(self) -> None:
-        """Renews the promise on contact with the leader."""
+        """Extends the promise not to vote to `length_ns` from now, on contact with the leader.
+
+        Never shortens the promise, and does nothing if `length_ns` is 0.
+        """
         if self.length_ns:
             self._until_ns = max(self._until_ns, self._clock_ns() + self.length_ns)
 

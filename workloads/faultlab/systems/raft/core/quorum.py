@@ -39,7 +39,10 @@ class Quorum:
         return min([sorted(map(value, members))[-needed] for members, needed in self._halves])
 
     def outcome(self, votes: Mapping[NodeId, bool]) -> Literal["won", "lost", "open"]:
-        """Returns the state of an election, given the votes so far."""
+        """Returns "won" if the votes so far give a majority, "lost" if they no longer can, else "open".
+
+        Joint consensus needs a majority of both the old and the new voters.
+        """
         result: Literal["won", "open"] = "won"
         for members, needed in self._halves:
             granted = sum([votes.get(node, False) for node in members])

@@ -143,7 +143,7 @@ class Raft:
         """The hard state that the host has, either from the start or from the latest Ready."""
 
     def tick(self) -> None:
-        """Advances time by one tick."""
+        """Advances one tick, which may send heartbeats, start a campaign or make a leader step down."""
         self._roles.tick()
 
     def step(self, message: Message) -> None:
@@ -325,7 +325,11 @@ class Raft:
         )
 
     def ready(self) -> Ready:
-        """Returns the work that has accumulated since the last call. No work is returned twice."""
+        """Returns the work that has accumulated since the last call.
+
+        First queues the appends and read rounds that are due. No work is returned twice: the entries count as
+        written or applied from now on.
+        """
         state, log, previous = self._state, self._log, self._last_hard_state
         (self._roles.leadership or self._roles.follower_reads).flush()
         entries = log.take_unwritten()
@@ -383,7 +387,7 @@ class Raft:
 
     @property
     def vote(self) -> NodeId | None:
-        """Whom this member has voted for in its term."""
+        """Whom this member has voted for in its term; None if it has not voted."""
         return self._state.vote
 
     @property

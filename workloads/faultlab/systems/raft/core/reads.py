@@ -54,7 +54,9 @@ class ReadRounds(Generic[_Read]):
         self.in_flight, self.can_start = bool(self._in_round), False
 
     def confirm(self, number: int) -> list[_Read]:
-        """Confirms all rounds up to `number`, and returns their reads."""
+        """Ends the round in flight and returns its reads, if its number is at most `number`; otherwise
+        returns an empty list.
+        """
         if number < self.number or not self._in_round:
             return []
         confirmed, self._in_round = self._in_round, []
@@ -62,7 +64,7 @@ class ReadRounds(Generic[_Read]):
         return confirmed
 
     def abandon(self) -> list[_Read]:
-        """Abandons the pending reads, and returns them."""
+        """Removes and returns all pending reads, both those of the round in flight and the queued ones."""
         abandoned = self._in_round + self._waiting
         self._in_round, self._waiting = [], []
         self.in_flight = self.can_start = False
@@ -108,7 +110,10 @@ class FollowerReads:
                 self._send_request()
 
     def handle_response(self, response: ReadIndexResponse) -> None:
-        """Handles the leader's response; a stale one is ignored."""
+        """Releases the reads of the request in flight at the index that the leader names.
+
+        A stale response is ignored.
+        """
         if response.number == self._rounds.number:
             reads = self._rounds.confirm(response.number)
             self._state.read_states += [(context, response.index) for context in reads]
@@ -126,7 +131,9 @@ class FollowerReads:
 
 
 def release_reads(state: State, reads: list[Requester], index: int) -> None:
-    """Notifies each requester that its read is linearizable at `index`."""
+    """Notifies each requester that its read is linearizable at `index`: the host by a read state, a follower
+    by a ReadIndexResponse.
+    """
     for requester in reads:
         if isinstance(requester, int):
             state.read_states.append((requester, index))

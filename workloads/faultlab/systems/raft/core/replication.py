@@ -107,8 +107,10 @@ class Leadership:
         self._needs_flush = True
 
     def tick(self) -> bool:
-        """Advances one tick. Returns False if no majority responded for election_ticks: the leader must step
-        down."""
+        """Advances one tick: sends heartbeats when due, gives up an overdue transfer, and starts a transfer
+        to a preferred leader. Returns False if check-quorum is on and no majority responded for
+        election_ticks: the leader must step down.
+        """
         config = self._state.config
         self._now += 1
         if config.check_quorum and self._now >= self._quorum_until:
@@ -167,7 +169,7 @@ class Leadership:
         self._needs_flush = True
 
     def enqueue_read(self, requester: reads.Requester) -> None:
-        """Queues a read for the next round."""
+        """Queues a read for the next round; raises Busy at the limit."""
         self._reads.enqueue(requester)
 
     def abandon_reads(self) -> list[int]:
@@ -208,7 +210,10 @@ class Leadership:
         }
 
     def handle_message(self, message: FollowerMessage) -> None:
-        """Handles a follower's message; one from a removed member is ignored."""
+        """Records contact with a follower, and handles its response or read request.
+
+        A message from a removed member is ignored.
+        """
         peer = self.peers.get(message.sender)
         if peer is None:
             return
@@ -223,7 +228,9 @@ class Leadership:
             self._handle_read_request(message)
 
     def _handle_append_response(self, peer: Progress, response: AppendResponse) -> None:
-        """Handles a follower's acknowledgement or rejection of an append."""
+        """Updates a follower's progress from its acknowledgement or rejection of an append, and commits what
+        a majority now has. Raises MalformedMessage for an index outside the log.
+        """
         log = self._log
         peer.log_version = response.log_version
         if not 0 <= response.index <= log.last_index or response.hint_index < 0:
@@ -244,7 +251,10 @@ class Leadership:
             self._needs_flush = True
 
     def _handle_heartbeat_response(self, peer: Progress, response: HeartbeatResponse) -> None:
-        """Handles a follower's confirmation that it knows no later term."""
+        """Counts a follower's confirmation that it knows no later term towards the lease and pending reads.
+
+        Also tracks a learner's catch-up, and retries replication to a follower that lacks entries.
+        """
         peer.log_version = response.log_version
         if response.round > peer.round:
             peer.round = response.round
@@ -258,7 +268,10 @@ class Leadership:
             self._needs_flush = True
 
     def _handle_snapshot_response(self, peer: Progress, response: SnapshotResponse) -> None:
-        """Handles a follower's acknowledgement of snapshot chunks."""
+        """Passes a follower's response to its snapshot transfer, and schedules the next chunks.
+
+        A response for another snapshot is ignored.
+        """
         if peer.snapshot_sender is not None and peer.snapshot_sender.meta.index == response.index:
             peer.snapshot_sender.handle_response(response)
             self._needs_flush = True
@@ -297,7 +310,8 @@ class Leadership:
 
     def flush(self) -> None:
         """Sends each follower the entries that it lacks, as flow control allows, and starts the next read
-        round.
+        round. Also ends a committed joint consensus, and advances a leadership transfer, whose TimeoutNow
+        disables the lease. With a valid lease, reads are released without heartbeats.
         """
         if self._needs_flush:
             self._needs_flush = False
@@ -364,7 +378,9 @@ class Leadership:
         return min([keep_after, *(index for index in indexes_in_transfer if index >= latest)])
 
     def _leave_joint(self) -> None:
-        """Ends joint consensus once it is committed (thesis, 4.3)."""
+        """Appends the configuration that ends joint consensus, once the joint one is committed and no
+        leadership transfer is in progress (thesis, 4.3).
+        """
         state, history = self._state, self._log.history
         if history.latest_index <= self._log.commit and self._transfer.to is None:
             self._append_configuration(state.configuration.leave_joint())
@@ -434,7 +450,9 @@ class Leadership:
             )
 
     def _replicate_to(self, peer: Progress) -> None:
-        """Sends the follower the entries that it lacks, or the snapshot if they are compacted."""
+        """Sends the follower the entries that it lacks, as flow control allows, or the snapshot if they are
+        compacted. Sends an empty append if the follower has stalled and no entries were sent.
+        """
         config, log = self._state.config, self._log
         while peer.next <= log.last_index and peer.next > log.offset and peer.can_send(config, log):
             first = peer.next
@@ -465,7 +483,10 @@ class Leadership:
         )
 
     def _send_snapshot(self, peer: Progress) -> None:
-        """Sends the next chunks of the latest snapshot, or of the previous one if its transfer has begun."""
+        """Asks the host to send the next chunks of the latest snapshot, or of the previous one if its
+        transfer has begun. Starts the transfer if necessary. Does nothing if the log does not continue the
+        latest snapshot.
+        """
         state, log = self._state, self._log
         if log.snapshot.index < log.offset:
             return  # The log does not continue the snapshot, so the host must take a new one.

@@ -65,7 +65,11 @@ class Roles:
             self.election.campaign_early()
 
     def enter_later_term(self, message: Message) -> bool:
-        """Enters a message's later term if required; returns whether to handle the message."""
+        """Becomes a follower in a message's later term; returns whether to handle the message.
+
+        A pre-vote request or a granted pre-vote leaves the term unchanged. Returns False only for a vote
+        request that is ignored because the leader is alive.
+        """
         if isinstance(message, VoteRequest):
             if not message.transfer and self.election.ignores_campaigns():
                 return False
@@ -126,7 +130,7 @@ class Roles:
             self._on_election_won()
 
     def _on_election_timeout(self) -> None:
-        """Handles the election timeout: forgets the leader and campaigns, if eligible."""
+        """Forgets the leader and campaigns, or only restarts the timer if this member may not campaign."""
         state = self._state
         if state.leader is not None:
             self._forget_leader(f"{state.leader} was not heard", self.election.elapsed)
@@ -169,7 +173,11 @@ class Roles:
         self.leadership = Leadership(state)
 
     def _become_follower(self, term: int, leader: NodeId | None) -> None:
-        """Becomes a follower in `term`, which is the current or a later term. `leader` is None if unknown."""
+        """Becomes a follower in `term`, which is the current or a later term, and fails the pending reads.
+
+        `leader` is None if unknown. A later term clears the vote. The election timer restarts unless the
+        member was a follower already and `leader` is None.
+        """
         state = self._state
         if term > state.term:
             state.term = term

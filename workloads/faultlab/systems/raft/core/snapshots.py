@@ -94,7 +94,10 @@ class SnapshotSender:
         return offset, length
 
     def handle_response(self, response: SnapshotResponse) -> None:
-        """Records the offset that the follower needs next; raises MalformedMessage if it is out of range."""
+        """Records the offset that the follower needs next, and rewinds to it if a chunk was rejected.
+
+        Raises MalformedMessage if the offset is out of range.
+        """
         offset = response.offset
         if not 0 <= offset <= self.meta.size:
             raise MalformedMessage(
@@ -150,9 +153,10 @@ class SnapshotReceiver:
         """The total number of snapshots that failed verification."""
 
     def handle_chunk(self, message: InstallSnapshot) -> None:
-        """Accepts the next chunk and responds.
+        """Hands the next chunk to the host and responds; a chunk out of order is rejected.
 
-        After the last chunk, installs the snapshot if it is intact.
+        After the last chunk, installs the snapshot if it is intact. A snapshot that the log already covers is
+        committed and acknowledged at once. Raises MalformedMessage for an impossible range, index or term.
         """
         state, log, meta = self._state, self._state.log, message.meta
         end = message.offset + len(message.data)
@@ -210,7 +214,9 @@ class SnapshotReceiver:
         self._chunks_to_ignore = min(4**failures, _MAX_IGNORED_CHUNKS) if failures > 1 else 0
 
     def _refuse(self, message: InstallSnapshot) -> None:
-        """Discards the received chunks; the next chunk at offset 0 starts a new file."""
+        """Discards a snapshot whose checksum is wrong, emits SnapshotRefused, and asks the leader to start
+        again unless chunks are now being ignored. The next chunk at offset 0 starts a new file.
+        """
         state, meta, checksum = self._state, message.meta, self._checksum
         self._restart(self._failures + 1)
         self.refused += 1

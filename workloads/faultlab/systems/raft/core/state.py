@@ -85,7 +85,10 @@ class State:
             self.events.append(CoreEvent(type="RoleChanged", term=self.term, role=role))
 
     def adopt_configuration(self) -> bool:
-        """Adopts the log's latest configuration; returns whether it changed."""
+        """Adopts the log's latest configuration and its quorum; returns whether it changed.
+
+        A change emits ConfigurationChanged.
+        """
         history = self.log.history
         if history.latest is self.configuration:
             return False
@@ -103,7 +106,9 @@ class State:
         return True
 
     def report_violation(self, invariant: str, detail: str, index: int | None = None) -> None:
-        """Reports a broken invariant, at most once per term: it tends to break again with every message."""
+        """Emits InvariantViolated, at most once per invariant and term: an invariant tends to break again
+        with every message.
+        """
         if (invariant, self.term) in self._violations:
             return
         self._violations.add((invariant, self.term))

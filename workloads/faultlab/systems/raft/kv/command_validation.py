@@ -100,7 +100,9 @@ def _is_valid_req(args: list[Any]) -> bool:
 
 
 def _is_valid_session_tail(args: list[Any]) -> bool:
-    """Validates a session command's tail: an optional user name, then the timestamp field."""
+    """Returns whether `args` are a session command's tail: an optional user name, then an unstamped timestamp
+    field.
+    """
     if not args or type(args[-1]) is not int or args[-1] != UNSTAMPED:
         return False
     if len(args) == 1:
@@ -109,7 +111,10 @@ def _is_valid_session_tail(args: list[Any]) -> bool:
 
 
 def _is_valid_exec(args: list[Any]) -> bool:
-    """Validates a transaction: its watched (key, index) pairs and its commands."""
+    """Returns whether `args` are an unstamped transaction: watched (key, index) pairs and commands.
+
+    Raises ValueError if one of the commands is invalid or not allowed in a transaction.
+    """
     if len(args) != 3 or args[2] != UNSTAMPED or type(args[0]) is not list or type(args[1]) is not list:
         return False
     watched, commands, _ = args

@@ -82,7 +82,7 @@ def stamp(command: bytes, now_ms: int) -> bytes:
 
 
 def is_stamped(command: bytes) -> bool:
-    """Whether the command carries a timestamp."""
+    """Returns whether the command is of a kind that has a timestamp field, filled in or not."""
     return command[:2] in _STAMPED_PREFIXES
 
 
@@ -163,7 +163,7 @@ def prepare_transaction(
 
 
 def confine(command: bytes, prefixes: tuple[bytes, ...]) -> bytes:
-    """Restricts a command that lists keys to the given prefixes."""
+    """Returns a command that lists keys, re-encoded to list only the keys with one of `prefixes`."""
     *rest, _ = _decode(command)
     return _encode((*rest, prefixes))
 

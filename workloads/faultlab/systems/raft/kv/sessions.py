@@ -103,7 +103,9 @@ class Sessions:
         return len(self._by_id)
 
     def advance(self, stamp_ms: int) -> None:
-        """Advances log time and expires idle sessions."""
+        """Advances log time to `stamp_ms` if that is later, and removes the sessions that were idle for
+        longer than their time to live.
+        """
         self.log_time_ms = max(self.log_time_ms, stamp_ms)
         now_ms = self._now_ms()
         deadlines = self._deadlines
@@ -169,7 +171,11 @@ class Sessions:
         )
 
     def cache_reply(self, session_id: int, number: int, fingerprint: Fingerprint, reply: Result) -> None:
-        """Caches the reply to the request for which `look_up` has just returned NEW_REQUEST."""
+        """Caches the reply to the request for which `look_up` has just returned NEW_REQUEST.
+
+        Beyond the session's limits, drops its lowest-numbered replies and raises its floor. Beyond the
+        store's limit, removes the least recently used sessions.
+        """
         session = self._by_id[session_id]
         replies = session.replies
         in_order = not replies or number > next(reversed(replies))
@@ -228,7 +234,7 @@ class Sessions:
 
 
 def compute_fingerprint(command: bytes) -> Fingerprint:
-    """Returns the fingerprint of an encoded command."""
+    """Returns an 8-byte hash of an encoded command."""
     return hashlib.blake2b(command).digest()[:8]
 
 

@@ -288,7 +288,10 @@ def _parse_head(frame: list[Any] | None) -> tuple[int, int, DigestState, int, in
 
 
 def _load_values(data: Data, frame: list[Any]) -> bytes | None:
-    """Adds a frame's keys and values to `data`, and returns its last key."""
+    """Adds a frame's keys and values to `data`, and returns its last key; None if the frame is empty.
+
+    Raises BadState for a duplicate key or a malformed frame.
+    """
     if len(frame) % 2 == 0:
         raise BadState("the snapshot has a key without a value; it is damaged")
     key: bytes | None = None

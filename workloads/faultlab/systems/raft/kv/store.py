@@ -192,7 +192,10 @@ class KeyValueStore:
         return function(self._data, args) if function is not None else self._execute_slow_path(args)
 
     def _execute_slow_path(self, args: list[Any]) -> Result:
-        """Applies an operation off the fast path; raises NewerVersion for an unknown one."""
+        """Applies an operation off the fast path, and returns its reply; raises NewerVersion for an unknown
+        one. Also raises the store's log version to the operation's, advances log time to its timestamp, and
+        marks the watched keys that it writes.
+        """
         op = args[0]
         method = self._methods.get(op)
         if method is not None:
@@ -211,7 +214,10 @@ class KeyValueStore:
         return row.run(self._data, args)
 
     def _execute_watched(self, row: Instruction, args: list[Any]) -> Result:
-        """Runs the command and marks the watched keys that it wrote, even with an unchanged value."""
+        """Runs the command and returns its reply.
+
+        Marks the watched keys that it wrote, even with an unchanged value; an error reply marks none.
+        """
         data, watched = self._data, self._watched
         keys = [key for key in args[row.keys] if key in watched]
         before = [(data.get(key), data.expires.get(key)) for key in keys]
@@ -231,7 +237,10 @@ class KeyValueStore:
         return self.applied_index
 
     def _transact(self, args: list[Any]) -> Result:
-        """Runs a transaction and returns its replies; None, without any effect, if a watched key changed."""
+        """Ends a transaction's watches, runs its commands and returns their replies; None, without running
+        any, if a watched key changed. Advances log time first. Replies beyond MAX_REPLY_BYTES are replaced by
+        errors, but their commands still run.
+        """
         _, watches, commands, stamp_ms = args
         self.log_version = max(self.log_version, 2)
         if stamp_ms != UNSTAMPED:
@@ -250,7 +259,7 @@ class KeyValueStore:
         return replies
 
     def _advance_time(self, stamp_ms: int) -> None:
-        """Advances log time, and expires sessions and keys."""
+        """Advances log time, expires sessions and keys, and marks expired watched keys as changed."""
         self._sessions.advance(stamp_ms)
         data = self._data
         if not data.expires:
@@ -275,7 +284,9 @@ class KeyValueStore:
         return int(self._sessions.close(session, user[0] if user else ""))
 
     def _execute_once(self, args: list[Any]) -> Result:
-        """Executes a REQ: applies its write unless the session has cached a reply for that number (thesis,
+        """Executes a REQ: advances log time, applies the write, and caches and returns its reply.
+
+        If the session already has an answer for that number, returns that answer and applies nothing (thesis,
         6.3).
         """
         _, session, number, command, *user, stamp_ms = args

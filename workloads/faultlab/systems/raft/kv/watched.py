@@ -32,7 +32,10 @@ class WatchedKeys:
         return key in self._keys
 
     def watch(self, keys: Iterable[bytes], index: int) -> None:
-        """Adds a watcher to each key, for the WATCH entry at `index`."""
+        """Adds a watcher to each key, for the WATCH entry at `index`.
+
+        Beyond the limits, evicts the least recently watched keys.
+        """
         for key in dict.fromkeys(keys):
             watchers, changed = self._forget(key) or (0, index)
             self._keys[key] = watchers + 1, changed
@@ -45,7 +48,10 @@ class WatchedKeys:
         self._keys[key] = self._keys[key][0], index
 
     def release(self, watches: Sequence[tuple[bytes, int]]) -> bool:
-        """Ends watches, each given as (key, index of its WATCH); returns whether all keys are unchanged."""
+        """Ends watches, each given as (key, index of its WATCH); returns whether all keys are unchanged.
+
+        An evicted key counts as changed.
+        """
         unchanged = True
         for key, index in watches:
             if key not in self._keys:
@@ -61,7 +67,7 @@ class WatchedKeys:
         return unchanged
 
     def freeze(self) -> dict[bytes, tuple[int, int]]:
-        """Returns a copy for a snapshot."""
+        """Returns a copy for a snapshot: each key's number of watchers and the index of its last change."""
         return self._keys.copy()
 
     def _forget(self, key: bytes) -> tuple[int, int] | None:

@@ -64,7 +64,10 @@ class MembershipChanger:
         return step
 
     def advance(self) -> None:
-        """Takes the next step towards the goal if possible; called periodically."""
+        """Takes the next step towards the goal if possible; called periodically.
+
+        Drops the goal and the cooldown if this member no longer leads.
+        """
         if self._goal is None and not self._cooldown_until_s:
             return
         if self._core.role != "leader":
@@ -118,7 +121,10 @@ class MembershipChanger:
         return step
 
     def _step_aside(self, step: HandOver) -> Step:
-        """Transfers the leadership so that the membership can change, unless a transfer failed recently."""
+        """Transfers the leadership so that the membership can change, unless a transfer is in progress.
+
+        Returns `step`, or Blocked during the cooldown after a failed transfer.
+        """
         if not self._core.is_transferring:
             now_s = self._time()
             if now_s < self._cooldown_until_s:

@@ -86,13 +86,14 @@ class EventReporter:
         )
 
     def report_snapshot(self, meta: SnapshotMeta, detail: str) -> None:
-        """Reports a durable snapshot."""
+        """Adds a SnapshotTaken event for a snapshot that has become durable."""
         self._add("SnapshotTaken", meta.term, index=meta.index, detail=detail)
 
     def report_checkpoint(self, store: KeyValueStore) -> None:
-        """Reports the store's digest, and adapts the stride.
+        """Adds an Applied event with the store's digest.
 
-        Call it at each index that is a multiple of `stride`.
+        Doubles `stride` if checkpoints come too often, and halves it if they are too rare. Call it at each
+        index that is a multiple of `stride`.
         """
         now_ns = self._clock.monotonic_ns()
         since_ns = now_ns - self._last_checkpoint_ns

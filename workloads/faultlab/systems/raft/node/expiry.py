@@ -26,7 +26,10 @@ class ExpiryTicker:
         """The term, index and timestamp of the latest TICK proposed here."""
 
     def make_tick_if_due(self, now_ms: int) -> bytes | None:
-        """Returns the TICK to propose before requests that arrive at `now_ms`; None if no key is due."""
+        """Returns the TICK to propose before requests that arrive at `now_ms`, and remembers its timestamp.
+
+        Returns None if no key is due or a TICK with the same timestamp is pending.
+        """
         store = self._store
         if (
             not store.expiring_count

@@ -76,7 +76,11 @@ class Forwarder:
         return len(self._outstanding)
 
     def forward(self, leader: str, requests: list[Request], deadline_s: float) -> None:
-        """Sends requests to `leader`. Each request's slot is resolved by `deadline_s` at the latest."""
+        """Sends requests to `leader`.
+
+        Each request's slot is resolved by `deadline_s` at the latest, and at once with an error if too many
+        requests are outstanding or it cannot be sent.
+        """
         if len(self._outstanding) + len(requests) > MAX_OUTSTANDING:
             _resolve_all(requests, _BUSY)
             return

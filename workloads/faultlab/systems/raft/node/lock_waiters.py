@@ -38,7 +38,7 @@ MAX_EXPIRED: Final = 64
 
 
 def prepare(spec: CommandSpec, args: list[bytes], user: str = "") -> commands.Prepared:
-    """Checks and encodes LOCKWAIT, or any command of the store."""
+    """Checks and encodes LOCKWAIT, or any command of the store; returns an error reply if it is invalid."""
     if spec is not LOCKWAIT:
         return commands.prepare(spec, args, user)
     _, name, entry, timeout = args
@@ -69,7 +69,9 @@ class LockWaiters:
         """The number of blocked clients."""
 
     def add(self, command: bytes, slot: Slot) -> None:
-        """Blocks the client of a prepared LOCKWAIT, replacing any earlier waiter for the same entry."""
+        """Blocks the client of a prepared LOCKWAIT, and wakes the lock's first waiter, which may be this
+        client. An earlier waiter for the same entry gets nil. Replies BUSY if too many clients wait.
+        """
         name, entry, timeout_ms = msgspec.msgpack.decode(command[len(PREFIX) :])
         if entry in self._queues.get(name, ()):
             self._reply(name, entry, None)
@@ -92,7 +94,10 @@ class LockWaiters:
                 self._reply(name, entry, None)
 
     def _wake_first(self, name: bytes) -> None:
-        """Wakes the waiter of the first live entry, or any waiter if only expired entries were found."""
+        """Wakes the waiter of the first live entry, or any waiter if only expired entries were found.
+
+        The reply is the applied index followed by the expired entries that were passed over.
+        """
         waiters, expired = self._queues[name], list[bytes]()
         for entry in islice(self._store.members(name), MAX_EXPIRED):
             if self._store.value(name + b":" + entry) is not None:

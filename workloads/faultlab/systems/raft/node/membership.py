@@ -129,7 +129,9 @@ def plan_next_step(
 def _prepare_learners(
     current: Configuration, moved: Mapping[NodeId, Address], caught_up: Collection[NodeId]
 ) -> Step | None:
-    """Corrects the learners' addresses, and then waits for them to catch up. None once they may vote."""
+    """Returns the step that corrects the learners' addresses, or else a Wait for them to catch up; None once
+    they may vote.
+    """
     addresses = {node: address for node, address in moved.items() if node in current.learners}
     if addresses:
         return Propose(_build_configuration(current, current.voters, current.learners, addresses))
@@ -142,7 +144,7 @@ def _prepare_learners(
 def _plan_removal(
     current: Configuration, leader: NodeId, to_remove: Set[NodeId], available: Set[NodeId]
 ) -> Step:
-    """Returns the step that removes the ids in `to_remove`."""
+    """Returns the next step towards removing the ids in `to_remove`; a Wait if no voter would be left."""
     voters = tuple(node for node in current.voters if node not in to_remove)
     learners = tuple(node for node in current.learners if node not in to_remove)
     if not voters:
@@ -159,7 +161,11 @@ def _plan_voter_change(
     learners: tuple[NodeId, ...],
     available: Set[NodeId],
 ) -> Step:
-    """Returns the next step towards having exactly `voters` as voters."""
+    """Returns the next step towards having exactly `voters` as voters.
+
+    The step is Blocked if no majority of them is available, a HandOver if the leader must leave and has a
+    successor, and otherwise a Propose.
+    """
     if not _has_majority(voters, available):
         missing = _format_names(node for node in voters if node not in available)
         needed = _format_names(voters) if len(voters) == 1 else f"a majority of {_format_names(voters)}"

@@ -52,7 +52,9 @@ class Proposals:
             by_index[index] = Proposal(term, slot, deadline_s, by_index.pop(index, None))
 
     def on_applied(self, index: int, term: int, result: Result) -> None:
-        """Replies to the proposals at `index`, where an entry of `term` was applied with `result`."""
+        """Replies to the proposals at `index`, where an entry of `term` was applied: with `result` to the
+        proposal of that term, and with REPLACED to any other.
+        """
         proposal = self._by_index.pop(index, None)
         while proposal is not None:
             if proposal.term == term:

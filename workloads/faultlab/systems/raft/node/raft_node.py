@@ -173,7 +173,11 @@ class RaftNode:
         self._update_peers()
 
     def submit(self, kind: Kind, command: bytes, slot: Slot) -> None:
-        """Accepts a client's request. `slot` gets the reply within about `requests.timeout_s`."""
+        """Queues a client's request.
+
+        `slot` gets the reply within about `requests.timeout_s`. A LOCKWAIT blocks for its own timeout
+        instead, and a read is answered at once from the local store if stale reads are on.
+        """
         if command.startswith(PREFIX):
             self._lock_waiters.add(command, slot)
         elif self._stale_reads and kind is Kind.READ:
@@ -184,7 +188,10 @@ class RaftNode:
             self._wake()
 
     def received(self, peer: NodeId, channel: int, payload: bytes) -> None:
-        """Handles a frame from `peer`; raises ProtocolError if it is malformed."""
+        """Handles a frame from `peer`, which holds Raft messages, forwarded requests or their replies.
+
+        Raises ProtocolError if the frame is malformed.
+        """
         if channel == RAFT_CHANNEL:
             self._step(peer, payload)
         elif channel == REQUEST_CHANNEL:
@@ -214,7 +221,11 @@ class RaftNode:
         self.wake()
 
     def ticks(self, count: int) -> None:
-        """Advances time by `count` ticks."""
+        """Advances the core by `count` ticks, and does the periodic work, unless the node has stopped.
+
+        That work advances a membership change, expires keys, times out waiting requests, and carries out the
+        core's Readys.
+        """
         if self._stopped:
             return
         try:
@@ -247,7 +258,10 @@ class RaftNode:
             self._wake()
 
     def stop(self) -> None:
-        """Stops the node; pending requests get an unknown outcome."""
+        """Stops the node, and answers every pending request at once.
+
+        Writes that have started get an unknown outcome, and requests that have not are refused.
+        """
         self._stopped = True
         self.requests.abandon()
         self.proposals.abandon()
@@ -261,7 +275,11 @@ class RaftNode:
             self._wake()
 
     def _step(self, peer: NodeId, payload: bytes) -> None:
-        """Passes a frame of Raft messages from `peer` to the core."""
+        """Passes a frame of Raft messages from `peer` to the core, and processes the result now or soon.
+
+        Raises ProtocolError for a malformed message or another sender. Does nothing once the node has
+        stopped.
+        """
         if self._stopped:
             return
         try:
@@ -295,7 +313,10 @@ class RaftNode:
         self._scheduler.call_soon(self._process)
 
     def _process(self) -> None:
-        """Starts the queued requests, carries out the core's Readys, and starts a snapshot or sync if due."""
+        """Starts the queued requests, carries out the core's Readys, serves confirmed reads, and starts a
+        snapshot or sync if due. Schedules itself again if work remains. Does nothing once the node has
+        stopped.
+        """
         self._scheduled = False
         if self._stopped:
             return
@@ -353,7 +374,11 @@ class RaftNode:
         return None
 
     def _handle_ready(self, ready: Ready) -> None:
-        """Does the work of one Ready, in the order that `Ready` documents."""
+        """Does the work of one Ready, in the order that `Ready` documents.
+
+        Buffers its writes for the next sync, reports its events, sends its messages, applies its committed
+        entries, and confirms or fails its reads.
+        """
         if ready.received:
             self.snapshots.receive(ready.received)
             self._must_sync = True
@@ -397,7 +422,7 @@ class RaftNode:
             moment("elected")
 
     def _update_peers(self) -> None:
-        """Updates the peer links to match the configuration in force."""
+        """Updates the peer links to match the configuration in force, unless it has no members."""
         configuration = self.core.configuration
         if configuration.members:
             self._peers.update_peers(
@@ -414,7 +439,7 @@ class RaftNode:
         return link is not None and link.connected
 
     def _check_voter_status(self) -> None:
-        """Reports, once, that this member is a voter in a committed configuration."""
+        """Calls `on_vote`, at most once, if this member is a voter in a committed configuration."""
         core = self.core
         if (
             self._on_vote is not None
@@ -425,7 +450,9 @@ class RaftNode:
             on_vote()
 
     def _apply(self, entries: list[Entry]) -> None:
-        """Applies committed entries to the store, and replies to the clients that wait for them."""
+        """Applies committed entries to the store, replies to the clients that wait for them, and reports the
+        checkpoints that are due. While a snapshot is being loaded, defers the entries instead.
+        """
         if self.snapshots.defer_if_loading(entries):
             return  # They are applied once the snapshot has been loaded.
         store, applied, reporter = self.store, self.proposals.on_applied, self._reporter
@@ -459,7 +486,9 @@ class RaftNode:
         self._storage.start_sync(self._disk, partial(self._on_synced, messages, last))
 
     def _on_synced(self, messages: list[Message], last: Entry | None) -> None:
-        """Sends the messages that waited for the sync, and reports the last synced entry to the core."""
+        """Sends the messages that waited for the sync, reports the last synced entry to the core, and
+        processes the resulting work, unless the node has stopped.
+        """
         self._syncing = False
         self.syncs += 1
         moment("synced")
@@ -491,7 +520,9 @@ class RaftNode:
         moment("snapshotTaken")
 
     def _send(self, messages: list[Message]) -> None:
-        """Sends each message with entries as its own bulk frame, and all others in one urgent frame."""
+        """Sends each message with entries as its own bulk frame, and all others in one urgent frame per peer.
+        A message to this member goes straight to the core, and a message to a peer without a link is dropped.
+        """
         urgent: dict[NodeId, list[Message]] = {}
         for message in messages:
             if message.to == message.sender:

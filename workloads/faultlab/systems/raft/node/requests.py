@@ -100,7 +100,11 @@ class RequestRouter:
         return self._enqueue(self._forwarded, kind, command, slot)
 
     def start(self) -> None:
-        """Serves, forwards or refuses all queued requests, unless they must be held back a little longer."""
+        """Serves, forwards or refuses all queued requests, unless they must be held back a little longer.
+
+        Requests are held during a transfer or a brief lack of a leader, and refused once held for half of
+        `timeout_s`.
+        """
         should_hold = self._should_hold()
         if not self._own and not self._forwarded:
             return
@@ -127,12 +131,14 @@ class RequestRouter:
             self._serve_as_follower(own, deadline_s)
 
     def expire_keys(self) -> None:
-        """Expires keys that are due; called periodically."""
+        """Proposes a TICK, which expires keys when applied, if this member leads and a key is due; called
+        periodically.
+        """
         if self._expiry_ticker.is_tick_due():
             self._serve([], self._scheduler.time() + self.timeout_s)
 
     def can_release(self) -> bool:
-        """Whether the held requests can be released."""
+        """Returns whether requests need no longer be held, and updates the timers of the hold."""
         return not self._should_hold()
 
     def abandon(self) -> None:
@@ -167,7 +173,11 @@ class RequestRouter:
         return now_s - self._leaderless_since < self._hold_s
 
     def _serve(self, requests: list[Request], deadline_s: float) -> None:
-        """Proposes the writes and starts the reads. This member believes that it is the leader."""
+        """Stamps the requests with the time, proposes the writes and starts the reads.
+
+        This member believes that it is the leader. A TICK goes first if a key is due, and a write that some
+        member's version may not support is refused.
+        """
         writes: list[bytes] = []
         slots: list[Slot] = []
         reads: list[tuple[bytes, Slot]] = []
@@ -214,7 +224,10 @@ class RequestRouter:
         return first_index, term
 
     def _read(self, reads: list[tuple[bytes, Slot]], deadline_s: float) -> None:
-        """Starts linearizable reads, confirmed by the leader's lease if it is valid and else by ReadIndex."""
+        """Starts linearizable reads, confirmed by the leader's lease if it is valid and else by ReadIndex.
+
+        Answers them with an error if too many reads wait or the core refuses.
+        """
         core, waiting = self._core, self._reads
         if waiting.read_count + len(reads) > MAX_WAITING_READS:
             for _, slot in reads:
@@ -285,7 +298,7 @@ def _refuse(requests: list[Request], reply: str) -> None:
 
 
 def format_refusal(error: NotLeader | Busy) -> str:
-    """Returns the error reply for a request that the core refused."""
+    """Returns the NOTLEADER or BUSY reply for a request that the core refused."""
     if isinstance(error, NotLeader):
         return _NOT_LEADER
     return error_line(f"BUSY {error}; nothing happened, try again later")

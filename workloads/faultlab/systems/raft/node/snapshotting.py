@@ -139,7 +139,10 @@ class SnapshotManager:
             self._core.evict(_IN_MEMORY_BYTES)
 
     def take(self) -> None:
-        """Starts to write a snapshot of the store's current state."""
+        """Starts to write a snapshot of the store's current state, slice by slice in disk jobs.
+
+        The log is compacted once the snapshot is durable.
+        """
         frozen = self._store.freeze()
         index = frozen.applied_index
         meta = SnapshotMeta(index, frozen.applied_term, self._core.configuration_at(index))
@@ -171,7 +174,10 @@ class SnapshotManager:
         self._disk.run(write, on_written)
 
     def _finish_snapshot(self, taking: _SnapshotInProgress) -> None:
-        """Compacts the log in memory and on disk, now that the snapshot is durable."""
+        """Compacts the log in memory and on disk and reports the snapshot, now that it is durable.
+
+        Does nothing if the core has meanwhile received a snapshot that is at least as new.
+        """
         if taking.meta.index <= self._core.snapshot.index:
             return  # The core has received a leader's snapshot, and `install` comes next.
         self._in_progress = None
@@ -198,9 +204,8 @@ class SnapshotManager:
         return index == meta.index and self._scheduler.time() - at_s < _VERIFIED_FOR_S
 
     def _verify_and_send(self, request: SnapshotChunkRequest) -> None:
-        """Verifies the whole file before sending its first chunk.
-
-        The follower would notice damage only later.
+        """Verifies the whole file in disk jobs before sending its first chunk, since the follower would
+        notice damage only later. A request for a file that is already being verified waits for that result.
         """
         meta = request.meta
         waiting = self._verifying.get(meta.index)

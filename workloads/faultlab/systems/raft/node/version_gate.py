@@ -41,7 +41,11 @@ class VersionGate:
         return self._store.log_version >= LOG_VERSION
 
     def check_write(self, command: bytes) -> str | None:
-        """Returns the error reply for a write that this leader must not propose yet, or None if it may."""
+        """Returns the error reply for a write that this leader must not propose yet, or None if it may.
+
+        A write must wait if it needs a newer log format than the log has, and some member runs or may run an
+        older version.
+        """
         needed = required_log_version(command)
         if needed <= self._store.log_version:
             return None

@@ -55,7 +55,10 @@ class WaitingReads:
         return self._last_context
 
     def confirm(self, context: int, index: int) -> None:
-        """Records that a batch's reads are linearizable once `index` is applied."""
+        """Records that a batch's reads are linearizable once `index` and the batch's `at_least` are applied.
+
+        An unknown `context` is ignored.
+        """
         batch = self._batches.get(context)
         if batch is not None:
             batch.index = max(index, batch.at_least)
@@ -81,7 +84,7 @@ class WaitingReads:
         self._confirmed = later
 
     def fail(self, context: int, reply: str = LOST) -> None:
-        """Fails the batch with `reply`."""
+        """Removes the batch, if it is still pending, and answers each of its reads with `reply`."""
         batch = self._batches.pop(context, None)
         if batch is not None:
             self.read_count -= len(batch.reads)

@@ -87,7 +87,9 @@ class Client:
         self._sent_to = ""
 
     def begin(self) -> None:
-        """Starts the next operation, if any."""
+        """Draws the next operation, records its invocation and sends it; a client that lacks its session
+        opens one instead. Does nothing while a request is in flight or once all operations have started.
+        """
         pool = self._pool
         if self._request is not None:
             return
@@ -111,7 +113,9 @@ class Client:
         self._send()
 
     def _send(self) -> None:
-        """Starts an attempt at the current request, and its timeout."""
+        """Sends an attempt at the current request to the preferred or a random machine, and starts its
+        timeout.
+        """
         pool, request = self._pool, self._request
         assert request is not None
         self._attempts_made += 1
@@ -125,7 +129,10 @@ class Client:
         pool.loop.after(pool.options.patience_ns, self._on_timeout, number)
 
     def _deliver(self, number: int, machine: str, request: ClientRequest) -> None:
-        """Encodes the request and submits it to the machine, now that it has crossed the network."""
+        """Encodes the request and submits it to the machine, now that it has crossed the network.
+
+        A write in a session is wrapped in a REQ. A machine without a process yields a NOTLEADER error.
+        """
         pool = self._pool
         name, args = request.name, [request.name.encode(), *request.args]
         kind = COMMANDS[name].kind
@@ -141,7 +148,7 @@ class Client:
             pool.loop.after(pool.delay_ns(), self._handle_result, number, "-NOTLEADER nobody listens there")
 
     def deliver_reply(self, number: int, machine: str, result: Result) -> None:
-        """Delivers a member's reply after a network delay."""
+        """Delivers a member's reply after a network delay, unless it belongs to an earlier attempt."""
         del machine
         if number == self._attempt:
             self._pool.loop.after(self._pool.delay_ns(), self._handle_result, number, result)
@@ -151,7 +158,9 @@ class Client:
         self._handle_result(number, "-TIMEOUT no answer")
 
     def _handle_result(self, number: int, result: Result) -> None:
-        """Handles the result of an attempt as the client sees it."""
+        """Completes the operation with an attempt's result, stores a newly opened session, or handles an
+        error. A success makes its machine the preferred one. The result of an earlier attempt is ignored.
+        """
         request = self._request
         if number != self._attempt or request is None:
             return
@@ -173,7 +182,11 @@ class Client:
             )
 
     def _handle_error(self, request: ClientRequest, error: str) -> None:
-        """Retries the request if that is safe and attempts are left; otherwise records its failure."""
+        """Retries the request after a pause if that is safe and attempts are left.
+
+        Otherwise records "fail", or "info" if a write may have taken effect. Follows a redirect, and drops an
+        expired or stale session without a retry.
+        """
         self._preferred_machine = _parse_redirect(error) or ""
         if error.startswith(("-SESSIONEXPIRED", "-SESSIONSTALE")):
             self._session = None
@@ -201,7 +214,10 @@ class Client:
     def _complete(
         self, request: ClientRequest, outcome: EventType, value: Any, error: str | None = None
     ) -> None:
-        """Records the operation's outcome. After an unknown outcome the client continues as a new process."""
+        """Records and counts the operation's outcome, and ends the request.
+
+        After an unknown outcome the client continues as a new process.
+        """
         pool = self._pool
         pool.record(self._process, outcome, request, value, error)
         if outcome == "info":
@@ -269,7 +285,9 @@ class ClientPool:
         self.start_burst(self._remaining)
 
     def start_burst(self, operations: int) -> None:
-        """Runs the next `operations` without think time."""
+        """Wakes all clients, and shortens the think time to about one network delay for the next
+        `operations`.
+        """
         self._burst_remaining = operations
         for client in self._clients:
             self.loop.after(self.draw_think_ns(), client.begin)
@@ -287,7 +305,9 @@ class ClientPool:
     # The clients' interface.
 
     def next_request(self, client: int) -> ClientRequest | None:
-        """Draws the client's next operation; returns None once all operations have started."""
+        """Draws the client's next operation, and counts it as started; returns None once all operations have
+        started.
+        """
         if self._remaining <= 0:
             return None
         self._remaining -= 1
@@ -363,11 +383,13 @@ class ClientPool:
         return int(self._delay_ns * self.rng.uniform(0.5, 1.5))
 
     def pause_ns(self, tries: int) -> int:
-        """Returns the delay before a retry."""
+        """Returns a random delay before a retry, which doubles with each of the first six `tries`."""
         return int(self._delay_ns * self.rng.uniform(1, 2) * (1 << min(tries, 6)))
 
     def draw_think_ns(self) -> int:
-        """Returns the think time before a client's next operation."""
+        """Returns a random think time before a client's next operation; about one network delay during a
+        burst.
+        """
         mean_ns = self._delay_ns if self._burst_remaining else self._think_ns
         return int(mean_ns * self.rng.uniform(0.2, 1.8))
 
@@ -398,7 +420,10 @@ def _draw_register_request(
 
 
 def _make_transaction(reads: bool, value: str, ttl_ms: int) -> ClientRequest:
-    """Returns a transaction that reads or writes both transaction keys."""
+    """Returns a transaction that reads or writes both transaction keys.
+
+    A write also sets a third key, which expires after a quarter of `ttl_ms`.
+    """
     keys = ("t0", "t1")
     if reads:
         queued = tuple((b"GET", key.encode()) for key in keys)
@@ -424,7 +449,9 @@ def _parse_redirect(error: str) -> str | None:
 
 
 def _to_history_value(request: ClientRequest, result: Result) -> Any:
-    """Converts a reply into the value that the history records."""
+    """Converts a reply into the value that the history records: a list's length for LRANGE, decoded text for
+    other reads, and "OK" for a set. An empty list or a missing value becomes None.
+    """
     if request.name == "LRANGE":
         assert isinstance(result, list)
         return str(len(result)) if result else None

@@ -90,7 +90,11 @@ class RaftSimulation(Simulation[RaftNode]):
     # Members.
 
     def start(self, name: str) -> bool:
-        """Starts a process on the machine unless it has one; returns whether one is running."""
+        """Starts a process on the machine unless it has one; returns whether one is running.
+
+        A wiped or damaged data directory prevents the start and is reported as lost data. A disk error only
+        prevents the start.
+        """
         machine = self.machines[name]
         if machine.process is not None:
             return True
@@ -177,7 +181,10 @@ class RaftSimulation(Simulation[RaftNode]):
         self.observer.on_ended(name)
 
     def make_config(self, name: str) -> RaftConfig:
-        """Returns the configuration with which a process on this machine starts."""
+        """Returns the configuration with which a process starts now, which is the same for every machine.
+
+        A new cluster lists only its first members, and an existing one also the spares.
+        """
         del name
         options = self.options
         members = options.machines if not self.new_cluster else options.names
@@ -205,7 +212,10 @@ class RaftSimulation(Simulation[RaftNode]):
         return max(leaders, key=lambda process: process.node.core.term, default=None)
 
     def submit(self, name: str, kind: Kind, command: bytes, slot: Slot) -> bool:
-        """Delivers a client's prepared command to a machine; returns False if it has no process."""
+        """Delivers a client's prepared command to a machine; returns False if it has no process.
+
+        A process whose version is too old for the command replies BUSY.
+        """
         process = self.machines[name].process
         if process is None:
             return False
@@ -236,7 +246,10 @@ class RaftSimulation(Simulation[RaftNode]):
             self.marks.reach("request forwarded")
 
     def admits(self, changed: Process) -> bool:
-        """Refuses a process whose id was known with other data, unless that guard is off."""
+        """Returns False for a process whose id was known with other data, and schedules its end.
+
+        If the deliberate bug reviveEmpty is on, reports the revival to the safety checker and returns True.
+        """
         # As in raft/member.py, the deliberate bug reviveEmpty switches the whole guard off.
         if self.break_rule != "reviveEmpty":
             self.loop.after(1, self.refused_by_peer, changed)
@@ -245,14 +258,20 @@ class RaftSimulation(Simulation[RaftNode]):
         return True
 
     def refused_by_peer(self, process: Process) -> None:
-        """Ends a process because a peer knows its id with different data."""
+        """Ends a process that a peer knows with different data, and reports its data as lost.
+
+        Does nothing if the process has ended.
+        """
         if not process.ended:
             self.marks.reach("wiped member refused")
             self.end_process(process.machine.name, power=False, reason="refused by a peer: its data was lost")
             self._on_data_lost(process.machine.name, process.id)
 
     def on_process_error(self, process: Process, error: BaseException) -> None:
-        """Ends a process that raised. Anything but a disk or storage error is a violation."""
+        """Ends a process that raised.
+
+        A disk error counts as a disk failure, a storage error as lost data, and anything else as a violation.
+        """
         if process.ended:
             return
         name = process.machine.name

@@ -28,7 +28,9 @@ class RaftFaults(Faults):
         self._pool = pool
 
     def pause(self, _action: Action, name: str) -> Undo | None:
-        """Pauses a process, and tracks the effect on its lease."""
+        """Pauses a process, and returns the function that resumes it; None if there is no process or it is
+        already paused. Resuming reaches a coverage mark if the pause outlasted a leader's lease.
+        """
         machine = self._simulation.machines[name]
         process = machine.process
         if process is None or machine.paused:
@@ -52,7 +54,10 @@ class RaftFaults(Faults):
         return resume
 
     def damage(self, action: Action, name: str) -> Undo | None:
-        """Removes or corrupts synced data. The member notices at its next start."""
+        """Stops a process and removes or corrupts its synced data, which the member notices at its next
+        start. Returns the function that undoes the stop; None if there is no process or the cluster cannot
+        afford to lose its data.
+        """
         machine = self._simulation.machines[name]
         process = machine.process
         if process is None or not self._supervisor.can_lose_data([name]):
@@ -66,7 +71,10 @@ class RaftFaults(Faults):
         return undo
 
     def wipe(self, action: Action, name: str) -> Undo | None:
-        """Restarts a machine with an empty disk, unless the cluster cannot afford to lose its data."""
+        """Cuts a machine's power and empties its disk, and returns the function that restarts it.
+
+        Returns None if there is no process or the cluster cannot afford to lose its data.
+        """
         machine = self._simulation.machines[name]
         process = machine.process
         if process is None or not self._supervisor.can_lose_data([name]):
@@ -78,7 +86,10 @@ class RaftFaults(Faults):
         return undo
 
     def transfer(self, action: Action, name: str) -> Undo | None:
-        """Asks the member, if it leads, to transfer its leadership."""
+        """Asks the member, if it leads, to transfer its leadership.
+
+        Returns an undo that does nothing, or None if the machine has no process.
+        """
         process = self._simulation.machines[name].process
         if process is None:
             return None
@@ -86,7 +97,11 @@ class RaftFaults(Faults):
         return undo_nothing
 
     def members(self, action: Action, name: str) -> Undo | None:
-        """Requests a different set of voters."""
+        """Requests `action.voters` as the voters, or overlapping changes if the action has a `detail`.
+
+        Returns an undo that does nothing, or None if the fault is skipped, as it is while a damaged member is
+        in use.
+        """
         if self._supervisor.is_damaged_member_in_use():
             return None
         if action.detail:
@@ -95,7 +110,11 @@ class RaftFaults(Faults):
         return undo_nothing
 
     def _propose_overlapping_changes(self, action: Action, name: str) -> Undo | None:
-        """Proposes three membership changes in quick succession, directly to the leader's core."""
+        """Schedules three membership changes in quick succession, directly at the leader's core.
+
+        Returns an undo that does nothing, or None if the machine has no process or the desired membership is
+        not reached.
+        """
         process = self._simulation.machines[name].process
         if process is None or not self._supervisor.reached:
             return None
@@ -110,7 +129,7 @@ class RaftFaults(Faults):
         return undo_nothing
 
     def load(self, action: Action, _name: str) -> Undo | None:
-        """Sends a burst of client requests."""
+        """Starts a burst of `action.amount` client requests, and returns an undo that does nothing."""
         self._pool.start_burst(int(action.amount))
         return undo_nothing
 
@@ -126,8 +145,10 @@ class RaftFaults(Faults):
 
 
 def _transfer_leadership(process: Process, to: tuple[str, ...]) -> None:
-    """Starts a transfer to the first member in `to`, if it is a voter, or to the best one if `to`
-    is empty."""
+    """Starts a transfer to the first member in `to`, if it is a voter, or to the best one if `to` is empty.
+
+    A refusal is ignored.
+    """
     node = process.node
     candidates: list[str] | None = None
     if to:
@@ -142,7 +163,10 @@ def _transfer_leadership(process: Process, to: tuple[str, ...]) -> None:
 
 
 def _shrink(process: Process, others: int) -> None:
-    """Proposes a configuration of the leader and `others` other voters, even during another change."""
+    """Proposes a configuration of the leader and `others` other voters, even during another change.
+
+    Does nothing if the leader is not a voter or the core refuses.
+    """
     core = process.node.core
     current = core.configuration
     if process.id not in current.voters:

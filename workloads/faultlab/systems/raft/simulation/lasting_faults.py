@@ -45,7 +45,7 @@ class LastingFaults:
         self._rng = rng
 
     def begin(self, name: str) -> None:
-        """Starts a lasting fault on the machine or its links."""
+        """Starts a random lasting fault, of a kind that is tolerable there, on the machine or its links."""
         kind = self._rng.choice([kind for kind in KINDS if self.is_tolerable(kind, name)])
         self._sim.recorder.record("trouble", name, text=kind)
         _INJECTORS[kind](self, name)
@@ -86,7 +86,7 @@ class LastingFaults:
             self._sim.recorder.record("paused", name)
 
     def pause_repeatedly(self, name: str) -> None:
-        """Pauses and resumes repeatedly."""
+        """Pauses and resumes the machine's process in turn, until the run ends."""
         machine = self._sim.machines[name]
         if machine.paused:
             self._sim.recorder.record("resumed", name)

@@ -32,7 +32,11 @@ def draw_plan(rng: Random, options: Options) -> tuple[Action, ...]:
 
 
 def _draw_companions(rng: Random, action: Action, options: Options) -> list[Action]:
-    """Returns faults that aggravate this one, because some bugs need two at once."""
+    """Returns at most one fault that aggravates this one, because some bugs need two at once.
+
+    By chance, a pause gets an isolation, overlapping membership changes a partition, and an fsync fault a
+    power cut.
+    """
     chance = rng.random()
     lease = options.reads == "lease"
     if action.kind == "pause" and chance < (0.95 if lease else 0.7) and options.members > 1:
@@ -105,7 +109,9 @@ def _draw_action(rng: Random, kind: FaultKind, options: Options) -> Action:
 
 
 def _draw_target(rng: Random, options: Options) -> tuple[str, int]:
-    """Returns a role or machine name, and a number that picks among the members with that role."""
+    """Draws "leader", "follower" or a machine name, and returns it with a number that picks among the
+    followers.
+    """
     chance = rng.random()
     if chance < 0.45:
         return "leader", 0

@@ -33,7 +33,9 @@ class Recovery:
         self._done = False
 
     def run(self) -> None:
-        """Runs the recovery phase; a lack of progress within the bound is a violation."""
+        """Repairs the network and all machines, starts lasting faults outside a random core, and runs more
+        operations. Reports a violation unless the cluster recovers within `recovery_ns`.
+        """
         sim, options = self._sim, self._sim.options
         sim.recorder.record("phase", text="recovery")
         sim.network.heal()
@@ -67,7 +69,10 @@ class Recovery:
         return tuple(name for name in self._sim.machines if name not in outside)
 
     def _poll(self) -> None:
-        """Stops the run once the cluster has recovered and all operations have started; else polls again."""
+        """Stops the run once the cluster has recovered and all operations have started.
+
+        Otherwise polls again, and adds operations if they ran out before enough had completed.
+        """
         # Recovering once is enough: a restart outside the core or a transfer may depose the leader again.
         self._done = self._done or self._has_recovered()
         if self._done and not self._pool.remaining:
@@ -78,8 +83,9 @@ class Recovery:
             self._sim.loop.after(self._sim.options.election_ns // 2, self._poll)
 
     def _has_recovered(self) -> bool:
-        """Returns whether clients are served again, and the core's voters have applied all
-        earlier commits."""
+        """Returns whether there is a leader, enough operations have completed, and the core's voters that are
+        connected to the leader have applied all earlier commits.
+        """
         leader = self._sim.find_leader()
         if self._pool.completions < self._goal or leader is None:
             return False

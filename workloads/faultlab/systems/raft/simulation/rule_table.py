@@ -198,7 +198,10 @@ def find_counterexample(rule: Rule, first: int = 1, seeds: int = MAX_SEEDS) -> C
 
 
 def main() -> int:
-    """Regenerates the table; returns 1 if a rule was not found."""
+    """Rewrites rule_seeds.json with a counterexample for each rule, trying the known seed first.
+
+    Returns 1 if a rule has none, and 0 otherwise.
+    """
     table: dict[str, Counterexample] = {}
     known = load_counterexamples()
     for rule in RULES:

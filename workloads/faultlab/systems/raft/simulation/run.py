@@ -101,7 +101,7 @@ class RaftRun:
         self.recovery = Recovery(self.sim, self._supervisor, self._pool)
 
     def run(self) -> SimulationOutcome:
-        """Runs all phases, and returns the outcome."""
+        """Runs the chaos phase, the recovery phase and the linearizability check, and returns the outcome."""
         return run_phases(
             self.sim,
             start=self._start,
@@ -118,7 +118,7 @@ class RaftRun:
         self.sim.loop.after(self._options.election_ns, self._pool.start)
 
     def _recover(self) -> None:
-        """Ends the plan's faults, and runs the recovery phase."""
+        """Ends the plan's faults, and runs the recovery phase, without transactions in a rollout."""
         self._faults.end_all()
         if self._options.rollout:
             # A member that was never restarted still runs the older version, and keeps the version gate

@@ -41,7 +41,7 @@ class Supervisor:
         self._sim.loop.after(self._period_ns, self._poll)
 
     def start_all(self) -> None:
-        """Starts every member that no fault keeps down."""
+        """Restarts every machine that has run before and that no fault keeps down."""
         for name in self._sim.machines:
             if self._sim.machines[name].lives:
                 self._restart(name)
@@ -89,7 +89,9 @@ class Supervisor:
         return not voters or len(good) >= majority(len(voters))
 
     def _poll(self) -> None:
-        """Reconciles the processes and the membership with the current leader's configuration."""
+        """Schedules the next poll, starts the leader's members, stops removed ones, and requests the desired
+        membership. Skips all but the scheduling if the leader is missing, paused or of an earlier term.
+        """
         sim = self._sim
         sim.loop.after(self._period_ns, self._poll)
         leader = sim.find_leader()
@@ -103,7 +105,9 @@ class Supervisor:
         leader.enter(self._request_membership, leader)
 
     def _ensure_running(self, member: str) -> None:
-        """Starts a process under the id that the leader assigned, unless one runs."""
+        """Starts a process under the id that the leader assigned, first ending one that runs under an older
+        id. Starts none if one runs, a fault keeps the machine down, or the member has lost its data.
+        """
         sim, name = self._sim, name_of(member)
         machine = sim.machines[name]
         process = machine.process
@@ -116,7 +120,10 @@ class Supervisor:
             sim.start(name)
 
     def _stop_removed(self, configuration: Configuration) -> None:
-        """Stops processes that are no longer in any configuration."""
+        """Stops the processes that are not in `configuration`, once it is committed.
+
+        Spares a leader and a process that waits to join.
+        """
         sim = self._sim
         committed = sim.observer.configuration
         if configuration is not committed and configuration != committed:
@@ -131,7 +138,9 @@ class Supervisor:
                 sim.end_process(process.machine.name, power=False, reason="removed from the cluster")
 
     def _request_membership(self, leader: Process) -> None:
-        """Gives the leader the desired membership, as the operator does with `POST /membership`."""
+        """Gives the leader the desired membership, as the operator does with `POST /membership`, and sets
+        `reached` once it is in force. Does nothing if it was reached and no lost member remains.
+        """
         replace = tuple(self.lost)
         if self.reached and not any(lost in leader.node.core.configuration.members for lost in replace):
             return

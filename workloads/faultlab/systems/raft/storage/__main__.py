@@ -13,7 +13,9 @@ from .inspection import LogKeepsChanging, NoLogFound, find_member_directories, i
 
 
 def main(arguments: list[str]) -> None:
-    """Prints a line for each id's directory."""
+    """Prints the verdict on the log of each member id in the data directory; exits with a message if the
+    arguments are wrong or the directory cannot be read.
+    """
     if len(arguments) != 1 or arguments[0].startswith("-"):
         sys.exit("usage: python -m faultlab.systems.raft.storage DATA_DIR")
     files = RealFiles()

@@ -51,7 +51,7 @@ class BatchingLog(ABC):
         self._has_batch = True
 
     def add_peer(self, peer: NodeId, uuid: str) -> None:
-        """Buffers the uuid of a peer's data."""
+        """Records the uuid of a peer's data in `peers`, and buffers it for the next write."""
         self.peers[peer] = uuid
         self._new_peers[peer] = uuid
         self._has_batch = True

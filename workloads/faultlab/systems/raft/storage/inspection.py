@@ -177,7 +177,10 @@ def _inspect_once(files: FileSystem, member_dir: Path, last_groups: int) -> WalR
 
 
 def _inspect_snapshots(files: FileSystem, member_dir: Path, report: WalReport) -> SnapshotMeta | None:
-    """Adds all snapshots to the report, and returns the latest; raises DamagedLog if that one is damaged."""
+    """Verifies all snapshots and adds them to the report; returns the latest, or None if there is none.
+
+    Raises DamagedLog if the latest is damaged.
+    """
     latest: SnapshotMeta | None = None
     damaged: DamagedLog | None = None
     for (index, term), path in list_snapshots(files, member_dir).items():
@@ -198,7 +201,10 @@ def _inspect_snapshots(files: FileSystem, member_dir: Path, report: WalReport) -
 def _inspect_log(
     files: FileSystem, member_dir: Path, report: WalReport, snapshot: SnapshotMeta | None, last_groups: int
 ) -> None:
-    """Replays the log and adds its contents to the report; raises DamagedLog if a start would refuse it."""
+    """Replays the log and adds its contents, including a torn tail, to the report.
+
+    Raises DamagedLog if a start would refuse the log.
+    """
     segments = list_segments(files, member_dir)
     if not segments:
         raise DamagedLog(member_dir / "wal", 0, "there are snapshots, but no segment of the log")
@@ -274,7 +280,9 @@ def _describe_group(group: Group) -> GroupReport:
 
 
 def _add_to_segment(report: WalReport, segment: Segment, group: GroupReport) -> None:
-    """Extends the report of the group's segment so that it covers this group."""
+    """Extends the report of the group's segment so that it covers this group, adding that report if the
+    segment is new.
+    """
     if not report.segments or report.segments[-1].file != segment.path.name:
         report.segments.append(
             SegmentReport(segment.path.name, 0, segment.size, Range(group.number, group.number))

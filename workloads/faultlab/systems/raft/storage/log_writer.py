@@ -90,7 +90,9 @@ class LogWriter(BatchingLog):
         return sum(segment.size for segment in self._segments[:-1]) + self._position.offset
 
     def take_write_job(self) -> Callable[[], None] | None:
-        """Empties the buffer, and returns the disk job that writes it as one group; None if it was empty."""
+        """Empties the buffer, and returns the disk job that writes and syncs it as one group; None if it was
+        empty. Advances the write position at once, into a new segment if the group does not fit.
+        """
         if not self._has_batch:
             return None
         new_max_index, new_peers = self._new_max_index, self._new_peers

@@ -89,7 +89,11 @@ def open_log(
     settings: StorageSettings,
     make_uuid: Callable[[], str],
 ) -> OpenedLog:
-    """Opens and recovers the log for `store.open_storage`, once the directory is locked."""
+    """Opens and recovers the log for `store.open_storage`, once the directory is locked.
+
+    Removes unfinished files, and creates a log with the `bootstrap` configuration if there is none. Raises
+    DamagedLog, ForeignLog or DirectoryUnusable.
+    """
     try:
         remove_unfinished(files, member_dir)
         if not list_segments(files, member_dir):

@@ -186,7 +186,9 @@ class Replay:
         self._begun = False
 
     def apply_group(self, body: GroupBody) -> None:
-        """Applies one group; raises ValueError for entries that leave a gap."""
+        """Applies one group's reset, entries, hard state and peers; raises ValueError for entries that leave
+        a gap.
+        """
         if body.reset is not None:
             self.entries = []
             self.base = body.reset.index + 1

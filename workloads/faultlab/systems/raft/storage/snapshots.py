@@ -61,7 +61,7 @@ class SnapshotWriter:
         self._checksum = 0
 
     def write(self, data: bytes) -> None:
-        """Appends `data` to the payload."""
+        """Appends `data` to the payload and its checksum, and syncs the file after every `_SYNC_BYTES`."""
         file = self._ensure_open()
         file.write_at(self.size, data)
         self.size += len(data)
@@ -132,7 +132,11 @@ class IncomingSnapshot:
         self._writer: SnapshotWriter | None = None
 
     def write(self, meta: SnapshotMeta, offset: int, data: bytes) -> None:
-        """Appends a chunk. Offset 0 begins a new file; any other offset must continue the file."""
+        """Appends a chunk.
+
+        Offset 0 or another snapshot begins a new file. Raises ValueError if the chunk does not continue the
+        file.
+        """
         if offset == 0 or self._writer is None or self._current_identity != _identify(meta):
             self._begin(meta)
         assert self._writer is not None

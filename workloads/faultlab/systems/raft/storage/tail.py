@@ -56,7 +56,10 @@ def find_group_at(data: bytes, position: WritePosition) -> GroupHeader | None:
 
 
 def classify_tail(data: bytes, position: WritePosition) -> Tail:
-    """Classifies the rest of the last segment from `position`, where there is no complete group."""
+    """Classifies the rest of the last segment from `position`, where there is no complete group.
+
+    The tail is "clean" if it is all zeros, "torn" if it is an unfinished write, and otherwise "damaged".
+    """
     offset = position.offset
     end = _find_content_end(data, offset)
     if end == offset:
@@ -66,7 +69,9 @@ def classify_tail(data: bytes, position: WritePosition) -> Tail:
 
 
 def _classify_invalid_group(data: bytes, position: WritePosition, end: int) -> tuple[Verdict, str]:
-    """Returns the verdict on the invalid group at `position`, and an explanation. Only zeros follow `end`."""
+    """Returns "torn" if the invalid group at `position` can be an unfinished write, else "damaged", and an
+    explanation. Only zeros follow `end`.
+    """
     offset, number = position.offset, position.number
     proof = _find_proof_of_damage(data, position)
     if proof is not None:

@@ -48,7 +48,10 @@ def needs_rebalancing(shard_map: ShardMap) -> bool:
 
 
 def apply_rebalancing(old: ShardMap, loads: Mapping[ShardId, float] | None) -> ShardMap:
-    """Returns the map with the next steps for joining or leaving nodes; the same map if there are none."""
+    """Returns the map with the next steps for joining or leaving nodes, up to MAX_CONCURRENT_MOVES moves.
+
+    Finishes the rebalancing if no steps are left, and returns the same map if none is needed.
+    """
     if not needs_rebalancing(old):
         return old
     leaving = [name for name, node in old.nodes.items() if node.leaving]

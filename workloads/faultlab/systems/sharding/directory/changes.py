@@ -37,7 +37,10 @@ def next_version(old: ShardMap, **changes: object) -> ShardMap:
 
 
 def begin_move(old: ShardMap, shard: ShardId, nodes: tuple[str, ...], reason: str) -> ShardMap:
-    """Starts moving a whole shard to these nodes; the first becomes its leader."""
+    """Returns the map with a new move of a whole shard to these nodes; the first becomes its leader.
+
+    Raises ChangeRefused if the shard is unknown, busy or already there, or the nodes are invalid.
+    """
     source = _require_idle_shard(old, shard)
     _check_nodes(old, nodes)
     if set(nodes) == set(source.nodes):
@@ -46,7 +49,10 @@ def begin_move(old: ShardMap, shard: ShardId, nodes: tuple[str, ...], reason: st
 
 
 def begin_split(old: ShardMap, shard: ShardId, at: bytes, nodes: tuple[str, ...], reason: str) -> ShardMap:
-    """Starts moving a shard's tokens from `at` onwards into a new shard."""
+    """Returns the map with a new move of a shard's tokens from `at` onwards into a new shard on `nodes`.
+
+    Raises ChangeRefused if the shard is unknown or busy, one side would be empty, or the nodes are invalid.
+    """
     _require_idle_shard(old, shard)
     _check_nodes(old, nodes)
     owned = old.ranges_of(shard)
@@ -58,7 +64,10 @@ def begin_split(old: ShardMap, shard: ShardId, at: bytes, nodes: tuple[str, ...]
 
 
 def begin_merge(old: ShardMap, shard: ShardId, into: ShardId, reason: str) -> ShardMap:
-    """Starts merging a shard into another."""
+    """Returns the map with a new move that merges `shard` into `into`.
+
+    Raises ChangeRefused if they are the same shard, or either is unknown or busy.
+    """
     _require_idle_shard(old, shard)
     target = _require_idle_shard(old, into)
     if shard == into:
@@ -107,7 +116,9 @@ def abort_move(old: ShardMap, move: Move) -> ShardMap:
 
 
 def set_preferred_leader(old: ShardMap, shard: ShardId, to: str) -> ShardMap:
-    """Makes `to`, which must have a replica, the shard's preferred leader."""
+    """Returns the map in which `to` is the shard's preferred leader; raises ChangeRefused if `to` has no
+    replica.
+    """
     placement = old.shards[shard]
     if to not in placement.nodes:
         raise ChangeRefused(f"{to} has no replica of shard {shard}, which is on {', '.join(placement.nodes)}")
@@ -116,7 +127,9 @@ def set_preferred_leader(old: ShardMap, shard: ShardId, to: str) -> ShardMap:
 
 
 def set_readers(old: ShardMap, shards: Iterable[ShardId], readers: int) -> ShardMap:
-    """Sets the number of read replicas of these shards."""
+    """Returns the map in which each of these shards has `readers` read replicas, or as many as it has
+    followers.
+    """
     changed = {
         shard: replace(old.shards[shard], readers=min(readers, len(old.shards[shard].nodes) - 1))
         for shard in shards
@@ -125,7 +138,10 @@ def set_readers(old: ShardMap, shards: Iterable[ShardId], readers: int) -> Shard
 
 
 def set_rule(old: ShardMap, rule: KeyRule) -> ShardMap:
-    """Adds a rule, replacing any rule for the same keys."""
+    """Returns the map with the rule, which replaces any rule of its type for the same keys.
+
+    Also records the map version in which a counter was first sub-sharded.
+    """
     rules = [other for other in old.rules if not _is_same_rule_target(other, rule)]
     since = dict(old.counted_since)
     if isinstance(rule, SubSharded):
@@ -134,7 +150,7 @@ def set_rule(old: ShardMap, rule: KeyRule) -> ShardMap:
 
 
 def drop_rule(old: ShardMap, rule: KeyRule) -> ShardMap:
-    """Removes the rule of this type for these keys."""
+    """Returns the next version of the map, without any rule of this type for these keys."""
     return next_version(
         old, rules=tuple(other for other in old.rules if not _is_same_rule_target(other, rule))
     )
@@ -165,7 +181,10 @@ def apply_settings(old: ShardMap, settings: StoreSettings) -> ShardMap:
 
 
 def _apply_readers(old: ShardMap, readers: int) -> dict[ShardId, Shard]:
-    """Sets the configured number of readers; shards keep extra ones that the mitigator added."""
+    """Returns the shards with the configured number of readers, at most their followers.
+
+    Shards keep extra readers that the mitigator added.
+    """
     if readers == old.readers:
         return old.shards
     shards: dict[ShardId, Shard] = {}
@@ -188,7 +207,11 @@ def describe_waiting_for(current: ShardMap, settings: StoreSettings) -> str | No
 
 
 def apply_order(old: ShardMap, order: MoveOrder) -> ShardMap:
-    """Applies a user's order to move, split, merge or cancel. Raises ChangeRefused."""
+    """Returns the map after a user's order to move, split, merge or cancel; raises ChangeRefused.
+
+    A move fills up the named nodes with the shard's current ones, and only sets the preferred leader if the
+    nodes stay the same.
+    """
     reason = "ordered by hand"
     match order.do:
         case "cancel":

@@ -62,7 +62,10 @@ class Controller:
         self._required_map_versions.clear()
 
     def advance(self) -> None:
-        """Takes the next steps. The directory's leader calls this on every tick."""
+        """Creates the first map if there is none; otherwise initialises new shards, drives the moves, and
+        makes the shards of counters record their map version. The directory's leader calls this on every
+        tick. Does nothing while a map is being written.
+        """
         if self._writing:
             return
         current = self._maps.current
@@ -83,7 +86,10 @@ class Controller:
         return not self._writing
 
     def emit_changes(self, new: ShardMap) -> None:
-        """Emits the events for a new version of the map. Call it only on the directory's leader."""
+        """Emits MapChanged for a new version of the map, and MoveBegun for each move not yet reported.
+
+        Call it only on the directory's leader.
+        """
         self._emitter.emit("MapChanged", f"has version {new.version} of the map", "detail", index=new.version)
         for move in new.moves:
             if move.id > self._last_reported_move:
@@ -151,7 +157,9 @@ class Controller:
         self._write("SETNX", [encoded], encoded, lambda _: None)
 
     def _write(self, name: str, values: list[bytes], encoded: bytes, on_done: Callable[[bool], None]) -> None:
-        """Submits a CAS or SETNX of the map, and adopts and announces `encoded` if it succeeds."""
+        """Submits a CAS or SETNX of the map, adopts and announces `encoded` if it succeeds, and calls
+        `on_done` with whether it did.
+        """
         command = prepare(COMMANDS[name], [name.encode(), MAP_KEY, *values], "")
         assert isinstance(command, bytes)
         self._writing = True
@@ -207,7 +215,9 @@ class Controller:
         return on_reply
 
     def _drive_move(self, move: Move) -> None:
-        """Starts the move at the source, polls its progress, and records the outcome."""
+        """Starts the move at the source or polls its state there, and completes or aborts it in the map once
+        the source has decided. For a cancelled move, also tells the target to refuse it.
+        """
         if move.cancelled:
             self._send_unless_busy(
                 move.target_group, Kind.WRITE, steps.encode_refuse(move.id), lambda _: None
@@ -231,7 +241,10 @@ class Controller:
     def _end_move(
         self, move: Move, change_map: Callable[[ShardMap, Move], ShardMap], event: str, outcome: str
     ) -> None:
-        """Removes a finished move from the map with `change_map`, and then emits `event`."""
+        """Removes a finished move from the map with `change_map`, and emits `event` if that write succeeds.
+
+        Does nothing if the move is no longer in the map.
+        """
         current = self._maps.current
         if current is None or all(other.id != move.id for other in current.moves):
             return
@@ -249,7 +262,10 @@ class Controller:
     def _send_unless_busy(
         self, group: GroupId, kind: Kind, command: bytes, on_result: Callable[[Result], None]
     ) -> None:
-        """Sends a command to a group, unless the group already has a request in flight."""
+        """Sends a command to a group, and passes the reply to `on_result`.
+
+        Drops the command, without a call, if the group already has a request in flight.
+        """
         if group in self._in_flight:
             return
         self._in_flight.add(group)

@@ -52,7 +52,7 @@ class LoadSamples:
         return dict(rates)
 
     def get_shard_costs(self, now_s: float) -> dict[ShardId, tuple[float, float]]:
-        """Returns each shard's (bytes per second, share of a core), summed over all nodes."""
+        """Returns each shard's (bytes per second, share of a core), summed over the nodes' recent samples."""
         costs: defaultdict[ShardId, tuple[float, float]] = defaultdict(lambda: (0.0, 0.0))
         for _, shard in self._list_shard_samples(now_s):
             data_bytes, cpu = costs[shard.shard]

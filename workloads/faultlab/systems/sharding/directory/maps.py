@@ -89,9 +89,9 @@ class MapCache:
         return existing or next((move.target for move in current.moves if move.target_group == group), 0)
 
     def adopt(self, encoded: bytes, *, broadcast: bool = False) -> None:
-        """Adopts an encoded map if it is newer, and with `broadcast` sends it to all peers.
+        """Adopts an encoded map if it is newer, and calls the `on_new` callback.
 
-        Raises MsgspecError.
+        With `broadcast`, also sends the adopted map to all peers. Raises MsgspecError for invalid data.
         """
         if encoded == self._encoded:
             return

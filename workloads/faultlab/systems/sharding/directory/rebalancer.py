@@ -74,7 +74,9 @@ class Rebalancer:
         self._mitigator = None
 
     def advance(self, now_s: float, current: ShardMap) -> None:
-        """Runs one iteration; the directory's leader calls it periodically."""
+        """Writes the next rebalancing steps for joining or leaving nodes, or else runs the mitigator if it is
+        due. Also emits the loads at intervals. The directory's leader calls this periodically.
+        """
         if now_s >= self._next_load_event_s:
             self._next_load_event_s = now_s + LOAD_EVENT_INTERVAL_S
             self._emit_loads(now_s)
@@ -98,7 +100,10 @@ class Rebalancer:
             )
 
     def _evaluate(self, now_s: float, current: ShardMap) -> None:
-        """Runs the mitigator, and applies or only records its decisions, depending on the mode."""
+        """Runs the mitigator, emits the changes of hot spots, and applies its decisions to the map.
+
+        The mode "observe" only records the decisions, and "off" discards the mitigator.
+        """
         settings = current.mitigation
         if settings.mode == "off":
             self._mitigator = None

@@ -61,7 +61,10 @@ class GroupLog(BatchingLog):
         raise NotImplementedError
 
     def drop_until(self, index: int, disk: DiskQueue, done: Callable[[], None]) -> None:
-        """Forgets the entries up to `index`, so that the node's next snapshot leaves them out."""
+        """Forgets the entries up to `index`, so that the node's next snapshot leaves them out.
+
+        Calls `done` after the disk jobs queued so far.
+        """
         first_index = self._state.replay.base
         dropped = self._state.replay.entries[: max(index + 1 - first_index, 0)]
         self._log_bytes -= sum(len(entry.data) + _ENTRY_BYTES for entry in dropped)

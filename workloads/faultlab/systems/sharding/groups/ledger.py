@@ -67,7 +67,10 @@ class Ledger(dict[GroupId, GroupState]):
         """The write that ended a membership with the highest map version so far."""
 
     def apply_batch(self, writes: Iterable[GroupWrite]) -> None:
-        """Applies a batch of writes. Raises ValueError if it does not fit the current state."""
+        """Applies a batch of writes, each of which founds, extends or ends a group.
+
+        Raises ValueError for a write that does not fit the current state, such as one of an unknown group.
+        """
         for write in writes:
             if write.ended:
                 self.pop(write.group, None)

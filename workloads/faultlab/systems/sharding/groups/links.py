@@ -61,7 +61,9 @@ class GroupLinks:
         return self._links.get(peer)
 
     def get_outbox(self, peer: str) -> _Outbox:
-        """Returns the queue that is sent at the end of this iteration of the event loop."""
+        """Returns the peer's queue, creating it if necessary, and has it sent at the end of this iteration of
+        the event loop.
+        """
         outbox = self._outboxes.get(peer)
         if outbox is None:
             if not self._outboxes:
@@ -70,7 +72,7 @@ class GroupLinks:
         return outbox
 
     def _flush(self) -> None:
-        """Sends the queued messages of all groups to each peer."""
+        """Sends the queued messages of all groups to each peer, and drops those for a peer without a link."""
         outboxes, self._outboxes = self._outboxes, {}
         for peer, outbox in outboxes.items():
             link = self._links.get(peer)
@@ -112,7 +114,7 @@ class GroupLink:
         self._links.get_outbox(self._peer).bulk += self._add_address(payload)
 
     def send_request(self, channel: int, payload: bytes) -> bool:
-        """Sends nothing, because the router forwards requests (router/)."""
+        """Returns False and sends nothing, because the router forwards requests (router/)."""
         del channel, payload
         return False
 

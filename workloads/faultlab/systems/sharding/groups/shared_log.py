@@ -109,7 +109,11 @@ class SharedLog:
         self._add(GroupWrite(group, founding=founding))
 
     def open(self, group: GroupId) -> tuple[GroupStorage, Recovered]:
-        """Returns the storage of an existing group, and its recovered state. Raises StorageError."""
+        """Returns the storage of an existing group, and its recovered state.
+
+        Removes unfinished snapshots, and restarts the group's log if it does not continue the latest
+        snapshot. Raises StorageError.
+        """
         state = self._ledger[group]
         folder = self._directory / GROUPS / str(group)
         snapshots = folder / SNAPSHOTS
@@ -202,7 +206,10 @@ class SharedLog:
             self._take_snapshot()
 
     def _take_snapshot(self) -> None:
-        """Writes the node's snapshot, one group per disk job, so that it does not stall the log."""
+        """Writes the node's snapshot, one group per disk job, so that it does not stall the log.
+
+        Compacts the log afterwards.
+        """
         self._snapshotting = True
         self._append_batch()
         meta = SnapshotMeta(self._last_index, _TERM, Configuration())
@@ -232,7 +239,7 @@ class SharedLog:
 
 
 def remove_group(files: FileSystem, directory: Path, group: str) -> None:
-    """Removes the snapshots of a group."""
+    """Removes a group's snapshots and its directory, if they exist."""
     folder = directory / GROUPS / group
     for name in list_if_exists(files, folder / SNAPSHOTS):
         files.remove(folder / SNAPSHOTS / name)
@@ -251,7 +258,9 @@ def open_shared_log(
     settings: SharedLogSettings | None = None,
     make_uuid: Callable[[], str] = random_uuid,
 ) -> SharedLog:
-    """Locks the data directory and recovers all groups. Raises StorageError, like `open_storage`."""
+    """Locks the data directory, recovers all groups, and removes the snapshots of groups that are not in the
+    log. Raises StorageError, like `open_storage`.
+    """
     settings = settings or SharedLogSettings()
     storage, recovered = open_storage(
         files,

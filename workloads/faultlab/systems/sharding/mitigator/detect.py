@@ -30,7 +30,10 @@ def find_hot_spots(snapshot: LoadSnapshot, hot_at: float) -> list[HotSpot]:
 
 
 def diagnose(snapshot: LoadSnapshot, node: str) -> HotSpot:
-    """Returns the node's hot spot with the most specific cause that explains enough of its load."""
+    """Returns the node's hot spot with the most specific cause that explains enough of its load.
+
+    Tries one key, ascending writes and one shard in that order, and otherwise blames the whole node.
+    """
     heat, shards = snapshot.measured_heat(node), snapshot.get_shards_led_by(node)
     min_load = MIN_CAUSE_SHARE * snapshot.measured[node]
     key_loads: list[_KeyLoad] = []

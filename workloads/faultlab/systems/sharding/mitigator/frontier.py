@@ -41,7 +41,10 @@ class Frontier:
         return b"" if self._highest is not None and token > self._highest else None
 
     def end_slice(self) -> None:
-        """Ends the time slice, so that later writes are compared with this slice's keys too."""
+        """Ends the time slice, so that later writes are compared with this slice's keys too.
+
+        Keeps only the MAX_SERIES series that were written last.
+        """
         if not self._slice_highest_by_series:
             return
         self._highest = max(self._highest or b"", self._slice_highest)

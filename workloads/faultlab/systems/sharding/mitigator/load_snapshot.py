@@ -63,7 +63,9 @@ class LoadSnapshot:
                 self.expected[node] = max(0.0, self.expected[node] + load)
 
     def add_rule(self, rule: KeyRule) -> None:
-        """Records a rule that is or will be in force."""
+        """Records a rule that is or will be in force, and notes its key as cached or sub-sharded, so that the
+        key's load counts as mitigated.
+        """
         self.rules.append(rule)
         if isinstance(rule, Cached):
             self.cached_keys.add(rule.key)

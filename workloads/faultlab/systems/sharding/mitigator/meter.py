@@ -129,7 +129,11 @@ class Meter:
         return self._latest
 
     def record(self, shard: ShardId, key: bytes, token: bytes, is_read: bool, size: int) -> None:
-        """Records the details of an operation for which `should_sample` returned True. See `count`."""
+        """Tallies an operation for which `should_sample` returned True, weighted by the sampling interval.
+
+        Also draws the gap to the next sample, and doubles the interval after every SAMPLE_SIZE samples. See
+        `count`.
+        """
         current = self._slice
         tally = current.shards.get(shard)
         if tally is None:

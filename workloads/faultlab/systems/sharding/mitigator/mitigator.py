@@ -117,7 +117,10 @@ class Mitigator:
         return decisions or self._revert(now_s, snapshot)  # Step 5
 
     def _measure(self, now_s: float, shard_map: ShardMap, samples: Iterable[NodeSample]) -> LoadSnapshot:
-        """Returns a snapshot of the load that includes the expected effect of the pending actions."""
+        """Returns a snapshot of the load that includes the expected effect of the pending actions.
+
+        Also updates those actions, and tells the reverter about the splits that have completed.
+        """
         snapshot = LoadSnapshot(shard_map, samples)
         timeout_s = ACTION_TIMEOUT_S if self.settings.mode == "act" else OBSERVED_ACTION_TIMEOUT_S
         completed_splits = self._pending.update(now_s, snapshot, timeout_s)
@@ -126,7 +129,9 @@ class Mitigator:
         return snapshot
 
     def _detect(self, now_s: float, snapshot: LoadSnapshot) -> None:
-        """Starts to track the nodes that have been hot for long enough, and drops those that have cooled."""
+        """Starts to track the nodes that have been hot for long enough, diagnoses the tracked nodes anew, and
+        drops those that have cooled below `cool_at`.
+        """
         spots = {spot.node: spot for spot in find_hot_spots(snapshot, self.settings.hot_at)}
         self._hot_since_s = {node: self._hot_since_s.get(node, now_s) for node in spots}
         for node, spot in spots.items():
@@ -145,7 +150,10 @@ class Mitigator:
                 del self._hot_nodes[node]
 
     def _check_effects(self, now_s: float) -> None:
-        """Records whether each hot node's actions helped, once the samples show all of them."""
+        """Records whether each hot node's actions helped, once the samples show all of them, and then clears
+        them. Actions helped if they gave more than a third of the expected relief. No outcome is recorded if
+        one timed out or the relief is too small to measure.
+        """
         for node, hot in self._hot_nodes.items():
             if self._pending.is_any_pending(hot.actions):
                 continue
@@ -203,7 +211,11 @@ class Mitigator:
         return Decision(hot.spot, proposal.mitigation, proposal.action, choice.explanation)
 
     def _report_no_action(self, now_s: float, snapshot: LoadSnapshot, hot: _HotNode) -> Decision | None:
-        """Returns a decision that explains why nothing helps the node; None if no such report is due."""
+        """Returns a decision that explains why nothing helps the node; None if no such report is due.
+
+        A report is due after a delay and then at intervals, while the node is hot, has no pending actions,
+        and the budget of moves is not used up.
+        """
         settings = self.settings
         if hot.no_action_since_s is None:
             hot.no_action_since_s = now_s
@@ -222,7 +234,10 @@ class Mitigator:
         return Decision(hot.spot, None, None, explain_no_action(hot.spot, snapshot, settings))
 
     def _revert(self, now_s: float, snapshot: LoadSnapshot) -> list[Decision]:
-        """Returns at most one decision that undoes an old mitigation which is no longer needed."""
+        """Returns at most one decision that undoes an old mitigation which is no longer needed, and records
+        its action. Returns none while a node is hot, and skips reversals and actions that the rate limits
+        forbid.
+        """
         # The reverter measures how long each mitigation has been idle, so it runs even while a node is hot.
         reverts = self._reverter.find_reverts(now_s, snapshot, self.settings.cool_at, self.readers)
         if self._hot_nodes:

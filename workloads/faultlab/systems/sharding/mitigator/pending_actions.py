@@ -129,7 +129,10 @@ class PendingActions:
 
 
 def is_carried_out(action: Action, shard_map: ShardMap) -> bool:
-    """Returns whether the map shows the effect of the action."""
+    """Returns whether the map shows the effect of the action.
+
+    A transfer, move or change of readers also counts as carried out if its shard is gone.
+    """
     match action:
         case TransferLeadership(shard, to):
             return shard not in shard_map.shards or shard_map.shards[shard].nodes[0] == to

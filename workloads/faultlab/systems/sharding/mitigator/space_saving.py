@@ -25,7 +25,10 @@ class SpaceSaving(Generic[Item]):
         """The number of insertions so far, which breaks ties in the heap."""
 
     def add(self, item: Item, weight: float = 1) -> None:
-        """Counts an item with a weight, in amortized O(log `counters`) time."""
+        """Counts an item with a weight, in amortized O(log `counters`) time.
+
+        If all counters are in use, a new item replaces the lightest one and inherits its count.
+        """
         counts = self._counts
         count = counts.get(item)
         if count is not None:
@@ -43,7 +46,9 @@ class SpaceSaving(Generic[Item]):
 
     @property
     def floor(self) -> float:
-        """An upper bound for the weight of any untracked item."""
+        """An upper bound for the weight of any untracked item: the smallest count, or 0 while a counter is
+        free.
+        """
         if len(self._counts) < self._counters:
             return 0
         while True:

@@ -93,7 +93,10 @@ class _Assignment:
             self._add(shard, target)
 
     def _find_next_move(self, unsettled: Collection[str]) -> tuple[ShardId, str, str] | None:
-        """Returns the next shard to move, with its source and target; None if there is none."""
+        """Returns (shard, source, target) of the next move that evens out the nodes; None if there is none.
+
+        Prefers a shard that is copied anyway, and otherwise moves shards only to `unsettled` nodes.
+        """
         pairs = self._find_uneven_pairs()
         for source, target in pairs:
             if copied_anyway := (self.shards_of[source] & self.moved) - self.shards_of[target]:

@@ -32,7 +32,10 @@ def common_prefix(first: bytes, second: bytes) -> bytes:
 
 
 def _interpolate(start: bytes, end: bytes | None, parts: int, alphabet: bytes) -> tuple[bytes, ...]:
-    """Returns evenly spaced keys, treating a key as a fraction whose digits are letters of the alphabet."""
+    """Returns up to `parts` - 1 evenly spaced keys strictly between `start` and `end`.
+
+    A key is treated as a fraction whose digits are letters of the alphabet. An `end` of None is unbounded.
+    """
     common = b"" if end is None else common_prefix(start, end)
     base = len(alphabet)
     low = _key_to_number(start[len(common) :], alphabet)

@@ -62,7 +62,7 @@ class _LeaderAssignment:
         return self._load[name] / self._weights.capacities[name]
 
     def set_leader(self, shard: ShardId, to: str) -> None:
-        """Makes the node `to` the shard's leader."""
+        """Makes the node `to` the shard's leader, and moves the shard's load to that node."""
         if (old := self.leader_of.get(shard)) is not None:
             self._shards_led_by[old].remove(shard)
             self._load[old] -= self._weights.shard_loads[shard]
@@ -103,8 +103,8 @@ class _LeaderAssignment:
     def _search_chain(
         self, source: str, limit: float, shards: Collection[ShardId]
     ) -> list[tuple[ShardId, str]]:
-        """Searches breadth-first from `source` for a node whose heat stays within `limit` with one more
-        shard.
+        """Returns a chain of (shard, new leader) changes that takes a shard off `source`; empty if there is
+        none. Searches breadth-first for a node whose heat stays within `limit` with one more shard.
         """
         received_from: dict[str, tuple[ShardId, str] | None] = {source: None}
         queue = deque([source])

@@ -75,7 +75,10 @@ def make_token_space(partitioning: Partitioning) -> TokenSpace:
 def make_initial_regions(
     partitioning: Partitioning, shards: int, sample: Iterable[bytes] = ()
 ) -> tuple[Region, ...]:
-    """Returns the initial regions for any number of shards."""
+    """Returns the initial regions of shards 1 to `shards`; raises PlacementError for invalid settings.
+
+    Range partitioning without split points derives them from the keys in `sample`.
+    """
     if partitioning.type != "range" and partitioning.split_points:
         raise PlacementError(
             f"splitPoints: they are for `type: range`, not {partitioning.type}; leave them out, or write that"
@@ -94,14 +97,17 @@ def make_initial_regions(
 
 
 def _make_regions(owners: Sequence[ShardId]) -> tuple[Region, ...]:
-    """Builds regions from the owner of each slot."""
+    """Builds regions from the owner of each slot, one for each run of slots with the same owner."""
     first_slots = [slot for slot in range(SLOTS) if slot == 0 or owners[slot] != owners[slot - 1]]
     return tuple(Region(SLOT_TOKENS[slot] if slot else b"", owners[slot]) for slot in first_slots)
 
 
 @lru_cache(maxsize=16)
 def _make_ring_regions(shards: int, virtual_nodes: int) -> tuple[Region, ...]:
-    """Returns regions in which each slot belongs to the shard with the next virtual node on the ring."""
+    """Returns regions in which each slot belongs to the shard with the next virtual node on the ring.
+
+    Raises PlacementError if `virtual_nodes` is out of range.
+    """
     if not 1 <= virtual_nodes <= MAX_VIRTUAL_NODES:
         raise PlacementError(
             f"virtualNodes: {virtual_nodes}: each shard needs from 1 to {MAX_VIRTUAL_NODES} points on the "
@@ -113,7 +119,10 @@ def _make_ring_regions(shards: int, virtual_nodes: int) -> tuple[Region, ...]:
 
 
 def _choose_split_points(given: Sequence[str], shards: int, sample: Iterable[bytes]) -> list[bytes]:
-    """Validates the given split points, and adds more until there are enough for `shards` shards."""
+    """Returns the split points for `shards` shards: the given ones or else quantiles of `sample`, with more
+    added as needed. Raises PlacementError if the given points are unsorted, repeated, too many or too near
+    each other.
+    """
     points = [point.encode() for point in given]
     in_order = sorted({*points} - {b""})
     if points != in_order:

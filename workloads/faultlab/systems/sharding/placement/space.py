@@ -58,7 +58,9 @@ class TokenSpace(msgspec.Struct, frozen=True, array_like=True):
         return HASHES[self.hash](extract_hash_tag(key))
 
     def token_of(self, key: bytes) -> bytes:
-        """Returns the key's token."""
+        """Returns the key's token: the key itself in a space of keys, and otherwise the token of its hash
+        slot.
+        """
         return key if self.kind == "keys" else SLOT_TOKENS[self.slot(key)]
 
 

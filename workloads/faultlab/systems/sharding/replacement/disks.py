@@ -15,7 +15,7 @@ _REPLACEMENT = "replacement-"
 
 
 def find_current_directory(files: FileSystem, data_dir: Path, node: str) -> str:
-    """Returns the name of the directory with the node's latest data."""
+    """Returns the name of the directory with the node's latest data; the node's own name if there is none."""
     own = [name for name in list_if_exists(files, data_dir) if name_of(name) == node]
     return max((node, *own), key=parse_join_index)
 

@@ -97,7 +97,9 @@ class RejoinManager:
         return None
 
     def advance(self) -> None:
-        """Advances the rejoin procedure; call it a few times a second."""
+        """Asks the directory to admit this node's new disk, if necessary, and repairs the membership of the
+        groups that this node leads. Call it a few times a second.
+        """
         current = self.maps.current
         if not self.is_admitted and not self._find_admission_version():
             for name in self.maps.members_of(DIRECTORY):
@@ -122,7 +124,9 @@ class RejoinManager:
         self._send(peer, _KnownDisks(self.shared.log.known_peers))
 
     def on_message(self, peer: str, data: bytes) -> None:
-        """Handles a control message from `peer`; raises ProtocolError if it is malformed."""
+        """Handles a control message from `peer`: a request for admission, a postponement or a list of known
+        disks. Raises ProtocolError if the message is malformed.
+        """
         try:
             message = _decode(data)
         except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
@@ -146,7 +150,9 @@ class RejoinManager:
         return max((log.min_map_version, *(founding.version for founding in log.groups.values())))
 
     def _handle_request(self, node: str, request: _AdmissionRequest) -> None:
-        """Admits or postpones a node's new disk, if this node leads the directory."""
+        """Admits a node's new disk in the map, or tells the node why it must wait, if this node leads the
+        directory. Ignores a request from a disk that is already admitted or has been replaced.
+        """
         current, directory = self.maps.current, self.groups.get(DIRECTORY)
         if current is None or directory is None or not directory.is_leader:
             return

@@ -15,9 +15,8 @@ from ..placement.shard_map import Replacement
 
 
 def repair_membership(leader: GroupMember, replaced: Mapping[str, Replacement]) -> None:
-    """Proposes the group's next membership change, if one is due.
-
-    `replaced` contains the replacements of the group's nodes.
+    """Proposes the group's next step of swapping lost disks' ids for their replacements, unless another
+    change is in progress. `replaced` contains the replacements of the group's nodes.
     """
     core = leader.node.core
     versions = {

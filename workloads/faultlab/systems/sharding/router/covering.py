@@ -83,7 +83,9 @@ class CoveredSlot:
         self._slot = slot
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """Passes on the reply if the shard owns exactly the expected ranges, and ELSEWHERE otherwise."""
+        """Passes on the reply, limited in size, if the shard owns exactly the expected ranges, and ELSEWHERE
+        otherwise. An error reply is passed on unchanged.
+        """
         read, store = self._read, self._store
         if not (isinstance(result, str) and result.startswith("-")):
             assert isinstance(store, ShardStore)

@@ -47,7 +47,7 @@ class ClientEndpoint:
         return spec, args
 
     def prepare_transaction(self, *_: object) -> bytes | str:
-        """Never called, because there are no transactions."""
+        """Raises NotImplementedError. Never called, because there are no transactions."""
         raise NotImplementedError
 
     def confine(self, command: bytes, prefixes: tuple[bytes, ...]) -> bytes:
@@ -80,7 +80,11 @@ class RedirectingEndpoint(ClientEndpoint):
         return RedirectingEndpoint(self._scatter_gather, self._info)
 
     def submit(self, kind: Kind, command: bytes, slot: Slot) -> None:
-        """Serves a request here, or redirects the client."""
+        """Redirects the client if another node serves the request's key, and otherwise routes the request.
+
+        With Redis slots, DBSIZE, KEYS and SCAN cover only this node's shards, and READONLY and READWRITE
+        switch replica reads on and off.
+        """
         if not self._topology.uses_redis_slots:
             key = None
         elif type(command) is CrossShardCommand:

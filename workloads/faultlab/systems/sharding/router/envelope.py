@@ -30,7 +30,7 @@ class Envelope(NamedTuple):
 
 
 def wrap(kind: Kind, is_internal: bool, group: GroupId, command: bytes, follower_read: bool = False) -> bytes:
-    """Encodes a request for forwarding."""
+    """Returns the command behind a header with its kind, flags and group, for forwarding."""
     return (
         _HEAD.pack(kind + _INTERNAL_FLAG * is_internal + _FOLLOWER_READ_FLAG * follower_read, group) + command
     )

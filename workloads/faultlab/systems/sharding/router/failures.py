@@ -30,7 +30,11 @@ def format_read_failure(failures: Sequence[Failure], shard_count: int) -> str:
 
 
 def format_write_failure(failures: Sequence[Failure], shard_count: int) -> str:
-    """Returns the error reply for a write that was sent to `shard_count` shards."""
+    """Returns the error reply for a write that was sent to `shard_count` shards.
+
+    The reply is UNKNOWN if some shard has or may have done the write; otherwise it has the first failure's
+    code. A single shard's error is returned unchanged.
+    """
     if shard_count == 1:
         return failures[0].error
     uncertain = [failure for failure in failures if _get_error_code(failure) == "UNKNOWN"]

@@ -28,7 +28,9 @@ KeyArgs = tuple[bytes, ...]
 
 
 def _merge_values(key_args: Sequence[KeyArgs], replies: Sequence[tuple[Sequence[int], Result]]) -> Result:
-    """Returns the values from all shards in the order of the request's keys."""
+    """Returns the values from all shards in the order of the request's keys, or an error reply if they exceed
+    MAX_REPLY_BYTES.
+    """
     values: list[Result] = [None] * len(key_args)
     size = 0
     for positions, reply in replies:
@@ -67,7 +69,9 @@ class RoutingContext(NamedTuple):
 
 
 def describe_group(maps: MapCache, group: GroupId | None) -> str:
-    """Returns a name for the group's shard, for use in error replies."""
+    """Returns "shard N" for use in error replies; "group N" if the map has no such shard, and "one that is
+    moving" without a group.
+    """
     current = maps.current
     shards = {} if current is None else current.shards
     names = (f"shard {shard}" for shard, placement in shards.items() if placement.group == group)
@@ -85,7 +89,7 @@ class _ShardSlot:
         self._positions = position
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """Handles one shard's reply."""
+        """Passes one shard's reply to the request, with the positions of that shard's keys."""
         self._request.on_reply(self._group, self._positions, result, member, term)
 
 
@@ -119,7 +123,10 @@ class MultiKeyRequest:
         self._waiting = 0
 
     def start(self) -> None:
-        """Sends a command to each shard that has some of the keys."""
+        """Sends a command to each shard that has some of the keys.
+
+        Keys with a hot-key rule are routed one by one, and keys without a known shard fail at once.
+        """
         by_group: dict[GroupId | None, list[int]] = {}
         with_rule: list[int] = []
         book = self._shards.router.rule_book
@@ -149,7 +156,10 @@ class MultiKeyRequest:
         member: str | None,
         term: int | None,
     ) -> None:
-        """Records one shard's reply or error, and replies to the client after the last one."""
+        """Records one shard's reply or error, and replies to the client after the last one.
+
+        On ELSEWHERE, routes that shard's keys again one by one.
+        """
         if isinstance(result, str) and result.startswith("-"):
             if result.startswith(ELSEWHERE):
                 self._send_each(positions)

@@ -97,7 +97,7 @@ class RoutedRequest:
         """Selects the member to try while the group's leader is unknown."""
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """Handles the result of one attempt: retries, or replies to the client."""
+        """Passes an attempt's retryable refusal back to the router, and any other result to the client."""
         if type(result) is str and result.startswith(_RETRYABLE_ERRORS):
             self.router.on_refused(self, result)
         else:
@@ -153,7 +153,9 @@ class Router:
         self._send(RoutedRequest(self, kind, command, key, None, slot, self._timer.time() + TIMEOUT_S))
 
     def send_internal(self, group: GroupId, kind: Kind, command: bytes, slot: Slot) -> None:
-        """Sends a request of the store itself to one group."""
+        """Sends a request of the store itself to one group's leader, and retries refusals for up to
+        TIMEOUT_S.
+        """
         deadline_s = self._timer.time() + TIMEOUT_S
         self._send(RoutedRequest(self, kind, command, None, group, slot, deadline_s, is_internal=True))
 
@@ -173,7 +175,10 @@ class Router:
         return set() if group is None or leader is None else {leader, *self._readers.get(group, ())}
 
     def read_from_node(self, node: str, key: bytes, command: bytes, slot: Slot) -> None:
-        """Sends a read to exactly this node, as the leader if it is believed to lead. Does not retry."""
+        """Sends a read to exactly this node, as the leader if it is believed to lead.
+
+        Does not retry: `slot` gets the refusal if the node cannot serve the read.
+        """
         group = self._maps.group_of(key) or 0
         member = self._groups.get(group)
         is_follower = node != self._guess_leader(group, member, 0)
@@ -209,7 +214,7 @@ class Router:
         self._forwarder.abandon()
 
     def leader_of(self, group: GroupId) -> str | None:
-        """Returns the group's leader, as far as this node knows."""
+        """Returns the group's leader, as far as this node knows; None if it knows none."""
         member = self._groups.get(group)
         return member.leader if member is not None else self._leaders.get(group)
 
@@ -251,7 +256,10 @@ class Router:
         return node == self._node or (link is not None and link.connected)
 
     def on_refused(self, request: RoutedRequest, error: str) -> None:
-        """Handles an attempt that certainly had no effect: retries now or after a back-off, or gives up."""
+        """Handles an attempt that certainly had no effect: retries now or after a back-off, or replies with
+        an error at the deadline. A multi-key request whose keys have moved gets ELSEWHERE at once, so that
+        its sender splits it anew.
+        """
         if request.is_multi_key and (
             error.startswith(ELSEWHERE) or not self._maps.members_of(request.group or 0)
         ):
@@ -281,7 +289,9 @@ class Router:
             self._timer.call_later(backoff_s, self._send, request)
 
     def _learn_leader(self, group: GroupId, error: str) -> bool:
-        """Notes what a refusal says about the group's leader. Returns whether it names a new one."""
+        """Remembers the leader that a refusal names, or forgets the group's leader on a NOTLEADER or a
+        LED_BY without a name. Returns whether a new leader was named.
+        """
         if error == LED_BY or error.startswith("-NOTLEADER"):
             self._leaders.pop(group, None)
         elif error.startswith(LED_BY):
@@ -292,7 +302,10 @@ class Router:
         return False
 
     def _reroute(self, request: RoutedRequest, error: str) -> None:
-        """Directs a request to the group that the refusal names, or else lets the map decide."""
+        """Directs a request to the group that the refusal names, or else lets the map decide.
+
+        ELSEWHERE also marks this node's map as outdated.
+        """
         request.group = None
         if error.startswith(ELSEWHERE):
             request.group = int(error.removeprefix(ELSEWHERE)) or None
@@ -301,14 +314,20 @@ class Router:
             request.member_index = 0
 
     def _make_final_error(self, request: RoutedRequest, error: str) -> str:
-        """Returns the error reply for a request that has run out of time."""
+        """Returns the error reply for a request that has run out of time: a TRYAGAIN as it is, and otherwise
+        why the shard is unavailable.
+        """
         if error.startswith("-TRYAGAIN"):
             return error
         group = request.group if request.key is None else self._maps.group_of(request.key)
         return make_unavailable_error(self._maps, group)
 
     def _send(self, request: RoutedRequest) -> None:
-        """Makes one attempt: passes the request to its key's rule, a read replica or the group's leader."""
+        """Makes one attempt: passes the request to its key's rule, a read replica or the group's leader.
+
+        Only a read's first attempt may go to a replica. Without a map or a node to ask, the attempt counts as
+        refused.
+        """
         if self._maps.current is not self._cached_map:
             self._refresh_from_map()
         if self._has_rules and self._try_rule_handler(request):
@@ -383,7 +402,9 @@ class Router:
         return readers[self._round_robin % len(readers)]
 
     def _guess_leader(self, group: GroupId, member: GroupMember | None, member_index: int) -> str | None:
-        """Returns the group's known leader, or else the other member that `member_index` selects."""
+        """Returns the group's known leader, or else the other member that `member_index` selects; None if
+        there is no other member.
+        """
         leader = member.leader if member is not None else self._leaders.get(group)
         if leader is not None:
             return leader
@@ -398,7 +419,9 @@ class Router:
             self._forwarder.forward(node, requests, deadline_s)
 
     def _on_forwarded(self, kind: Kind, data: bytes, slot: Slot) -> None:
-        """Serves a request that another node forwarded, or replies with the group's leader."""
+        """Serves a request that another node forwarded, if this node leads the group or may serve it as a
+        follower read. Otherwise replies with the group's leader, as far as it is known.
+        """
         _, is_internal, group, command = unwrap(data)
         member = self._groups.get(group)
         if member is not None and (

@@ -45,7 +45,9 @@ class ScatterGather:
         self._range_commands = RangeCommands(self.query_shards, self._shards)
 
     def submit(self, kind: Kind, command: CrossShardCommand, slot: Slot) -> None:
-        """Executes a cross-shard command that commands.py has prepared."""
+        """Executes a cross-shard command that commands.py has prepared: a listing, a multi-key or range
+        command, or CLUSTER. A connection mode such as READONLY is only answered with OK.
+        """
         args = _decode(command)
         op = args[0]
         if op in listing.MERGE_LISTINGS:

@@ -23,7 +23,9 @@ _FIRST_EPHEMERAL_PORT = 32_768
 
 
 def compute_cluster_port(address: PeerAddress) -> int:
-    """Returns the port on which a node serves Redis Cluster clients."""
+    """Returns the port on which a node serves Redis Cluster clients: CLUSTER_PORT_OFFSET above its client
+    port, or below it if that would be an ephemeral port.
+    """
     port = address.client_port
     return (
         port + CLUSTER_PORT_OFFSET
@@ -56,7 +58,7 @@ class Topology:
         return current is not None and current.space.kind == "slots" and current.space.hash == "crc16"
 
     def nodes_of(self, placement: Shard) -> tuple[str, ...]:
-        """Returns the nodes that serve a shard, leader first."""
+        """Returns the nodes that serve a shard: its presumed leader, and then the reachable read replicas."""
         leader = self._guess_leader(placement)
         readers = placement.nodes[: placement.readers + 1]
         return leader, *(name for name in readers if name != leader and self._router.can_reach(name))
@@ -143,5 +145,5 @@ class Topology:
 
 
 def make_cluster_node_id(name: str) -> bytes:
-    """Returns a node's id for clients: 40 hex digits."""
+    """Returns a node's id for clients: a hash of its name, in 40 hex digits."""
     return hashlib.blake2b(name.encode(), digest_size=20).hexdigest().encode()

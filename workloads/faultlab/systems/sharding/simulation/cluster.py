@@ -70,7 +70,10 @@ class ShardsSimulation(Simulation[ShardNode]):
         self.on_ended = lambda name: self.loop.after(_RESTART_DELAY_NS, self._restart, name)
 
     def start(self, name: str) -> bool:
-        """Starts a process on the machine unless it has one; returns whether one is running."""
+        """Starts a process on the machine unless it has one; returns whether one is running.
+
+        A disk error only prevents the start; stored data that cannot be read is also a durability violation.
+        """
         machine, options = self.machines[name], self.options
         if machine.process is not None:
             return True

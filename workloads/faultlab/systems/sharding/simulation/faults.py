@@ -40,16 +40,23 @@ class ShardsFaults(Faults):
         sim.observer.on_step = self._on_move_step
 
     def order(self, action: Action, _name: str) -> Undo | None:
-        """Sends an admin command to the directory's leader."""
+        """Has the directory's leader apply the move, split, merge or cancellation that the action picks.
+
+        Returns an undo that does nothing, or None if there is no leader or the faults have ended.
+        """
         return self._submit_change(partial(self._resolve_order, action), _MAX_ORDER_RETRIES)
 
     def arm(self, action: Action, _name: str) -> Undo | None:
-        """Arms a fault that fires at a step of a move."""
+        """Arms a fault that fires at a step of a move, and returns an undo that does nothing."""
         self._armed[action.id] = action
         return undo_nothing
 
     def wipe(self, action: Action, name: str) -> Undo | None:
-        """Wipes a node's disk, provided that every group keeps a majority."""
+        """Cuts a node's power and wipes its disk, and returns the function that restarts it.
+
+        Returns None if the node has no process, there is no map yet, or a group could lose its majority, as
+        while another wiped node has not rejoined.
+        """
         sim = self._simulation
         if sim.options.replicas < 3 or sim.config.directory == (name,) or sim.observer.map is None:
             return None
@@ -64,7 +71,10 @@ class ShardsFaults(Faults):
         return undo
 
     def _submit_change(self, change_map: Callable[[ShardMap], ShardMap], retries: int) -> Undo | None:
-        """Has the directory's leader apply `change_map` to the shard map, if there is a leader."""
+        """Has the directory's leader apply `change_map` to the shard map.
+
+        Returns an undo that does nothing, or None if there is no leader or the faults have ended.
+        """
         leader = self._simulation.find_leader()
         if leader is None or self.has_ended:
             return None
@@ -113,7 +123,11 @@ class ShardsFaults(Faults):
                 self._simulation.loop.after(action.pick, self._fire, action, move, node)
 
     def _fire(self, action: Action, move: Move, node: str) -> None:
-        """Injects an armed fault, by default on the leader of the group that the action targets."""
+        """Injects an armed fault, unless the faults have ended.
+
+        The fault cancels the move, delivers a late batch, or strikes the targeted group's leader (else
+        `node`) for `action.amount` milliseconds.
+        """
         if self.has_ended:
             return
         if action.kind == "cancelAt":

@@ -77,7 +77,9 @@ class InstrumentedLog:
         self._log.create_group(group, founding)
 
     def open(self, group: GroupId) -> tuple[GroupStorage, Recovered]:
-        """Opens a group's storage with instrumentation."""
+        """Opens a group, reports its recovered state to the observer, and returns its instrumented storage
+        with that state.
+        """
         storage, recovered = self._log.open(group)
         self._observer.on_group_opened(self._node, group, recovered)
         return cast(

@@ -82,7 +82,9 @@ class Observer:
     # Callbacks for a node's log operations (instrumentation.py).
 
     def on_started(self, node: str, groups: list[GroupId]) -> None:
-        """Checks that a starting node has recovered every group that it was a member of."""
+        """Reports a durability violation for each group that a starting node was a member of and has not
+        recovered.
+        """
         for name, group in list(self._joined):
             if name == node and group not in groups:
                 self._report(
@@ -97,7 +99,10 @@ class Observer:
             group.safety.forget_member(node)
 
     def check_member_id(self, node: str, group: GroupId, member_id: str, disk: str) -> None:
-        """Checks that a group's member id is only ever used with the same disk."""
+        """Reports a durability violation if a group's member id was used with another disk before.
+
+        A replacement's id reaches a coverage mark.
+        """
         if self._disks.setdefault((group, member_id), disk) != disk:
             self._report(node, f"durability: {member_id} is back in group {group} with another disk")
         if member_id != node:
@@ -111,7 +116,10 @@ class Observer:
             )
 
     def on_group_opened(self, node: str, group: GroupId, recovered: Recovered) -> None:
-        """Checks the state that a node recovered for a group."""
+        """Passes the state that a node recovered for a group to the group's safety checker.
+
+        A recovered snapshot reaches a coverage mark.
+        """
         self.get_group(group).safety.check_started(node, recovered)
         if recovered.snapshot.index:
             self._marks.reach("group's snapshot read back")
@@ -124,7 +132,10 @@ class Observer:
         state: HardState | None,
         installed: SnapshotMeta | None,
     ) -> None:
-        """Records that a node's data for a group is durable."""
+        """Records that a node's data for a group is durable, which makes the node count as a member.
+
+        Does nothing if the node has left the group.
+        """
         if (node, group) not in self._left:
             self._joined[(node, group)] = None
             self.get_group(group).safety.record_synced(node, entries, state, installed)
@@ -163,7 +174,11 @@ class Observer:
     def on_applied(
         self, node: str, group: GroupId, store: KeyValueStore, entry: Entry, result: Result
     ) -> None:
-        """Checks an entry that a member has applied. The first member to apply it also advances the group."""
+        """Compares a member's state with the others', after each step of a move and at regular indexes.
+
+        For the first member to apply an entry, also checks the group's ownership, and records the step, write
+        or new map.
+        """
         observed = self.get_group(group)
         is_step = group != DIRECTORY and _is_step(entry.data) and entry.kind == EntryKind.COMMAND
         if is_step or entry.index % _STATE_STRIDE == 0:

@@ -34,7 +34,9 @@ class StoreClientPool(ClientPool):
     unread: dict[str, None]
 
     def next_request(self, client: int) -> ClientRequest | None:
-        """Returns a read of a key that is still unread, or else a normal request."""
+        """Returns a read of a key that is still unread, or else a normal request; None once all operations
+        have started.
+        """
         if not self.unread:
             return super().next_request(client)
         key = next(iter(self.unread))
@@ -134,7 +136,11 @@ def _recover(sim: ShardsSimulation, faults: ShardsFaults, pool: StoreClientPool,
 
 
 def describe_unfinished_work(sim: ShardsSimulation) -> str | None:
-    """Describes the work that is still unfinished, or returns None."""
+    """Describes the first sign that the store has not settled, or returns None if it has.
+
+    A settled store has no moves, every running node is ready and has the latest map and its groups, and every
+    shard has its ranges and a leader.
+    """
     current = sim.observer.map
     if current is None:
         return "there is no map"

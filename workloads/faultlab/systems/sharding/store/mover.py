@@ -155,8 +155,10 @@ class Mover:
         self._continue()
 
     def _continue(self) -> None:
-        """Takes the next step of the outgoing move, unless a request is outstanding or the pace
-        forbids it."""
+        """Takes the next step of the outgoing move, unless a request is outstanding or the pace forbids it.
+
+        Forgets the progress if there is no outgoing move.
+        """
         giving = self._store.ownership.giving
         if giving is None:
             self._progress = None
@@ -196,7 +198,10 @@ class Mover:
         return _Batch(number, steps.encode_copy(giving.move, number, items[-1][0], items), paced_bytes=size)
 
     def _make_change_batch(self, giving: OutgoingMove, progress: _Progress) -> _Batch | None:
-        """Returns the next batch of changed keys, or None if it is time to close the ranges."""
+        """Returns the next batch of changed keys and records it in `progress`; None if it is time to close
+        the ranges. That time comes when few changes are left or the writes outpace the copying. Once the
+        ranges are closed, the batch that completes the changes is the final one.
+        """
         items, up_to, complete = self._collect_changes(giving, progress.since)
         is_outpaced = progress.rounds >= MAX_ROUNDS or progress.large_changes >= MAX_LARGE_CHANGES
         cutover_due = is_outpaced or (complete and len(items) <= self._pace.few_changes)
@@ -217,7 +222,11 @@ class Mover:
         return _Batch(number, command)
 
     def _send(self, giving: OutgoingMove, progress: _Progress, batch: _Batch) -> None:
-        """Sends the batch, or its next chunk."""
+        """Sends the batch, or its next chunk, and paces the next send while the ranges are open.
+
+        If the target cannot take chunks, sends the batch whole, or blocks the move if it is too large. The
+        final batch redirects the cutover's requests to the target.
+        """
         command, size = batch.command, self._pace.chunk_bytes
         count = -(-len(command) // size)
         problem = self._channels.chunk_problem(giving.to) if count > 1 else None
@@ -306,7 +315,11 @@ class Mover:
         return self._batch_number
 
     def _send_to_target(self, giving: OutgoingMove, command: bytes) -> None:
-        """Sends a step to the target, and acts on the state of the move that it replies with."""
+        """Sends a step to the target, and acts on the state of the move that it replies with.
+
+        The source gives up the ranges once the target has taken them, and keeps them if it refuses. An
+        unknown outcome or an unexpected batch number makes the mover ask for the target's progress again.
+        """
 
         def on_response(response: list[Result] | None) -> None:
             progress = self._progress

@@ -120,7 +120,9 @@ class ShardStore(KeyValueStore):
     # Overrides of KeyValueStore (raft/kv/store.py).
 
     def read(self, command: bytes) -> Result:
-        """Executes a read if this shard owns its keys, and otherwise returns an error reply."""
+        """Executes a query about a move, or a read if this shard owns its keys and the node's map is recent
+        enough. Otherwise returns an error reply. Listings leave out the keys that the shard does not own.
+        """
         args = _decode(command)
         op = args[0]
         if op >= FIRST_STEP:
@@ -133,7 +135,7 @@ class ShardStore(KeyValueStore):
         return super().read(command)
 
     def load(self, frozen: FrozenStore) -> None:
-        """Restores a snapshot; raises BadState if it is not a shard's."""
+        """Restores a snapshot with its ownership and chunks; raises BadState if it is not a shard's."""
         try:
             ownership = decode_ownership(frozen.record)
         except msgspec.MsgspecError as error:
@@ -151,7 +153,9 @@ class ShardStore(KeyValueStore):
         )
 
     def _execute_slow_path(self, args: list[Any]) -> Result:
-        """Applies a step of a move, or a client's write if this shard owns its keys."""
+        """Applies a step of a move, or a client's write if this shard owns its keys; otherwise returns an
+        error reply. During an outgoing move, also records the written keys as changed.
+        """
         op = args[0]
         run = _SINGLE_KEY_WRITES.get(op)
         if run is not None and self.ownership.giving is None and self._owns(args[1]):
@@ -206,7 +210,9 @@ class ShardStore(KeyValueStore):
         return None
 
     def _redirect(self, key: bytes) -> str:
-        """Returns the error reply for a key that is not served here: it is in a cutover, or elsewhere."""
+        """Returns the error reply for a key that is not served here: CLOSED during its cutover, and otherwise
+        ELSEWHERE with its new owner, or 0 if that is unknown.
+        """
         ownership = self.ownership
         token = ownership.space.token_of(key)
         giving = ownership.giving
@@ -406,8 +412,9 @@ class ShardStore(KeyValueStore):
         return [b"unknown"]
 
     def _read_range(self, start: bytes, end: bytes | None, limit: int, values: bool) -> Result:
-        """Returns the first `limit` keys from `start` up to `end`; with `values`, each followed by
-        its value."""
+        """Returns the first `limit` owned keys, at most MAX_RANGE_KEYS, from `start` up to `end` in ascending
+        order. With `values`, each key is followed by its value.
+        """
         keys = nsmallest(min(limit, MAX_RANGE_KEYS), self._list_range(start, end))
         if not values:
             return list[Result](keys)

@@ -69,7 +69,9 @@ def _make_arity_error(name: str) -> str:
 
 
 def _prepare(op: Op, kind: int, args: list[bytes]) -> Prepared:
-    """Prepares a command that takes a key and zero or more members."""
+    """Encodes a command that takes a key and zero or more members, or returns an error reply if one of them
+    is too long.
+    """
     if len(args[1]) > MAX_KEY_BYTES:
         return KEY_TOO_LONG
     if any(len(member) > MAX_VALUE_BYTES for member in args[2:]):
@@ -163,7 +165,11 @@ def _make_writable(data: Keyspace, value: Collection) -> Collection:
 
 
 def _put_members(data: Keyspace, args: list[Any]) -> Result:
-    """Adds or replaces members; returns the number added."""
+    """Adds or replaces members, creating the collection if necessary; returns the number added.
+
+    Returns an error reply, and changes nothing, for a key of another type or a collection that could grow too
+    large.
+    """
     _, key, kind, *flat_pairs = args
     pairs = list(zip(flat_pairs[::2], flat_pairs[1::2], strict=True))
     value = _find(data, key, kind)
@@ -180,7 +186,9 @@ def _put_members(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _remove_members(data: Keyspace, args: list[Any]) -> Result:
-    """Removes members; returns the number removed."""
+    """Removes members, and the key with its last member; returns the number removed, or an error reply for a
+    key of another type.
+    """
     _, key, kind, *members = args
     value = _find(data, key, kind)
     if not isinstance(value, Collection):
@@ -192,7 +200,11 @@ def _remove_members(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _pop_members(data: Keyspace, args: list[Any]) -> Result:
-    """Pops members. Random choices derive from log time and contents, so all replicas agree."""
+    """Removes and returns the lowest, highest or random members, with their scores for a sorted set.
+
+    Random choices derive from log time and contents, so all replicas agree. A key of another type or too long
+    a reply yields an error and removes nothing.
+    """
     _, key, kind, order, count, _ = args
     value = _find(data, key, kind)
     if not isinstance(value, Collection):
@@ -220,7 +232,9 @@ def _pop_members(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _choose_positions(order: int, length: int, count: int, salt: bytes) -> Iterator[int]:
-    """Yields up to `count` distinct positions in `Collection.ranked`."""
+    """Yields up to `count` distinct positions in `Collection.ranked`: from the lowest up, from the highest
+    down, or in sequence from a start that `salt` determines.
+    """
     count = min(count, length)
     if order == _LOWEST:
         yield from range(count)

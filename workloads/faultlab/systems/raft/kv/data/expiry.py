@@ -73,7 +73,10 @@ def _make_invalid_time_error(name: str) -> str:
 
 
 def _prepare_set(args: list[bytes]) -> Prepared:
-    """Prepares SET; without an expiry option it keeps its original encoding."""
+    """Parses SET's options and returns the encoded command, or an error reply.
+
+    Without an expiry option or KEEPTTL, the command keeps the original encoding of a plain SET.
+    """
     if len(args) == 3:
         return prepare_plain_set(args)
     _, key, value, *options = args
@@ -114,7 +117,10 @@ def _encode_set(key: bytes, value: bytes, flags: int, when: int, amount_ms: int)
 
 
 def _parse_ms(command: str, text: bytes, unit_ms: int, min_ms: int | None = None) -> int | str:
-    """Parses a time into milliseconds, or returns an error line."""
+    """Parses a number of units of `unit_ms` into milliseconds.
+
+    Returns an error line if the text is not an integer, or the time is too large or below `min_ms`.
+    """
     number = parse_integer(text)
     if number is None:
         return NOT_AN_INTEGER
@@ -158,7 +164,10 @@ def _prepare_ttl(unit_ms: int, absolute: bool, args: list[bytes]) -> Prepared:
 
 
 def _set_until(data: Keyspace, args: list[Any]) -> Result:
-    """Executes a SET that has an expiry option or KEEPTTL."""
+    """Executes a SET that has an expiry option or KEEPTTL.
+
+    Returns the old value with GET; otherwise OK, or None if NX or XX prevented the write.
+    """
     _, key, value, flags, when, amount_ms, _ = args
     old = data.get(key)
     returns_old = flags & SetFlags.GET

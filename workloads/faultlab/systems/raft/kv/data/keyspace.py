@@ -108,7 +108,9 @@ class Keyspace(dict[bytes, Value]):
         return expired
 
     def is_due(self, now_ms: int) -> bool:
-        """Whether a key would expire at log time `now_ms`."""
+        """Returns whether a key would expire at log time `now_ms`, and drops outdated deadlines from the
+        front of the queue.
+        """
         queue, expires = self._queue, self.expires
         while queue and queue[0][0] <= now_ms:
             deadline_ms, key = queue[0]

@@ -81,7 +81,10 @@ def _prepare_pop(name: str, end: int, args: list[bytes]) -> Prepared:
 
 
 def _push(data: Keyspace, args: list[Any]) -> Result:
-    """Adds values to one end of a list, creating it if necessary, and returns its new length."""
+    """Adds values to one end of a list, creating it if necessary, and returns its new length.
+
+    Returns an error reply for a key of another type or a list that would grow too large.
+    """
     op, key, *items = args
     value = data.get(key)
     if value is None:
@@ -104,7 +107,10 @@ def _push(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _pop(data: Keyspace, args: list[Any]) -> Result:
-    """Pops values from one end of a list, and removes the key if the list becomes empty."""
+    """Pops and returns one value, or a list of `count` values, from one end of a list; None for a missing
+    key. Removes the key if the list becomes empty. A key of another type or too long a reply yields an error
+    and removes nothing.
+    """
     _, key, end, count = args
     value = data.get(key)
     if value is None:

@@ -64,7 +64,9 @@ def parse_set_flag(option: bytes) -> int | str:
 
 
 def prepare_plain_set(args: list[bytes]) -> Prepared:
-    """Prepares a SET without expiry options."""
+    """Encodes a SET without expiry options, or returns an error reply for invalid options or a key or value
+    that is too long.
+    """
     _, key, value, *options = args
     if len(key) > MAX_KEY_BYTES:
         return KEY_TOO_LONG
@@ -118,7 +120,10 @@ def _prepare_increment(sign: int, args: list[bytes]) -> Prepared:
 
 
 def _set(data: Keyspace, args: list[Any]) -> Result:
-    """Executes a SET without an expiry option, which clears the key's deadline."""
+    """Executes a SET without an expiry option, which clears the key's deadline.
+
+    Returns the old value with GET; otherwise OK, or None if NX or XX prevented the write.
+    """
     if len(args) == 3:
         data[args[1]] = args[2]
         if data.expires:
@@ -137,7 +142,10 @@ def _set(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _incr(data: Keyspace, args: list[Any]) -> Result:
-    """Adds a step to an integer value, treating a missing key as 0, and returns the new value."""
+    """Adds a step to an integer value, treating a missing key as 0, and returns the new value.
+
+    Returns an error reply if the value is not an integer or would overflow 64 bits.
+    """
     _, key, step = args
     value = data.get(key, b"0")
     if type(value) is not bytes:
@@ -153,7 +161,10 @@ def _incr(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _cas(data: Keyspace, args: list[Any]) -> Result:
-    """Sets a key if it has the expected value; returns 1 if it did, and 0 otherwise."""
+    """Sets a key if it has the expected value, keeping its deadline; returns 1 if it did, and 0 otherwise.
+
+    A key that is not a string yields an error reply.
+    """
     _, key, expected, new = args
     value = data.get(key)
     if value != expected:

@@ -60,7 +60,7 @@ class SimEventReporter(EventReporter):
             super().report_core_event(event)
 
     def report_snapshot(self, meta: SnapshotMeta, detail: str) -> None:
-        """Reports a durable snapshot to the observer."""
+        """Reports a durable snapshot to the observer, and as an event if `keeps_events` is set."""
         self.observer.on_snapshot_taken(self.view, meta.index)
         if self.keeps_events:
             super().report_snapshot(meta, detail)
@@ -121,7 +121,9 @@ class InstrumentedStorage:
         self._storage.install(meta, disk, done)
 
     def start_sync(self, disk: Any, done: Any) -> None:
-        """Starts a sync. Its data counts as durable once the disk completes it."""
+        """Starts a sync. Once the disk completes it, reports the entries, hard state and snapshot recorded
+        before the sync as durable, and calls `done`.
+        """
         entries, self._entries = self._entries, []
         state, self._state = self._state, None
         installed, self._installed = self._installed, None

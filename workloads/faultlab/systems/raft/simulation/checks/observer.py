@@ -97,11 +97,13 @@ class Observer:
             self.violation = message
 
     def on_started(self, view: ProcessView) -> None:
-        """Records the start of a process."""
+        """Registers a new process's view under its machine's name."""
         self.views[view.process.machine.name] = view
 
     def on_ended(self, machine: str) -> None:
-        """Records that the process on a machine has ended."""
+        """Forgets the view of a machine's ended process, and reaches a coverage mark if the process led in
+        joint consensus.
+        """
         view = self.views.pop(machine, None)
         if view is not None and view.role == "leader" and view.configuration.joint:
             self._marks.reach("leader lost in joint consensus")
@@ -109,7 +111,7 @@ class Observer:
     # Callbacks from the instrumented core.
 
     def on_message(self, view: ProcessView, core: Raft, message: Message) -> None:
-        """Checks an incoming message for coverage marks."""
+        """Reaches the coverage marks of an incoming vote request, snapshot chunk or chunk rejection."""
         if type(message) is VoteRequest:
             if message.pre_vote and core.leader is not None and message.term > core.term:
                 self._marks.reach("pre-vote ignored beside a live leader")
@@ -125,7 +127,10 @@ class Observer:
             self._marks.reach("snapshot chunk rejected")
 
     def on_ready(self, view: ProcessView, core: Raft, ready: Ready) -> None:
-        """Checks a Ready on its way to the host."""
+        """Checks the safety of what a Ready installs, writes, commits and applies, on its way to the host.
+
+        Also handles its events, and reaches coverage marks.
+        """
         member = view.process.id
         if ready.snapshot is not None:
             if view.log.last > ready.snapshot.index:
@@ -193,7 +198,7 @@ class Observer:
         view.previous_configuration = view.configuration
 
     def _check_log_version(self, member: str, log_version: int, entries: list[Entry]) -> None:
-        """Reports a violation if an older member must apply an unknown command, which would crash it."""
+        """Reports a violation if a member must apply a command too new for it, which would crash it."""
         for entry in entries:
             if (
                 entry.data
@@ -205,7 +210,9 @@ class Observer:
                 )
 
     def _mark_new_entries(self, entries: list[Entry]) -> None:
-        """Records the coverage marks of entries that no member has applied before."""
+        """Records the coverage marks of entries that no member has applied before, and advances `applied` to
+        the last entry.
+        """
         for entry in entries:
             if entry.index <= self.applied or not entry.data or entry.kind == _CONFIGURATION:
                 continue

@@ -108,7 +108,9 @@ class SafetyChecker:
         """The highest index that anybody has committed."""
 
     def check_elected(self, member: str, term: int, log: ShadowLog) -> None:
-        """Checks election safety and leader completeness for a member that has won `term`."""
+        """Records the leader of `term`, and reports a violation if the term has another leader (election
+        safety) or the log lacks a committed entry (leader completeness).
+        """
         first = self._leaders.setdefault(term, member)
         if first != member:
             self._report(member, f"election safety: {first} and {member} both lead term {term}")
@@ -125,8 +127,10 @@ class SafetyChecker:
                 return
 
     def check_written(self, member: str, entries: list[Entry], log: ShadowLog) -> None:
-        """Records entries that replace a member's log from the first one's index on, and checks
-        log matching."""
+        """Writes entries to a member's shadow log, replacing it from the first one's index on.
+
+        Reports a violation if they overwrite a committed entry or break log matching.
+        """
         known = self._entries
         if entries[0].index <= log.last:
             self._check_overwritten(member, entries, log)
@@ -266,7 +270,9 @@ class SafetyChecker:
         self._states = {index: state for index, state in self._states.items() if index > horizon}
 
     def check_applied(self, member: str, entries: list[Entry]) -> None:
-        """Checks that the entries that a member applies are the ones that were committed."""
+        """Reports a violation if a member applies an entry of another term than the one committed at its
+        index.
+        """
         for entry in entries:
             committed = self._committed.get(entry.index)
             if committed is None:
@@ -280,7 +286,9 @@ class SafetyChecker:
                 return
 
     def check_state(self, member: str, index: int, fingerprint: str) -> None:
-        """Checks that every member has the same fingerprint of its state after `index`."""
+        """Records the first fingerprint of a state after `index`, and reports a violation if a later one
+        differs.
+        """
         if self._states.setdefault(index, fingerprint) != fingerprint:
             self._report(
                 member,

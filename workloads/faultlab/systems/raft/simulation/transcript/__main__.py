@@ -9,7 +9,9 @@ from .interpreter import run_page
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Returns 0 if all pages match or were rewritten, 1 if one differs, and 2 if one cannot be run."""
+    """Runs the transcripts of the given pages and prints the differences, or rewrites the pages with
+    `--rewrite`. Returns 0 if all pages match or were rewritten, 1 if one differs, and 2 if one cannot be run.
+    """
     parser = argparse.ArgumentParser(
         prog="python -m faultlab.systems.raft.simulation.transcript", description=__doc__
     )

@@ -23,7 +23,10 @@ class TranscriptError(ValueError):
 
 
 def run_page(page: str) -> str:
-    """Returns the page with the actual output below each command. All its blocks share one cluster."""
+    """Returns the page with the actual output below each command.
+
+    All its blocks share one cluster. Raises TranscriptError, with the line number, for an invalid command.
+    """
     interpreter = Interpreter()
     lines: list[str] = []
     in_block = False
@@ -78,7 +81,11 @@ class Interpreter:
         }
 
     def run(self, line: str) -> list[str]:
-        """Runs commands separated by `;` and returns their output. Raises ValueError for an invalid one."""
+        """Runs commands separated by `;` and returns their output; none if the line begins with `quietly`.
+
+        Raises ValueError for an invalid command. A refusal by the core is a line of output, or a
+        TranscriptError in a quiet line.
+        """
         quiet = line.startswith("quietly ")
         self._output = []
         for command in filter(str.strip, line.removeprefix("quietly ").split(";")):
@@ -108,7 +115,9 @@ class Interpreter:
         return self._members[name]
 
     def _drain(self) -> None:
-        """Lets every member handle its Readys, prints the output, and puts its messages in flight."""
+        """Lets every member handle its Readys, adds their lines to the output, and puts their messages in
+        flight. A message that cannot be delivered is dropped silently.
+        """
         for member in self._members.values():
             for output in member.drain():
                 if isinstance(output, str):
@@ -147,7 +156,10 @@ class Interpreter:
             self._members[name] = TranscriptMember(config, initial, lambda: self._now_ns)
 
     def _timeout(self, name: str) -> None:
-        """Ticks a member until its election timer fires."""
+        """Ticks a member until its election timer fires, or adds a line that it does not campaign.
+
+        Raises TranscriptError for a leader.
+        """
         core = self._get_member(name).core
         if core.role == "leader":
             raise TranscriptError(f"{name} leads and has no election timer; use `tick`")
@@ -177,7 +189,7 @@ class Interpreter:
             self._drain()
 
     def _settle(self) -> None:
-        """Delivers messages until none is in flight."""
+        """Delivers messages until none is in flight; raises TranscriptError after `_MAX_ROUNDS` rounds."""
         for _ in range(_MAX_ROUNDS):
             if not self._in_flight:
                 return
@@ -185,7 +197,10 @@ class Interpreter:
         raise TranscriptError(f"messages are still in flight after {_MAX_ROUNDS} rounds")
 
     def _partition(self, *words: str) -> None:
-        """Cuts all links between the groups of members, which are separated by `|`."""
+        """Replaces the current cuts by cuts between the groups of members, which are separated by `|`.
+
+        A member in no group is isolated, and messages in flight across a cut are dropped.
+        """
         self._cuts = set(itertools.permutations(self._members, 2))
         for group in map(self._parse_names, " ".join(words).split("|")):
             self._cuts -= set(itertools.permutations(group, 2))

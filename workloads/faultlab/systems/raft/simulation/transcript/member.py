@@ -27,7 +27,9 @@ class TranscriptMember:
         self.restart()
 
     def restart(self) -> None:
-        """Starts a new core from the durable state."""
+        """Starts a new core from the durable state, resets the state machine to the snapshot, and forgets
+        pending reads.
+        """
         rng = random.Random(self.name)
         self.core = Raft(self._config, self._hard_state, self._snapshot, list(self._log), rng, self._clock_ns)
         self._incoming = b""
@@ -70,7 +72,10 @@ class TranscriptMember:
         self._applied = self._snapshot.index, self._snapshot.term
 
     def _persist(self, ready: Ready) -> Iterator[str]:
-        """Stores a Ready's snapshot, hard state and entries, and yields a line if entries were discarded."""
+        """Stores a Ready's snapshot, hard state and entries, and tells the core that the entries are synced.
+
+        Yields a line if entries were discarded.
+        """
         for chunk in ready.received:
             self._incoming = self._incoming[: chunk.offset] + chunk.data
         if ready.snapshot is not None:

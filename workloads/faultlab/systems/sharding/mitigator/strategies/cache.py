@@ -14,7 +14,10 @@ STALE_READS_COST = 3
 
 
 def propose_cache(spot: HotSpot, snapshot: LoadSnapshot, settings: Mitigation) -> Iterator[Proposal]:
-    """Proposes caching the most-read key of the hot node."""
+    """Proposes caching the hot node's most-read key among those that need not be linearizable.
+
+    Yields nothing if there is no such key, stale reads are off, or MAX_RULES is reached.
+    """
     if not settings.stale_reads_ms or len(snapshot.rules) >= MAX_RULES:
         return
     cacheable = [

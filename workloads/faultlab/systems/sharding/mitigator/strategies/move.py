@@ -43,9 +43,9 @@ def propose_moves(spot: HotSpot, snapshot: LoadSnapshot, _settings: Mitigation) 
 def _propose_copy(
     spot: HotSpot, snapshot: LoadSnapshot, shard: ShardSample, share: str
 ) -> Iterator[Proposal]:
-    """Proposes moving the shard to the coolest node without a replica.
+    """Proposes moving the shard from the hot node to the coolest node without a replica, if there is one.
 
-    `share` is its formatted load share.
+    `share` is the shard's formatted load share.
     """
     members = snapshot.map.shards[shard.shard].nodes
     outside = snapshot.sort_coolest_first(snapshot.measured.keys() - set(members))

@@ -23,7 +23,11 @@ SCATTER_COST = 6
 
 
 def propose_scatter(spot: HotSpot, snapshot: LoadSnapshot, _settings: Mitigation) -> Iterator[Proposal]:
-    """Proposes scattering keys that end in a fixed-length number; other keys are not predictable."""
+    """Proposes scattering the future keys of a hot spot that ascending writes cause.
+
+    The keys must end in a fixed-length number; other keys are not predictable. Yields nothing if their prefix
+    is already scattered or MAX_RULES is reached.
+    """
     if spot.kind != "frontier" or spot.shard is None or spot.key is None:
         return
     shard, prefix = snapshot.shards[spot.shard], spot.key.rstrip(DIGITS)

@@ -43,7 +43,9 @@ class HotKeyCache:
     def read(
         self, command: bytes, max_age_s: float, slot: Slot, fetch: Fetch, serve_cached: ServeCached
     ) -> None:
-        """Serves a read from a reply that is at most `max_age_s` old, fetching a new one if necessary."""
+        """Serves a read from a reply that is at most `max_age_s` old, fetching and caching a new one if
+        necessary. Concurrent reads wait for the same fetch, and errors are not cached.
+        """
         now_s = self._time_s()
         entry = self._entries.get(command)
         if entry is not None and now_s - entry.requested_s <= max_age_s:

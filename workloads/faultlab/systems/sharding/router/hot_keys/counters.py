@@ -75,7 +75,12 @@ class SubShardedCounters:
         self._round_robin = 0
 
     def handle(self, space: TokenSpace, rule: SubSharded, kind: Kind, command: bytes, slot: Slot) -> None:
-        """Executes one command on a sub-sharded counter."""
+        """Executes one command on a sub-sharded counter, and refuses an unsupported write.
+
+        INCR goes to one sub-shard if the rule is confirmed for writes, and otherwise to the key itself.
+        Commands in `_FAN_OUTS` go to all sub-shards, a SET first deletes the other sub-shards, and other
+        reads go to the key itself.
+        """
         names, args = list_sub_shard_names(space, rule), _decode(command)
         op = args[0]
         if op == Op.INCR:
@@ -129,7 +134,9 @@ class SubShardedCounters:
     def _fan_out(
         self, kind: Kind, op: int, names: tuple[bytes, ...], slot: Slot, make_reply: Callable[[Any], Result]
     ) -> None:
-        """Sends `op` for all sub-shards, and replies with `make_reply` of the merged result."""
+        """Sends `op` for all sub-shards, and replies with `make_reply` of the merged result, or with the
+        error.
+        """
 
         def on_reply(result: Result) -> None:
             slot.resolve(result if is_error(result) else make_reply(result), None, None)
@@ -139,7 +146,11 @@ class SubShardedCounters:
         ).start()
 
     def _set(self, names: tuple[bytes, ...], command: bytes, slot: Slot) -> None:
-        """Deletes the other sub-shards, and then runs the SET on the key itself."""
+        """Deletes the other sub-shards, and then runs the SET on the key itself.
+
+        A failed deletion skips the SET, and a SET that fails after something was deleted is answered with
+        UNKNOWN.
+        """
 
         def on_deleted(result: Result) -> None:
             if is_error(result):

@@ -52,7 +52,9 @@ class NodeKeyLister:
             self._read(args, reply)
 
     def _read(self, args: list[Any], on_result: Callable[[Any], None], *, all_shards: bool = False) -> None:
-        """Sends the command to the shards that this node leads, or to all, and merges their replies."""
+        """Sends the command to the shards that this node leads, or to all, and passes their merged replies or
+        an error to `on_result`.
+        """
 
         def on_replies(replies: ShardReplies | str) -> None:
             on_result(replies if isinstance(replies, str) else listing.MERGE_LISTINGS[args[0]](replies))

@@ -38,7 +38,9 @@ class RangeCommands:
         self._shards = shards
 
     def submit(self, args: list[Any], slot: Slot) -> None:
-        """Executes a decoded RANGE, COUNT or SUM, in the form that commands.py encodes."""
+        """Executes a decoded RANGE, COUNT or SUM, in the form that commands.py encodes, and resolves `slot`
+        with the reply. Refuses the command if there is no map or the range leaves the allowed prefixes.
+        """
         name, start, end, limit, values, stats, prefixes = args
         current = self._shards.maps.current
 
@@ -62,7 +64,10 @@ class RangeCommands:
     def _count(
         self, space: TokenSpace, start: bytes, end: bytes | None, total: bool, respond: Respond
     ) -> None:
-        """Counts the keys in the range, or with `total` sums their values."""
+        """Responds with the number of keys in the range, or with `total` the sum of their integer values.
+
+        A sub-sharded counter counts as one key, and a result beyond 64 bits is an error.
+        """
         queried: set[GroupId] = set()
 
         def on_counted(replies_by_piece: Sequence[Any]) -> None:
@@ -91,7 +96,10 @@ class RangeCommands:
     def _read_range(
         self, space: TokenSpace, start: bytes, end: bytes | None, limit: int, values: bool, respond: Respond
     ) -> None:
-        """Reads one page of the range from all its stored intervals, and merges them in key order."""
+        """Reads one page of the range from all its stored intervals, and responds with the next cursor and
+        the rows in key order. Scattered keys appear under their client names, and sub-sharded counters as
+        their totals.
+        """
 
         def query(piece: Interval, on_result: Callable[[RangeResult | str], None]) -> None:
             RangeRead(self._query_shards, self._shards.maps, piece, limit, values, on_result).advance()
@@ -134,8 +142,10 @@ class RangeCommands:
         on_values: Callable[[CounterCorrections, Sequence[Any]], None],
         respond: Respond,
     ) -> None:
-        """Reads the sub-shards of all sub-sharded counters, if any, and passes their values
-        to `on_values`."""
+        """Reads the sub-shards of all sub-sharded counters, if any, and passes their values to `on_values`.
+
+        An error goes to `respond` instead.
+        """
         corrections = CounterCorrections(space, self._shards.router.rule_book)
         if not corrections.key_args:
             on_values(corrections, ())

@@ -27,7 +27,7 @@ def make_cursor(key: bytes) -> bytes:
 
 
 def parse_cursor(cursor: bytes) -> bytes | None:
-    """Returns the key at which a cursor resumes; None for an invalid cursor."""
+    """Returns the key at which a cursor resumes: b"" for END_CURSOR, and None for an invalid cursor."""
     if cursor == END_CURSOR:
         return b""
     return cursor[1:] if cursor[:1] == _CURSOR_PREFIX else None

@@ -62,7 +62,7 @@ class _GroupSlot:
         self._ranges = ranges
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """Handles one shard's reply."""
+        """Passes one shard's reply to the scan, with the ranges that the group was asked for."""
         del member, term
         self._scan.on_reply(self._group, self._ranges, result)
 
@@ -100,8 +100,9 @@ class ShardScan:
         self._waiting = 0
 
     def advance(self) -> None:
-        """Queries the groups of the latest map that have not replied yet, or delivers the result if
-        all have."""
+        """Queries the groups of the latest map that have not replied yet, or delivers the result if all have.
+        Retries later if no group is known to own any of the region.
+        """
         if not self._owned_ranges.find_owners_within(self._region):
             self._retry_later(explain_unavailable(self._maps, None))
             return
@@ -117,7 +118,10 @@ class ShardScan:
             self._router.send_multi_key(group, Kind.READ, command, slot, self._deadline_s)
 
     def on_reply(self, group: GroupId, ranges: Intervals, result: Result) -> None:
-        """Records a group's reply or error. After the last one, finishes the scan or schedules a retry."""
+        """Records a group's reply or error.
+
+        After the last one, delivers the result or a read failure, or schedules a retry if keys have moved.
+        """
         if not isinstance(result, str) or not result.startswith("-"):
             self._replies[group, ranges] = result
         elif not result.startswith(ELSEWHERE):

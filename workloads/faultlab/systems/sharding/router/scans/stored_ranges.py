@@ -83,7 +83,10 @@ class CounterCorrections:
 
 
 def _get_contribution(value: Any, *, total: bool) -> int:
-    """Returns what a stored value contributes to a count, or with `total` to a sum."""
+    """Returns what a stored value contributes: 1 to a count, or with `total` its integer to a sum.
+
+    A missing value contributes 0, and so does a non-integer to a sum.
+    """
     if value is None:
         return 0
     try:
