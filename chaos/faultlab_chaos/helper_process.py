@@ -97,7 +97,10 @@ class HelperProcess(Generic[RequestT, ReplyT]):
         return reply
 
     def send(self, message: msgspec.Struct, timeout_s: float) -> None:
-        """Sends a message without waiting for a reply. Raises OSError."""
+        """Sends a message as a line of JSON, without waiting for a reply.
+
+        If that fails or times out, kills the process and raises OSError.
+        """
         self._socket.settimeout(timeout_s)
         try:
             self._socket.sendall(msgspec.json.encode(message) + b"\n")
@@ -106,7 +109,9 @@ class HelperProcess(Generic[RequestT, ReplyT]):
             raise
 
     def close(self, timeout_s: float | None = None) -> None:
-        """Ends the process, after giving it `timeout_s` to deliver the traffic that it has queued."""
+        """Closes the socket to the process, gives the process `timeout_s` (or a default time) to deliver the
+        traffic that it has queued, and then kills it.
+        """
         self._socket.close()
         with suppress(subprocess.TimeoutExpired):
             self._process.wait(self._closing_s if timeout_s is None else timeout_s)
@@ -114,7 +119,11 @@ class HelperProcess(Generic[RequestT, ReplyT]):
         self._process.wait()
 
     def _receive(self, deadline: float) -> ReplyT:
-        """Reads the next reply. Raises TimeoutError at `deadline`, which is on the monotonic clock."""
+        """Reads and decodes the next reply.
+
+        Raises TimeoutError at `deadline`, which is on the monotonic clock, and ConnectionResetError if the
+        process hangs up or its reply is too long.
+        """
         while (end := self._pending.find(b"\n")) < 0:
             self._socket.settimeout(max(deadline - time.monotonic(), 0.001))
             received = self._socket.recv(1 << 18)

@@ -47,7 +47,10 @@ A new agent looks for active injections in the containers listed under --runtime
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Runs until SIGTERM or SIGINT. Returns 0 after a clean end, 2 if it could not start."""
+    """Parses the command line, and serves the agent's API until SIGTERM or SIGINT.
+
+    Returns 0 after a clean end, or 2 if the key or the listening address is unusable.
+    """
     options = _build_parser().parse_args(arguments)
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(name)s: %(message)s")
     try:
@@ -110,7 +113,11 @@ class KeyFile:
 
 
 async def _should_heal_at_end(at_end: str, daemon_set: str) -> bool:
-    """Returns whether to undo the active injections at shutdown, according to `--at-end`."""
+    """Returns whether to undo the active injections at shutdown, according to `--at-end`.
+
+    With `ask`, the result is True only if the API server shows that no agent will take over. If that is
+    unknown, first waits for the leases to expire.
+    """
     from faultlab_chaos.agent.handover import ApiServer, Handover, check_handover  # See `fast_imports`.
 
     reason = f"--at-end {at_end}"

@@ -38,17 +38,19 @@ def expression(name: str, *attributes: bytes) -> bytes:
 
 
 def meta(key: int) -> bytes:
-    """Loads a property of the packet into the register."""
+    """Encodes the expression that loads a property of the packet into the register."""
     return expression("meta", number(1, REGISTER), number(2, key))
 
 
 def load(header: int, offset: int, length: int) -> bytes:
-    """Loads bytes of the packet into the register."""
+    """Encodes the expression that loads `length` bytes, at `offset` in one of the packet's headers, into the
+    register.
+    """
     return expression("payload", number(1, REGISTER), number(2, header), number(3, offset), number(4, length))
 
 
 def immediate(data: bytes, register: int = REGISTER) -> bytes:
-    """Loads constant bytes into a register."""
+    """Encodes the expression that loads constant bytes into a register."""
     return expression("immediate", number(1, register), value(2, data))
 
 

@@ -40,7 +40,7 @@ class Membership(NamedTuple):
 
 
 def parse_membership(cgroups: str) -> Membership | None:
-    """Parses the text of `/proc/PID/cgroup`.
+    """Returns the pod uid and the container ids that the text of `/proc/PID/cgroup` names.
 
     Returns None for conmon, and for a process in no pod or container.
     """

@@ -71,7 +71,12 @@ class ContainerFinder:
         """Caches the containers that were found by cgroup, to avoid scanning all processes again."""
 
     def find(self, pods: Collection[PodRef]) -> dict[PodRef, Container | ContainerNotFound]:
-        """Returns each pod's container, or an error that says why it has none. Ids may omit `SCHEME://`."""
+        """Returns each pod's container, or an error if the id is invalid, no process is found, or the
+        container is in a protected network namespace.
+
+        Tries the runtime's state file first, then cgroups, and then any running container of the pod. Ids may
+        omit `SCHEME://`.
+        """
         found: dict[PodRef, Container | ContainerNotFound] = {}
         missing: list[PodRef] = []
         for pod in set(pods):

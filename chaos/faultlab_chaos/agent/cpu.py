@@ -60,9 +60,8 @@ def _read_cpu_time_s(proc: Path, pid: int) -> float:
 
 
 def _read_run_queue(proc: Path, pids: list[int]) -> RunQueue:
-    """Sums the scheduler's statistics over all threads of the processes.
-
-    They are 0 without CONFIG_SCHED_INFO.
+    """Returns the seconds that all threads of the processes have waited for a CPU, and their number of
+    timeslices. Both are 0 without CONFIG_SCHED_INFO.
     """
     waited_ns = timeslices = 0
     for pid in pids:

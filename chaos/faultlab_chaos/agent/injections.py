@@ -53,7 +53,9 @@ class InjectionManager:
         return InjectionsStatus(tuple(states), _monotonic_ms())
 
     def read(self) -> InjectionsStatus:
-        """Returns the active injections of all owners."""
+        """Returns the active injections of all owners, the ended injections whose results an injector keeps,
+        and the agent's monotonic time.
+        """
         states: list[InjectionState] = []
         for injector in self._injectors.values():
             states += read_active_injections(injector)

@@ -33,7 +33,9 @@ class Metrics:
         self._responses_by_status: Counter[int] = Counter()
 
     def record_apply(self, request: WantedInjections, status: InjectionsStatus, seconds: float) -> None:
-        """Records an owner's request, its result and its duration."""
+        """Records a request's duration and its failed injections, and replaces the owner's active injections
+        by those that were applied. Also forgets the expired injections of other owners.
+        """
         now_s = self._now_s()
         self._durations[bisect_left(BUCKET_BOUNDS_S, seconds)] += 1
         self._spent_s += seconds
@@ -69,7 +71,9 @@ class Metrics:
         return generate_latest(registry)
 
     def collect(self) -> Iterator["Metric"]:
-        """Provides the current samples to prometheus_client."""
+        """Yields the metrics for prometheus_client: active injections by type, failed injections, the
+        durations of apply requests, and responses by status code.
+        """
         from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily
 
         now_s = self._now_s()

@@ -71,7 +71,12 @@ class Probes:
         self._arrival = asyncio.Event()
 
     async def open(self, request: OpenProbes) -> OpenedProbes:
-        """Opens a probe socket in each pod. If that fails for a pod, its entry has the reason in `error`."""
+        """Opens a UDP probe socket in each pod, and returns the ports and ids. A socket expires unless it is
+        collected.
+
+        If opening fails for a pod, or the node has `MAX_PROBE_SOCKETS` open, the pod's entry has the reason
+        in `error`.
+        """
         check_open(request)
         loop = asyncio.get_running_loop()
         free = MAX_PROBE_SOCKETS - len(self._receivers)
@@ -90,7 +95,7 @@ class Probes:
 
     async def collect(self, request: CollectProbes) -> CollectedProbes:
         """Waits until the expected nonces arrive or `wait_ms` passes, closes the sockets, and returns the
-        nonces.
+        nonces by socket id. Unknown and expired sockets are left out.
         """
         check_collect(request)
         expected = set(request.expected)
@@ -130,7 +135,10 @@ class Probes:
                 receiver.socket.close()
 
     def _register(self, pod: PodRef, result: socket.socket | ChaosError) -> ProbeSocket:
-        """Starts reading a new socket and schedules its expiry. If `result` is an error, only reports it."""
+        """Starts reading a new socket, schedules its expiry, and returns its port and new id.
+
+        If `result` is an error, only returns an entry with that error.
+        """
         if isinstance(result, ChaosError):
             return ProbeSocket(pod, 0, "", str(result))
         loop = asyncio.get_running_loop()

@@ -14,7 +14,9 @@ from faultlab_chaos.tracing.processes import read_process_tree, read_status
 
 
 def read_usage(finder: ContainerFinder, request: ReadUsage) -> NodeUsage:
-    """Measures the requested containers. Blocks on /proc, so call it in a worker thread."""
+    """Returns the memory, descriptors and threads of each requested container, leaving out those that have
+    ended. Blocks on /proc, so call it in a worker thread.
+    """
     # Given a pod's uid, the finder would answer for an ended container with the pod's sandbox.
     refs = [PodRef("", "", container_id) for container_id in request.container_ids]
     containers: dict[str, Usage] = {}

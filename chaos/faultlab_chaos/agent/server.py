@@ -82,7 +82,9 @@ class Agent:
         self._collector = Metrics()
 
     def build_app(self) -> web.Application:
-        """Builds the aiohttp application that serves the agent's routes."""
+        """Builds the aiohttp application with the agent's routes, the check of the key, and the work at
+        startup and shutdown.
+        """
         app = web.Application(
             middlewares=[self._count_responses, self._guard], client_max_size=MAX_BODY_BYTES
         )
@@ -125,9 +127,11 @@ class Agent:
         return app
 
     async def _lifespan(self, _app: web.Application) -> AsyncIterator[None]:
-        """Adopts active injections before the first request.
+        """Adopts active injections and starts the periodic sweep before the first request. Starts the
+        capability checks too, unless an injection was adopted.
 
-        After the last request, heals them or leaves them.
+        After the last request, closes probes and meters, heals the injections or leaves them to their leases,
+        and stops the worker threads.
         """
         await self._run_in_injection_thread(self._manager.tidy)
         adopted = await self._run_in_injection_thread(self._manager.read)
@@ -180,7 +184,9 @@ class Agent:
 
     @web.middleware
     async def _guard(self, request: web.Request, handler: Handler) -> web.StreamResponse:
-        """Checks the key and calls the handler. Turns every failure into a response with a `Problem`."""
+        """Calls the handler if the path is public or the request carries the key, and otherwise responds with
+        401. Turns every exception into an error response with a `Problem`.
+        """
         if request.path not in _PUBLIC_PATHS and not self._is_authorized(request):
             return _make_problem_response(401, "wrong or missing key: send `Authorization: Bearer KEY`")
         try:

@@ -61,7 +61,10 @@ def separate(cut_off: Collection[str], rest: Collection[str], direction: Directi
 
 
 def isolate(nodes: Sequence[str], target: str, direction: Direction = "both") -> Grudge:
-    """Cuts one node off from all others."""
+    """Returns the grudge that cuts `target` off from all other nodes, in the given direction.
+
+    Raises GrudgeError for an unknown target or fewer than two nodes.
+    """
     _check_members(nodes, at_least=2)
     _check_known(nodes, [target], "isolate")
     return separate([target], [node for node in nodes if node != target], direction)
@@ -142,7 +145,11 @@ def one_way(sources: Collection[str], targets: Collection[str]) -> Grudge:
 
 
 def groups(nodes: Sequence[str], named: Sequence[Collection[str]]) -> Grudge:
-    """Returns the grudge that separates the `named` groups. The remaining nodes form one more group."""
+    """Returns the grudge that separates the `named` groups.
+
+    The remaining nodes form one more group. Raises GrudgeError for an unknown node, or if there is only one
+    group.
+    """
     _check_members(nodes, at_least=2)
     for group in named:
         _reject_bare_string("a group", group)
@@ -257,7 +264,10 @@ def _reject_bare_string(what: str, names: Collection[str]) -> None:
 
 
 def _fill_side(nodes: Sequence[str], chosen: Sequence[str], size: int, context: str) -> list[str]:
-    """Returns a side of `size` nodes: the `chosen` nodes, and then the first of the others."""
+    """Returns a side of `size` nodes: the `chosen` nodes, and then the first of the others.
+
+    Raises GrudgeError if `chosen` has an unknown node or too many nodes.
+    """
     _reject_bare_string("cut_off", chosen)
     _check_known(nodes, chosen, context)
     side = list(dict.fromkeys(chosen))

@@ -128,7 +128,10 @@ class Kernel:
         self._netlink.close()
 
     def _dump(self, kind: int, protocol: int, query: bytes = b"") -> list[tuple[Table, dict[int, bytes]]]:
-        """Lists the kernel's entries for IPv4 and IPv6, each with its table and its attributes."""
+        """Lists the kernel's entries of this kind for IPv4 and IPv6, each with its table and its attributes.
+
+        Raises KernelRefused if the request fails.
+        """
         try:
             entries = self._netlink.dump(nft.SUBSYSTEM << 8 | kind, nft.HEADER.pack(protocol, 0, 0) + query)
         except OSError as error:
@@ -154,12 +157,14 @@ def add_table(table: Table) -> Message:
 
 
 def delete_table(table: Table) -> Message:
-    """Deletes a table with its chains, sets and rules."""
+    """Returns the message that deletes a table with its chains, sets and rules."""
     return _make_message(table, nft.DELETE_TABLE, 0)
 
 
 def add_arrival_chain(table: Table, name: str) -> Message:
-    """Adds a base chain that sees every packet that arrives in the namespace, before conntrack does."""
+    """Returns the message that adds a base chain, which sees every packet that arrives in the namespace
+    before conntrack does.
+    """
     return _make_message(
         table,
         nft.NEW_CHAIN,
@@ -172,7 +177,10 @@ def add_arrival_chain(table: Table, name: str) -> Message:
 
 
 def add_address_set(table: Table, name: str, comment: bytes) -> Message:
-    """Adds a set of addresses, each with its own timeout. A comment that is too long is left out."""
+    """Returns the message that adds an empty set of addresses, each with its own timeout.
+
+    A comment that is too long is left out.
+    """
     attributes = [
         attribute(_SET_NAME, name),
         nft.number(_SET_ID, 1),
@@ -206,7 +214,7 @@ def add_neighbour_rule(table: Table, chain: str) -> Message:
 
 
 def add_drop_rule(table: Table, chain: str, set_name: str) -> Message:
-    """Adds the rule `ip saddr @set drop`, or its `ip6` equivalent."""
+    """Returns the message that adds the rule `ip saddr @set drop`, or its `ip6` equivalent."""
     load_source = nft.load(nft.NETWORK_HEADER, table.family.source_offset_bytes, table.family.address_bytes)
     return _make_rule_message(table, chain, [load_source, nft.look_up(set_name), nft.drop()])
 

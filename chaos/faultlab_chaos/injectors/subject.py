@@ -92,7 +92,10 @@ def running_subject() -> Iterator[Subject]:
 
 @contextmanager
 def injected(injector: Injector[_InjectionT], injection: _InjectionT) -> Iterator[None]:
-    """Injects and verifies a fault, and heals it afterwards. Raises ChaosError with the injector's reason."""
+    """Injects a fault, renews and verifies it, and heals it after the block.
+
+    Raises ChaosError with the injector's reason if the fault is not applied.
+    """
     injector.check(injection)
     try:
         _require_applied(injector.apply(NAME, [injection]))

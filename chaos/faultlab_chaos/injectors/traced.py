@@ -129,7 +129,9 @@ class TracedInjector(Generic[InjectionT]):
             check_pod(pod)
 
     def apply(self, owner: str, injections: Sequence[InjectionT]) -> list[InjectionState]:
-        """Starts or renews the effect on each requested pod, and ends the owner's other effects."""
+        """Starts or renews the effect on each requested pod, and ends the owner's other effects and all
+        expired ones. Returns a state for each pod, with the reason if it failed.
+        """
         wanted: dict[tuple[str, str, str], tuple[InjectionT, PodRef]] = {}
         for injection in injections:
             for pod in injection.pods:
@@ -205,7 +207,12 @@ class TracedInjector(Generic[InjectionT]):
     def _maintain(
         self, injection: InjectionT, target: _Target, container: Container | ContainerNotFound
     ) -> str:
-        """Starts or renews the effect. Returns the reason for a failure, or an empty string on success."""
+        """Renews the effect's tracer, or attaches a new tracer if there is none or the container has changed.
+        Calls `probe` while the effect is unconfirmed.
+
+        Returns the reason for a failure, or an empty string on success. A missing container is no failure
+        once the effect has been attached.
+        """
         if isinstance(container, ContainerNotFound):
             # The fault itself may have crashed the container. The attachment ends once its worker has handled
             # the exit.

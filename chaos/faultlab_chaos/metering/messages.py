@@ -68,7 +68,9 @@ class MessageCounter:
         self._flows: defaultdict[FlowKey, FlowCounts] = defaultdict(FlowCounts)
 
     def count(self, packets: Iterable[Packet], now_s: float) -> dict[FlowKey, FlowCounts]:
-        """Returns the messages that have become complete since the last call."""
+        """Adds the packets, and returns the counts, by flow, of the messages that have become complete since
+        the last call. A message that began more than `MESSAGE_WINDOW_S` ago counts as complete.
+        """
         for packet in packets:
             with suppress(struct.error, IndexError):  # A packet that is shorter than its own headers.
                 self._add_packet(packet)
@@ -109,7 +111,12 @@ class MessageCounter:
             self._add_segment(packet, start, (address, own_port, peer_port))
 
     def _add_segment(self, packet: Packet, start: int, endpoints: tuple[bytes, int, int]) -> None:
-        """Adds a TCP segment to its connection's current message. `start` is the offset of the TCP header."""
+        """Adds a TCP segment to its connection's current message, or begins a new message if the direction
+        has changed or `MESSAGE_WINDOW_S` has passed.
+
+        Counts an opening SYN as a connection attempt, and ignores empty segments and retransmissions. `start`
+        is the offset of the TCP header.
+        """
         sequence, header_words, flags = _TCP.unpack_from(packet.head, start)
         payload_at = start + (header_words >> 4) * 4
         connection = self._get_connection(endpoints)

@@ -44,7 +44,8 @@ class Meters:
     def read(self, request: ReadMeters) -> MeterReadings:
         """Returns each requested pod's new messages.
 
-        Starts missing meters, and ends those no longer requested.
+        Starts missing meters, and ends those no longer requested. A pod whose meter is not started within
+        `START_BUDGET_S` gets no reading yet.
         """
         with self._lock:
             reader = self._readers[request.reader]

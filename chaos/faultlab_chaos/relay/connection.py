@@ -68,7 +68,10 @@ class Connection(Link):
         self.server.ended = False
 
     def step(self) -> None:
-        """Lets the session process new data or timers. An unexpected error resets the connection."""
+        """Lets the session process new data or timers, sends its output, and then closes the connection or
+        waits for more. Does nothing once the connection is closed. An unexpected error is logged and resets
+        the connection.
+        """
         if self not in self._shared.open:
             return
         try:
@@ -123,7 +126,11 @@ class Connection(Link):
         self.step()
 
     def _advance(self) -> None:
-        """Steps the session and sends its output, for as long as sending makes room for more."""
+        """Steps the session and sends its output, for as long as sending makes room for more.
+
+        Switches to the successor that a session returns, and begins the close or reset that it raises.
+        Without a session, drops all input.
+        """
         while True:
             if self._session is None:
                 self.caller.inbox = self.server.inbox = b""
@@ -143,7 +150,10 @@ class Connection(Link):
                 return
 
     def _close_or_watch(self) -> None:
-        """Resets or closes the connection if that is due, and otherwise waits for the next socket events."""
+        """Resets or closes the connection if that is due, and otherwise waits for the next socket events.
+
+        Also resets the connection if its buffers grow while the relay holds more than `MAX_BUFFERED_BYTES`.
+        """
         caller, server = self._caller_end, self._server_end
         if caller.error and not (self._session is not None and self._session.has_delayed_request()):
             self._begin_reset()
@@ -187,7 +197,10 @@ class Connection(Link):
             session.close()
 
     def _release(self, *, with_reset: bool) -> None:
-        """Closes both sockets and frees the buffers, unless that has been done already."""
+        """Closes both sockets, ends the session and frees the buffers, unless that has been done already.
+
+        Counts the connection as unreachable if the server refused it.
+        """
         if self not in self._shared.open:
             return
         self._shared.open.remove(self)

@@ -50,7 +50,11 @@ class Endpoint:
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
     def flush(self) -> bool:
-        """Sends as much of the outbox as possible. Returns whether that made room in a full outbox."""
+        """Sends as much of the outbox as possible, and shuts down the sending side once the peer is finished
+        and all is sent. Returns whether that made room in a full outbox.
+
+        A socket error is stored in `error`, and empties the outbox.
+        """
         peer = self._peer
         was_full = False
         if self.shut_down:
@@ -114,7 +118,9 @@ class Endpoint:
             self.socket.close()
 
     def _read(self) -> None:
-        """Reads once from the socket into the peer's inbox, and records an end of stream or an error."""
+        """Reads once from the socket into the peer's inbox, records an end of stream or an error, and
+        notifies the connection.
+        """
         peer = self._peer
         try:
             data = self.socket.recv(BUFFER_BYTES)

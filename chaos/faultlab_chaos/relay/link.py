@@ -132,7 +132,9 @@ class Alarm:
         return False
 
     def wait_for_delay(self, plan: Plan) -> Steps:
-        """Waits for the plan's delay, which shortens if a rule ends meanwhile."""
+        """Counts the request as affected by the rules that delay it, and waits for the plan's delay, which
+        shortens if a rule ends meanwhile.
+        """
         began = self._link.now()
         plan.begin_delay()
         while not self.is_due(began + plan.delay_s()):
@@ -187,9 +189,8 @@ class RequestDelay:
 
 
 def pass_on(source: Peer, sink: Peer) -> None:
-    """Moves bytes from `source` to `sink` without parsing them, and then the end of the stream.
-
-    Raises Reset.
+    """Moves bytes from `source` to `sink` without parsing them, unless the sink is full, and then the end of
+    the stream. Raises Reset if the source's connection has broken.
     """
     if source.inbox and not sink.full:
         sink.outbox += source.inbox

@@ -26,7 +26,9 @@ _SPARE_DESCRIPTORS: Final = 32
 
 
 async def _serve(listeners: list[socket.socket]) -> None:
-    """Runs the relay without privileges, and answers the agent's requests until its input ends."""
+    """Reads the settings from the agent, drops privileges, runs the relay, and answers the agent's requests
+    until its input ends. Then ends all rules, and lets the open connections drain.
+    """
     loop = asyncio.get_running_loop()
     requests, replies = await asyncio.open_unix_connection(sock=socket.socket(fileno=0), limit=_MAX_REQUEST)
     if not (line := await requests.readline()):

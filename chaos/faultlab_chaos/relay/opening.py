@@ -22,7 +22,11 @@ class ProtocolDetector(Session):
         self._deadline: float | None = None
 
     def step(self) -> Session | None:
-        """Returns the session for the protocol that the first bytes reveal, or None if more are needed."""
+        """Returns the session for the protocol that the first bytes reveal, or None if more are needed.
+
+        Returns a tunnel for TLS, for other protocols, and if the bytes are still ambiguous after
+        `MAX_HOLDBACK_S`.
+        """
         link = self._link
         request, greeting = link.caller.inbox, link.server.inbox
         if request.startswith(PREFACE):

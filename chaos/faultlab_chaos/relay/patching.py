@@ -18,7 +18,10 @@ class CannotPatch(Exception):
 
 
 def patch_body(body: bytes, content_encoding: bytes, patch: str) -> bytes:
-    """Applies a JSON merge patch, and returns the uncompressed result. Raises CannotPatch."""
+    """Applies a JSON merge patch, and returns the uncompressed result.
+
+    Raises CannotPatch if the body cannot be decompressed or is not JSON, or if the patch changes nothing.
+    """
     body = _decompress(body, content_encoding.lower())
     try:
         before = msgspec.json.encode(msgspec.json.decode(body))
@@ -32,9 +35,8 @@ def patch_body(body: bytes, content_encoding: bytes, patch: str) -> bytes:
 
 
 def _merge(target: bytes, patch: bytes) -> bytes:
-    """Merges `patch` into `target`.
-
-    Values that the patch does not name keep their text, so no number is rounded.
+    """Returns the JSON `target` with `patch` merged in: null removes a member, and a patch that is no object
+    replaces the target. Values that the patch does not name keep their text, so no number is rounded.
     """
     if not _is_object(patch):
         return patch

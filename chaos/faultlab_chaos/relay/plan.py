@@ -106,9 +106,10 @@ class Plan:
         return sum(choice.delay_s for choice in self._get_active_choices())
 
     def find_ending(self) -> Choice | None:
-        """Returns the first choice that resets or answers the request.
+        """Returns the first choice that resets or answers the request, or None.
 
-        The caller must call its `record_affected`.
+        The caller must call its `record_affected`. A gRPC status for a request that is not gRPC is counted as
+        skipped.
         """
         for choice in self._get_active_choices():
             effects = choice.effects
@@ -174,9 +175,8 @@ class Plan:
         return "patch" if choices else None
 
     def make_new_body(self, old: bytes | None, content_encoding: bytes) -> bytes | None:
-        """Returns the replaced or patched body, or None if it stays.
-
-        `old` is None if it was not collected.
+        """Returns the replaced or patched body, or None if it stays, and counts the request as affected or
+        skipped for each rule that changes bodies. `old` is None if it was not collected.
         """
         new = None
         for choice in self._get_body_choices():
@@ -197,7 +197,7 @@ class Plan:
 
     def make_new_headers(self, headers: Headers, new_body: bytes | None) -> Headers:
         """Returns the headers with the rules' changes and the new body's length, or the same list if nothing
-        changes.
+        changes. Counts the request as affected for each rule that sets headers.
         """
         if new_body is not None:
             headers = [(name, value) for name, value in headers if name.lower() not in _BODY_HEADERS]

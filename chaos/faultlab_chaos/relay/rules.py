@@ -45,9 +45,9 @@ class Rules:
     def admit(
         self, address: str, method: bytes, target: bytes, fields: Fields
     ) -> tuple[Plan | None, Plan | None]:
-        """Counts a request, and returns the plans for it and for its response.
-
-        Each is None if no rule applies.
+        """Counts a request, lets each matching rule choose it at random with the rule's percentage, and
+        returns the plans for the request and for its response. Each is None if no rule chose it for that
+        stage.
         """
         is_probe = self._is_probe(target, fields.get(b"user-agent", b""))
         self._count_arrival(address, is_probe)

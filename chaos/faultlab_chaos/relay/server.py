@@ -40,7 +40,9 @@ class Relay:
             loop.add_reader(listener, self._accept, listener, _ACCEPTS_AT_ONCE)
 
     def handle_request(self, request: Request) -> RelayCounts:
-        """Carries out a request of the agent, and returns the current counters."""
+        """Replaces the rules if the agent's request has leases, starts draining if it has a deadline for
+        that, and returns the current counters.
+        """
         rules = self._rules
         if request.leases is not None:
             generation = rules.generation
@@ -56,7 +58,9 @@ class Relay:
         )
 
     def _expire(self, generation: int) -> None:
-        """Ends the rules whose time is up, and steps the connections if rules changed since `generation`."""
+        """Ends the rules whose time is up, schedules itself for the next expiry, and steps the connections if
+        rules changed since `generation`.
+        """
         rules = self._rules
         rules.expire(self._loop.time())
         if self._expiry is not None:
@@ -69,7 +73,10 @@ class Relay:
                 connection.step()
 
     def _accept(self, listener: socket.socket, at_most: int) -> None:
-        """Accepts up to `at_most` waiting connections, and resets those that the relay cannot take."""
+        """Accepts up to `at_most` waiting connections, and starts relaying each to the server.
+
+        Resets and counts those that the relay cannot take.
+        """
         counts = self._rules.counts
         for _ in range(at_most):
             try:

@@ -94,7 +94,8 @@ class Filter:
 
     def select_route(self, packet: bytes, layout: packets.Layout) -> Route:
         """Returns the stages that this fault applies to a packet, which are none if it does not cover the
-        packet.
+        packet. Test traffic that is marked for this fault gets the stages under test, and other test traffic
+        gets none.
         """
         if self.name_server and packets.get_ports(packet, layout)[:1] == (dns.PORT,):
             if packets.get_ports(packet, layout)[1] in traffic.PROBE_PORTS:
@@ -183,7 +184,7 @@ class Pipeline:
         self._advance(packet, at, route, deliver)
 
     def release(self, clock: Callable[[], float], at_most: int) -> None:
-        """Passes on the packets that are due."""
+        """Passes up to `at_most` packets that are due on to the rest of their routes, earliest first."""
         held = self._held
         for _ in range(at_most):
             if not held or held[0][0] > (now := clock()):
@@ -207,9 +208,10 @@ class Pipeline:
             self._advance(packet, now, route[1:], deliver)
 
     def _advance(self, packet: bytes, at: float, route: Route, deliver: Deliver) -> None:
-        """Runs a packet through the route.
+        """Runs a packet through the route, skipping healed stages.
 
-        Copies that a stage delays are queued, and the others are delivered.
+        Copies that a stage delays are queued, or dropped as overflow if the queue is full. The others are
+        delivered.
         """
         passing = [packet]
         for index, stage in enumerate(route):

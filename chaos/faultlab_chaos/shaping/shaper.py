@@ -84,7 +84,11 @@ class Shaper:
         return not self._pods
 
     def handle_request(self, request: Request) -> Reply:
-        """Carries out a request of the agent, and returns the requested states or counters."""
+        """Returns the counters of one injection if the request asks for them.
+
+        Otherwise replaces the owner's leases, if it names an owner, and returns the injections' states and
+        the detours' interfaces.
+        """
         self._count_dropped()
         self._removed = {name: at for name, at in self._removed.items() if time.monotonic() - at < _REMOVAL_S}
         if request.counters_of is not None:
@@ -109,7 +113,10 @@ class Shaper:
                     self._update(pod, live)
 
     def remove_unused(self) -> None:
-        """Removes detours in the background: for each, the kernel waits for tens of milliseconds."""
+        """Removes the detours that have had no lease for `_LINGER_S`.
+
+        Closes them in the background: for each, the kernel waits for tens of milliseconds.
+        """
         for key, pod in list(self._pods.items()):
             if not pod.leases and time.monotonic() - pod.changed_at > _LINGER_S:
                 self._forwarder.detach(self._pods.pop(key).detour.index)
@@ -117,7 +124,9 @@ class Shaper:
                 threading.Thread(target=pod.detour.close, daemon=True).start()
 
     def _replace(self, owner: str, leases: tuple[Lease, ...]) -> list[InjectionState]:
-        """Replaces one owner's leases, and returns the states of those that could not be applied."""
+        """Replaces one owner's leases, creating detours as needed, and returns the states of those that could
+        not be applied. Renewals go first; new pods beyond the time budget are reported as queued.
+        """
         # A detour on which the owner has no lease any more keeps an empty list, which removes its old leases.
         wanted: dict[_DetourKey, list[Lease]] = {}
         for detour_key, pod in self._pods.items():
@@ -166,7 +175,9 @@ class Shaper:
         return new_pod
 
     def _update(self, pod: _Pod, leases: dict[tuple[str, str], Lease]) -> None:
-        """Makes `leases` the pod's only leases, and updates its filters and nftables sets. Raises OSError."""
+        """Makes `leases` the pod's only leases, heals the filters that have ended, and updates its filters
+        and nftables sets. Raises OSError.
+        """
         filters: dict[tuple[str, str], Filter] = {}
         for key, lease in leases.items():
             counters, existing = self._get_counters(lease), pod.filters.get(key)

@@ -102,7 +102,10 @@ class _Worker:
                     del _workers[self._container]
 
     def _receive(self, deadline: float) -> dict[str, Any]:
-        """Returns the next message, or an empty one if none comes in time."""
+        """Returns the next message, or an empty one if none comes in time or the worker has ended.
+
+        If the message is an effect's report, also merges it into `reports`.
+        """
         while b"\n" not in self._unread:
             if self.gone or not self._poll.poll(max(0.0, deadline - time.monotonic()) * 1000):
                 return {}
@@ -173,7 +176,10 @@ class Attachment:
         return self._worker.call(self._timeout_s, **request)
 
     def end(self) -> None:
-        """Ends the effect, and waits until it is over and `report` is final. Kills a worker that hangs."""
+        """Ends the effect, and waits until it is over and `report` is final.
+
+        Kills a worker that hangs, and closes a worker that has no other effect. May be called repeatedly.
+        """
         worker = self._worker
         with worker.lock:
             if self._final is None:
@@ -201,7 +207,7 @@ class Attacher:
             self._spare = _start_worker()
 
     def split(self) -> "Attacher":
-        """Returns a new attacher for another thread, which takes over the spare worker."""
+        """Returns a new attacher for another thread, which takes over the spare worker or starts one."""
         other = Attacher(self._timeout_s)
         other._spare, self._spare = self._spare, None
         other.prestart()
@@ -223,9 +229,10 @@ class Attacher:
         settings: Mapping[str, object] | None = None,
         trigger: Trigger | None = None,
     ) -> Attachment:
-        """Starts one of `effects.table.EFFECTS` in the container, or arms it if there is a trigger.
+        """Starts one of `effects.table.EFFECTS` in the container, or arms it if there is a trigger, and
+        returns its handle. Uses the container's worker, or else gives it the spare worker.
 
-        Raises KernelRefused.
+        Raises KernelRefused if the effect is refused or the worker is still starting.
         """
         request = {
             "effect": effect,

@@ -39,7 +39,9 @@ class FlagPages:
         """An open descriptor for each process that has a page."""
 
     def discover(self) -> None:
-        """Looks for the pages of new processes, and of those that were still starting."""
+        """Opens the pages of new processes and of those that were still starting, and closes the pages of
+        processes that have ended.
+        """
         processes = read_process_tree(self._process).keys()
         for process in self._pages.keys() - processes:
             os.close(self._pages.pop(process))

@@ -86,7 +86,7 @@ class CpuMeter:
         self._before: dict[int, float] = {}
 
     def read_s(self) -> float:
-        """Returns the CPU time used since the last call."""
+        """Returns the CPU seconds that the process and its descendants have used since the last call."""
         before, self._before = self._before, {}
         for process in read_process_tree(self._process):
             with suppress(OSError):

@@ -120,7 +120,11 @@ class Tracee:
         return buffer.raw
 
     def _call(self, scratch: int, name: str, *arguments: int) -> None:
-        """Makes one system call. The steps are ordered so that the tracer may be killed after any of them."""
+        """Makes the stopped thread execute one system call, with code at `scratch`, and then restores its
+        registers, signal mask and memory. Raises OSError if the call fails.
+
+        The steps are ordered so that the tracer may be killed after any of them.
+        """
         if NATIVE.hides_registers and self.status >> 8 == SYSCALL_STOP:
             self._run_to_interrupt()
         saved, other_sets, mask = self.registers(), NATIVE.read_volatile_sets(self), ctypes.c_long()

@@ -66,7 +66,9 @@ class Tracer:
         return len(self._stopped) == len(self._threads)
 
     def configure(self, effects: list[Effect]) -> None:
-        """Sets the active effects. Call it again whenever one of them changes `holding`."""
+        """Sets the active effects, and interrupts the running threads if the effects begin to hold them or to
+        intercept calls. Call it again whenever an effect changes `holding`.
+        """
         holding = any(effect.holding for effect in effects)
         intercepted = frozenset(chain.from_iterable(effect.intercepts for effect in effects))
         if (holding and not self._holding) or (intercepted and not self._intercepted):
@@ -78,9 +80,8 @@ class Tracer:
             call_effects[:] = [effect for effect in call_effects if effect in effects]
 
     def step(self) -> None:
-        """Collects all threads that have stopped, and then resumes those that may continue.
-
-        Does not block.
+        """Collects all threads that have stopped, and resumes them unless an effect holds the container or
+        delays their call. Sets `wake_at` to the end of the earliest delay. Does not block.
         """
         self._collect()
         self.wake_at = math.inf
@@ -93,7 +94,9 @@ class Tracer:
                 continue  # Killed meanwhile; its exit is reported next.
 
     def edit(self, request: dict[str, Any]) -> None:
-        """Writes or maps memory in a stopped process. Raises Refused or OSError."""
+        """Maps pages and writes memory in a stopped process, as the request says, through one of its threads.
+        Raises EffectRefused if no thread is usable, or OSError.
+        """
         stopped_threads = self._stopped.keys() & read_process_tree(request["process"]).get(
             request["process"], []
         )
@@ -120,7 +123,10 @@ class Tracer:
             self._record(chosen.thread, chosen.status)
 
     def _attach(self) -> None:
-        """Seizes all threads of the container, repeating until no new ones appear. Raises EffectRefused."""
+        """Seizes all threads of the container, repeating until no new ones appear.
+
+        Raises EffectRefused if the container has ended or a thread cannot be traced.
+        """
         seen: set[int] = set()
         for _ in range(_MAX_ROUNDS):
             new = list_threads(self.process) - seen
@@ -132,7 +138,10 @@ class Tracer:
             raise EffectRefused("the container has ended")
 
     def _collect(self) -> None:
-        """Handles all pending stops and exits of threads, without blocking."""
+        """Handles all pending stops and exits of threads, without blocking.
+
+        Sets `exit_code` when the main process ends, to a negative number for a signal.
+        """
         while True:
             try:
                 event = os.waitid(os.P_ALL, 0, _PEEK | (os.WEXITED if self.exit_code is None else 0))
@@ -208,8 +217,8 @@ class Tracer:
                 effect.after_call(call, value)
 
     def _on_exec(self, thread: int) -> None:
-        """Handles an exec, in which the calling thread takes over the main thread's id and its own id
-        vanishes.
+        """Handles an exec, in which the calling thread takes over the main thread's id: forgets its former
+        id, and notifies the effects. If the container is held, moves the thread on to an ordinary stop.
         """
         former = ctypes.c_ulong()
         ptrace(tracee.GET_EVENT_MESSAGE, thread, ctypes.addressof(former))
@@ -251,7 +260,11 @@ class Tracer:
         return now < due
 
     def _resume(self, thread: int, status: int) -> None:
-        """Resumes a stopped thread, after applying the effects to a system call that it is entering."""
+        """Resumes a stopped thread, passing on the signal that stopped it.
+
+        If the thread is entering a system call, first fails the call with an effect's error, or else calls
+        the effects' `before_call`.
+        """
         if thread in self._entering:
             call, call_effects = self._entering.pop(thread)
             if call_effects:
@@ -273,7 +286,8 @@ class Tracer:
 def _seize(thread: int) -> bool:
     """Attaches to a thread without stopping it.
 
-    Returns False if the thread has ended. Raises EffectRefused.
+    Returns True if this process now traces the thread, and False if the thread has ended. Raises
+    EffectRefused if tracing is not allowed.
     """
     try:
         ptrace(tracee.SEIZE, thread, _OPTIONS)

@@ -90,7 +90,9 @@ class Worker:
         self._report_at = self._due_at = 0.0
 
     def run(self, requests: "_Input") -> None:
-        """Serves requests and steps the tracer until the last effect or the input ends."""
+        """Serves requests, runs timers, steps the tracer and reports changes, until the last effect or the
+        input ends. Then ends the remaining effects.
+        """
         tracer, readable = self._tracer, True
         while True:
             if readable:
@@ -118,7 +120,11 @@ class Worker:
         tracer.step()  # Delivers the signals at which threads were held.
 
     def _handle(self, request: dict[str, Any]) -> None:
-        """Executes one request of the agent, resets the watchdog, and replies if the request has a number."""
+        """Executes one request of the agent (start, renew or end an effect, or edit memory), and resets the
+        watchdog. If the request has a number, replies with the error or an empty string.
+
+        For an effect that must stop the threads at once, `run` replies when they have stopped.
+        """
         error = ""
         try:
             if "start" in request:
@@ -140,9 +146,9 @@ class Worker:
             _send(answer=request["request"], error=error)
 
     def _start(self, request: dict[str, Any]) -> Effect:
-        """Creates the requested effect, and begins it unless it waits for a failpoint.
+        """Creates, leases and returns the requested effect, and begins it unless it waits for a failpoint.
 
-        Raises EffectRefused.
+        Raises EffectRefused, for example if the container has ended.
         """
         if self._exit_seen:
             raise EffectRefused("the container has ended")

@@ -55,7 +55,10 @@ def read_lines(pid: int | str, name: str, max_bytes: int) -> list[str]:
 
 
 def read_resolver(pid: int | str) -> Resolver:
-    """Reads a process's resolv.conf."""
+    """Returns the name servers, search domains and `ndots` of a process's resolv.conf.
+
+    An unreadable file counts as empty.
+    """
     servers: list[str] = []
     search: list[str] = []
     options: list[str] = []

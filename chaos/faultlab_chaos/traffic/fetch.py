@@ -36,7 +36,10 @@ async def fetch(client: socket.socket, request: Fetch) -> Fetched:
 
 
 def _exchange(client: socket.socket, request: Fetch) -> Fetched:
-    """Sends one HTTP request over `client`, and returns the response or the kind of failure."""
+    """Connects `client`, sends one HTTP request, and returns the response or the kind of failure.
+
+    Raises RequestRefused if the path or a header cannot be sent.
+    """
     try:
         client.connect((request.address, request.port))
     except OSError:

@@ -33,7 +33,10 @@ def read_hosts(pid: int) -> dict[str, list[str]]:
 async def look_up(
     name: str, hosts: dict[str, list[str]], resolver: dns.Resolver, exchange: Exchange
 ) -> Found:
-    """Resolves a name from `hosts`, or else tries each name server until one gives a definite answer."""
+    """Resolves a name from `hosts`, or else tries each name server until one gives a definite answer.
+
+    If none does, returns the last server's failure, or `nxdomain` if there is no server.
+    """
     if known := hosts.get(name.lower().rstrip(".")):
         return Found("ok", tuple(known))
     servers = [server for server in resolver.servers[:_MAX_SERVERS] if _is_address(server)]
@@ -47,7 +50,12 @@ async def look_up(
 
 
 async def _search(name: str, resolver: dns.Resolver, server: str, exchange: Exchange) -> Found:
-    """Queries one server for each candidate of the name, until one has addresses."""
+    """Queries one server for the IPv4 and IPv6 addresses of each candidate of the name, and returns those of
+    the first candidate that has any.
+
+    Gives up at once if the server times out or is unreachable. Otherwise the outcome of a failed search is
+    the first error other than `nxdomain`, or else `nxdomain`.
+    """
     failure: ProbeOutcome = "nxdomain"
     for candidate in _list_candidates(name, resolver):
         queries = (_query(candidate, kind, server, exchange) for kind in (dns.TYPE_A, dns.TYPE_AAAA))

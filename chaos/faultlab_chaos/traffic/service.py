@@ -106,7 +106,11 @@ class TrafficService:
         self._receivers: dict[str, _Receiver] = {}
 
     async def open(self, request: traffic.OpenReceivers) -> traffic.Receivers:
-        """Opens a UDP and a TCP receiver in each pod. They close when collected, or after their lifetime."""
+        """Opens a UDP and a TCP receiver in each pod, and returns their names and ports.
+
+        They close when collected, or after their lifetime. If any pod fails, closes them all and raises
+        RequestRefused.
+        """
         check_count("open receivers", len(self._receivers) + len(request.pods), MAX_RECEIVERS)
         opened: list[traffic.Receiver] = []
         with ExitStack() as on_failure:
@@ -134,7 +138,9 @@ class TrafficService:
         return traffic.Done()
 
     async def collect(self, request: traffic.CollectTrains) -> traffic.Arrivals:
-        """Waits for the expected datagrams or the timeout, closes the receivers, and returns what arrived."""
+        """Waits for the expected datagrams or the timeout, closes the receivers, and returns what arrived, by
+        train. Raises RequestRefused if a receiver is unknown or has expired.
+        """
         if not self._receivers.keys() >= set(request.receivers):
             raise RequestRefused("a receiver has expired or was opened by an earlier agent: measure again")
         receivers = [self._receivers[name] for name in request.receivers]
@@ -168,7 +174,11 @@ class TrafficService:
         return traffic.Outcomes(tuple(await asyncio.gather(*attempts)))
 
     async def handshake(self, request: traffic.Handshake) -> traffic.Opened:
-        """Opens one TCP connection from a pod, and returns the outcome and how long the handshake took."""
+        """Opens one TCP connection from a pod and closes it again.
+
+        Returns the outcome, how long the handshake took and, on success, whether the peer is in the pod
+        itself.
+        """
         loop = asyncio.get_running_loop()
         outcome: ProbeOutcome = "ok"
         with await self._run_in_pod(
@@ -191,7 +201,9 @@ class TrafficService:
             return traffic.Opened(outcome, took_ms, is_local)
 
     async def find_responding_ports(self, request: traffic.Ask) -> traffic.Answered:
-        """Returns the requested ports on which one of the pod's containers listens and responds."""
+        """Returns the requested ports on which one of the pod's containers listens and responds, each with
+        that container. With `successor_may_run`, returns none if any other process listens in the pod.
+        """
         loop = asyncio.get_running_loop()
         owners, _ = await loop.run_in_executor(self._threads, self._find_listeners, request.containers)
         ports = [port for port in request.ports if port in owners]
@@ -287,7 +299,11 @@ class TrafficService:
         return (await sent)[0]
 
     async def _resolve(self, query: traffic.Query, wait_ms: int) -> tuple[ProbeOutcome, str]:
-        """Sends a DNS query from a pod to its name server. Returns the outcome and the first IPv4 address."""
+        """Sends a DNS query from a pod to its first name server, by default for the `kubernetes` Service.
+
+        Returns the outcome, and the first IPv4 address or an empty string. Raises RequestRefused if the pod
+        has no name server.
+        """
         resolver = await asyncio.to_thread(lambda: dns.read_resolver(self._find_container(query.pod).pid))
         if not resolver.servers:
             raise RequestRefused(f"pod {query.pod.name} has no name server in its /etc/resolv.conf")
@@ -316,9 +332,9 @@ class TrafficService:
         *,
         as_probe: bool = False,
     ) -> tuple[ProbeOutcome, bytes]:
-        """Sends a message from inside the pod.
+        """Sends a message from inside the pod, and waits up to `wait_ms` for one reply.
 
-        Returns the outcome and the reply, which is empty at end of stream.
+        Returns the outcome and the reply, which is empty at end of stream or on failure.
         """
         loop = asyncio.get_running_loop()
         with await self._run_in_pod(
@@ -366,7 +382,10 @@ class TrafficService:
         return container
 
     async def _run_in_pod(self, pod: PodRef, work: Callable[[], T]) -> T:
-        """Runs `work` in the pod's network namespace, on a worker thread. Raises RequestRefused."""
+        """Runs `work` in the pod's network namespace, on a worker thread, and returns its result.
+
+        Raises RequestRefused if the pod is missing or uses the node's network, or if `work` raises OSError.
+        """
 
         def enter() -> T:
             with self._finder.open(self._find_container(pod)) as namespace:

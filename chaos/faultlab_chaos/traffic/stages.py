@@ -39,7 +39,7 @@ class Stage(Generic[EffectT]):
         """Records the time that a held packet really spent here, including any lateness of this process."""
 
     def _draw_hit(self, chance: float) -> bool:
-        """Returns True with probability `chance`, and counts the packet."""
+        """Returns True with probability `chance`, and counts the packet as seen and, if so, as hit."""
         hit = self._rng.random() < chance
         self.counter.seen += 1
         self.counter.hit += hit
@@ -173,7 +173,10 @@ STAGES: Final[dict[type[effects.Effect], type[Stage[Any]]]] = {
 
 
 def make_certain(effect: effects.Effect) -> effects.Effect:
-    """Returns the effect with a chance of 1, as it is applied to the probes that test it."""
+    """Returns the effect with a chance of 1, as it is applied to the probes that test it.
+
+    A loss, delay or DNS effect also loses its optional settings, and a rate is unchanged.
+    """
     match effect:
         case effects.Rate():
             return effect

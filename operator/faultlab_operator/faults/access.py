@@ -49,14 +49,21 @@ class NamespaceAccess:
         self.loaded = False
 
     async def refresh(self) -> None:
-        """Looks up since when each policy has been enforced. Raises Unavailable."""
+        """Looks up since when each policy has been enforced, except in a single-user lab, and sets `loaded`.
+
+        Raises Unavailable.
+        """
         if not self._services.settings.single_user:
             policies = (POLICY, *(kind.api.policy for kind in FAULTS.values() if kind.api is not None))
             self._enforced_since = {name: await self._find_policy(name) for name in policies}
         self.loaded = True
 
     def find_refusal(self, fault: FaultResource) -> Refusal | None:
-        """Returns why the fault may not affect the namespaces that it names, or None if it may."""
+        """Returns why the fault may not affect the namespaces that it names, or None if it may.
+
+        Unless an admission policy has checked the fault, another namespace must allow the fault's own, and a
+        fault that uses the API server needs the namespace's consent label.
+        """
         if not needs_check(fault):
             return None
         api = FAULTS[fault.kind_name].api
@@ -82,7 +89,9 @@ class NamespaceAccess:
         return None
 
     async def _find_policy(self, name: str) -> datetime | None:
-        """Returns since when a policy has been enforced, or None if it is missing or does not deny."""
+        """Returns since when a policy has been enforced, which is `POLICY_DELAY` after both it and its
+        binding existed. Returns None if either is missing or unreadable, or the binding does not deny.
+        """
         try:
             policy = await self._services.kube.get("ValidatingAdmissionPolicy", "", name)
             binding = await self._services.kube.get("ValidatingAdmissionPolicyBinding", "", name)

@@ -187,7 +187,12 @@ class Agents:
         response_type: type[ResponseT],
         timeout_s: float = REQUEST_TIMEOUT_S,
     ) -> ResponseT:
-        """Sends a request and decodes its response, retrying once with a renewed key. Raises AgentError."""
+        """Sends a request to the node's agent and decodes its response, retrying once with a renewed key
+        after a 401.
+
+        Raises AgentError if this operator is not the leader, or the agent is unreachable, refuses, or sends
+        an invalid response.
+        """
         if not self._may_act():
             raise AgentError(f"the agent of node {node} was not contacted: this operator is not the leader")
         key = self._key.value
@@ -214,7 +219,7 @@ class Agents:
     ) -> tuple[int, bytes]:
         """Sends one HTTP request, and returns the response's status and body.
 
-        Raises AgentError without a response.
+        Raises AgentError without a response, marked as `unsure` if the request may have arrived.
         """
         try:
             async with self._http.request(

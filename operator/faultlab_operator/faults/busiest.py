@@ -27,7 +27,10 @@ async def rank_by_traffic(services: Services, agents: Agents, scope: Scope) -> l
 
 
 async def _measure(services: Services, agents: Agents, scope: Scope) -> list[str]:
-    """Samples the members' traffic for `MEASURE_S`, and returns their names, the busiest first."""
+    """Samples the members' traffic for `MEASURE_S`, and returns their names, the busiest first.
+
+    Raises Refusal if no pod's traffic can be measured.
+    """
 
     def iter_pods() -> Iterator[tuple[Object, Pod]]:
         for name in scope.members:

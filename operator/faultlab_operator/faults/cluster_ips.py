@@ -44,7 +44,10 @@ class _Route(NamedTuple):
 
 
 async def find_services(kube: "KubeClient", status: FaultStatus) -> list[ServiceAt]:
-    """Returns the Services with a cluster IP that select a pod at one of the fault's edges. Raises NotYet."""
+    """Returns up to `MAX_SERVICES` Services with a cluster IP that select a pod at one of the fault's edges.
+
+    Raises NotYet if the API server cannot list them.
+    """
     affected = collect_endpoints(_get_affected_edges(status))
     if not affected:
         return []
@@ -208,7 +211,9 @@ def _find_partly_affected(status: FaultStatus, edges: SourcesByTarget) -> list[s
 
 
 async def _handshake(agents: AgentClient, route: _Route, wait_ms: int) -> traffic.Opened:
-    """Opens a connection and closes it, as a kubelet's tcpSocket probe does."""
+    """Opens a connection from the route's client to its Service and closes it, as a kubelet's tcpSocket probe
+    does. Returns the outcome and duration, or `unreachable` if the agent fails.
+    """
     address = find_reachable_addresses(route.client.addresses, route.service.addresses)[0]
     request = traffic.Handshake(route.client.ref, address, route.service.port or 0, wait_ms)
     try:

@@ -72,7 +72,10 @@ class ContinuityTracker:
         faults: Collection[FaultResource],
         services: Services,
     ) -> None:
-        """Moves a fault on links from pods that another fault has removed to their successors."""
+        """Moves a fault on links from pods that another fault has removed to their successors: saves the new
+        status with their onsets, and syncs the leases. Leaves the status alone if there is no successor or
+        the move is not possible.
+        """
         scope = self._scope_at_choice.get(fault.id)
         successor_of = {} if scope is None else match_successors(fault, faults, scope.members)
         if scope is None or not successor_of:
@@ -107,8 +110,10 @@ class ContinuityTracker:
     def note_injection(
         self, fault: FaultResource, write: FaultStatusWriter, pods: dict[str, PodLocation]
     ) -> None:
-        """Records the fault's onset on each pod as the time of the request, since agents act before they
-        respond.
+        """Takes ownership of a newly injected fault, advances `vouchedUntil`, and records its onset on each
+        pod, unless it waits for a trigger.
+
+        The onset is the time of the first request, since agents act before they respond.
         """
         self._owned_faults.add(fault.id)
         self.extend_vouched_until(fault)
@@ -125,7 +130,10 @@ class ContinuityTracker:
         )
 
     def extend_vouched_until(self, fault: FaultResource) -> None:
-        """Advances `vouchedUntil` to the end of the confirmed leases, but not past the heal."""
+        """Advances `vouchedUntil` to the end of the confirmed leases, but not past the heal.
+
+        Skips advances smaller than `VOUCH_STEP`.
+        """
         status, until = fault.status, self._leases.confirmed_until(fault.id)
         if until is None or status.heals_at is None:
             return
@@ -133,7 +141,12 @@ class ContinuityTracker:
             status.vouched_until = format_time(min(until, parse_time(status.heals_at)))
 
     async def note_interruption(self, fault: FaultResource, write: FaultStatusWriter) -> None:
-        """Records that the fault's lease ran out, now or for a while."""
+        """Records in the status that the fault is suspended because a node's lease is overdue, or that it had
+        lapsed and is back in effect. Records nothing if its leases have held.
+
+        For a fault inherited from an earlier operator, first waits for the agents, and counts it as lapsed if
+        any of them did not have it.
+        """
         has_lapsed = self._leases.was_interrupted(fault.id)
         if fault.id not in self._owned_faults:
             nodes = self._leases.list_nodes(fault.id)
@@ -200,7 +213,9 @@ class ContinuityTracker:
         faults: Collection[FaultResource],
         services: Services,
     ) -> None:
-        """Records that a terminating pod, or a rollout's extra pod, has been outside the fault for long."""
+        """Sets `Interrupted` and saves a warning if a terminating pod, or a rollout's extra pod, has been
+        outside the fault for long. Skips a fault that is already interrupted or follows a leadership role.
+        """
         status, allowed_s = fault.status, max(MIN_ESCAPE_S, ESCAPE_SHARE * fault.spec.lasts.seconds)
         since = services.clock.now() - timedelta(seconds=allowed_s)
         if status.is_true("Interrupted") or not status.injected_at:
@@ -228,9 +243,8 @@ class ContinuityTracker:
         await write.save("Interrupted", message, warning=True)
 
     async def note_absence(self, fault: FaultResource, write: FaultStatusWriter) -> None:
-        """Records when an agent fails to renew the fault, and when it recovers.
-
-        Within the lease nothing is lost.
+        """Sets `Renewed` to False, with a warning, when an agent fails to renew the fault, and back to True
+        when all agents recover. Within the lease nothing is lost.
         """
         errors = [lease.error for lease in self._leases.list_nodes(fault.id) if lease.error]
         if errors and not fault.status.is_false("Renewed"):

@@ -155,7 +155,8 @@ class StatusWriter(Protocol):
     def what_next(self, reason: str) -> str:
         """Returns the advice that ends a refusal's message."""
 
-    async def save(self, event: str = "", message: str = "", *, warning: bool = False) -> None: ...
+    async def save(self, event: str = "", message: str = "", *, warning: bool = False) -> None:
+        """Writes the status and, if `event` is given, posts an Event with that reason."""
 
 
 class ApiPass(NamedTuple):

@@ -41,7 +41,9 @@ class ProbeRound:
         return not self.leaking and not self.silent
 
     def describe(self) -> str:
-        """Describes the discrepancies for a condition's message."""
+        """Lists the paths that should be cut and are not, and those that should be open and are not, for a
+        condition's message. Returns an empty string if there are none.
+        """
         problems = []
         if self.leaking:
             problems.append(f"not cut: {format_paths(self.leaking)}")
@@ -111,7 +113,9 @@ async def _open_sockets(
 def _check_sockets(
     sockets: Mapping[str, ProbeSocket], pods: Mapping[str, PodLocation], paths: Collection[ProbePath]
 ) -> None:
-    """Raises AgentError where a target has no socket of the right kind."""
+    """Raises AgentError if a target has no probe socket, or if it is to be probed over IPv6 and its socket
+    takes only IPv4.
+    """
     for name in sorted({path.edge.target for path in paths}):
         if name not in sockets or sockets[name].error:
             cause = sockets[name].error if name in sockets else "the agent did not mention it"

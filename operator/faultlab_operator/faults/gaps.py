@@ -47,7 +47,9 @@ class GapController:
         self._probe_gone = probe_gone
 
     async def lift(self, fault: FaultResource, write: FaultStatusWriter) -> None:
-        """Records a new gap in the status, and has the agents remove the fault."""
+        """Saves a new gap in the status, with `Lifted` still unknown, has the agents remove the fault, and
+        waits up to `AGENT_WAIT_S` for them to confirm.
+        """
         status, nodes = fault.status, self._leases.list_nodes(fault.id)
         number = status.gaps[-1].number + 1 if status.gaps else 1
         status.gaps = [*status.gaps, Gap(number=number, started_at=format_time(self._clock.now()))][
@@ -60,7 +62,12 @@ class GapController:
         await self._leases.settle(fault.id, nodes, AGENT_WAIT_S)
 
     async def verify(self, fault: FaultResource, write: FaultStatusWriter) -> bool:
-        """Proves that a lifted fault has no effect; returns whether that is proven."""
+        """Probes whether a lifted fault has no effect, saves the result in `Lifted`, and returns whether that
+        is proven.
+
+        Sets `Interrupted` if there is no proof after `LIFT_WINDOW_S`, or if somebody paused a scenario's
+        fault.
+        """
         if fault.spec.paused and fault.scenario:
             write.condition("Interrupted", True, "Paused", "somebody paused it during the run")
         if not fault.status.is_true("Lifted"):
@@ -75,7 +82,9 @@ class GapController:
         return fault.status.is_true("Lifted")
 
     async def put_back(self, fault: FaultResource, write: FaultStatusWriter) -> None:
-        """Ends the current gap, and has the agents inject the fault again."""
+        """Saves the end of the current gap, has the agents inject the fault again, and waits up to
+        `AGENT_WAIT_S` for them to confirm. The effect then has to be proven again.
+        """
         fault.status.gaps[-1].ended_at = format_time(self._clock.now())
         write.condition("Lifted", False, "Resumed", "injected again")
         write.condition("EffectObserved", None, "Probing", "injected again")

@@ -35,7 +35,8 @@ def list_affected_pods(fault: FaultResource, cache: Cache) -> list[Object]:
 def find_replaced_pods(fault: FaultResource, cache: Cache) -> list[str]:
     """Returns the affected pods that a user's own system no longer has.
 
-    A StatefulSet's pods keep their names.
+    The list is empty for the lab's own systems, and if the system is not found. A StatefulSet's pods keep
+    their names.
     """
     try:
         scope = find_scope(fault, cache)

@@ -163,7 +163,10 @@ class NodeLease:
                     await self._wake.wait()
 
     def _select_injections(self) -> tuple[AnyInjection, ...]:
-        """Returns the injections for the next request. New faults may have to wait for a later request."""
+        """Returns the injections for the next request: all requested ones, unless the agent is slow.
+
+        A slow agent gets at most one new fault per request, and none after an error.
+        """
         # Until the first confirmation, a fault that seems new may be active for the previous operator.
         if not self._is_slow or self.confirmed is None:
             return self.requested
@@ -173,7 +176,11 @@ class NodeLease:
         return tuple(injection for injection in self.requested if injection.id not in queued)
 
     async def _renew(self) -> None:
-        """Sends the node's injections to its agent, records the outcome, and wakes those who wait for it."""
+        """Sends the node's injections to its agent, and wakes those who wait for the response.
+
+        Success extends the leases and records lapses and problems. An AgentError is stored in `error`, and
+        not raised.
+        """
         wanted, uncertain_before = self._select_injections(), self._uncertain
         self._uncertain |= _find_changed_faults(self.confirmed or (), wanted)
         try:
@@ -251,7 +258,9 @@ class Leases:
         self._tasks: dict[str, asyncio.Task[None]] = {}
 
     def sync(self) -> None:
-        """Computes the wanted and the withheld injections, and passes them to each node's lease."""
+        """Computes the wanted injections, passes them to each node's lease, and schedules the next sync while
+        any is wanted. A fault that is overdue on one node is withheld from the others.
+        """
         began = time.thread_time()
         wanted = self._wanted()
         cost_s = time.thread_time() - began
@@ -368,7 +377,10 @@ class Leases:
         return [lease for lease in self._nodes.values() if lease.is_overdue(fault_id)]
 
     async def close(self) -> None:
-        """Stops renewing. Active faults end with their leases."""
+        """Cancels the next sync and all renewal tasks, and waits for them to end.
+
+        Active faults end with their leases.
+        """
         if self._next_sync is not None:
             self._next_sync.cancel()
         for task in self._tasks.values():

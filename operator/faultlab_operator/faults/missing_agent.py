@@ -45,7 +45,10 @@ def explain_missing_agent(node: _Object, agents: Sequence[_Object], namespace: s
 
 
 def _get_node_name(pod: _Object) -> str:
-    """Returns the node of a DaemonSet's pod, which names it only in its affinity until it is scheduled."""
+    """Returns the node of a DaemonSet's pod, which names it only in its affinity until it is scheduled.
+
+    Returns an empty string if the pod names no node.
+    """
     spec = pod.get("spec") or {}
     if spec.get("nodeName"):
         return str(spec["nodeName"])

@@ -40,7 +40,11 @@ def find_faulted_pods(faults: Iterable[FaultResource], namespace: str, now: date
 
 
 async def is_network_open(agents: Agents, scope: Scope, faulted: Collection[str], timeout_s: float) -> bool:
-    """Returns whether all probes arrive in time. Needs no targets, so it can run before a fault is due."""
+    """Probes a sample of the edges between the pods that are not `faulted`, and returns whether all probes
+    arrive in time. Returns False if there is no such edge or an agent fails.
+
+    Needs no targets, so it can run before a fault is due.
+    """
     pods = _filter_probeable(scope, faulted)
     edges = _sample_edges(pods, scope, pods)
     with suppress(AgentError, TimeoutError):
@@ -108,7 +112,9 @@ def _sample_pods(pods: Mapping[str, PodLocation], scope: Scope, affected: Collec
 async def _find_dropped(
     agents: Agents, pods: Mapping[str, PodLocation], edges: Sequence[Edge]
 ) -> list[ProbePath]:
-    """Returns the paths that lose their probe in every round, although no agent has a fault in their pods."""
+    """Probes the edges in several rounds, and returns the paths that lose their probe in every round,
+    although no agent has a fault in their pods. Returns none if an agent fails or the first round times out.
+    """
     with suppress(AgentError, TimeoutError):
         async with asyncio.timeout(MAX_DELAY_S):
             silent = set((await probe(agents, pods, (), edges, _FIRST_WAIT_MS)).silent)

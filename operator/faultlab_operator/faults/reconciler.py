@@ -119,7 +119,12 @@ class FaultReconciler:
         await asyncio.gather(*self._posting, return_exceptions=True)
 
     async def reconcile(self, key: Key) -> float | None:
-        """Runs the fault's current stage. Returns the seconds until the next pass, or None if none is due."""
+        """Runs the fault's current stage: waiting for a round, choosing targets, injecting, maintaining,
+        healing or verifying the heal. If the fault was deleted, drops its leases and state.
+
+        Returns the seconds until the next pass, or None if none is due. Raises BadSpec for an invalid
+        resource.
+        """
         if self._is_access_unknown():
             await self._access.refresh()
         obj = self._services.cache.get(*key)
@@ -155,7 +160,11 @@ class FaultReconciler:
     async def _act_on_targets(
         self, fault: FaultResource, write: FaultStatusWriter, refusal: Refusal | None
     ) -> float | None:
-        """Injects, holds or heals a fault whose targets are chosen. A `refusal` of access ends it early."""
+        """Injects, maintains or heals a fault whose targets are chosen, and returns the seconds until the
+        next pass, or None. A kind that acts through the API server runs its own step instead.
+
+        A `refusal` of access marks the fault as interrupted, and ends it early.
+        """
         status = fault.status
         if refusal is not None:
             write.condition("Interrupted", True, refusal.reason, str(refusal))
@@ -284,7 +293,9 @@ class FaultReconciler:
         return await self._inject(fault, write)
 
     async def _probe_ahead(self, fault: FaultResource, wait_s: float) -> None:
-        """Checks the network while the fault waits for its time, so that the check does not delay it."""
+        """Checks the network while a fault on links waits for its time, so that the check does not delay it,
+        and caches the result. Does so at most once, within `MAX_PROBE_AHEAD_S` of that time.
+        """
         is_due = wait_s <= MAX_PROBE_AHEAD_S and fault.id not in self._network_open
         if FAULTS[fault.kind_name].probes_links and is_due and not needs_check(fault):
             with contextlib.suppress(NotYet, Refusal):
@@ -293,7 +304,9 @@ class FaultReconciler:
                 self._network_open[fault.id] = await is_network_open(self._agents, scope, faulted, wait_s)
 
     async def _check_network(self, fault: FaultResource, chosen: FaultStatus) -> str:
-        """Runs `check_network` for a fault on links, and returns its warning. Raises Refusal and NotYet."""
+        """Checks that probes can prove a fault on links, using up the result of `_probe_ahead`, and returns a
+        warning or an empty string. Skips other faults. Raises Refusal and NotYet.
+        """
         if not FAULTS[fault.kind_name].probes_links:
             return ""
         scope = find_scope(fault, self._services.cache)
@@ -324,7 +337,12 @@ class FaultReconciler:
         return FAST_POLL_S if error.reason in ("NoLeader", "HealNotProven") else ACTIVE_POLL_S
 
     async def _inject(self, fault: FaultResource, write: FaultStatusWriter) -> float | None:
-        """Asks the agents to apply the fault to the targets in its status."""
+        """Has the agents apply the fault to the targets in its status, and posts an Event on each affected
+        pod. Returns the seconds until the next pass, or None after giving up.
+
+        Once all agents confirm, records the injection and the time of the heal, and begins the proof.
+        Otherwise retries or gives up.
+        """
         self._leases.sync()
         nodes = self._leases.list_nodes(fault.id)
         late = await self._leases.settle(fault.id, nodes, AGENT_WAIT_S)
@@ -343,7 +361,10 @@ class FaultReconciler:
         return await self._prove(fault, write)
 
     async def _retry_or_give_up(self, write: FaultStatusWriter, problem: str) -> float | None:
-        """Retries an injection that the agents have not confirmed, or gives up once its time is over."""
+        """Records why the agents have not confirmed an injection, and returns the seconds until the retry.
+
+        Once its time is over, sets `Injected` to False, withdraws the injection and returns None.
+        """
         selected_at = write.since("Selected")
         assert selected_at is not None
         window_s = INJECT_WINDOW_S + FAULTS[write.fault.kind_name].start_up_s
@@ -360,8 +381,11 @@ class FaultReconciler:
         return None
 
     async def _prove(self, fault: FaultResource, write: FaultStatusWriter) -> float | None:
-        """Probes the fault's effect, records the result in `EffectObserved`, and returns the time to the next
-        pass.
+        """Probes the fault's effect, records the onsets and the result in `EffectObserved`, and returns the
+        seconds until the next pass.
+
+        The condition stays undecided while the proof waits for traffic. A failed proof makes it False after
+        `PROVE_WINDOW_S`, or at once if the fault is refuted.
         """
         status = fault.status
         assert status.injected_at is not None
@@ -396,7 +420,12 @@ class FaultReconciler:
         return min(1.0, self._seconds_until_next_pass(fault))
 
     async def _maintain(self, fault: FaultResource, write: FaultStatusWriter) -> float | None:
-        """Tracks what changes while the fault is active. Its leases are renewed elsewhere."""
+        """Runs one pass of an active fault, and returns the seconds until the next. Its leases are renewed
+        elsewhere.
+
+        Lifts the fault or puts it back when that is due. Unless it is lifted, records interruptions and
+        replaced pods, measures it, proves it again if needed, and follows its role.
+        """
         if seconds_until_change(fault, self._services.clock.now()) <= 0:
             if fault.status.lifted:
                 self._continuity.note_resumption(fault)
@@ -443,7 +472,9 @@ class FaultReconciler:
         return bool(changing - {name for name, pod in self._locate_pods(fault).items() if pod.is_running})
 
     def _announce(self, fault: FaultResource, write: FaultStatusWriter) -> None:
-        """Posts an Event on each affected pod, whose owner may not be able to see the fault itself."""
+        """Posts a warning Event on each affected pod, once per fault and pod, because the pod's owner may not
+        be able to see the fault itself.
+        """
         does = FAULTS[fault.kind_name].describe(fault)
         message = f"{fault.kind_name} {write.namespace}/{write.name} {does} (duration {fault.spec.lasts})"
         for pod in list_affected_pods(fault, self._services.cache):
@@ -472,7 +503,10 @@ class FaultReconciler:
             await write.save("ContainerRestarted", message, warning=True)
 
     async def _note_restarts(self, fault: FaultResource, write: FaultStatusWriter) -> None:
-        """Resets the proof if an affected container was restarted, so that the effect is proven again."""
+        """Resets the proof if an affected container was restarted, so that the effect is proven again.
+
+        In that case also saves the status, and waits for the agents to confirm the injection.
+        """
         containers = self._get_container_ids(fault)
         if self._proven.setdefault(fault.id, containers) != containers and fault.status.is_true(
             "EffectObserved"
@@ -486,7 +520,10 @@ class FaultReconciler:
         return frozenset(pod.ref.container_id for pod in self._locate_pods(fault).values())
 
     async def _follow(self, fault: FaultResource, write: FaultStatusWriter) -> bool:
-        """Moves the fault to the pods that now have its role. Returns whether it moved."""
+        """Chooses the targets again and, if other pods now have the fault's role, saves the new status,
+        resets the proof and syncs the leases. Returns whether the fault moved, which is False if no choice is
+        possible now.
+        """
         try:
             scope = find_scope(fault, self._services.cache)
             if fault.id not in self._services_by_fault:
@@ -517,7 +554,9 @@ class FaultReconciler:
         return True
 
     async def _measure(self, fault: FaultResource, write: FaultStatusWriter) -> None:
-        """Updates the kind's figures; the previous ones stay if an agent does not answer."""
+        """Updates an injected fault's figures if its kind has any, and sets `Interrupted` if they show an
+        interruption. The previous figures stay if an agent does not answer.
+        """
         measure = FAULTS[fault.kind_name].measure
         if measure is not None and fault.status.injected_at:
             self._measured_at[fault.id] = self._services.clock.monotonic()
@@ -528,7 +567,10 @@ class FaultReconciler:
                 await write.save("Interrupted", interruption.message, warning=True)
 
     async def _look_up(self, fault: FaultResource) -> None:
-        """Updates what the kind has looked up; the previous answers stay if it fails."""
+        """Repeats the kind's lookup, such as of host names, at most every `LOOK_UP_EVERY_S`.
+
+        The previous answers stay if it fails or lasts until the heal.
+        """
         look_up, clock = FAULTS[fault.kind_name].look_up, self._services.clock
         last_at = self._looked_up_at.setdefault(fault.id, clock.monotonic())
         if look_up is not None and clock.monotonic() - last_at >= LOOK_UP_EVERY_S:
@@ -541,9 +583,10 @@ class FaultReconciler:
             self._looked_up_at[fault.id] = clock.monotonic()
 
     async def _heal(self, fault: FaultResource, write: FaultStatusWriter) -> float | None:
-        """Has the agents remove the fault, and verifies the heal.
+        """Has the agents remove the fault, takes its last measurements, sets `Healed`, and verifies the heal.
+        Returns the seconds until the next pass, or None.
 
-        Waits out the lease of an agent that is late.
+        While a late agent's lease still runs, only records that the fault is healing.
         """
         if write.since("Healed") is None:
             await self._measure(fault, write)

@@ -132,7 +132,7 @@ class FaultSpec(_OrderedModel):
 
     @property
     def all_sides(self) -> tuple[Side, ...]:
-        """The targets that the spec names."""
+        """The targets that the spec names. The base class has none."""
         return ()
 
     @property
@@ -385,7 +385,7 @@ class FaultStatus(_OrderedModel, Status):
 
     @property
     def separated(self) -> tuple[str, ...]:
-        """The members that `severed` cuts off from the rest."""
+        """The members that `severed` cuts off from the rest. The base class has none."""
         return ()
 
     @property

@@ -28,7 +28,11 @@ MAX_TARGETS: Final = 16
 def choose_targets(
     spec: TargetedSpec, status: TargetedStatus, scope: Scope, max_targets: int = MAX_TARGETS
 ) -> None:
-    """Writes the targets into the status. Pinned targets stay; followed ones are resolved again."""
+    """Writes the targets into the status.
+
+    Pinned targets stay; followed ones are resolved again. Raises Refusal if they exceed `max_targets` or the
+    spec's `maxAffected`.
+    """
     if not status.targets or (spec.target is not None and spec.target.follow):
         targets = members_of(spec.aim(spec.target), scope.roster, random.Random(status.seed or 0))
         if len(targets) > max_targets:
@@ -42,9 +46,9 @@ def choose_targets(
 
 
 def choose_containers(spec: ContainerSpec, status: ContainerStatus, scope: Scope) -> None:
-    """Writes the targets and their containers into the status.
+    """Writes the targets into the status, and the chosen container of each target that has several.
 
-    Raises Refusal for a container that a target does not have.
+    Earlier choices stay. Raises Refusal for a container that a target does not have.
     """
     choose_targets(spec, status, scope)
     chosen = {container.pod: container for container in status.target_containers}
@@ -102,7 +106,9 @@ def _choose_busiest(candidates: list[str], members: Members, rng: random.Random)
 
 
 def _compute_count(side: Side, candidates: int, rng: random.Random) -> int:
-    """Returns how many of the candidates the side's mode selects."""
+    """Returns how many of the candidates the side's mode selects: all, a fixed number, a percentage, or a
+    random number up to a percentage. Raises Refusal if a percentage comes to less than one.
+    """
     if side.mode in (None, "all"):
         return candidates
     value = int(side.value or 1)
@@ -118,7 +124,10 @@ def _compute_count(side: Side, candidates: int, rng: random.Random) -> int:
 
 
 def _list_candidates(side: Side, members: Members) -> list[str]:
-    """Returns the members that match the side, before its mode narrows them. Raises Refusal or NotYet."""
+    """Returns the members that match the side's names, labels or role, before its mode narrows them.
+
+    Raises Refusal for an unknown member or role, and NotYet while a needed leader is missing.
+    """
     if side.members is not None:
         unknown = sorted(set(side.members) - set(members.names))
         if unknown:
@@ -171,7 +180,10 @@ def _match_labels(selector: Mapping[str, str], members: Members) -> list[str]:
 
 
 def _match_role(side: Side, members: Members) -> list[str]:
-    """Returns the members in `side.part` that have the side's role, or all of them for the role `any`."""
+    """Returns the members in `side.part` that have the side's role, or all of them for the role `any`.
+
+    Raises Refusal for an unknown part, or if no member has the role.
+    """
     places = members.places
     parts = dict.fromkeys(place.part for place in places.values() if place.part is not None)
     if side.part is not None and side.part not in parts:
@@ -191,7 +203,11 @@ def _match_role(side: Side, members: Members) -> list[str]:
 
 
 def _match_leadership(side: Side, members: Members) -> list[str]:
-    """Resolves the roles leader and follower in a system in which each `part` has a leader of its own."""
+    """Returns the leaders or the followers in a system in which each `part` has a leader of its own. Without
+    a mode, the role leader gives only one member, the system's leader if possible.
+
+    Raises NotYet while nobody leads, and Refusal if followers are requested and there are none.
+    """
     in_part = _match_role(side.model_copy(update={"role": "any"}), members)
     leaders = [name for name in in_part if name in members.places and members.places[name].leads]
     where = side.part or "the system"

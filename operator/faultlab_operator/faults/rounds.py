@@ -25,7 +25,9 @@ _MACROS: Final = {
 
 
 def compute_next_time(schedule: str, after: datetime, origin: datetime) -> datetime:
-    """Returns the schedule's first time after `after`. `@every` counts from `origin`. Raises Refusal."""
+    """Returns the first time after `after` of a cron schedule or an `@every` period, which counts from
+    `origin`. Raises Refusal for an invalid schedule.
+    """
     try:
         if not schedule.startswith("@every "):
             return next(CronSim(_MACROS.get(schedule, schedule), after))

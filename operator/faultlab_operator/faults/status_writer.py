@@ -50,7 +50,10 @@ class FaultStatusWriter:
         return next((existing.reason for existing in conditions if existing.type == condition), None)
 
     def condition(self, kind: str, value: bool | None, reason: str, message: str) -> None:
-        """Sets a condition. `value` is True, False for good, or None while it is undecided."""
+        """Sets a condition in memory, until `save` writes it.
+
+        `value` is True, False for good, or None while it is undecided.
+        """
         status = self.fault.status
         status.conditions = set_condition(
             status.conditions,
@@ -63,7 +66,9 @@ class FaultStatusWriter:
         )
 
     async def refuse(self, reason: str, message: str) -> None:
-        """Records a refusal once, with advice on what to do next."""
+        """Sets `Selected` to False with the message and advice on what to do next, and saves the status with
+        a warning Event. Does nothing if the same refusal is already recorded.
+        """
         message += self.what_next(reason)
         if self.fault.status.is_false("Selected") and self.fault.status.message == message[:1024]:
             return
@@ -84,7 +89,10 @@ class FaultStatusWriter:
         return f"; to try again, delete this one first (`{delete}`) and apply it again"
 
     async def save(self, event: str = "", message: str = "", *, warning: bool = False) -> None:
-        """Writes the status if it changed, and posts the Event in the background."""
+        """Updates the status's state and reason from its conditions, and writes it if it changed.
+
+        If `event` is given, posts an Event with that reason in the background.
+        """
         status = self.fault.status
         status.observed_generation = self.fault.metadata.generation
         status.state, status.reason = self._summarize()

@@ -37,9 +37,10 @@ A member that does not respond does not count as leading.
 async def choose(
     services: Services, agents: Agents, fault: FaultResource, faults: Iterable[FaultResource]
 ) -> FaultStatus:
-    """Chooses the fault's targets as of now, and returns a new status with them.
+    """Chooses the fault's targets as of now, checks that their nodes support the fault, and returns a new
+    status with the targets, the kind's lookups and the affected Services.
 
-    Raises Refusal and NotYet.
+    Raises Refusal if the fault cannot be injected, and NotYet if it has to wait.
     """
     if fault.spec.schedule is not None:  # A dry run has no rounds, but reports an invalid schedule too.
         compute_next_time(fault.spec.schedule, services.clock.now(), services.clock.now())
@@ -89,7 +90,11 @@ async def choose(
 
 
 async def list_services_for_choice(services: Services, fault: FaultResource, scope: Scope) -> list[Object]:
-    """Returns the namespace's Services if the choice of containers may depend on them. Raises NotYet."""
+    """Returns the namespace's Services if the choice of containers may depend on them: the fault names no
+    container, and a pod of a user's own system has several. Otherwise the list is empty.
+
+    Raises NotYet if the Services cannot be read.
+    """
     spec, namespace = fault.spec, scope.system.namespace
     if not isinstance(spec, ContainerSpec) or spec.container or scope.system.kind != EXTERNAL_SYSTEM_KIND:
         return []
@@ -268,7 +273,10 @@ async def explain_missing_capability(agents: Agents, node: str, needs: str) -> s
 
 
 def find_missing_capability(reported: Capabilities, name: str) -> Capability | None:
-    """Returns the capability, with the reason, if the node lacks it or its agent does not know it."""
+    """Returns the capability, with the reason, if the node lacks it or its agent does not know it.
+
+    Returns None if it is available.
+    """
     for capability in reported.capabilities:
         if capability.name == name:
             return None if capability.available else capability

@@ -71,7 +71,10 @@ class TrafficSampler:
             self._task.cancel()
 
     async def sample(self) -> int:
-        """Reads all meters once, and returns the number of pods."""
+        """Reads all meters once, adds the readings to `traces`, and returns the number of pods.
+
+        Protected pods are left out.
+        """
         pods: list[Pod] = []
         on_node: defaultdict[str, list[PodRef]] = defaultdict(list)
         for obj, pod in self._pods():

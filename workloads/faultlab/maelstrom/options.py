@@ -69,7 +69,11 @@ def numbered_nodes(count: int) -> tuple[str, ...]:
 
 
 def validate_node_names(names: Sequence[str]) -> tuple[str, ...]:
-    """Checks the names of `--nodes`. They become names of files, and go into JSON unescaped."""
+    """Returns the names of `--nodes` as a tuple. They become names of files, and go into JSON unescaped.
+
+    Raises OptionError for a name that is malformed, repeated or looks like a client or a service, or for too
+    few or too many names.
+    """
     for name in names:
         if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,39}", name):
             raise OptionError(f"--nodes: {name!r} is not a name: use up to 40 letters, digits, _ . and -")
@@ -81,7 +85,10 @@ def validate_node_names(names: Sequence[str]) -> tuple[str, ...]:
 
 
 def parse_availability(text: str) -> float:
-    """Parses `--availability` as a fraction from 0 to 1. Raises OptionError."""
+    """Parses `--availability` as a fraction from 0 to 1, where `total` means 1.
+
+    Raises OptionError for anything else.
+    """
     if text == "total":
         return 1
     if not re.fullmatch(r"[01]?\.?[0-9]{1,9}", text) or float(text) > 1:

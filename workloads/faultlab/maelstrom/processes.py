@@ -33,7 +33,11 @@ _MAX_LOG_LINE_BYTES: Final = 1 << 20
 
 
 def resolve_command(program: str, arguments: Sequence[str]) -> list[str]:
-    """Returns a command that starts the node from any folder. Raises OptionError if it cannot work."""
+    """Returns a command that starts the node from any folder: the program, which may be on PATH, and
+    arguments that name files become absolute paths.
+
+    Raises OptionError if the program is missing, not executable, or a script that cannot start.
+    """
     path = Path(program).expanduser() if program.startswith("~/") else Path(program)
     if not os.path.exists(path):
         if os.sep in program or not (found := shutil.which(program)):
@@ -186,9 +190,9 @@ class ProcessHost:
         return time.monotonic_ns() - self._zero_ns
 
     def _flush(self, child: _Child) -> None:
-        """Writes as much queued input as the pipe takes.
+        """Writes as much queued input as the pipe takes, and arranges to write the rest once there is room.
 
-        Raises NodeError if the nodes fall too far behind.
+        Raises NodeError if the node has closed its input, or the nodes fall too far behind.
         """
         try:
             del child.unread[: os.write(child.stdin, child.unread)]

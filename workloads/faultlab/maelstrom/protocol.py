@@ -94,7 +94,7 @@ class Reply(NamedTuple):
 
 
 def explain_bad_line(node: str, line: bytes) -> NodeError:
-    """Explains why a line is not a message."""
+    """Returns a NodeError that quotes a node's line, and says why it is not a message."""
     return NodeError(node, f"{node} printed `{excerpt(line)}`, {_describe_flaw(line)}")
 
 
@@ -124,7 +124,10 @@ def _describe_flaw(line: bytes) -> str:
 
 
 def read_body(node: str, body: bytes) -> dict[str, Any]:
-    """Parses a body that was sent to a client or a service. Raises NodeError."""
+    """Parses the JSON body that was sent to a client or a service.
+
+    Raises NodeError if it is invalid or nested too deeply.
+    """
     if is_too_deep(body):
         raise NodeError(node, f"{node} sent `{excerpt(body)}`, but {TOO_DEEP}")
     try:
@@ -135,7 +138,11 @@ def read_body(node: str, body: bytes) -> dict[str, Any]:
 
 
 def read_reply(node: str, rpc: Rpc, body: dict[str, Any]) -> Reply:
-    """Checks a reply against the kind of its request. Raises NodeError."""
+    """Checks a reply against the kind of its request, and returns its outcome and value. Raises NodeError for
+    a wrong type, or missing, extra or malformed fields.
+
+    An error reply gives `fail` if it is definite or the request changes nothing, and otherwise `info`.
+    """
 
     def build_mismatch_error(why: str) -> NodeError:
         expected = format_value(rpc.example_reply | {"in_reply_to": body["in_reply_to"]})

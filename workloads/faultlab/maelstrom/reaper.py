@@ -45,7 +45,9 @@ class Reaper:
         self._send(-group)
 
     def finish(self) -> None:
-        """Returns when no process of the run is left."""
+        """Closes the pipe, which makes the reaper kill the run's processes and delete its folder, and waits
+        until it has done so.
+        """
         self._process.communicate()
 
     def _send(self, number: int) -> None:
@@ -56,7 +58,9 @@ class Reaper:
 
 
 def _reap(token: str, folder: str) -> None:
-    """Tracks process groups until stdin closes, then kills them and every process that has the token."""
+    """Tracks process groups until stdin closes, then kills them and every process that has the token, and
+    deletes `folder`.
+    """
     groups: set[int] = set()
     for line in sys.stdin:
         if (number := int(line)) > 0:

@@ -65,8 +65,9 @@ class Run:
 
     @pause_garbage_collector()  # With a long history, its pauses would add to the latencies.
     def execute(self, faults: Sequence[Fault] | None = None) -> Record:
-        """Runs all phases, with these faults or else the options'. A node that breaks the protocol ends the
-        run, and the record says so."""
+        """Starts the nodes, offers the load under these faults or else the options', runs the final reads,
+        and returns the record. A node that breaks the protocol ends the run, and the record says so.
+        """
         kinds = self._options.nemesis if faults is None else [fault.kind for fault in faults]
         error = None
         try:
@@ -177,7 +178,11 @@ class Run:
         self._wait_for([*self._clients, *self._admins.values()])
 
     def _offer(self, due_ns: int) -> None:
-        """Gives the next operation to a free client, or else to the first that becomes free."""
+        """Gives the next operation to a random free client, and schedules the next offer after a random gap.
+
+        If none is free, the operation goes to the first that becomes free. Stops once the load is over or the
+        history is full.
+        """
         if self._loop.now >= self._load_ends_ns or self._check_history_full():
             return
         free = [client for client in self._load_clients if not client.busy]
@@ -215,7 +220,9 @@ class Run:
             self._loop.at(now + _TICK_NS, self._measure_lateness, now + _TICK_NS)
 
     def _finish(self) -> None:
-        """Runs the final reads, or, for a workload without them, retries the nodes that stopped answering."""
+        """Runs the workload's last operation, a quiet period and the final reads, or, for a workload without
+        final reads, retries the nodes that stopped answering. Waits until the clients are done.
+        """
         workload = self._workload
         if not workload.has_final_reads:
             self._final_ns = self._loop.now

@@ -13,7 +13,10 @@ MAX_ATTEMPTS: Final = 4
 def shrink_faults(
     faults: Sequence[Fault], check: Check, attempt: Callable[[Sequence[Fault]], Judgement]
 ) -> Sequence[Fault]:
-    """Returns the smallest plan found that fails the same check. Tries no faults first, and then halves."""
+    """Returns the smallest plan found that fails the same check, or `faults` if no smaller plan does.
+
+    Tries no faults first, and then keeps halving, with at most `MAX_ATTEMPTS` runs.
+    """
     attempts = 0
 
     def fails(fewer: Sequence[Fault]) -> bool:

@@ -36,7 +36,8 @@ class SilenceExplanation(NamedTuple):
 def explain_silence(
     request: Message, given_up_ns: int, journal: Journal, log: Log | None, unfinished: bytes
 ) -> SilenceExplanation:
-    """Returns the first explanation that fits.
+    """Returns the first explanation that fits a request without a reply: a late reply, a logged error, a
+    malformed reply, a missing newline, a lost or stuck call, or no output. It is empty if none fits.
 
     `unfinished` is what the node has printed since its last newline.
     """
@@ -94,7 +95,10 @@ def _explain_no_output(
 def _explain_stuck_call(
     request: Message, kind: str, earlier: Sequence[Message], meanwhile: Sequence[Message], journal: Journal
 ) -> SilenceExplanation | None:
-    """Explains a call that followed the request and got no reply, or after which the node fell silent."""
+    """Explains a call that followed the request and got no reply, or after which the node fell silent.
+
+    Returns None if the node made no such call promptly.
+    """
     node = request.dest
     # What went unanswered before, such as a heartbeat with a msg_id, is not expected to be answered.
     one_way = {
@@ -125,7 +129,9 @@ def _explain_stuck_call(
 def _find_calls(
     node: str, during: Sequence[Message], after: Sequence[Message]
 ) -> Iterator[tuple[Message, Message | None]]:
-    """Yields the node's requests among the messages `during`, each with its reply, which may come `after`."""
+    """Yields the node's requests to other nodes and services among the messages `during`, each with its
+    reply, which may come `after`, or with None. Dropped requests are left out.
+    """
     replies = {
         str(_parse_header(message).in_reply_to): message
         for message in chain(during, after)

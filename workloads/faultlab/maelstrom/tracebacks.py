@@ -161,7 +161,9 @@ def _match_node_js(texts: Sequence[str], start: int) -> _Match | None:
 
 
 def _match_exception(texts: Sequence[str], start: int) -> _Match | None:
-    """Matches a stack trace of Java or JavaScript, or the `Error: ...` that a Rust `main` ends with."""
+    """Matches a stack trace of Java or JavaScript, or the `Error: ...` that a Rust `main` ends with, at line
+    `start`. Returns the innermost cause and the index after the trace, or None.
+    """
     text = texts[start]
     if found := _EXCEPTION.match(text):
         text = found["error"]

@@ -30,7 +30,9 @@ def _expect_offset(offset_s: float, expected_s: int) -> None:
 
 
 def make_checks(create: _Factory) -> dict[str, CapabilityCheck]:
-    """Returns the checks by capability. Each check gets a new injector from `create`."""
+    """Returns the check of the `clock` capability, which shifts a test process's clock with a new injector
+    from `create`.
+    """
     return {
         "clock": CapabilityCheck(
             "ClockFault: shift the clocks of running processes",

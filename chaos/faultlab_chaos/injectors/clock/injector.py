@@ -119,7 +119,12 @@ class ClockInjector:
             ]
 
     def active(self) -> list[InjectionState]:
-        """Reports the targets' clocks, read from their own code and memory."""
+        """Returns the state of each unexpired shift, verified by reading the target's clocks from its own
+        code and memory.
+
+        Also returns a state with a message for each shift that waits for its failpoint, and for each recently
+        ended shift whose clocks are not confirmed to be right again.
+        """
         with self._lock:
             now = time.monotonic_ns()
             shifts = [shift for shift in self._shifts.values() if shift.until_ns - now >= 1_000_000]
@@ -148,7 +153,10 @@ class ClockInjector:
             return states + [_make_state(names, message, 0) for names, message in ended_problems if message]
 
     def tidy(self) -> None:
-        """Adopts the shifts found in processes' memory, and removes expired ones."""
+        """Ends expired shifts, forgets old ones, and starts the helper processes ahead of need.
+
+        The first call also adopts the shifts found in processes' memory.
+        """
         with self._lock:
             if not self._adopted:
                 self._adopted = True
@@ -203,7 +211,9 @@ class ClockInjector:
     def _arm_or_shift(
         self, owner: str, injection: ClockInjection, pod: PodRef, container: Container | ContainerNotFound
     ) -> InjectionState:
-        """Shifts the pod's clocks now or, if its failpoint is still to come, arms a tracer to wait for it."""
+        """Shifts the pod's clocks now or, if its failpoint is still to come, arms or renews a tracer to wait
+        for it. Returns the injection's state, with a message on failure.
+        """
         names, key = _Names(injection.id, owner, pod), Note.of(owner, injection, pod).key
         trigger = get_pending_trigger(injection.trigger, pod)
         if trigger is None or self._get_reached_unix_ns(key) or isinstance(container, ContainerNotFound):
@@ -234,7 +244,10 @@ class ClockInjector:
     def _shift(
         self, owner: str, injection: ClockInjection, pod: PodRef, container: Container | ContainerNotFound
     ) -> InjectionState:
-        """Starts or renews the shift of one pod's clocks, and returns its state."""
+        """Starts or renews the shift of one pod's clocks, and returns its state, with a message on failure.
+
+        First ends the existing shift if its container or settings have changed.
+        """
         names, note = _Names(injection.id, owner, pod), Note.of(owner, injection, pod, time.monotonic_ns())
         key = note.key
         shift = self._shifts.get(key)
@@ -264,9 +277,8 @@ class ClockInjector:
         return _make_state(shift.names, "", injection.lease_ms)
 
     def _end(self, key: _Key) -> None:
-        """Ends a shift at once.
-
-        A process that cannot be stopped keeps its patch, which has no effect any more.
+        """Ends a shift at once and, if its container still runs, keeps it among the ended shifts, which
+        `active` verifies. A process that cannot be stopped keeps its patch, which has no effect any more.
         """
         shift = self._shifts.pop(key)
         if not _is_running(shift.container):

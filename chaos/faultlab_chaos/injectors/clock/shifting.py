@@ -94,7 +94,10 @@ def end(attacher: Attacher, container: Container, note: Note) -> None:
 
 
 def _expire(container: Container, note: Note) -> list[Vdso]:
-    """Moves the deadline to now; returns the processes that no longer need the trampoline."""
+    """Moves the deadline of this shift to now in each of the container's processes.
+
+    Returns the vDSOs of the processes that no longer need the trampoline.
+    """
     done: list[Vdso] = []
     for vdso, patch in _iter_patches(container):
         if patch is None or patch.note != note:
@@ -109,7 +112,10 @@ def _expire(container: Container, note: Note) -> list[Vdso]:
 
 
 def _iter_patches(container: Container) -> Iterator[tuple[Vdso, Patch | None]]:
-    """Yields the vDSO of each running process of the container, with its patch or None."""
+    """Yields the vDSO of each running process of the container, with its patch or None.
+
+    Raises KernelRefused if the main process cannot be read, or a live process has a foreign patch.
+    """
     for pid in read_process_tree(container.pid):
         vdso = None
         try:
@@ -121,7 +127,9 @@ def _iter_patches(container: Container) -> Iterator[tuple[Vdso, Patch | None]]:
 
 
 def _renew(container: Container, note: Note, until_ns: int) -> list[Vdso]:
-    """Renews the shift in the processes that have it, and returns the vDSOs of the other processes."""
+    """Extends the shift to `until_ns` in the processes that have it, and returns the vDSOs of the processes
+    with no current shift. Raises KernelRefused if another fault has shifted a process.
+    """
     unshifted: list[Vdso] = []
     for vdso, patch in _iter_patches(container):
         if patch is None or patch.settings.until <= time.monotonic_ns() + END_LEAD_NS:
@@ -147,9 +155,11 @@ def _follow_time_corrections(pid: int, note: Note, patch: Patch) -> None:
 
 
 def _install_patch(attachment: Attachment, vdso: Vdso, note: Note, until_ns: int) -> None:
-    """Writes the patch into a stopped process.
+    """Writes the patch that shifts the clocks until `until_ns` into a stopped process, allocating room if it
+    has no patch yet.
 
-    Raises `_ClockBusy` if a thread is in the code that would change.
+    Raises `_ClockBusy` if a thread is in the code that would change, and KernelRefused if `until_ns` has
+    passed.
     """
     patch = find_patch(vdso)
     for thread in Path(f"/proc/{vdso.process}/task").iterdir():
@@ -174,7 +184,10 @@ def _install_patch(attachment: Attachment, vdso: Vdso, note: Note, until_ns: int
 
 
 def _read_resume_address(thread: Path) -> int:
-    """Returns the address at which a stopped thread will resume."""
+    """Returns the address at which a stopped thread will resume.
+
+    Raises `_ClockBusy` if the thread still runs, and KernelRefused if /proc cannot be read.
+    """
     try:
         syscall_fields = (thread / "syscall").read_text().split()
     except OSError as error:
@@ -201,7 +214,9 @@ def _make_settings(note: Note, now: int, ahead: int) -> Settings:
 
 
 def _measure_offset_from_monotonic(clock: int) -> int:
-    """Measures this clock's offset from the monotonic clock, using the least disturbed sample."""
+    """Returns how many nanoseconds this clock is ahead of the monotonic clock, from the least disturbed of
+    five samples.
+    """
     # Clocks 5 and 6 are the coarse variants, whose precise counterparts are measured instead.
     precise = {5: time.CLOCK_REALTIME, 6: time.CLOCK_MONOTONIC}.get(clock, clock)
     if precise == time.CLOCK_MONOTONIC:

@@ -12,7 +12,7 @@ POLL_S: Final = 0.01
 
 def shift_at_failpoint(pause: Attachment, lock: "threading.RLock", shift: Callable[[], object]) -> None:
     """Starts a thread that waits until `pause` reaches its failpoint, calls `shift` under `lock`, and ends
-    the pause.
+    the pause. If the pause ends first, `shift` is not called.
     """
 
     def wait() -> None:

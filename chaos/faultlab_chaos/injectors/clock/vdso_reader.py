@@ -55,7 +55,11 @@ def measure_offset(read: Reader, clock: int, true_clock: int) -> tuple[int, int]
 
 
 def take_sample(read: Reader) -> Sample:
-    """Samples the clocks of one process."""
+    """Samples the clocks of one process.
+
+    Returns, for each clock, the true monotonic time, the clock's offset from that time, and its offset from
+    its unshifted counterpart, in ns.
+    """
     return {
         clock: (*measure_offset(read, clock, time.CLOCK_MONOTONIC), measure_offset(read, clock, clock)[1])
         for clock in CLOCKS
@@ -91,7 +95,9 @@ class PatchCopy:
 
 
 def main() -> None:
-    """Replies to each line of input with one line of output, until the input ends."""
+    """Prints `ready`, and then replies to each JSON line of patches by process with a line of each process's
+    clock offsets and drifts, until the input ends.
+    """
     print("ready", flush=True)
     for line in sys.stdin:
         readers: dict[str, Reader] = {

@@ -71,7 +71,9 @@ class DirectConnections:
         return len(self._known)
 
     def find_listeners(self) -> set[IPv4Address | IPv6Address]:
-        """Returns the addresses on which a server listens now, with 0.0.0.0 and :: for all of a family."""
+        """Returns the addresses on which a server listens on the port now, with 0.0.0.0 and :: for all of a
+        family. Sets `listening` if there is any.
+        """
         addresses: set[IPv4Address | IPv6Address] = set()
         for listener in sock_diag.iter_tcp_sockets(self._netlink, (LISTEN,), self._port):
             addresses.add(listener.own)
@@ -81,7 +83,9 @@ class DirectConnections:
         return addresses
 
     def begin(self, now_s: float) -> None:
-        """Notes the connections that are open now. Call it before the first one is diverted."""
+        """Starts tracking the connections that are open now, leaving out local ones unless loopback traffic
+        is diverted too. Call it before the first connection is diverted.
+        """
         self._known = {
             connection.socket.id: _TrackedConnection(now_s, connection.received_bytes)
             for connection in self._iter_connections()
@@ -118,7 +122,12 @@ class DirectConnections:
         known.received_bytes = connection.received_bytes
 
     def _end_if_due(self, listed: TcpSocket, descriptor: Descriptor | None, now_s: float) -> None:
-        """Reads a connection again, and resets it if it is still idle or overdue. Raises KernelRefused."""
+        """Reads a connection again, counts its new bytes, and resets it if it is still idle or overdue. Stops
+        tracking a connection that is closed or reset.
+
+        Raises KernelRefused if the reset fails, or if no process is found to hold the socket for
+        `MAX_SEARCH_S`.
+        """
         # A request may have arrived since the list was made, above all on a busy machine.
         current = sock_diag.refresh_socket(self._netlink, listed)
         if current is None or current.state != ESTABLISHED:

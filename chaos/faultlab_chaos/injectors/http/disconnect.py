@@ -61,7 +61,10 @@ def disconnect(descriptor: Descriptor) -> bool:
 
 
 def _list_processes(network_inode: int) -> Iterator[int]:
-    """Yields the processes in this network namespace first, as they nearly always hold its sockets."""
+    """Yields the pids of all visible processes.
+
+    Those in this network namespace come first, as they nearly always hold its sockets.
+    """
     others: list[int] = []
     for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
         with suppress(OSError):  # It has ended, or may not be inspected.

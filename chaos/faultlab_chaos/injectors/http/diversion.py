@@ -136,7 +136,9 @@ class Diversion:
             listener.close()
 
     def _listen(self, family: _Family) -> int:
-        """Opens a transparent listener on the family's loopback address, and returns its port."""
+        """Opens a transparent listener on the family's loopback address, adds it to `listeners`, and returns
+        its port.
+        """
         listener = socket.socket(family.number)
         try:
             listener.setsockopt(*family.transparent_option, 1)

@@ -77,7 +77,9 @@ class HttpInjector:
             raise RequestRefused(f"{injection.id}: {error}") from error
 
     def apply(self, owner: str, injections: Sequence[HttpInjection]) -> list[InjectionState]:
-        """Gives the owner's leases to their pods' relays, and withdraws its leases from other relays."""
+        """Gives the owner's leases to their pods' relays, starting relays as needed, and withdraws its leases
+        from other relays. Returns the state of each injection on each pod, including refusals.
+        """
         now_s = time.monotonic()
         targets: dict[_PodPort, RelayedPod] = {}
         wanted: dict[_PodPort, dict[LeaseKey, Lease]] = {}
@@ -175,7 +177,12 @@ class HttpInjector:
         owner: str,
         owner_leases: dict[LeaseKey, Lease],
     ) -> None:
-        """Gives the owner's leases to the port's interceptor, or to a new interceptor. Raises ChaosError."""
+        """Replaces the owner's leases on the port's interceptor. Starts a new interceptor if there is none,
+        it has retired, the pod's network has changed, or a new fault finds its relay failed.
+
+        Raises ChaosError if a new interceptor is needed but the container is missing or in the node's
+        network, or the node has too many relays.
+        """
         current = self._current.get(pod_port)
         before = {} if current is None else current.leases
         leases = {key: lease for key, lease in before.items() if key.owner != owner} | owner_leases

@@ -108,9 +108,8 @@ class Interceptor:
         return not self._thread.is_alive()
 
     def set_leases(self, leases: Mapping[LeaseKey, Lease]) -> bool:
-        """Replaces all leases.
-
-        Returns False, and does nothing, if the interceptor has retired after its last lease.
+        """Replaces all leases, asks the thread to apply them (starting it on the first call), and returns
+        True. Returns False, and does nothing, if the interceptor has retired after its last lease.
         """
         with self._changed:
             if self._is_retired:
@@ -128,9 +127,8 @@ class Interceptor:
             self._changed.notify_all()
 
     def wait(self, deadline_s: float) -> None:
-        """Waits until the latest request has been applied to the relay.
-
-        Returns at once while the relay is starting.
+        """Waits until the latest request has been applied to the relay, or until `deadline_s` on the
+        monotonic clock. Returns at once while the relay is starting, or after it has ended.
         """
         with self._changed:
             self._changed.wait_for(
@@ -199,7 +197,9 @@ class Interceptor:
         return _Components(relay, diversion, direct)
 
     def _serve(self, components: _Components) -> None:
-        """Applies the current leases to the relay and the diversion on every tick, until no lease is left."""
+        """Applies the current leases to the relay and the diversion on every tick, and publishes their
+        counters. Once no lease is left, closes the diversion and returns.
+        """
         pause_s = 0.0
         while True:
             leases, generation = self._wait_for_leases(pause_s)
@@ -281,7 +281,10 @@ class Interceptor:
             self._replace_stats(stats_by_lease, generation)
 
     def _replace_stats(self, stats_by_lease: dict[LeaseKey, _LeaseStats], generation: int) -> None:
-        """Reports the leases that have ended to `on_end`, and wakes the threads in `wait`."""
+        """Stores the leases' new statistics and marks `generation` as applied.
+
+        Reports the leases that have ended to `on_end`, and wakes the threads in `wait`.
+        """
         for key in self._stats.keys() - stats_by_lease.keys():
             self._on_end(replace(self._make_state(key), applied=False, message="", lease_remaining_ms=0))
         self._stats, self._applied_generation, self._is_starting = stats_by_lease, generation, False
@@ -297,7 +300,10 @@ class Interceptor:
             counts = _call_relay(relay, messages.Request())
 
     def _fail(self, reason: str) -> None:
-        """Reports the failure for as long as there are leases."""
+        """Logs the reason, stores it in `failure`, and marks the leases' reports as lost.
+
+        Then blocks, reporting the failure for as long as there are leases.
+        """
         _log.warning("pod %s: %s", self._target.pod.name, reason)
         with self._changed:
             self.failure = reason

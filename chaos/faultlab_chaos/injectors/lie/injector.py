@@ -98,7 +98,10 @@ class LieInjector:
             )
 
     def apply(self, owner: str, injections: Sequence[LieInjection]) -> list[InjectionState]:
-        """Gives or renews an order to lie for each requested pod, and ends the owner's other orders."""
+        """Gives or renews an order to lie for each requested pod, and ends the owner's other orders.
+
+        Returns a state for each pod, with the reason if its order failed.
+        """
         wanted: set[tuple[str, PodRef]] = set()
         for injection in injections:
             wanted.update((injection.id, pod) for pod in injection.pods)
@@ -118,7 +121,11 @@ class LieInjector:
     def _give_order(
         self, owner: str, injection: LieInjection, pod: PodRef, container: Container | ContainerNotFound
     ) -> _Order:
-        """Gives or renews one container's order. Raises ContainerNotFound, KernelRefused or OSError."""
+        """Gives or renews one container's order, and returns the order.
+
+        Raises KernelRefused if the container already lies for another injection or cannot tell this lie; also
+        raises ContainerNotFound or OSError.
+        """
         if isinstance(container, ContainerNotFound):
             raise container
         order = self._orders.get(container)

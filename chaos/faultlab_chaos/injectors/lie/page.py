@@ -61,7 +61,10 @@ class Page:
         return self._read(LYING, 1) != b"\0"
 
     def write_order(self, order: bytes, lease_ms: int) -> None:
-        """Gives or renews an order. Raises OSError."""
+        """Writes the order into the shared page, and sets its expiry to `lease_ms` from now.
+
+        Raises OSError.
+        """
         os.pwrite(self._descriptor, order + b"\0", ORDER)
         os.pwrite(self._descriptor, _NUMBER.pack(now_ms() + lease_ms), UNTIL_MS)
 

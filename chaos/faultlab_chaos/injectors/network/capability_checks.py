@@ -33,7 +33,10 @@ _RETRY_S: Final = 0.1
 def make_checks(
     create: Callable[[ContainerFinder, float], Injector[NetworkInjection]],
 ) -> dict[str, CapabilityCheck]:
-    """Returns the checks by capability."""
+    """Returns the checks of the capabilities `shaping`, `external`, `egress` and `dns`.
+
+    The first corrupts a packet between two throwaway networks, with an injector from `create`.
+    """
 
     def shape() -> None:
         with running_subject() as subject, closing(create(subject, TIMEOUT_S)) as injector:
@@ -78,7 +81,9 @@ def make_checks(
 
 
 def _open_socket_at(address: str) -> socket.socket:
-    """Gives the test interface this address, and returns a UDP socket on it that sends no checksums."""
+    """Gives the test interface this address, brings it up, and returns a UDP socket on it that sends no
+    checksums.
+    """
     with IPRoute() as route:
         index = socket.if_nametoindex("trial")
         route.addr("add", index=index, address=address, prefixlen=24)
@@ -91,7 +96,10 @@ def _open_socket_at(address: str) -> socket.socket:
 
 
 def _transmit(message: bytes, sender: socket.socket, receiver: socket.socket) -> bytes:
-    """Sends the message until a datagram arrives, and returns that datagram. Raises KernelRefused."""
+    """Sends the message until a datagram arrives, and returns that datagram.
+
+    Raises KernelRefused if none arrives within `TIMEOUT_S`.
+    """
     for _ in range(int(TIMEOUT_S / _RETRY_S)):
         sender.sendto(message, receiver.getsockname())
         try:
@@ -102,9 +110,9 @@ def _transmit(message: bytes, sender: socket.socket, receiver: socket.socket) ->
 
 
 def _try_ruleset(*, outgoing: bool) -> None:
-    """Raises KernelRefused if the kernel rejects the shaper's nftables rules.
+    """Creates a veth pair in the current network, and installs the shaper's nftables rules on it.
 
-    The shaper has its own check.
+    Raises KernelRefused if the kernel rejects the rules. The shaper has its own check.
     """
     with IPRoute() as route:
         route.link("add", ifname="detour", kind="veth", peer={"ifname": "trial"})

@@ -160,7 +160,9 @@ class NetworkInjector:
     def _make_leases(
         self, owner: str, injections: Sequence[NetworkInjection]
     ) -> tuple[list[Lease], list[InjectionState]]:
-        """Returns the leases, and the states of the pods that get none."""
+        """Returns a lease for each shaper rule of the injections, and a failed state for each pod that gets
+        none because it cannot be found or shaped, or has a protected peer.
+        """
         targets: list[tuple[NetworkInjection, ShapedPod]] = []
         for injection in injections:
             targets += [(injection, shaped) for shaped in injection.pods]

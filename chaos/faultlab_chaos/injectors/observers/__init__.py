@@ -24,7 +24,8 @@ _TIMEOUT_S: Final = 3.0
 def observe(finder: ContainerFinder, request: Observe) -> Observation:
     """Measures one aspect of a container, blocking for the request's window.
 
-    Raises RequestRefused on failure.
+    If the container is missing or dead, returns an observation with `running=False`. Raises RequestRefused if
+    measuring fails.
     """
     (container,) = finder.find([container_only(request.pod)]).values()
     if isinstance(container, ChaosError) or read_process_state(container.pid) in ("", "Z"):
@@ -36,7 +37,10 @@ def observe(finder: ContainerFinder, request: Observe) -> Observation:
 
 
 def _measure_activity(container: Container, request: Observe) -> dict[str, float]:
-    """Measures how long the container is stopped, and the CPU and memory that foreign processes use."""
+    """Samples the container for the request's window, and returns the share of the time that it is stopped.
+
+    If it has its own cgroups, also returns the cores and bytes that foreign processes use there.
+    """
     cpu, memory = (Cgroups().find_own(container, controller) for controller in ("cpu", "memory"))
     before, began = _read_foreign_cpu_times(container, cpu), time.monotonic()
     samples = [read_process_state(container.pid)]

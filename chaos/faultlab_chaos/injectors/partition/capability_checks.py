@@ -62,7 +62,9 @@ def _make_drop_attempt(create: _Factory, source: str) -> Callable[[], None]:
 
 
 def make_checks(create: _Factory) -> dict[str, CapabilityCheck]:
-    """Returns the checks by capability. Each check that needs an injector gets a new one from `create`."""
+    """Returns the checks that the agent can enter network namespaces, and drop IPv4 and IPv6 packets with
+    nftables. Each check that needs an injector gets a new one from `create`.
+    """
     return {
         "setns": CapabilityCheck("enter the network namespaces of pods", _try_setns),
         "nftables": CapabilityCheck(

@@ -157,7 +157,7 @@ class PartitionInjector:
                 self._untrack_tables(inode, expired_tables)
 
     def undo(self) -> None:
-        """Heals the partitions of all owners."""
+        """Deletes the tables of all owners' partitions, and stops tracking them."""
         for inode, tracked in list(self._tracked.items()):
             tables = set(tracked.lease_ends_s)
             self._run_in_tracked(inode, partial(Partitions.heal, tables=tables))
@@ -311,7 +311,10 @@ class _ApplyOperation:
         return inode
 
     def _plan_tables(self, injection: PartitionInjection) -> None:
-        """Adds the injection's tables to the plan, and records the state of each rule that gets no table."""
+        """Adds the injection's tables to the plan, and records the state of each rule that gets no table:
+        failed if its pod cannot be entered, and applied if it has nothing to cut. One protected address fails
+        all rules.
+        """
         try:
             _check_sources(injection)
         except ChaosError as error:
@@ -337,7 +340,10 @@ class _ApplyOperation:
         planned.sources.update(list_sources(rule))
 
     def _open_stale_namespaces(self) -> None:
-        """Opens the namespaces that contain tables of the owner, although no drop rule names their pod."""
+        """Opens the namespaces that contain tables of the owner, although no drop rule names their pod.
+
+        Stops tracking those whose pod is gone.
+        """
         for inode, tracked in list(self._tracked.items()):
             if inode in self._open_namespaces or not filter_by_owner(self._owner, tracked.lease_ends_s):
                 continue
@@ -348,7 +354,11 @@ class _ApplyOperation:
                 self._open_namespaces[inode] = namespace
 
     def _reconcile_all_namespaces(self) -> None:
-        """Carries out the plan in all open namespaces in parallel, and records the resulting states."""
+        """Carries out the plan in all open namespaces in parallel, and records the resulting states.
+
+        An error in a namespace fails all of its planned tables. Stops tracking namespaces that have no table
+        left.
+        """
         futures: dict[int, Future[list[InjectionState]]] = {}
         for inode, namespace in self._open_namespaces.items():
             futures[inode] = self._workers.start(namespace, partial(self._reconcile_namespace, inode))

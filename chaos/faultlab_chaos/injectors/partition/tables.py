@@ -89,7 +89,11 @@ class Partitions:
         return found
 
     def read(self) -> list[InstalledPartition]:
-        """Returns the installed partitions, including expired ones."""
+        """Returns the installed partitions, including expired ones.
+
+        The IPv4 and IPv6 tables of one name count as one partition, whose remaining time is that of the first
+        address to expire.
+        """
         cuts: dict[str, InstalledPartition] = {}
         for table, comment in sorted(self._kernel.read_set_comments(_SET).items()):
             if not table.name.startswith(TABLE_PREFIX):

@@ -28,7 +28,10 @@ class PodWorkers:
         self._closing = ThreadPoolExecutor(_THREADS, "closing")
 
     def start(self, namespace: NetworkNamespace, work: Callable[[Partitions], T]) -> Future[T]:
-        """Runs `work` on the namespace's tables. The namespace may be closed once the future is done."""
+        """Starts `work` on the namespace's tables in a pool thread, and returns its future.
+
+        The namespace may be closed once the future is done.
+        """
 
         def visit() -> T:
             # Only the socket is made inside: `submit` may start a thread, which would stay there.
@@ -45,6 +48,6 @@ class PodWorkers:
         return self.start(namespace, work).result()
 
     def shutdown(self) -> None:
-        """Waits until every socket is closed."""
+        """Stops the pool, after waiting until all work is done and every socket is closed."""
         self._pool.shutdown()
         self._closing.shutdown()

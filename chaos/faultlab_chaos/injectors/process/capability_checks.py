@@ -23,7 +23,9 @@ def _try_pause_and_kill(create: _Factory) -> None:
 
 
 def make_checks(create: _Factory) -> dict[str, CapabilityCheck]:
-    """Returns the checks by capability. Each check gets a new injector from `create`."""
+    """Returns the check of the `ptrace` capability, which pauses and kills a test process with a new injector
+    from `create`.
+    """
     return {
         "ptrace": CapabilityCheck(
             "ProcessFault: pause and kill processes", lambda: _try_pause_and_kill(create), ALLOW_PTRACE

@@ -106,7 +106,9 @@ class ProcessInjector:
             raise RequestRefused(f"signal {injection.signal} of {injection.id}: expected 1 to {MAX_SIGNAL}")
 
     def apply(self, owner: str, injections: Sequence[ProcessInjection]) -> list[InjectionState]:
-        """Pauses or kills the requested containers, renews their leases, and releases the owner's others."""
+        """Pauses or kills the requested containers, at once or at their failpoint, renews their leases, and
+        releases the owner's others. Returns a state for each pod, with the reason if it failed.
+        """
         wanted: dict[_Key, ProcessInjection] = {}
         for injection in injections:
             for pod in (*injection.killed, *injection.held):
@@ -206,7 +208,9 @@ class ProcessInjector:
         target: _Target,
         container: Container | ContainerNotFound,
     ) -> None:
-        """Pauses the container, or renews its pause. Raises ChaosError."""
+        """Attaches a tracer that pauses the container, at once or at the target's failpoint, or renews the
+        tracer's lease. Replaces a tracer that has ended or belongs to another container. Raises ChaosError.
+        """
         if isinstance(container, ContainerNotFound):
             raise container
         if target.attachment is None or target.attachment.ended or target.attachment.container != container:

@@ -65,7 +65,9 @@ class SuccessorWatcher:
         """The containers that need no further check: they existed before, are paused, or match no watch."""
 
     def watch(self, name: str, attacher: Attacher, lease_ms: int) -> Watch:
-        """Pauses every container of this name that is created from now on. Takes ownership of `attacher`."""
+        """Returns a new watch, which pauses every container of this name that is created in the next
+        `lease_ms`. Starts the polling thread if needed, and takes ownership of `attacher`.
+        """
         watch = Watch(name, attacher, time.monotonic() + lease_ms / 1000)
         with self._lock:
             if self._running:
@@ -87,7 +89,10 @@ class SuccessorWatcher:
                 self._wake.set()
 
     def end(self, watch: Watch) -> None:
-        """Ends a watch. When this returns, the paused successor runs, and no other will be paused."""
+        """Ends a watch and closes its attacher.
+
+        When this returns, the paused successor runs, and no other will be paused.
+        """
         with self._lock:
             self._watches.remove(watch)
         if watch.attachment is not None:
@@ -138,9 +143,9 @@ class SuccessorWatcher:
 
 
 def _pause(watch: Watch, container: Container) -> None:
-    """Pauses a successor.
+    """Pauses a successor until the watch expires, and releases the successor that the watch paused before.
 
-    A failure is not retried: the operator's own request for the container will report it.
+    A failure is logged and not retried: the operator's own request for the container will report it.
     """
     lease_ms = int((watch.until - time.monotonic()) * 1000)
     earlier = watch.attachment

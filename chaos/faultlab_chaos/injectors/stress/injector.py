@@ -126,7 +126,10 @@ class StressInjector(TracedInjector[StressInjection]):
 
 
 def _find_listening_port(pid: int) -> int | None:
-    """Returns a port on which this process, and not a sidecar, listens. Raises OSError."""
+    """Returns a TCP port on which this process, and not a sidecar, listens, or None if there is none.
+
+    Raises OSError.
+    """
     own_sockets = {os.readlink(link) for link in Path(f"/proc/{pid}/fd").iterdir()}
     for table in ("tcp", "tcp6"):
         for row in map(str.split, Path(f"/proc/{pid}/net/{table}").read_text().splitlines()[1:]):

@@ -77,9 +77,9 @@ class Direction:
                 yield
 
     def collect_body(self, body: Body) -> Generator[None, None, bytes | None]:
-        """Reads the whole body without passing it on.
+        """Reads the whole body into `held` without passing it on.
 
-        Returns its content, or None if it is too long or too slow.
+        Returns its content, or None if it is too long or too slow. Raises InputEnded if it is cut short.
         """
         source = self.source
         content = bytearray()
@@ -100,7 +100,10 @@ class Direction:
         return bytes(content)
 
     def discard_body(self, body: Body, deadline: float = math.inf) -> Steps:
-        """Reads and drops the body. Stops early at the deadline, or if its bytes end or become invalid."""
+        """Drops the held bytes, and reads and drops the body.
+
+        Stops early at the deadline, or if its bytes end or become invalid.
+        """
         source = self.source
         self.held.clear()
         while not body.done:

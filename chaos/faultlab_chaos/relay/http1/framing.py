@@ -84,9 +84,9 @@ class HeadReader:
         self._start_line = b""
 
     def feed(self, data: bytes) -> int:
-        """Parses more bytes, and returns how many belong to the head.
+        """Parses more bytes into `head`, and returns how many belong to the head.
 
-        If it raises NotHttp, it has consumed none.
+        Raises NotHttp, having consumed none, if the head is invalid or too long.
         """
         head = self.head
         overlap = bytes(head.raw[-2:]) if head.raw else b""
@@ -115,7 +115,11 @@ class HeadReader:
         return len(data)
 
     def _read_start_line(self, data: bytes) -> bytes:
-        """Returns the bytes for llhttp, which rejects the UTF-8 that some clients leave in a query."""
+        """Returns the bytes with `_` for each non-ASCII byte of the start line, because llhttp rejects the
+        UTF-8 that some clients leave in a query.
+
+        Stores the line once it is complete, and raises NotHttp if it does not name HTTP/1.
+        """
         line, newline, rest = data.partition(b"\n")
         if newline:
             self._start_line = bytes(self.head.raw) + line
@@ -134,7 +138,10 @@ class Body:
         self._left = length or 0
 
     def feed(self, data: bytes, content: bytearray | None = None) -> int:
-        """Returns how many of the bytes belong to the body, and adds them to `content` without framing."""
+        """Returns how many of the bytes belong to the body, and adds them to `content` without framing.
+
+        Sets `done` once the known length is reached.
+        """
         count = len(data)
         if not self.until_close:
             count = min(count, self._left)

@@ -127,7 +127,10 @@ class Http1(Session):
             yield
 
     def _carry_request(self, head: Head) -> Steps:
-        """Relays one request to the server, unless a rule delays, changes or ends it."""
+        """Relays one request to the server, unless a rule delays, changes or ends it.
+
+        After a CONNECT or an upgrade request, waits for the response before returning.
+        """
         link, up = self._link, self._up
         body = make_body(head)
         plan, response_plan = link.rules.admit(link.address, head.method, head.target, head.fields)
@@ -157,8 +160,9 @@ class Http1(Session):
                 yield
 
     def _withhold(self, exchange: _Exchange) -> Steps:
-        """Keeps a request from the server because a rule ends it, and closes the connection if it cannot be
-        reused.
+        """Discards a request that a rule ends, and queues its exchange so that the caller gets the rule's
+        response or reset. If the connection cannot be reused, waits for the pending responses and raises
+        Close.
         """
         assert exchange.ending is not None
         self._withholding = False
@@ -214,7 +218,10 @@ class Http1(Session):
         return self._withholding or not self._down.alarm.is_due(self._withheld_until)
 
     def _carry_responses(self) -> Steps:
-        """Relays the responses to the caller, in the order of their requests."""
+        """Relays the responses to the caller, in the order of their requests.
+
+        After an upgrade, or anything that is not an expected response, passes on the rest unparsed.
+        """
         link, down = self._link, self._down
         server = link.server
         try:
@@ -290,7 +297,10 @@ class Http1(Session):
     def _make_replacement_body(
         self, head: Head, body: Body, plan: Plan, has_body: bool
     ) -> Generator[None, None, bytes | None]:
-        """Returns the body that the plan substitutes for the response's, or None if the body stays."""
+        """Returns the body that the plan substitutes for the response's, or None if the body stays.
+
+        Collects the original body for a patch, and discards it if it is replaced.
+        """
         change = plan.decide_body_change(possible=has_body)
         if change is None:
             return None
@@ -301,7 +311,11 @@ class Http1(Session):
         return new_body
 
     def _answer_or_reset(self, exchange: _Exchange, plan: Plan, ending: Choice, *, reusable: bool) -> None:
-        """Sends the rule's own response to the caller, or resets the connection. Raises Reset or Close."""
+        """Counts the request as affected, and sends the rule's own response to the caller.
+
+        Raises Reset instead if the rule resets, and Close after the response if the connection must not be
+        reused.
+        """
         ending.record_affected()
         if ending.effects.reset:
             raise Reset

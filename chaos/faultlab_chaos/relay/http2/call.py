@@ -46,7 +46,10 @@ class Call:
         self._tasks: list[Steps] = []
 
     def begin(self) -> None:
-        """Carries the request whose head has arrived."""
+        """Queues the task that relays the request whose head has arrived.
+
+        The task first runs in the next `step`.
+        """
         self._tasks.append(self._carry_request())
 
     def adopt(self, server: Stream) -> None:
@@ -56,7 +59,9 @@ class Call:
         self._tasks.append(self._carry_response(server, None))
 
     def step(self) -> bool:
-        """Advances the request and the response as far as possible. Returns whether the call is over."""
+        """Advances the request and the response as far as possible, and resets the caller's stream if either
+        aborts. Returns whether the call is over.
+        """
         self.blocked.clear()
         try:
             # The request's task appends the response's, which then runs in this step too.
@@ -115,7 +120,9 @@ class Call:
         yield from _discard(caller)
 
     def _carry_response(self, server: Stream, plan: Plan | None) -> Steps:
-        """Relays the server's response to the caller, with the plan's fault if there is a plan."""
+        """Relays the server's response to the caller, with the plan's fault if there is a plan, and then
+        waits for the end of the request. Raises `_Abort` if the server resets its stream.
+        """
         while server.head is None:
             if server.reset_code is not None:
                 raise _Abort(server.reset_code)
@@ -196,7 +203,10 @@ class Call:
     def _change_message(
         self, source: Stream, plan: Plan, *, has_body: bool
     ) -> Generator[None, None, tuple[Headers, bytes | None]]:
-        """Applies the plan's changes to a message. Returns the head to send, and the new body or None."""
+        """Applies the plan's changes to a message, first waiting for the body if it is to be patched.
+
+        Returns the head to send, and the new body or None if the body stays. A replaced body is discarded.
+        """
         head = source.head or []
         old_body = new_body = None
         change = plan.decide_body_change(possible=has_body)
@@ -213,7 +223,9 @@ class Call:
         return _lowercase_names(plan.make_new_headers(head, new_body)), new_body
 
     def _let_finish(self, server: Stream) -> Steps:
-        """Gives the server a short time to finish the response that the caller will not get."""
+        """Discards the response that the caller will not get, gives the server a short time to finish it, and
+        then cancels the server's stream. Marks the call as answered by the relay.
+        """
         server.discard()
         alarm, deadline = self._new_alarm(), self._link.now() + MAX_HOLDBACK_S
         while server.receiving and not alarm.is_due(deadline):
@@ -228,7 +240,10 @@ class Call:
             self._wake(self)  # The request's task may be waiting for the server's window.
 
     def _forward(self, source: Stream, sink: Stream, head: Headers | None) -> Steps:
-        """Copies `head`, data and trailers from `source` to `sink`, until the sink is finished or reset."""
+        """Copies `head`, data and trailers from `source` to `sink`, until the sink is finished or reset.
+
+        Raises `_Abort` if the source is reset before its end.
+        """
         if head is not None:
             sink.send_headers(head, end=source.ended and not source.data and source.trailers is None)
         while not sink.finished and sink.reset_code is None:

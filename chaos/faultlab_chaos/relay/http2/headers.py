@@ -21,7 +21,7 @@ _MAX_CACHED: Final = 32
 
 
 def encode(headers: Headers) -> bytes:
-    """Writes each header out in full, which needs no table."""
+    """Returns an HPACK block with each header written out in full, which needs no table."""
     pieces: list[bytes] = []
     for header in headers:
         name, value = header

@@ -162,7 +162,7 @@ class Stream:
     def send_data(self, data: bytearray, *, end: bool) -> int:
         """Sends as much as flow control allows, and returns the byte count.
 
-        `end` applies only if all was sent.
+        `end` applies only if all was sent. An abandoned stream drops the data, and reports all of it as sent.
         """
         if self.abandoned:
             self.finished = end
@@ -221,7 +221,10 @@ class Leg:
         self.output += waiting
 
     def read_frames(self) -> Iterator[tuple[Frame, Headers]]:
-        """Consumes and yields the inbox's complete frames. A HEADERS frame comes with all of its headers."""
+        """Consumes the inbox's complete frames, and yields each with a list of headers, which is empty except
+        for a HEADERS frame. CONTINUATION frames are merged into that list. Raises ProtocolViolation for an
+        invalid frame.
+        """
         inbox = memoryview(self.peer.inbox)
         position = 0
         try:
@@ -270,7 +273,11 @@ class Leg:
             self._unreturned_credit = 0
 
     def apply_settings(self, settings: dict[int, int]) -> int:
-        """Acknowledges the peer's settings. Returns by how much the window of each stream grows."""
+        """Stores the peer's stream limit and initial window, and acknowledges its settings.
+
+        Returns by how much the window of each stream grows. Raises ProtocolViolation if the window is too
+        large.
+        """
         self.max_streams = settings.get(SettingsFrame.MAX_CONCURRENT_STREAMS, self.max_streams)
         before = self.initial_window
         self.initial_window = settings.get(SettingsFrame.INITIAL_WINDOW_SIZE, before)
@@ -313,7 +320,8 @@ class Leg:
     def _add_to_block(self, frame: Frame) -> tuple[Frame, Headers] | None:
         """Adds a frame to the current header block.
 
-        Once that is complete, returns its first frame and its headers.
+        Returns the block's first frame and its headers once it is complete, and None before. Raises
+        ProtocolViolation for a misplaced frame, or a block that is too long or invalid.
         """
         first = self._unfinished
         if first is None and isinstance(frame, HeadersFrame):

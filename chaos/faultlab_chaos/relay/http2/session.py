@@ -185,7 +185,9 @@ class Http2(Session):
         return self._link.now() >= self._next_reconnect_at and self._fault_keeps_server_idle()
 
     def _reconnect(self) -> None:
-        """Replaces a server connection that has no open stream. Delayed responses are kept."""
+        """Replaces a server connection that has no open stream by a new one, and acknowledges the caller's
+        pending pings. Delayed responses are kept.
+        """
         self._link.reconnect()
         self._link.server.outbox.clear()
         calls = self._calls[self._server]
@@ -201,8 +203,10 @@ class Http2(Session):
         self._caller.pending_pings.clear()
 
     def _propagate_disconnects(self) -> None:
-        """Passes the end of one peer's connection on to the other, once no complete response is left to
-        deliver.
+        """Passes the end of one peer's connection on to the other.
+
+        If the caller has ended, finishes sending to the server. If the server has ended, raises Close or
+        Reset once no complete response is left to deliver.
         """
         caller, server = self._link.caller, self._link.server
         calls = self._calls[self._caller].values()
@@ -218,7 +222,8 @@ class Http2(Session):
 
     def _read(self, leg: Leg) -> None:
         """Reads the frames that have arrived on one leg, and dispatches each to its call or to the
-        connection.
+        connection. New HEADERS from the caller begin a call. A server's GOAWAY that looks like an idle
+        timeout may cause a reconnect instead.
         """
         if not leg.peer.inbox:
             return
@@ -279,7 +284,9 @@ class Http2(Session):
                 stream.reset_code = frame.error_code
 
     def _cancel(self, call: Call, code: int) -> None:
-        """Passes the caller's cancellation on: at once, or later if the request was delayed."""
+        """Passes the caller's cancellation on to the server and removes the call: at once, or later if the
+        request was delayed and there is room for another cancelled call.
+        """
         if call in self._cancelled:
             return
         call.caller.abandoned = True

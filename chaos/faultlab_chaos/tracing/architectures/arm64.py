@@ -136,7 +136,9 @@ class Arm64(Architecture):
         return site + 4 * ((word & 0x1FFFFFF) - (word & 0x2000000)) if word >> 26 == 0b101 else None
 
     def find_hook(self, image: bytes, function: int) -> Hook:
-        """Places the jump after a landing pad or a `paciasp`, whose signing the trampoline undoes."""
+        """Returns where the jump goes in a function: at its start, or after a landing pad or a `paciasp`,
+        whose signing the trampoline undoes. Raises KernelRefused if the function signs with key B.
+        """
         first = _read_word(image, function)
         if first == _PACIBSP:
             raise KernelRefused("the vDSO signs return addresses with key B")

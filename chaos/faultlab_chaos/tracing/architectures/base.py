@@ -8,11 +8,20 @@ from typing import NamedTuple, Protocol
 class Thread(Protocol):
     """A stopped thread. Each method is one step of the tracer, and raises OSError."""
 
-    def registers(self) -> list[int]: ...
-    def set_registers(self, values: Sequence[int]) -> None: ...
-    def read_set(self, kind: int, size: int) -> bytes: ...
-    def write_set(self, kind: int, content: bytes) -> None: ...
-    def read(self, address: int, length: int) -> bytes: ...
+    def registers(self) -> list[int]:
+        """Returns the thread's general registers."""
+
+    def set_registers(self, values: Sequence[int]) -> None:
+        """Overwrites the thread's general registers."""
+
+    def read_set(self, kind: int, size: int) -> bytes:
+        """Returns the register set of this kind, padded to `size` bytes."""
+
+    def write_set(self, kind: int, content: bytes) -> None:
+        """Overwrites the register set of this kind."""
+
+    def read(self, address: int, length: int) -> bytes:
+        """Returns `length` bytes of the thread's memory."""
 
 
 class Hook(NamedTuple):
@@ -54,7 +63,8 @@ class Architecture(ABC):
     """Code for the start of a function that jumps to the address in the eight bytes after it."""
 
     @abstractmethod
-    def is_in_system_call(self, thread: Thread) -> bool: ...
+    def is_in_system_call(self, thread: Thread) -> bool:
+        """Returns whether the thread was stopped inside a system call."""
 
     @abstractmethod
     def fail_call(self, thread: Thread, error: int) -> None:

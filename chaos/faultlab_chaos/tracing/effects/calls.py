@@ -49,7 +49,11 @@ class FileCalls(Effect):
         self._credit, self._threshold = 0.0, self._random.random()
 
     def selects(self, call: Call) -> bool:
-        """Returns whether to disturb this call. Picks the configured share of the calls that match."""
+        """Returns whether to disturb this call.
+
+        Counts the calls that match the path and the requested kinds, and picks the configured share of them.
+        A picked call counts as affected if the effect delays it.
+        """
         if not matches_path(call.path, self._path) or not (
             call.number in self._requested_calls or call.syncs
         ):

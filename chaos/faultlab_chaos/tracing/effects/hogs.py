@@ -56,9 +56,10 @@ class _Hogs(Effect):
         raise NotImplementedError
 
     def _spawn(self, work: Callable[[], None]) -> None:
-        """Forks a child that runs `work` once it has been moved into the cgroups.
+        """Forks a child that runs `work` once it has been moved into the cgroups and given the container's
+        OOM score, and schedules the first sample.
 
-        Raises EffectRefused or OSError.
+        If the move fails, ends the effect and raises EffectRefused. May also raise OSError.
         """
         self._sampled_at = time.monotonic()
         start_reader, start_writer = os.pipe()
@@ -166,7 +167,9 @@ def _write(path: str, text: str) -> None:
 
 
 def _run_child(worker: int, start_reader: int, work: Callable[[], None]) -> None:
-    """Runs `work` in a forked hog once the worker signals the start. The hog dies with the worker."""
+    """Runs `work` in a forked hog once the worker signals the start, and then exits the process without
+    returning. The hog dies with the worker.
+    """
     try:
         ctypes.CDLL(None).prctl(_SET_PARENT_DEATH_SIGNAL, signal.SIGKILL)
         os.dup2(start_reader, 0)

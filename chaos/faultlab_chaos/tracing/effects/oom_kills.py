@@ -19,7 +19,10 @@ class OomKills:
         self._in_container = self._before = _read_oom_kills(events) or 0
 
     def count(self) -> int:
-        """Returns the number of kills since this object was created."""
+        """Returns the number of kills since this object was created.
+
+        Once the container's cgroup is gone, counts the further kills in the pod's cgroup.
+        """
         # The pod's count is read first, or a kill between the two reads would be lost with the cgroup.
         in_pod = _read_oom_kills(self._pod_events)
         if (in_container := _read_oom_kills(self._events)) is not None:

@@ -359,7 +359,11 @@ class LoseUnsynced(Effect):
         self._report_unfollowed(inode, path, MAPPED)
 
     def _scan(self) -> None:
-        """Finds what no intercepted call has shown, such as mappings and rings from before the fault."""
+        """Finds what no intercepted call has shown, such as mappings and rings from before the fault.
+
+        Refreshes the known mappings, and stops following the ranges that are mapped writable, or all files if
+        an io_uring polls.
+        """
         found: list[Mapping] = []
         for process, threads in read_process_tree(self.process).items():
             if any(map(rings.is_polling, threads)):
@@ -377,7 +381,10 @@ class LoseUnsynced(Effect):
     # Files that cannot be followed.
 
     def _leave_alone(self, inode: Inode, path: str, reason: str) -> None:
-        """Stops following one file: keeps its recorded writes, and reports it."""
+        """Stops following one file: treats its recorded writes as durable, and reports it.
+
+        Stops following all files once more than `_MAX_REMEMBERED` are left alone.
+        """
         self._log.keep(inode)
         self._report_unfollowed(inode, path, reason)
         self._left_alone[inode] = reason
@@ -385,7 +392,11 @@ class LoseUnsynced(Effect):
             self._leave_all_alone(reason)
 
     def _leave_all_alone(self, reason: str) -> None:
-        """Stops following all files, because a sync could go unseen from now on."""
+        """Stops following all files, because a sync could go unseen from now on.
+
+        Treats all recorded writes as durable, and reports the files with the reason. Only the first call has
+        an effect.
+        """
         if self._all_left_alone:
             return
         self._all_left_alone = reason

@@ -100,9 +100,10 @@ def read_setup_flags(call: Call) -> int:
 
 
 def _make_write(file: OpenFile, offset: int | None, length: int, flags: int = 0) -> Write:
-    """Builds a `Write`.
+    """Builds a `Write` from a call's arguments and the descriptor's open flags. An `offset` of None means the
+    descriptor's position, and `flags` are those of pwritev2.
 
-    An `offset` of None means the descriptor's position, and `flags` are those of pwritev2.
+    In the result, the offset is None for an append, and the length is 0 for a read-only descriptor.
     """
     position, open_flags = file.position_and_flags
     if open_flags & os.O_ACCMODE == os.O_RDONLY:

@@ -154,7 +154,9 @@ class UndoLog:
         self._promised_sizes.pop(inode, None)
 
     def keep(self, inode: Inode, up_to: int | None = None) -> None:
-        """Counts the file's writes as durable: all of them, or those up to this number."""
+        """Treats the file's writes as durable by dropping them from the log: all of them, or those up to this
+        number. Closes the file once it has no writes left.
+        """
         file = self._files.get(inode)
         if file is None:
             return
@@ -164,7 +166,9 @@ class UndoLog:
             os.close(self._files.pop(inode).descriptor)
 
     def keep_range(self, inode: Inode, byte_range: range) -> None:
-        """Counts these bytes as durable, with every write whose undoing would reach them. Raises OSError."""
+        """Treats these bytes as durable: drops from the log every write whose undoing would reach them, and
+        keeps the others from truncating them. Raises OSError.
+        """
         file = self._files.get(inode)
         if file is None:
             return
@@ -204,7 +208,9 @@ class UndoLog:
 
 
 def _undo_file(file: _File) -> list[Entry]:
-    """Undoes one file's entries, newest first, and returns those that had changed something."""
+    """Undoes one file's entries, newest first, by restoring the old bytes and size, and returns the entries
+    that had changed something. Leaves a file alone if it is deleted or others have extended it.
+    """
     if not os.fstat(file.descriptor).st_nlink or file.extended_by_others:
         return []
     lost: list[Entry] = []

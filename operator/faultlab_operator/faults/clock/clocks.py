@@ -39,7 +39,7 @@ def get_targets(fault: ClockFault) -> frozenset[str]:
 
 
 def injections(fault: ClockFault, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:
-    """Builds each node's injection."""
+    """Returns, by node, the injection that shifts the clocks of the fault's targets there."""
     return {
         node: ClockInjection(
             fault.id,
@@ -56,9 +56,8 @@ def injections(fault: ClockFault, pods: Mapping[str, PodLocation]) -> dict[str, 
 
 
 async def prove(agents: "Agents", fault: ClockFault, scope: Scope, active: bool) -> Proof:
-    """Verifies the fault, or its heal, by reading the members' clocks through their own code and memory.
-
-    Raises AgentError.
+    """Verifies the fault, or its heal if `active` is False, by reading the members' clocks through their own
+    code and memory. The fault's proof fails if another container still serves. Raises AgentError.
     """
     states = await agents.fetch_states(
         fault.id, [pod for name, pod in scope.pods.items() if name in get_targets(fault)]
@@ -77,7 +76,9 @@ async def prove(agents: "Agents", fault: ClockFault, scope: Scope, active: bool)
 
 
 def _describe_heal(fault: ClockFault) -> str:
-    """Describes what remains after the heal: a monotonic clock cannot be set back."""
+    """Returns the message for a proven heal: that the clocks are correct, or what remains because a monotonic
+    clock cannot be set back.
+    """
     spec, members = fault.spec, fault.status.shown
     if "monotonic" not in spec.clocks or (spec.jump_ms <= 0 and spec.runs_ppm <= 0):
         return f"the clocks of {members} are correct again"

@@ -40,7 +40,7 @@ def _find_matching_volumes(fault: DiskFault, pod: PodLocation) -> tuple[str, ...
 
 
 def injections(fault: DiskFault, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:
-    """Builds each node's injection."""
+    """Returns, by node, the injection that applies the disk fault to its targets there."""
     return {
         node: _make_injection(fault, refs, pods)
         for node, refs in group_targets_by_node(fault.status, pods).items()

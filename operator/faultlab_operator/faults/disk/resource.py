@@ -169,7 +169,9 @@ class DiskFaultStatus(CountedStatus):
         return [file for file in self.unfollowed if file.member == member]
 
     def record(self, state: InjectionState) -> None:
-        """Adds an injection's counters, newly damaged files and unfollowed files to the status."""
+        """Adds an injection's counters, newly damaged files and unfollowed files to the status, up to their
+        limits. After a crash, also updates `dropped_bytes`.
+        """
         super().record(state)
         member, series = state.pod.name, state.series
         listed = sum((damage.member, damage.series) == (member, series) for damage in self.damage)

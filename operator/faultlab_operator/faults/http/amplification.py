@@ -49,7 +49,11 @@ class _NotCounted(Exception):
 
 
 def _check_amplification(entry: ExpectEntry, run: JudgedRun) -> CheckRecord:
-    """Checks `amplification`. The worst HTTP fault decides, over the whole period or a single fault."""
+    """Checks that the calls per request did not exceed the usual number by more than the entry's factor.
+
+    The worst HTTP fault decides, over the whole period or a single fault. The result is `unknown` if too few
+    calls were counted.
+    """
     name = AMPLIFICATION.name
     if not run.record.calls:
         reason = "no calls were counted, which takes an HTTP fault in the scenario's own namespace"
@@ -96,7 +100,10 @@ def _iter_findings(
 
 
 def _count_calls(calls: CallsRecord, run: JudgedRun, period: NamedPeriod) -> _CallCounts:
-    """Counts calls and requests from the first to the last reading in each span. Raises _NotCounted."""
+    """Counts calls and requests from the first to the last reading in each span.
+
+    Raises _NotCounted if the readings cover less than a third of a span, or some calls bypassed the relay.
+    """
     assert run.record.load_started_at is not None, "a run with periods had a load"
     zero_ns = parse_wall_ns(run.record.load_started_at)
     called = requested = 0
@@ -127,7 +134,11 @@ def _count_baseline_calls(calls: CallsRecord, run: JudgedRun, baseline: NamedPer
 
 
 def _compare(entry: ExpectEntry, calls: CallsRecord, observed: _CallCounts, usual: _CallCounts) -> _Finding:
-    """Compares the observed calls per request with the usual ones. Raises _NotCounted."""
+    """Returns a finding with the ratio of the observed calls per request to the usual ones: `pass` within the
+    entry's limit, `fail` above it, or `unknown` if the excess may be chance.
+
+    Raises _NotCounted if too few requests began.
+    """
     limit, when = float(entry.at_most or 0), observed.period.phrase
     start_ns, _ = observed.period.spans[0]
     # A storm can be evident even if it leaves the users time for only a few requests.

@@ -12,7 +12,11 @@ from faultlab_operator.runs.record import RunRecord
 
 
 def sum_reports(by_pod: Sequence[tuple[str, RelayReport]]) -> HttpCounts:
-    """Sums up (pod name, report) pairs. A pod may have several successive reports."""
+    """Sums up (pod name, report) pairs.
+
+    A pod may have several successive reports. The result has the highest CPU use, and names the pods whose
+    relay was lost.
+    """
     reports = [report for _, report in by_pod]
     skipped: Counter[str] = Counter()
     for report in reports:

@@ -32,8 +32,10 @@ async def measure(agents: "Agents", fault: HttpFault, scope: Scope) -> None:
 
 
 async def prove(agents: "Agents", fault: HttpFault, scope: Scope, active: bool) -> Proof:
-    """Proves the effect by a real request that was affected, or the heal by no relay having the rule any
-    more.
+    """Collects the relays' counts into the status, and proves the effect by a real request that was affected,
+    or the heal by no relay having the rule any more.
+
+    While no request has been affected but one still could be, the proof is pending.
     """
     states, status = await _collect(agents, fault, scope), fault.status
     if not active:
@@ -56,7 +58,9 @@ async def prove(agents: "Agents", fault: HttpFault, scope: Scope, active: bool) 
 
 
 async def _collect(agents: "Agents", fault: HttpFault, scope: Scope) -> list[InjectionState]:
-    """Updates the status, and returns the fault's active injections. Raises AgentError."""
+    """Fetches the relays' counts from the agents into the status, marking a relay that its agent has
+    forgotten as lost. Returns the fault's active injections. Raises AgentError.
+    """
     status = fault.status
     running = {pod.node for name, pod in scope.pods.items() if name in status.targets}
     nodes = sorted(running | {relay.node for relay in status.relays if not relay.final})

@@ -42,7 +42,11 @@ class _Entry:
         self._gaps = 0
 
     def add_reading(self, plan: RelayPlan, states: list[InjectionState]) -> None:
-        """Adds a reading, for which all nodes have responded."""
+        """Appends a reading of the relays' total calls, gaps in coverage and broken connections, and updates
+        `lost` and `is_in_place`. Call it only if all nodes have responded.
+
+        At `MAX_READINGS`, first drops every second reading.
+        """
         self.calls = self.calls or plan.calls
         bypassed_before = sum(report.bypassed_bytes for report in self._reports.values())
         for state in states:
@@ -88,7 +92,10 @@ class RunRelays:
         self._earlier_calls = earlier.calls
 
     def start(self) -> None:
-        """Starts renewing the relays in the background. Later calls do nothing."""
+        """Starts renewing the relays in the background.
+
+        Does nothing on later calls, once closed, or if no fault needs a relay.
+        """
         if self._entries and self._task is None and not self._is_closed:
             self._started_s = self._context.clock.monotonic()
             self._task = asyncio.create_task(self._renew_forever())
@@ -126,7 +133,9 @@ class RunRelays:
             await asyncio.gather(*(self._context.put(node, []) for node in nodes))
 
     async def renew(self) -> None:
-        """Sends each node its injections, and takes one reading."""
+        """Plans the relays again, sends each node its injections, and adds a reading for each fault whose
+        nodes have all responded.
+        """
         plans = {entry: await self._plan(entry.planned) for entry in self._entries}
         injections: defaultdict[str, list[AnyInjection]] = defaultdict(list)
         for plan in plans.values():
@@ -152,7 +161,10 @@ class RunRelays:
             await asyncio.sleep(INTERVAL_S)
 
     async def _plan(self, planned: TimelineFault) -> RelayPlan:
-        """Plans a fault's relays, without those that will be refused. The fault reports the reason later."""
+        """Plans a fault's relays, leaving out the nodes that cannot inject them.
+
+        The plan is empty if the fault would be refused or must wait; the fault reports the reason later.
+        """
         fault, plan_relays = planned.fault, planned.kind.relays
         assert plan_relays is not None
         try:

@@ -44,7 +44,7 @@ def touches(fault: HttpFault) -> frozenset[str]:
 
 
 def injections(fault: HttpFault, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:
-    """Builds each node's injection."""
+    """Returns, by node, the injection that applies the fault's rule to its targets there."""
     spec, status = fault.spec, fault.status
     rule, loads = make_rule(fault), tuple(status.load_addresses)
     return {
@@ -111,7 +111,9 @@ def _check_callers(spec: HttpFaultSpec, scope: Scope) -> None:
 
 
 def _check_sidecar(spec: HttpFaultSpec, pod: PodLocation) -> None:
-    """Raises Refusal where the fault would miss the calls that a mesh's sidecar passes on."""
+    """Raises Refusal if the pod has a mesh's sidecar whose calls the fault would miss, because the spec names
+    `callers` or the pod has an exec probe.
+    """
     sidecars = MESH_SIDECARS.intersection(container["name"] for container in pod.containers)
     if not sidecars:
         return

@@ -17,7 +17,10 @@ SATURATED_PERCENT: Final = 85
 
 
 def find_no_request_doubt(fault: FaultRecord) -> Reason | None:
-    """Returns a doubt if an HTTP fault was injected but affected no request, and None otherwise."""
+    """Returns a doubt if an HTTP fault was injected but affected no request.
+
+    Returns None otherwise, and also if a relay was lost.
+    """
     if fault.injected_at is None or fault.http is None or fault.http.affected or fault.http.lost:
         return None
     path = (fault.spec.get("match") or {}).get("path")
@@ -27,7 +30,11 @@ def find_no_request_doubt(fault: FaultRecord) -> Reason | None:
 
 
 def find_relay_doubts(run: JudgedRun) -> Iterator[Reason]:
-    """Yields a doubt for each relay that was lost, broke connections, was saturated or was bypassed."""
+    """Yields a single doubt if any relay was lost.
+
+    Otherwise yields one if relays broke connections, and one for each fault whose relay was saturated or
+    bypassed.
+    """
     counts = {fault.name: fault.http for fault in run.record.faults if fault.http is not None}
     lost: set[str] = set()
     for fault_counts in counts.values():

@@ -63,7 +63,7 @@ def get_targets(fault: LieFault) -> frozenset[str]:
 
 
 def injections(fault: LieFault, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:
-    """Builds each node's injection."""
+    """Returns, by node, the injection that orders the fault's targets there to lie."""
     return {
         node: LieInjection(fault.id, LEASE_MS, refs, fault.spec.lie, tuple(fault.status.targets))
         for node, refs in group_targets_by_node(fault.status, pods).items()
@@ -101,7 +101,9 @@ def _prove_stopped(fault: LieFault, still_lying: Iterable[str], ended: Iterable[
 
 
 async def _prove_by_evidence(fault: LieFault, scope: Scope) -> Proof:
-    """Asks the members for evidence against each liar, and records it in the status if there is enough."""
+    """Reads the members' statuses, and returns a proof that holds only if they have evidence against every
+    liar. Then also records the evidence in `status.measured`.
+    """
     liars = fault.status.targets
     statuses = await _fetch_statuses(scope)
     evidence = SYSTEMS[scope.system.kind].topology.lies[fault.spec.lie]

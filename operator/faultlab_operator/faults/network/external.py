@@ -83,7 +83,11 @@ async def look_up(services: "Services", agents: "Agents", fault: NetworkFault, s
 
 
 async def prove(agents: "Agents", fault: NetworkFault, scope: Scope, active: bool) -> Proof:
-    """Proves the fault by the real packets that have met it, or proves its heal. Raises AgentError."""
+    """Proves the fault by the real packets that have met it, or proves its heal if `active` is False.
+
+    Stores the agents' counts in the status, and the proof is pending until a packet has matched. Raises
+    AgentError.
+    """
     targets = {name: scope.pods[name] for name in fault.status.targets if name in scope.pods}
     if not active:
         return await _prove_heal(agents, fault, targets)
@@ -128,7 +132,10 @@ async def _prove_heal(agents: "Agents", fault: NetworkFault, targets: Mapping[st
 
 
 def normalize_network(host: str) -> str:
-    """Returns an address or a range in its canonical form, or an empty string for a name. Raises Refusal."""
+    """Returns an address or a range in its canonical form, or an empty string for a host name.
+
+    Raises Refusal for anything else.
+    """
     with suppress(ValueError):
         network = ip_network(host, strict=False)
         return str(network if network.num_addresses > 1 else network.network_address)
@@ -159,7 +166,10 @@ def _choose_lookup_pods(targets: Iterable[str], scope: Scope) -> list[PodLocatio
 async def _resolve(
     agents: AgentClient, pods: Sequence[PodLocation], hosts: Sequence[str]
 ) -> dict[str, list[traffic.Found]]:
-    """Returns the answers for each name, one for each pod. Raises NotYet."""
+    """Looks up each name from inside each pod, and returns the answers by name, in the order of the pods.
+
+    Raises NotYet if there is no pod or an agent fails.
+    """
     if not hosts:
         return {}
     if not pods:

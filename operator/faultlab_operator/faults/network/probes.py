@@ -49,9 +49,8 @@ def list_paths(source: PodLocation, target: PodLocation) -> list[Path]:
 
 
 async def send(agents: AgentClient, probes: Sequence[Probe], wait_ms: int) -> list[list[traffic.Arrival]]:
-    """Sends the probes, and returns each one's arrivals.
-
-    The probes of one node are sent in the given order.
+    """Opens receivers in the target pods, sends the probes, waits up to `wait_ms` for them, and returns each
+    probe's arrivals. The probes of one node are sent in the given order.
     """
 
     async def send_from(node: str, numbers: list[int]) -> None:
@@ -112,7 +111,10 @@ async def can_enter(agents: AgentClient, pod: PodLocation) -> bool:
 async def _open_receivers(
     agents: AgentClient, pods: Iterable[PodLocation]
 ) -> AsyncIterator[dict[PodLocation, traffic.Receiver]]:
-    """Opens a receiver in each pod, and afterwards closes those that are still in the dictionary."""
+    """Opens a receiver in each pod, and yields them by pod.
+
+    After the block, closes those that are still in the dictionary.
+    """
     receivers: dict[PodLocation, traffic.Receiver] = {}
     try:
         for node, node_pods in _group_by_node(pods, lambda pod: pod):

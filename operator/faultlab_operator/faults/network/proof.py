@@ -144,7 +144,9 @@ async def _send_probes(
 async def _find_missing_effects(
     agents: "Agents", fault: NetworkFault, hit: list[Path], arrivals: _Arrivals
 ) -> list[str]:
-    """Returns a problem for each effect that one of the fault's own paths does not show."""
+    """Returns a problem for each effect that one of the fault's own paths does not show, or a single problem
+    if there is no path. Tests a reset with new connections, and other effects by `arrivals`.
+    """
     if not hit:
         return ["none of its edges can be probed: they are cut, or their pods are not running"]
     problems: list[str] = []
@@ -326,7 +328,9 @@ async def _find_missing_resets(agents: "Agents", fault: NetworkFault, paths: lis
 async def _prove_dns(
     agents: "Agents", fault: NetworkFault, pods: Mapping[str, PodLocation], expected: traffic.ProbeOutcome
 ) -> Proof:
-    """Proves a DNS fault: each pod looks up a name that exists, once as a test and once as a control."""
+    """Proves a DNS fault or its heal: each pod looks up a name that exists, once as a test and once as a
+    control. The proof holds if the test ends in `expected` in the targets, and all other lookups succeed.
+    """
 
     wait_ms = WAIT_MS + len(pods) * PER_POD_MS
 

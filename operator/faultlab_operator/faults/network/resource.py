@@ -148,7 +148,10 @@ class NetworkFaultSpec(FaultSpec):
 
     @property
     def flow(self) -> Literal["both", "in", "out"]:
-        """The value of `direction`, or its default."""
+        """The value of `direction`.
+
+        The default is `out` with `towards` or external hosts, and otherwise `both`.
+        """
         return self.direction or ("out" if self.towards or self.external_hosts else "both")
 
     @property
@@ -169,7 +172,10 @@ class NetworkFaultSpec(FaultSpec):
         return ", ".join(given) + ports
 
     def build_wire_effects(self) -> tuple[wire.Effect, ...]:
-        """Returns the effects in the order in which a packet meets them. Raises Refusal."""
+        """Returns the spec's effects for the agents, in the order in which a packet meets them.
+
+        Raises Refusal for an invalid effect, such as a rate that is out of range.
+        """
         effects_or_none = (
             self.loss.effect() if self.loss else None,
             wire.Corrupt(self.corrupt.chance) if self.corrupt else None,

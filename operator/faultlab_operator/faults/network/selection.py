@@ -109,7 +109,11 @@ def _make_external_hosts(fault: NetworkFault) -> ExternalHosts | None:
 
 
 def _choose_far_side(spec: NetworkFaultSpec, targets: list[str], scope: Scope, seed: int) -> list[str]:
-    """Returns the pods at the other end of the targets' links. Raises Refusal or NotYet."""
+    """Returns the pods at the other end of the targets' links: the members that the spec's second side
+    selects (by default all others), the load's pods, or both, according to `peers`.
+
+    Raises NotYet if only clients are requested and there are none. May also raise Refusal.
+    """
     if spec.peers == "clients" and not scope.load_pods:
         raise NotYet("NoClients", f"no LoadTest loads {scope.system.name}, so it has no clients")
     clients = [] if spec.peers == "members" else list(scope.load_pods)

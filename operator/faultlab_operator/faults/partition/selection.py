@@ -108,7 +108,11 @@ def select(
 def _apply_topology(
     spec: NetworkPartitionSpec, members: Members, zones: Mapping[str, list[str]], rng: random.Random
 ) -> tuple[tuple[str, ...], Grudge]:
-    """Returns the members on the cut-off side, and the grudge, for the spec's topology."""
+    """Returns the members on the cut-off side, and the grudge, for the spec's topology.
+
+    Whatever the spec leaves open is drawn from `rng`. A ring has no cut-off side. Raises Refusal for an
+    unknown topology.
+    """
     topology, nodes = spec.topology, list(members.names)
     direction = topology.direction or "both"
     chosen = members_of(spec.aim(topology.with_), members, rng)
@@ -149,7 +153,9 @@ def _apply_topology(
 def _cut_off_clients(
     spec: NetworkPartitionSpec, members: Members, load_pods: Sequence[str], rng: random.Random
 ) -> Selection:
-    """Cuts load pods off from some members, which still reach each other."""
+    """Returns the selection that cuts load pods off from the chosen members, which still reach the other
+    members. Raises NotYet if the system has no load, or lacks a load that the spec names.
+    """
     topology = spec.topology
     chosen = members_of(spec.aim(topology.with_), members, rng)
     check_member_limit(spec, len(chosen))
@@ -224,7 +230,9 @@ def _check_cuts_something(spec: NetworkPartitionSpec, grudge: Grudge) -> None:
 def _list_unreachable_for_clients(
     spec: NetworkPartitionSpec, members: Members, cut_off: Sequence[str]
 ) -> list[str]:
-    """Returns the members that load clients must not reach, according to `spec.clients`."""
+    """Returns the members that load clients must not reach: none for `clients: both`, the cut-off side for
+    `majority`, and otherwise the rest. Raises Refusal if a side is needed and the topology has none.
+    """
     if spec.clients == "both":
         return []
     if not cut_off:
@@ -265,7 +273,11 @@ def _describe_bridge(scope: Scope, selection: Selection) -> str:
 
 
 def _describe_groups(scope: Scope, selection: Selection) -> str:
-    """Describes which members can still reach each other."""
+    """Returns the groups of members that can still reach each other, separated by `|`.
+
+    With at most two groups, shows the cut-off side and the rest, or `each | some others` if there is no such
+    side.
+    """
     cut: list[CutEdge] = []
     for target, sources in selection.grudge.items():
         cut += [CutEdge(source, target) for source in sources]

@@ -11,7 +11,10 @@ from faultlab_operator.faults.partition.resource import ZONE_LABEL, Topology
 
 
 def group_by_zone_label(topology: Topology, scope: Scope) -> dict[str, list[str]]:
-    """Groups the members by their nodes' label. Raises Refusal and NotYet."""
+    """Returns the members by the zone label of their nodes.
+
+    Raises NotYet if a member is not running, and Refusal if its node lacks the label.
+    """
     label = topology.zone_label or ZONE_LABEL
     zones: dict[str, list[str]] = {}
     for name in scope.members:

@@ -36,9 +36,8 @@ KUBELET_DELAY: Final = timedelta(seconds=10)
 
 
 def observe(status: PodFaultStatus, pods: Sequence[Object], now: datetime, earliest: datetime) -> None:
-    """Updates the old pods and the successors in the status.
-
-    A newly seen removal gets the time `earliest`.
+    """Records in the status which old pods are terminating or gone, and rebuilds its list of successors from
+    the workloads' new pods. A newly seen removal gets the time `earliest`.
     """
     by_uid = {pod["metadata"]["uid"]: pod for pod in pods}
     for old in status.pods:
@@ -110,7 +109,9 @@ def prove_effect(fault: PodFault, *, final: bool) -> Proof:
 
 
 def _prove_restart(status: PodFaultStatus, *, final: bool) -> Proof:
-    """Succeeds once each workload has lost a pod or, at the end, has a rollout that is stuck."""
+    """Returns a proof that holds once each workload has lost a pod or, if `final`, has a rollout that is
+    stuck.
+    """
     clauses = _describe_gone(status)
     for workload in status.workloads:
         if any(pod.gone_at and pod.workload_uid == workload.uid for pod in status.pods):
@@ -123,7 +124,7 @@ def _prove_restart(status: PodFaultStatus, *, final: bool) -> Proof:
 
 
 def _prove_removal(status: PodFaultStatus) -> Proof:
-    """Succeeds once each pod is gone or was protected by a disruption budget."""
+    """Returns a proof that holds once each pod is gone or was protected by a disruption budget."""
     clauses = _describe_gone(status)
     if remaining := [pod for pod in status.pods if not pod.gone_at and not pod.protected]:
         return Proof(

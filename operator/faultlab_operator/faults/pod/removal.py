@@ -35,7 +35,11 @@ MAX_LISTED_PODS_PER_S: Final = 200
 
 
 async def step(fault: PodFault, context: ApiPass) -> float | None:
-    """Runs one pass of the fault. Returns the seconds until the next pass, or None after the last."""
+    """Runs one pass of the fault, and returns the seconds until the next pass, or None after the last.
+
+    The first pass removes the pods. Later passes record their replacement, retry refused evictions, prove the
+    effect, and finish the fault once the pods are replaced or its time is up.
+    """
     status, kube, write = fault.status, context.kube, context.write
     pods = await kube.list("Pod", fault.target_namespace, find_common_labels(status.workloads))
     now = context.clock.now()
@@ -106,7 +110,10 @@ async def _inject(fault: PodFault, context: ApiPass) -> float | None:
 
 
 async def _send_requests(fault: PodFault, context: ApiPass) -> None:
-    """Asks the API server to delete, evict or restart. Raises KubeError."""
+    """Asks the API server to delete or evict the pods that are not yet removed, or to restart the workloads.
+
+    Sets `began_at` on the first call. Raises KubeError.
+    """
     status = fault.status
     status.began_at = status.began_at or format_time(context.clock.now())
     waiting = [pod for pod in status.pods if not pod.removed_at]
@@ -144,7 +151,10 @@ async def _evict(kube: "KubeClient", clock: Clock, fault: PodFault, pod: OldPod)
 
 
 async def _evict_again(fault: PodFault, context: ApiPass) -> None:
-    """Retries refused evictions as a drain does: a budget allows the next one once a successor is Ready."""
+    """Retries refused evictions as a drain does: a budget allows the next one once a successor is Ready.
+
+    After a refusal, skips the budget's other pods. An API error goes into the status message.
+    """
     refusing_budgets: set[str | None] = set()
     for pod in fault.status.pods:
         if pod.protected and pod.budget not in refusing_budgets:
@@ -192,7 +202,11 @@ async def _prove(fault: PodFault, write: StatusWriter, now: datetime, *, final: 
 
 
 async def _finish(fault: PodFault, context: ApiPass, now: datetime) -> None:
-    """Ends the fault, and records whether all its pods were replaced by Ready successors."""
+    """Ends the fault and saves its status.
+
+    `Healed` and `HealVerified` become True if every removed pod is gone and has the Ready successor that it
+    needs, and otherwise False, with a warning that says why.
+    """
     status, write = fault.status, context.write
     lacking: list[Unready] = []
     for workload in status.workloads:
@@ -234,9 +248,8 @@ async def _finish(fault: PodFault, context: ApiPass, now: datetime) -> None:
 
 
 async def _wants_more_pods(kube: "KubeClient", fault: PodFault, workload: Workload) -> bool:
-    """Returns whether the workload still wants more pods than it has.
-
-    It may have been scaled down meanwhile.
+    """Returns whether the workload still wants more pods than it has, since it may have been scaled down
+    meanwhile. Returns True if it is not found, or is of a kind whose replicas are not read.
     """
     if workload.kind not in ("Deployment", "StatefulSet", "ReplicaSet"):
         return True

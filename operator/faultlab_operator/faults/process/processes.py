@@ -25,7 +25,11 @@ OBSTACLES = frozenset({"AlreadyHit"})
 
 
 def choose(fault: ProcessFault, scope: Scope, others: tuple[ProcessFault, ...]) -> None:
-    """Writes the targets into the status. Called again to follow a role, or to kill again."""
+    """Writes the targets into the status and, if a kill is due, records their current containers as its
+    victims. Called again to follow a role, or to kill again.
+
+    Raises Refusal if another ProcessFault has one of the targets, and either fault is a kill.
+    """
     status, spec = fault.status, fault.spec
     choose_containers(spec, status, scope)
     for other in others:
@@ -65,7 +69,10 @@ def get_targets(fault: ProcessFault) -> frozenset[str]:
 
 
 def injections(fault: ProcessFault, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:
-    """Builds each node's injection."""
+    """Returns, by node, the injection that kills or pauses the targets there.
+
+    A target that is missing from `pods` keeps its last known location.
+    """
     build = _make_kill_injection if fault.spec.action == "kill" else _make_pause_injection
     refs_by_node = group_targets_by_node(fault.status, {**_get_last_locations(fault), **pods})
     return {node: build(fault, refs) for node, refs in refs_by_node.items()}
@@ -135,7 +142,12 @@ def _delays_restart(fault: ProcessFault, now: datetime) -> bool:
 
 
 async def prove(agents: "Agents", fault: ProcessFault, scope: Scope, active: bool) -> Proof:
-    """Verifies the fault from the process states that the kernel reports. Raises AgentError."""
+    """Verifies the fault, or its heal if `active` is False, from the process states that the kernel reports.
+    Raises AgentError.
+
+    For an active fault, also records its victims, and fails the proof if a target keeps serving from another
+    container.
+    """
     if active and fault.refutation:
         return Proof(False, fault.refutation)
     target_pods = {name: scope.pods[name] for name in fault.status.targets if name in scope.pods}

@@ -14,7 +14,8 @@ if TYPE_CHECKING:
 async def check_still_serving(agents: "Agents", fault: ProcessFault, scope: Scope) -> None:
     """Sets `status.still_serving` if a target responds without the container that the lab chose.
 
-    Raises AgentError.
+    Does nothing once that is set. Raises AgentError, also if the response came as the fault ended and so
+    proves nothing.
     """
     status, pods = fault.status, scope.pods
     if status.still_serving is not None:

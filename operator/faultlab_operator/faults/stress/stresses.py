@@ -29,7 +29,7 @@ def choose(fault: StressFault, scope: Scope, _others: tuple[StressFault, ...]) -
 
 
 def injections(fault: StressFault, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:
-    """Builds each node's injection."""
+    """Returns, by node, the injection that stresses the fault's targets there."""
     spec = fault.spec
     cpu, memory = spec.cpu or CpuStress(), spec.memory or MemoryStress()
     return {

@@ -103,7 +103,9 @@ async def measure(agents: "Agents", fault: CountedFault, scope: Scope) -> None:
 
 
 async def prove(agents: "Agents", fault: CountedFault, scope: Scope, active: bool) -> Proof:
-    """Proves the effect by what happened to the members, or the heal by the end of their tracers."""
+    """Collects the tracers' counters into the status, and proves the effect by what happened to the members,
+    or the heal by the end of their tracers. The effect's proof fails if another container still serves.
+    """
     states, ended = await _collect(agents, fault, scope)
     if not active:
         remaining = [f"{state.pod.name} is still affected" for state in states]
@@ -123,7 +125,10 @@ async def prove(agents: "Agents", fault: CountedFault, scope: Scope, active: boo
 async def _collect(
     agents: "Agents", fault: CountedFault, scope: Scope
 ) -> tuple[list[InjectionState], list[InjectionState]]:
-    """Updates the status; returns the fault's active and ended injections. Raises AgentError."""
+    """Fetches the tracers' counters from the agents into the status, and updates `measured`.
+
+    Returns the fault's active and its ended injections. Raises AgentError.
+    """
     status = fault.status
     members = get_targets(fault) | {measurement.member for measurement in status.measurements}
     nodes = sorted({pod.node for name, pod in scope.pods.items() if name in members})

@@ -27,7 +27,9 @@ _MAX_WAIT_MS: Final = 1200
 async def find_serving(
     agents: "Agents", fault: FaultResource, scope: Scope, *, successor_may_run: bool = False
 ) -> StillServing | None:
-    """Returns the first target that responds without the container that the lab chose. Raises AgentError."""
+    """Probes the targets' ports, and returns the first target that responds without the container that the
+    lab chose, or None. Raises AgentError.
+    """
     assert isinstance(fault.status, ContainerStatus)
     wait_ms = round(min(max(fault.spec.lasts.ms / 2, _MIN_WAIT_MS), _MAX_WAIT_MS))
     targets = [

@@ -104,7 +104,10 @@ def _is_excused(record: Record, operation: Operation) -> bool:
 
 
 def _find_trailing_unanswered(record: Record, node: str) -> list[Operation]:
-    """Returns the requests to a node after the last one that it answered."""
+    """Returns the requests to a node after the last one that it answered.
+
+    Leading requests that a fault kept it from answering are left out, but the last request always stays.
+    """
     requests = [operation for operation in record.operations if operation.member == node]
     unanswered: list[Operation] = []
     while requests and not record.was_answered(requests[-1]):
@@ -116,7 +119,9 @@ def _find_trailing_unanswered(record: Record, node: str) -> list[Operation]:
 
 
 def _pass_answers(record: Record, rpcs: Sequence[Rpc]) -> Finding:
-    """Returns the passed check, with a remark if slow replies held the clients back."""
+    """Returns the passed `ANSWERS` finding with a tally for each kind of request, and a remark if slow
+    replies held the clients back to half of the rate or less.
+    """
     finding = ANSWERS.passed(
         "; ".join(_format_tally(rpc.type, record.get_operations(rpc.type)) for rpc in rpcs)
     )
@@ -140,7 +145,9 @@ def _format_tally(kind: str, operations: Sequence[Operation]) -> str:
 
 
 def check_availability(record: Record) -> Iterator[Finding]:
-    """Yields whether enough operations succeeded, if `--availability` was given and there were any."""
+    """Yields a passed or failed finding for whether the share of successful operations reaches
+    `--availability`. Yields nothing without that option, or without operations.
+    """
     required_share, operations = record.options.availability, record.operations
     if required_share is None or not operations:
         return
@@ -160,7 +167,9 @@ def check_availability(record: Record) -> Iterator[Finding]:
 
 
 def check_faults_hit(record: Record, kinds: Sequence[str]) -> Iterator[Finding]:
-    """Yields for each of the requested fault `kinds` whether it hit a message or a node."""
+    """Yields a finding for each of the requested fault `kinds`: passed if it hit a message or a node, and
+    otherwise unknown. A network fault also passes if the nodes never sent each other a message.
+    """
     hits: Counter[str] = Counter()
     for injection in record.injections:
         hits[injection.kind] += 1 if injection.node else injection.hits

@@ -131,7 +131,9 @@ def _find_stale_reply(meanwhile: Sequence[Message]) -> Message | None:
 
 
 def _find_first_error(record: Record, finding: Finding) -> LoggedError | None:
-    """Returns the first traceback in the logs of the blamed nodes, the operations' nodes, or any node."""
+    """Returns the first traceback in the logs of the blamed nodes, the operations' nodes, or any node,
+    searched in that order. Returns None if there is none; one-line errors do not count.
+    """
     operation_nodes = [str(operation.member) for operation in finding.operations]
     for node in dict.fromkeys([*(node for node, _ in finding.blamed), *operation_nodes, *record.logs]):
         errors = find_logged_errors(node, record.logs[node], 0, record.end_ns) if node in record.logs else ()
@@ -199,7 +201,10 @@ def _excerpt_logs(
 
 
 def render_scene(record: Record, scene: Scene, headline: diagram.Headline) -> str:
-    """Renders a scene as a page with a diagram. Its vector clocks cover only the messages that are drawn."""
+    """Renders a scene's messages and the run's faults as a page with a diagram.
+
+    Its vector clocks cover only the messages that are drawn.
+    """
     origins = {message.origin for message in scene.messages}
     destinations = {message.dest for message in scene.messages}
     lanes = sorted(origins | destinations)

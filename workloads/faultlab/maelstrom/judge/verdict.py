@@ -24,7 +24,9 @@ class Judgement(NamedTuple):
 
 @pause_garbage_collector()
 def judge(record: Record) -> Judgement:
-    """Runs all checks on a record, and sums their findings up in a verdict."""
+    """Runs all checks on a record, and returns the verdict with the findings and figures: Fail if any check
+    failed, else Inconclusive if any is unknown, else Pass. The first such finding is the deciding one.
+    """
     findings = _run_checks(record)
     figures: list[Figure] = []
     for finding in findings:

@@ -105,7 +105,10 @@ class Client:
         self._resume_script(script, None)
 
     def _resume_script(self, script: ClientScript, reply: Reply | None) -> None:
-        """Resumes the script with a reply, and carries out the request or wait that it yields next."""
+        """Resumes the script with a reply, and carries out the request or wait that it yields next.
+
+        When the script ends, frees the client and calls `on_free`. Ignores an abandoned script.
+        """
         if script is not self._script:
             return
         try:
@@ -121,7 +124,10 @@ class Client:
             self._send(step)
 
     def _send(self, request: Request) -> None:
-        """Sends a request to this client's node, records it if there is a history, and starts its timeout."""
+        """Sends a request to this client's node, records it if there is a history, and starts its timeout.
+
+        If the node is down, the request fails without being sent.
+        """
         self._open_request, self._reply_without_id = request, None
         self._msg_id += 1
         kind, history = request.rpc.type, self._history
@@ -140,7 +146,9 @@ class Client:
         self._loop.after(self.timeout_ns, self._give_up, self._msg_id, None)
 
     def _give_up(self, msg_id: int, reply: Reply | None) -> None:
-        """Completes a request that is still open, with `reply` or else as timed out."""
+        """Completes a request that is still open, with `reply` or else as timed out: `info` if it may have
+        changed something, and otherwise `fail`. Raises NodeError if only a reply without its id came.
+        """
         self._raise_if_reply_lacks_id(msg_id)
         if self._open_request and msg_id == self._msg_id:
             error = f"no answer in {format_seconds(self.timeout_ns)}"
@@ -150,7 +158,8 @@ class Client:
     def _receive(self, message: Message) -> None:
         """Completes the open request if the message replies to it.
 
-        Replies to earlier requests are ignored.
+        Replies to earlier requests are ignored, and other messages go to `_receive_stray`. Raises NodeError
+        for a malformed reply.
         """
         body = read_body(message.origin, message.body)
         in_reply_to = body.get("in_reply_to")
@@ -172,7 +181,11 @@ class Client:
         self._complete(request, reply)
 
     def _receive_stray(self, message: Message, kind: object) -> None:
-        """Takes a message that names none of this client's requests."""
+        """Handles a message that names none of this client's requests. If it looks like the reply to the open
+        request, schedules a NodeError for the case that no proper reply follows within `GRACE_NS`.
+
+        A node that is known to send extra replies is spared that error.
+        """
         if self._open_request is None:
             self._gets_extras |= not self.unanswered and str(kind).endswith("_ok")
         elif kind in (f"{self._open_request.rpc.type}_ok", "error") and not (

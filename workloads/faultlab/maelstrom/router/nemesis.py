@@ -36,7 +36,11 @@ class Fault(NamedTuple):
 
 
 def plan_faults(options: Options) -> list[Fault]:
-    """Returns the faults of a run in order of time. A single node gets no faults of links."""
+    """Returns the faults of a run in order of time.
+
+    All requested kinds are active together in every second interval, the last of which ends with the time
+    limit. A single node gets no faults of links.
+    """
     length_ns = int(min(options.nemesis_interval, options.time_limit / 2) * SECOND)
     ends = range(int(options.time_limit * SECOND), length_ns - 1, -2 * length_ns)
     kinds = [kind for kind in dict.fromkeys(options.nemesis) if kind in NODE_FAULTS or len(options.nodes) > 1]
@@ -63,7 +67,11 @@ class Nemesis:
             self._heal(injection)
 
     def _inject(self, fault: Fault, end_ns: int) -> None:
-        """Chooses the nodes or links that a fault affects, starts it, and heals it at `end_ns`."""
+        """Chooses the nodes or links that a fault affects, starts it, and schedules its heal for `end_ns`.
+        Every second fault aims at the node that talks most.
+
+        A fault on a node is skipped if all nodes already have one.
+        """
         loop = self._host.loop
         rng = Random(f"{self._seed}/{fault.kind}/{fault.nth_last}")
         sent = self._network.sent_to_peers

@@ -98,7 +98,11 @@ class Network:
         return Traffic(self._client_messages, of_clients, self.server_messages, self._arrived - of_clients)
 
     def _on_line(self, node: str, line: bytes) -> None:
-        """Validates a line that a node printed, and sends it as a message. Raises NodeError."""
+        """Validates a line that a node printed, and sends it as a message.
+
+        Ignores a blank line. Raises NodeError for a malformed message, an unknown source or destination, or
+        too many messages.
+        """
         try:
             envelope = decode_envelope(line)
         except (ValueError, RecursionError):
@@ -127,7 +131,9 @@ class Network:
         self.send(node, src, dest, body)
 
     def request(self, client: str, node: str, body: bytes, *, jump_queue: bool = False) -> Message:
-        """Sends a client's request. With `jump_queue`, it reaches a node whose other messages are held."""
+        """Sends a client's request without latency, raises the nodes' message budget, and returns the
+        message. With `jump_queue`, it reaches a node whose other messages are held.
+        """
         self._message_budget += MESSAGES_PER_REQUEST
         self._client_messages += 1
         message = self._create_message(client, client, node, body)
@@ -138,7 +144,11 @@ class Network:
         return message
 
     def send(self, origin: str, src: str, dest: str, body: bytes, note: str = "") -> None:
-        """Sends a message of a node or a service."""
+        """Sends a message of a node or a service.
+
+        A message to a client arrives at once. Any other counts as a server message, and is subject to latency
+        and faults.
+        """
         message = self._create_message(origin, src, dest, body)
         message.note = note
         if dest in self.clients:
@@ -195,7 +205,10 @@ class Network:
         return int(self._rng.expovariate(1) * self._latency_ns)
 
     def _disturb(self, message: Message) -> int:
-        """Applies the faults that act on sending, and returns the delay that they add."""
+        """Applies the reorder and duplicate faults to a message that is being sent.
+
+        Returns the delay in ns that reordering adds, and may schedule the delivery of a copy.
+        """
         delay_ns = 0
         for fault in self.faults:
             if fault.kind == "reorder":
@@ -232,7 +245,9 @@ class Network:
             self._deliver(message)
 
     def _deliver(self, message: Message) -> None:
-        """Handles a message that has crossed the network: drops it, holds it, or hands it over."""
+        """Handles a message that has crossed the network: drops it if a fault says so, holds it if its node's
+        messages are held, or else hands it over. If too many bytes wait, drops it instead of holding it.
+        """
         if self.faults and (fault := self._find_dropping_fault(message)):
             fault.hits += 1
             message.fate, message.ended_ns = fault.kind, self._loop.now

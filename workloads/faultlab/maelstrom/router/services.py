@@ -105,7 +105,10 @@ class Store(Service):
         return self.run(sender, _canonical(request["key"]), request)
 
     def run(self, sender: str, key: bytes, request: Body) -> tuple[Body, str]:
-        """Runs a valid request on a key, and returns the reply and a note for the journal."""
+        """Runs a valid request on a key's newest value, and stores the resulting value.
+
+        Returns the reply, and an empty note for the journal.
+        """
         reply, value = _apply(request, self.values.get(key))
         if value is not None:
             self.put(sender, key, value)
@@ -147,9 +150,10 @@ class SequentialStore(Store):
         self._answered_from_oldest = set()
 
     def run(self, sender: str, key: bytes, request: Body) -> tuple[Body, str]:
-        """Serves a request from a possibly stale state, unless it changes the value.
+        """Serves a request from a possibly stale state, no older than the sender's last. A request that would
+        change the value runs on the newest state instead.
 
-        Returns (reply, journal note).
+        Returns the reply, and a note for the journal that is empty unless the reply came from a stale value.
         """
         state = max(self._last_state_by_sender.get(sender, 0), self._newest - len(self._changes))
         request_key = (sender, key, request["type"])

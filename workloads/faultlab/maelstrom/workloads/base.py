@@ -50,7 +50,10 @@ class Workload:
 
 
 def retry_until_ok(request: Request) -> ClientScript:
-    """Sends a request until it succeeds, at most FINAL_ATTEMPTS times."""
+    """Sends a request until it succeeds, at most FINAL_ATTEMPTS times and with 0.1 s between them.
+
+    Gives up without an error.
+    """
     for _ in range(FINAL_ATTEMPTS):
         reply = yield request
         if reply.outcome == "ok":

@@ -41,7 +41,9 @@ class CarrierSearch:
         self._field_has_value: dict[tuple[_Field, int], bool] = {}
 
     def find(self, value: int) -> CarryingMessages:
-        """Returns the messages between servers that carry the value."""
+        """Returns the messages between servers that carry the value in a field in which most other values
+        appear too. The result is marked as ambiguous if the number also occurs in other messages.
+        """
         until_ns = self._record.journal.full_at_ns or self._record.end_ns
         others = [other for other, adds in self._adds.items() if other != value and adds[0].start < until_ns]
         sample = sample_evenly(others, _VALUES_COMPARED)

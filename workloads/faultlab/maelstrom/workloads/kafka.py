@@ -159,7 +159,10 @@ class Kafka(Workload):
                 yield _PAUSE
 
     def _list_everything(self, client: Client) -> ClientScript:
-        """Lists all committed offsets, and retries stale ones, since their store may catch up by chance."""
+        """Lists all committed offsets, and retries stale ones, since their store may catch up by chance.
+
+        Gives up after `_TIMEOUT_NS`.
+        """
         behind = list(self._commits.keys)
         ends_ns = client.now + _TIMEOUT_NS
         while behind:

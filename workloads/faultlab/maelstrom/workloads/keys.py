@@ -24,7 +24,10 @@ class KeyChooser:
         return self._live[self._choose_index()]
 
     def choose_write(self) -> tuple[int, int]:
-        """Returns a key to write, and a value that it has never had. Values begin at 1."""
+        """Returns a key to write, and a value that it has never had.
+
+        Values begin at 1. A key that has had its maximum of writes is replaced by a new key.
+        """
         index = self._choose_index()
         if self._writes[index] == self._max_writes:
             self._live[index], self._writes[index] = self._next, 0

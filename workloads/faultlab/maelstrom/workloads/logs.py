@@ -84,7 +84,10 @@ def _proves_loss(poll: Operation, missing: Observation) -> bool:
 
 
 def _report_losses(losses: list[tuple[Observation, Operation]]) -> Finding:
-    """Returns the failed finding. Each loss is a send, and the final poll that should have returned it."""
+    """Returns the failed finding, which describes the first loss and lists all lost offsets by node and key.
+
+    Each loss is a send, and the final poll that should have returned it.
+    """
     lost: dict[str, dict[str, list[int]]] = {}
     for send, poll in losses:
         insort(lost.setdefault(str(poll.member), {}).setdefault(send.key, []), send.offset)

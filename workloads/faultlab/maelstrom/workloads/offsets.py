@@ -77,7 +77,10 @@ class Commits:
 
 
 def judge(record: Record) -> Finding:
-    """Checks that every listed offset was committed, and that the final listings keep the commits."""
+    """Checks that every listed offset was committed, and that the final listings keep the commits.
+
+    An uncommitted offset of 0, or a stale listing during the load, only adds a remark to the finding.
+    """
     commits = Commits()
     for commit in record.get_operations("commit_offsets"):
         commits.add(commit.value, commit.outcome, commit.start, commit.end or _NEVER, commit)

@@ -85,7 +85,9 @@ def _compute_subset_sums(deltas: Sequence[int]) -> tuple[int, int]:
 
 
 def _report_wrong_read(record: Record, read: Operation, certain: int, unknown: Sequence[int]) -> Finding:
-    """Returns the failed finding for a final read. `certain` is the sum of the acknowledged adds."""
+    """Returns the failed finding for a wrong final read, with advice on the likely cause, such as a lost
+    update. `certain` is the sum of the acknowledged adds, and `unknown` has the adds that may have happened.
+    """
     text = f"{read.member}'s final read was {read.result:,}, but the acknowledged adds come to {certain:,}"
     if unknown:
         text += f", and no choice of the {format_count(len(unknown), 'unknown add')} makes up the difference"

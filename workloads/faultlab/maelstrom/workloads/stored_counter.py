@@ -61,7 +61,10 @@ class LostUpdate(NamedTuple):
 
 
 def find_lost_update(record: Record, right_sum: int) -> LostUpdate | None:
-    """Returns the first lost update in a store, unless its key ended with the right sum all the same."""
+    """Returns the first lost update in `seq-kv`, or else in `lin-kv`.
+
+    Returns None if there is none, or if its key ended with the right sum all the same.
+    """
     adds: dict[str | None, list[Operation]] = defaultdict(list)
     for add in sorted(record.get_operations("add"), key=lambda add: add.start):
         adds[add.member].append(add)
@@ -120,7 +123,10 @@ def _match_lost_update(
 
 
 def _find_accesses(record: Record, store: str) -> Iterator[_Access]:
-    """Yields the reads and changes in the order of their effect. A store answers each request on arrival."""
+    """Yields the store's reads and successful changes, from the journal, in the order of their effect.
+
+    A store answers each request on arrival. Stops where the journal lacks a reply.
+    """
     messages = record.journal.messages
     requests = [message for message in messages if message.dest == store and message.fate == ARRIVED]
     requests.sort(key=lambda message: message.ended_ns)

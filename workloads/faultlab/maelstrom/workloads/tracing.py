@@ -54,7 +54,10 @@ class ValueTrace:
         self._add_clause = f"{adds[0].member} took it at {format_seconds(adds[0].start)}"
 
     def explain(self) -> LossExplanation:
-        """Returns the first explanation that the messages support."""
+        """Returns the first explanation that the messages support: the node had the value and forgot it, or
+        the value came late, was dropped, or was never sent to it. With incomplete evidence, only states the
+        loss.
+        """
         to_node = [message for message in self._carriers if message.dest == self._node]
         late = [message for message in to_node if self._is_late(message)]
         if forgotten := self._explain_forgotten(to_node):
@@ -100,7 +103,10 @@ class ValueTrace:
         return unexplained or self._ambiguous or self._record.journal.full_at_ns is not None
 
     def _explain_forgotten(self, to_node: Sequence[Message]) -> LossExplanation | None:
-        """Returns the story of a node that had the value, or None if nothing shows that it had."""
+        """Explains that the node had the value and lost it, mentioning a kill that came after.
+
+        Returns None if no read, add or message shows that it had the value.
+        """
         node, began_ns = self._node, self._final.start
         signs: list[tuple[str, int, Sequence[Message]]] = [
             ("returned", read.start, ())
@@ -129,7 +135,9 @@ class ValueTrace:
         return LossExplanation(story, messages, [(str(node), when_ns)])
 
     def _explain_late(self, last: Message) -> LossExplanation:
-        """Names the longest wait on the value's way: at a node, or in the network."""
+        """Explains why the value came too late for the final read, by the longest wait on its way: at a node,
+        or in the network. `last` is the late message that was to bring it.
+        """
         path = [*_find_path(self._carriers, last.origin), last]
         given_ns = min((add.start for add in self._adds if add.member == path[0].origin), default=0)
         had_ns = [given_ns, *(message.ended_ns for message in path[:-1])]

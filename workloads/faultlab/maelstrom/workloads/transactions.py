@@ -48,9 +48,10 @@ class Transactions(Workload):
         yield Request(self.rpcs[0], {"txn": steps}, steps, convert_reply=partial(self._convert_reply, steps))
 
     def _convert_reply(self, requested: list[list[Any]], reply: Reply) -> Reply:
-        """Checks that a reply repeats the request's steps with the reads filled in.
+        """Returns a successful reply with its steps as lists, and any other reply unchanged.
 
-        Raises `ReplyMismatch`.
+        Raises `ReplyMismatch` unless the steps repeat the request's, with the reads filled in and of the
+        right type.
         """
         if reply.outcome != "ok":
             return reply
