@@ -33,7 +33,7 @@ class Tracer:
     """Traces one container with ptrace. Only one thread may use it, as ptrace requires."""
 
     def __init__(self, process: int, start_ticks: int, on_failpoint: Callable[[int], None]) -> None:
-        """Attaches to the process and its descendants without stopping them. Raises Refused."""
+        """Attaches to the process and its descendants without stopping them. Raises EffectRefused."""
         try:
             if process in find_ancestors() or process <= 1:
                 raise EffectRefused(f"process {process} is the agent itself, or the node")

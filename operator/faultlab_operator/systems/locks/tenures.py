@@ -107,7 +107,8 @@ def extract_waits(operations: Sequence[Operation], tenures: Mapping[str, Tenure]
 def compute_availability(tenures: Mapping[str, Tenure], waits: Sequence[Wait]) -> float:
     """Returns the share of time outside of stalls, from the first tenure to the end of the last wait.
 
-    In a stall, somebody waits and nobody gets the lock for longer than UNUSUAL_S, whether or not it is held.
+    In a stall, somebody waits and nobody gets the lock for longer than UNAVAILABLE_AFTER_S, whether or not it
+    is held.
     """
     grants = [tenure.from_ns for tenure in tenures.values()]
     if not grants:
