@@ -18,7 +18,10 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 
 def allow_descriptors(wanted: int) -> int:
-    """Sets the limit of open descriptors to `wanted`, capped by the hard limit, and returns the new limit."""
+    """Sets both the soft and the hard limit of open descriptors to `wanted`, and returns the new limit.
+
+    The limit is capped by the current hard limit, which this call can therefore lower but never raise.
+    """
     hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     allowed = wanted if hard == resource.RLIM_INFINITY else min(wanted, hard)
     resource.setrlimit(resource.RLIMIT_NOFILE, (allowed, allowed))

@@ -28,7 +28,9 @@ Open watches delay shutdown by at most this long.
 
 
 def build_app(registry: Registry, backend: NodeBackend, settings: ApiServerSettings) -> web.Application:
-    """Builds the API server's application for a registry. Serve it with TLS and `SHUTDOWN_TIMEOUT_S`."""
+    """Builds the aiohttp application that serves the registry's objects as a Kubernetes API, with token
+    authentication, discovery and health checks. Serve it with TLS and `SHUTDOWN_TIMEOUT_S`.
+    """
     app = web.Application(
         middlewares=[errors_as_status, make_auth_middleware(settings.tokens)],
         client_max_size=settings.max_body_bytes,

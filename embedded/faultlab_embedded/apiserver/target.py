@@ -31,7 +31,9 @@ class Target:
 
 
 def parse_target(catalog: Catalog, group: str, version: str, tail: str) -> Target:
-    """Parses `/api/v1/TAIL` or `/apis/GROUP/VERSION/TAIL`. Raises NotFound if nothing is served there."""
+    """Returns the resource, namespace, name and subresource that `/api/v1/TAIL` or `/apis/GROUP/VERSION/TAIL`
+    addresses. Raises NotFound if nothing is served there.
+    """
     parts = tail.split("/")
     namespace = None
     if parts[0] == "namespaces" and len(parts) > 2 and parts[2] not in ("status", "finalize", ""):

@@ -46,7 +46,10 @@ class JobReconciler:
         return [Source(RESOURCE, map_to_self), Source("pods", self._map_pod_to_job)]
 
     def _map_pod_to_job(self, event: str, pod: Object) -> list[Key]:
-        """Returns the key of the pod's Job, if any. A deleted pod is first passed to the Job's tally."""
+        """Returns a list with the namespace and name of the Job that controls the pod, or an empty list.
+
+        Remembers a deleted pod's last state, so that the Job can still count it as succeeded or failed.
+        """
         owner = get_controller_of(pod)
         if owner is None or owner["kind"] != "Job":
             return []

@@ -34,7 +34,7 @@ class ControllerManager:
         self._tasks: list[asyncio.Task[None]] = []
 
     def start(self) -> None:
-        """Starts the controllers in the background."""
+        """Starts a background task for each controller, and one that deletes old Events."""
         registry = self._registry
         reconcilers: dict[str, Any] = {
             "endpoints": EndpointsReconciler(registry),

@@ -84,7 +84,9 @@ class Cache:
         return sorted(entries)
 
     def remove(self, entry: Path) -> bool:
-        """Removes a build's directory or a folder's entry. Returns False if a container is using it."""
+        """Deletes a cached program, an image's files or a virtual environment, and returns whether it is
+        gone. Leaves it and returns False if a container is using it.
+        """
         with (
             self._lock_for_writing(entry.parent.name) as scratch,
             suppress(BlockingIOError, FileNotFoundError),
@@ -112,7 +114,9 @@ class Cache:
         return lock_in_use(self.root)
 
     def load_tag(self, program: str, requested: Version) -> Version | None:
-        """Returns the version that `store_tag` recorded for a requested version, or None."""
+        """Returns the version that the package channel offered when this version was requested before, or
+        None if `store_tag` has recorded none.
+        """
         try:
             return parse(self._get_tag_path(program, requested).read_text(errors="replace"))
         except OSError:

@@ -64,7 +64,7 @@ class Channel:
         return {parse(text) for text in texts if re.fullmatch(r"[\d.]+", text)}
 
     def install(self, package: str, version: Version, progress: Progress, staging: Path, final: Path) -> None:
-        """Installs the package and its dependencies in `staging`, to be run from `final`."""
+        """Downloads and installs the package and its dependencies in `staging`, to be run from `final`."""
         label = f"{package} {format_version(version)}"
         progress(f"resolving {label}", 0, 0)
         solving = rattler.solve(

@@ -28,7 +28,11 @@ class Jar(NamedTuple):
 
 
 def read_jars(file: Path) -> list[Jar]:
-    """Parses a list of jars. Raises ImageError if it is unreadable, malformed or empty."""
+    """Returns the SHA-256 hash and the repository path of each jar that the file lists.
+
+    Raises ImageError if the file is unreadable, malformed or empty, or if two different jars have the same
+    name.
+    """
     try:
         lines = file.read_text(errors="replace").splitlines()
     except OSError as error:

@@ -36,7 +36,10 @@ class PackageRequest(NamedTuple):
 
 
 def parse_package_request(installer: Sequence[str], env: Mapping[str, str]) -> PackageRequest | None:
-    """Parses the package request in a container's variables. Returns None if it is absent or malformed."""
+    """Returns the Python packages that a container's environment variables request, with pip's settings.
+
+    Returns None if the request is absent, malformed or empty, or if there is no installer.
+    """
     try:
         request = json.loads(env[REQUEST])
         requirements, variables = list(map(str, request["requirements"])), {**request["variables"], **env}

@@ -39,7 +39,7 @@ class Resolution(NamedTuple):
 
     @property
     def directories(self) -> list[str]:
-        """The directories of the build's executables."""
+        """The directories of the program's executables; for a Java program, those of its runtime."""
         if self.java:
             return self.java.directories
         subdirectories = {"conda-forge": self.program.path, "go": ("bin",)}.get(self.build.source, ("",))

@@ -76,7 +76,7 @@ class Sandbox:
         return self.addresses[0]
 
     def close(self) -> None:
-        """Closes the namespace descriptors. Idempotent."""
+        """Closes the descriptors that keep the pod's Linux namespaces alive. Idempotent."""
         for fd in self.namespaces.values():
             os.close(fd)
         self.namespaces.clear()

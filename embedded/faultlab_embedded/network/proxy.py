@@ -154,7 +154,9 @@ class ServiceProxy:
     async def _install(
         self, targets: Sequence[tuple[Sandbox | None, tuple[Forward, ...]]]
     ) -> list[OSError | None]:
-        """Installs rules in each sandbox (None is the node). Returns each one's error, or None."""
+        """Installs each target's NAT rules in its pod's network namespace, or in the node's if the sandbox is
+        None. Returns, for each target, its error or None.
+        """
         if not targets:
             return []
         # Duplicate the descriptors, since a pod may end meanwhile.

@@ -171,7 +171,9 @@ class PodWorker:
         self._stop_containers(grace_s)
 
     def find_runner(self, container: str) -> ContainerRunner | None:
-        """Returns the runner of the named container or init container, or None."""
+        """Returns the object that runs the pod's container or init container with this name, or None if there
+        is no such container.
+        """
         for runner in (*self._init, *self._main):
             if runner.state.name == container:
                 return runner
@@ -341,7 +343,10 @@ class PodWorker:
         self._volumes.refresh(self.pod)  # downward files may show the address
 
     async def _create_sandbox(self, hostname: str) -> Sandbox | None:
-        """Creates the sandbox, retrying on errors. Returns None if the pod is stopped first."""
+        """Creates the pod's Linux namespaces and connects them to the bridge.
+
+        After a network error, records a warning event and retries. Returns None if the pod is stopped first.
+        """
         while not self._stop_requested.is_set():
             try:
                 return await self._context.bridge.create(hostname)

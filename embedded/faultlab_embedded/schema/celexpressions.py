@@ -19,7 +19,11 @@ _PRECEDENCE_LEVELS = frozenset(
 
 
 def evaluate(text: str, activation: dict[str, Any]) -> tuple[Any, str | None]:
-    """Evaluates an expression. Returns (value, None), or (None, error text) if the evaluation fails."""
+    """Evaluates a CEL expression with the variables in `activation`.
+
+    Returns (value, None), or (None, error text) if the evaluation fails. Raises ValueError for a syntax
+    error.
+    """
     import celpy
 
     try:

@@ -55,7 +55,10 @@ def _parse_reads(rule: str) -> Reads:
 
 
 def _add_path(reads: Reads, fields: list[str], only_presence: bool) -> Reads:
-    """Returns `reads` extended by one field path. With `only_presence`, the field's value is not needed."""
+    """Returns the tree of fields that a rule reads, extended by one field path.
+
+    None stands for a whole value. With `only_presence`, the field's value is not needed.
+    """
     if reads is None:
         return None
     if not fields:

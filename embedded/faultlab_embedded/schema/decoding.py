@@ -225,7 +225,7 @@ def format_type_mismatch(actual: str, expected: str, struct: str, path: str) -> 
 
 
 def get_json_type(value: Any) -> str:
-    """Returns the JSON type of a value, as Go's decoder names it."""
+    """Returns the JSON type of a value, as Go's decoder names it. None counts as `object`."""
     if isinstance(value, bool):
         return "bool"
     if isinstance(value, int | float):

@@ -28,7 +28,10 @@ PATTERN_TEXT = "quantities must match the regular expression '^([+-]?[0-9.]+)([e
 
 
 def parse(text: Any) -> Decimal:
-    """Returns the value of a quantity. Raises ValueError if the text is not one."""
+    """Returns the number that a Kubernetes quantity such as `500m` or `256Mi` stands for.
+
+    Raises ValueError if the text is malformed or the magnitude is 10E or more.
+    """
     match = _QUANTITY.fullmatch(str(text))
     if match is None:
         raise ValueError(PATTERN_TEXT)

@@ -230,7 +230,10 @@ def _format_number(number: float) -> str:
 
 
 def _encode_canonically(value: Any) -> bytes:
-    """Returns bytes that are equal for equal JSON values."""
+    """Returns the value as JSON with sorted keys, for comparisons.
+
+    A whole float is written as an integer, but only at the top level.
+    """
     if isinstance(value, float) and value.is_integer():
         value = int(value)
     return msgspec.json.encode(value, order="sorted")

@@ -113,7 +113,9 @@ class CustomStrategy(Strategy):
 
 
 def build_custom_resource(crd: Object) -> Resource:
-    """Builds the resource that a valid CRD defines."""
+    """Returns the API resource that a valid CustomResourceDefinition defines: its names, served versions,
+    subresources, and each version's schema and printer columns.
+    """
     spec = crd["spec"]
     served = sorted(
         (version for version in spec["versions"] if version["served"]), key=_rank_version, reverse=True

@@ -116,14 +116,19 @@ class Registry:
         return self.get_record(resource, namespace, name).decode()
 
     def get_record(self, resource: str, namespace: str | None, name: str) -> Record:
-        """Returns an object's stored record. Raises NotFound."""
+        """Returns an object as it is stored: its encoded JSON, with its uid, version and labels.
+
+        Raises NotFound.
+        """
         found = self.find(resource, namespace, name)
         if found is None:
             raise NotFound.of(resource, name)
         return found
 
     def find(self, resource: str, namespace: str | None, name: str) -> Record | None:
-        """Returns an object's stored record, or None."""
+        """Returns an object as it is stored (its encoded JSON, uid, version and labels), or None if it does
+        not exist. For a namespaced resource, no namespace means `default`.
+        """
         kind = self.catalog.get(resource)
         key = ((namespace or "default") if kind.namespaced else "", name)
         return self._records.get(resource, {}).get(key)

@@ -28,7 +28,10 @@ def encode_item(resource: Resource, version: str, record: Record) -> bytes:
 
 
 def to_served_version(resource: Resource, version: str, obj: Object) -> Object:
-    """Converts a stored object to a served version."""
+    """Returns a stored object as clients of this API version see it.
+
+    Only `apiVersion` changes, unless the resource has a conversion.
+    """
     if resource.conversion is not None:
         return resource.conversion.from_storage(obj)
     return {**obj, "apiVersion": resource.api_version(version)}

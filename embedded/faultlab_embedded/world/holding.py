@@ -60,7 +60,10 @@ def open_short_path(path: Path) -> tuple[str, int]:
 
 
 def _connect(home: WorldHome) -> socket.socket:
-    """Returns a connection to the world's hold socket. Raises NotRunning if the world does not answer."""
+    """Connects to the Unix socket through which clients keep a non-persistent world alive.
+
+    Raises NotRunning if the world does not answer.
+    """
     connection = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC)
     connection.settimeout(_TIMEOUT_S)
     name, fd = open_short_path(home.hold_socket)

@@ -156,7 +156,9 @@ class WorldHome:
         return fd
 
     def read_supervisor_pid(self) -> int | None:
-        """Returns the PID in `alive`, or None. It is meaningful only while `is_alive`."""
+        """Returns the process id of the world's supervisor from the file `alive`, or None if the file is
+        missing or holds no number. The id is meaningful only while `is_alive`.
+        """
         try:
             return int(self.alive.read_text())
         except (FileNotFoundError, ValueError):
@@ -195,7 +197,9 @@ class WorldHome:
             return None
 
     def write_info(self, info: WorldInfo) -> None:
-        """Writes world.json atomically."""
+        """Writes the running world's addresses and process ids to world.json, atomically and readable only by
+        the owner.
+        """
         temporary = self.info.with_suffix(".tmp")
         temporary.write_text(json.dumps(asdict(info), indent=1))
         temporary.chmod(0o600)

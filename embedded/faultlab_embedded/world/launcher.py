@@ -192,7 +192,10 @@ def _start(
 
 
 def _check_startup_report(home: WorldHome, report: dict[str, Any], timeout_s: float) -> WorldInfo:
-    """Returns the world's info if the startup report says ready. Otherwise stops the world and raises."""
+    """Returns the world's addresses and process ids if its startup report says ready.
+
+    Otherwise stops the world, and raises NamespacesForbidden or StartFailed.
+    """
     if report.get("ready"):
         info = home.read_info()
         if info is not None:

@@ -41,7 +41,7 @@ def format_json(value: Any) -> str:
 
 
 def thaw(frozen: Any) -> Any:
-    """Reverses `freeze`."""
+    """Returns the JSON value that `freeze` turned into this hashable form."""
     if isinstance(frozen, tuple):
         kind, value = frozen
         return value if kind == "bool" else msgspec.json.decode(value)

@@ -98,7 +98,9 @@ class WorkloadMix:
         return workload.draw(f, number)
 
     def list_final_reads(self) -> list[Invocation]:
-        """Returns the final reads of all workloads in the mix."""
+        """Returns the reads that all workloads in the mix make at the end of a run, to see the keys' last
+        values.
+        """
         reads: list[Invocation] = []
         for workload in self._mixed:
             reads += workload.list_final_reads()

@@ -62,7 +62,9 @@ def describe_met_stop_condition(
 
 
 def find_plan_problem(shape: Shape | None, stop: Stop | None) -> str | None:
-    """Returns why a plan is unusable, or None."""
+    """Returns what is invalid in a load's shape over time or in its stop conditions, or None if both are
+    valid.
+    """
     if shape is not None:
         kinds = [shape.steps, shape.spikes, shape.waves]
         if sum(map(bool, kinds)) != 1:

@@ -263,7 +263,10 @@ class EtcdLock(Locker):
                 self._revoke_abandoned_lease(members=1)
 
     def _revoke_abandoned_lease(self, members: int | None = None) -> None:
-        """Revokes the abandoned lease, if any, trying up to `members` members. Raises Unsure."""
+        """Revokes the lease that this client gave up, if any, so that its key leaves the lock's queue.
+
+        Tries up to `members` members, and raises Unsure if none answers.
+        """
         if (lease := self._abandoned_lease_id) is not None:
             with suppress(Lost):
                 self._call(lambda client: client.revoke(lease), members)

@@ -101,7 +101,10 @@ def encode_clocks(carried: CarriedClocks) -> bytes:
 
 
 def decode_clocks(payload: bytes) -> CarriedClocks:
-    """Decodes the payload of a CLOCKS frame. Raises ProtocolError if it is malformed."""
+    """Returns the Lamport time and the vector clock in the payload of a CLOCKS frame.
+
+    Raises ProtocolError if the payload is malformed.
+    """
     try:
         carried: CarriedClocks = _decode(payload)
     except (msgspec.MsgspecError, UnicodeDecodeError) as error:

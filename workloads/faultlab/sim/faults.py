@@ -275,7 +275,9 @@ class Faults:
 
 
 def _swap_machines(cut: Cut, first: str, second: str) -> Cut:
-    """Returns the cut with two machines swapped."""
+    """Returns a copy of a network partition (whom each machine does not hear) in which two machines have
+    traded positions.
+    """
     swap = {first: second, second: first}
     swapped: Cut = {}
     for target, sources in cut.items():

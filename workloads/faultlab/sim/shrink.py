@@ -50,7 +50,10 @@ class _Budget:
 def shrink(
     options: Options, plan: Sequence[Action], fails: Fails, max_attempts: int = 150
 ) -> ShrinkResult[Options]:
-    """Shrinks a run that fails. `fails` is called at most `max_attempts` times, each a whole run."""
+    """Removes faults and operations from a failing run while it still fails, and returns the smaller run.
+
+    `fails` is called at most `max_attempts` times, each a whole run.
+    """
     budget = _Budget(max_attempts)
     kept, minimal = _ddmin(list(plan), lambda actions: fails(options, actions), budget)
     fewer: Options = _reduce_operations(options, kept, fails, budget)

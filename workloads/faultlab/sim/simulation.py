@@ -157,7 +157,10 @@ class Simulation(Generic[NodeT]):
     # Callbacks for machines.
 
     def on_process_error(self, process: Process[Any], error: BaseException) -> None:
-        """Ends a process that raised. Anything but a disk error is a violation."""
+        """Ends a process that raised, unless it has ended already.
+
+        An OSError is handled as a disk failure, and any other error is reported as a violation.
+        """
         if process.ended:
             return
         if isinstance(error, OSError):

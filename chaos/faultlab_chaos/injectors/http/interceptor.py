@@ -224,9 +224,8 @@ class Interceptor:
             )
 
     def _wait_for_leases(self, pause_s: float) -> tuple[dict[LeaseKey, Lease], int]:
-        """Waits up to `pause_s` for a change.
-
-        Returns the unexpired leases and the change's generation number.
+        """Waits up to `pause_s` for new leases, and returns the unexpired leases and the number of the latest
+        change. Forgets the expired leases, and retires the interceptor if none remain.
         """
         with self._changed:
             self._changed.wait_for(lambda: self._requested_generation > self._applied_generation, pause_s)

@@ -139,9 +139,10 @@ class NetworkInjector:
         self.undo()
 
     def _get_shaper(self, *, start: bool) -> ShaperClient | None:
-        """Returns the live shaper.
+        """Returns the client of the running shaper process, which delays, drops or changes packets.
 
-        If there is none, starts one if `start` is true, and otherwise returns None.
+        If none runs, starts one if `start` is true, and otherwise returns None. The injections of a shaper
+        that has died are forgotten.
         """
         if self._shaper is not None and not self._shaper.is_alive():
             self.undo()

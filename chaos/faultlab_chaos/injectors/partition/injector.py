@@ -473,7 +473,10 @@ def _delete_if_expired(partitions: Partitions, tables: set[str]) -> None:
 
 
 def _make_active_state(cut: InstalledPartition, container: Container) -> InjectionState:
-    """Returns the state of an installed table. Without a label, the table's name serves as the id."""
+    """Reports a partition's nftables table as an applied injection, with its owner, pod and remaining lease.
+
+    If the table has no label, its name serves as the id.
+    """
     label = cut.label
     return InjectionState(
         id=label.injection if label else cut.table,

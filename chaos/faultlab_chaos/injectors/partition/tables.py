@@ -166,7 +166,9 @@ class Partitions:
 
 
 def make_pod_ref(label: Label | None, container_id: str) -> PodRef:
-    """Returns the pod that a table's label names. Without a label, only the container id is set."""
+    """Returns a reference to the pod that is named in the metadata (`label`) of a partition's nftables table.
+    Without a label, only the container id is set.
+    """
     if label is None:
         return msgspec.structs.replace(_UNLABELLED_POD, container_id=container_id)
     return PodRef(namespace=label.namespace, name=label.pod, container_id=container_id)

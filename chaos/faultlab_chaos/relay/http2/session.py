@@ -461,7 +461,9 @@ class Http2(Session):
             blocked.pop(call, None)
 
     def _get_stream(self, call: Call, leg: Leg) -> Stream:
-        """Returns the call's stream on this leg: the caller's or the server's."""
+        """Returns the HTTP/2 stream that carries a request on one of the relay's two connections: to the
+        caller or to the server.
+        """
         stream = call.caller if leg is self._caller else call.server
         assert stream is not None
         return stream

@@ -115,9 +115,8 @@ def _is_requested(request: web.Request, channel: Channel) -> bool:
 async def _open_wire(
     request: web.Request, streams: Sequence[Channel]
 ) -> tuple[web.StreamResponse, ClientConnection | None]:
-    """Upgrades the connection, and returns the response and the wire to the client.
-
-    The wire is None if a SPDY client did not open its streams.
+    """Upgrades an exec or attach request to WebSocket or SPDY, and returns the response and the connection
+    that carries `streams`. The connection is None if a SPDY client did not open its streams.
     """
     if _is_upgrade_to(request, "websocket"):
         socket = await _upgrade_to_websocket(request, (channels.V5, channels.V4, channels.V1), optional=True)

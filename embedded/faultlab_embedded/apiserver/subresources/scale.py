@@ -67,7 +67,9 @@ class ScaleHandlers:
 
 
 def build_scale(resource: Resource, obj: Object) -> Object:
-    """Builds the Scale object of a scalable object."""
+    """Returns an object's `autoscaling/v1` Scale: its desired and current numbers of replicas, and its label
+    selector.
+    """
     paths, meta = _get_scale_paths(resource), obj["metadata"]
     selector = _format_selector(
         _get_at_path(obj, paths.selector) if paths.selector else _get_at_path(obj, "spec.selector")

@@ -146,7 +146,9 @@ def read_pip_options(configurations: Iterable[str], variables: Mapping[str, str]
 
 
 def read_uv_options(variables: Mapping[str, str]) -> list[Option]:
-    """Returns uv's variables as options of pip."""
+    """Converts uv's environment variables for package indexes to options of pip, and marks the hosts that use
+    plain HTTP as trusted.
+    """
     options: list[Option] = []
     for name, option in _UV_VARIABLES.items():
         values = variables.get(name, "").replace(",", " ").split()

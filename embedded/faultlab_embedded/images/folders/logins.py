@@ -56,7 +56,9 @@ def mask_secrets(
 
 
 def _extract_login(address: str) -> str:
-    """Returns the login as its author meant it, or "". `address` is a URL without its scheme."""
+    """Returns the `user:password` before a URL's host, even if it contains an unescaped `/`, `?` or `#`, or
+    "" if there is none. `address` is the URL without its scheme.
+    """
     authority = re.split(r"[/?#]", address)[0]
     login, _, host = authority.rpartition("@")
     # After a well-formed host, an @ belongs to the path, as in example.com/repo@v1.

@@ -73,7 +73,9 @@ class ExecSpec:
     niceness: int = 0
 
     def to_shim_spec(self) -> dict[str, object]:
-        """Builds the spec passed to the shim."""
+        """Returns the command, environment and working directory as the JSON object that `shim.py` reads to
+        start the process.
+        """
         return {
             "mode": "exec",
             "argv": list(self.argv),

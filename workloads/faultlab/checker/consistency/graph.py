@@ -195,7 +195,7 @@ def iter_session_edges(node: Node, visited: set[Node]) -> Iterator[Edge]:
 
 
 def read_edges(node: Node) -> Iterator[Edge]:
-    """Yields an edge from each writer that the node read from."""
+    """Yields a write-read edge to this operation from the writer of each value that it read."""
     for read in node.reads:
         for number in read.observed:
             yield Edge(read.key.writers[number], node, "wr", read)

@@ -71,7 +71,9 @@ def anomaly_from_finding(transactions: Transactions, finding: Finding) -> Anomal
 def anomaly_from_cycle(
     transactions: Transactions, shape: Shape, cycle: Sequence[Link], others: Sequence[Sequence[Link]] = ()
 ) -> Anomaly:
-    """Builds the anomaly for a cycle. If it rests on assumptions, `others` are the other cases' cycles."""
+    """Returns the report of a dependency cycle: its names, isolation level, operations and edges, and its key
+    if only one is involved. If the cycle rests on assumptions, `others` are the other cases' cycles.
+    """
     all_links = list(chain(cycle, *others))
     numbers = dict.fromkeys(link.before for link in all_links)
     keys = {link.label.key.name for link in all_links if link.label.key}

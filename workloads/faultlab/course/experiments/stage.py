@@ -121,7 +121,10 @@ class Stage(Engine):
             )
 
     def to_history_operation(self, words: list[str]) -> HistoryOperation:
-        """Returns a command as the history records it."""
+        """Converts a command's words to the operation that the history records.
+
+        GET becomes a read and SET a write; any other command keeps its name, in lower case.
+        """
         match words:
             case ["GET", key]:
                 return HistoryOperation("read", key)

@@ -60,7 +60,10 @@ class Storyboard:
             )
 
     def count_occurrence(self, topic: object, times: int = 1) -> bool:
-        """Counts an occurrence of `topic`, and returns whether it is among the first `times`."""
+        """Counts an occurrence of `topic`, and returns whether it is among the first `times`.
+
+        Before the time at which the steps begin, counts nothing and returns False.
+        """
         if self._loop.now < self._from_ns:
             return False
         self._topics[topic] += 1

@@ -70,7 +70,9 @@ def load_challenges() -> tuple[Challenge, ...]:
 
 
 def get_challenge(name: str, system: str) -> Challenge:
-    """Returns a system's challenge by name. Raises CourseError if there is none."""
+    """Returns the named challenge of a system: a task in which a student exploits a weakness to reach given
+    goals. Raises CourseError if there is none.
+    """
     known = {challenge.name: challenge for challenge in load_challenges() if challenge.system == system}
     if name not in known:
         raise CourseError(f"{system} has no challenge {quote(name)}; choose from {', '.join(known)}")

@@ -7,7 +7,9 @@ from .systems import SYSTEMS
 
 
 def build_contents() -> list[SystemEntry]:
-    """Returns each system with its challenges."""
+    """Returns the sandbox's menu: an entry for each system and its challenges, with the links that start
+    them.
+    """
     entries: list[SystemEntry] = []
     for system in SYSTEMS.values():
         system_challenges = tuple(

@@ -67,7 +67,10 @@ class System(NamedTuple):
 
 
 def get_system(name: str) -> System:
-    """Returns a system of the sandbox by name. Raises CourseError if there is none."""
+    """Returns the title, settings and allowed actions of the sandbox's protocol with this name.
+
+    Raises CourseError if there is none.
+    """
     if name not in SYSTEMS:
         raise CourseError(f"the sandbox has no system {quote(name)}; choose from {', '.join(SYSTEMS)}")
     return SYSTEMS[name]

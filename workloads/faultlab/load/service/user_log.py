@@ -139,7 +139,10 @@ class UserLog:
 
 
 def merge_reports(reports: Sequence[UsersReport]) -> UsersReport:
-    """Merges the reports of a load's processes into one."""
+    """Merges the user counts, exceptions and audits of a load's processes into one report.
+
+    Adds up the counts, sorts the exceptions by time, and keeps the first exit code that is not 0.
+    """
     classes: dict[str, UserClass] = {}
     exceptions: list[ExceptionTally] = []
     completed: set[str] = set()

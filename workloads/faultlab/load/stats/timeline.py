@@ -146,7 +146,10 @@ class Timeline:
 
 
 def _state_key(change: Change) -> _Key | None:
-    """Returns the key of a state change; None for other changes."""
+    """Returns the type and id of the object, such as a fault, whose state the change replaces.
+
+    Returns None for a `Tick`, `Mark`, `Lab` or `Gone`.
+    """
     if isinstance(change, TickChange | Mark | Lab | Gone):
         return None
     return str(change.__struct_config__.tag), change.id

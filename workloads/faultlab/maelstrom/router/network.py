@@ -239,7 +239,9 @@ class Network:
             )
 
     def _arrive(self, due_ns: int) -> None:
-        """Delivers all messages that are due at `due_ns`."""
+        """Ends the network delay of all messages that are due at `due_ns`, and delivers each unless a fault
+        drops or holds it.
+        """
         for message in self._due.pop(due_ns):
             self._waiting_bytes -= len(message.body) + _OVERHEAD
             self._deliver(message)

@@ -25,7 +25,10 @@ class DriverCalls:
         self._tasks: set[asyncio.Task[None]] = set()
 
     def start(self, call: Call, done: Callable[[CallResult], None]) -> None:
-        """Starts the call; `done` gets its result or error."""
+        """Sends the call's command to its server in a background task.
+
+        `done` gets the result, error or timeout.
+        """
         task = asyncio.create_task(self._run(call, done))
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)

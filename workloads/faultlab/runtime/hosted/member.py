@@ -207,7 +207,7 @@ class HostedMember(MemberShell):
     # The admin port (runtime/admin.py).
 
     def status(self) -> GroupStatus:
-        """Returns the document served at `/status`."""
+        """Returns the document served at `/status`: the member's role, term, leader and readiness."""
         return GroupStatus(
             system=self._system.name,
             cluster=self._config.cluster,

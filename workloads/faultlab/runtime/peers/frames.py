@@ -27,7 +27,10 @@ _HEADER = struct.Struct("<IB")
 
 
 def encode_frame(channel: int, payload: bytes) -> bytes:
-    """Encodes a frame. Raises ValueError if `payload` is longer than MAX_FRAME_BYTES."""
+    """Returns the payload behind a header with its length and channel.
+
+    Raises ValueError if `payload` is longer than MAX_FRAME_BYTES.
+    """
     if len(payload) > MAX_FRAME_BYTES:
         raise ValueError(f"a frame of {len(payload)} bytes; at most {MAX_FRAME_BYTES} are allowed")
     return _HEADER.pack(len(payload), channel) + payload

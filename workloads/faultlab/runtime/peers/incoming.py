@@ -92,7 +92,7 @@ class IncomingConnection(asyncio.Protocol):
         self._handler.on_closed(self, by_peer)
 
     def abort(self) -> None:
-        """Drops the connection."""
+        """Closes the connection at once, discarding unsent data, and records that this side ended it."""
         self._ended_here = True
         if self._transport is not None:
             self._transport.abort()

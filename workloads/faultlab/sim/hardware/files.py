@@ -252,7 +252,10 @@ class SimFiles:
         self._pending_names.append({target: inode, source: None})
 
     def remove(self, path: Path) -> None:
-        """Removes a file. Raises FileNotFoundError if there is none."""
+        """Removes a file; a power cut may bring it back until its directory is synced.
+
+        Raises FileNotFoundError if there is none.
+        """
         name = str(path)
         self._get_inode(name)
         del self._names[name]
@@ -335,7 +338,7 @@ class SimFiles:
             inode.lose_power(rng)
 
     def wipe(self) -> None:
-        """Erases the disk."""
+        """Erases all files, synced or not, and all directories and file locks."""
         self._names.clear()
         self._durable_names.clear()
         self._pending_names.clear()

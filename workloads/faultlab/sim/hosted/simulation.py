@@ -180,7 +180,7 @@ class HostedSimulation(Simulation[HostedNode]):
         return sum(fake.writes for fake in self._fakes.values())
 
     def get_final_states(self) -> dict[str, FinalState]:
-        """Returns each member's durable state."""
+        """Returns each member's current durable state and table, and its fake server if it has one."""
         return {
             name: FinalState(storage.state, storage.rows, self._fakes.get(name))
             for name, storage in self._storages.items()

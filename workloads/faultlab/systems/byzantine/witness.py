@@ -76,7 +76,7 @@ class Witness(Replica):
         super().record(statement)
 
     def list_signed_by(self, member: str) -> list[Signed]:
-        """Returns a member's statements in the log."""
+        """Returns the protocol messages in this replica's log that `member` signed, from all views."""
         statements: list[Signed] = []
         for logged in self.log.values():
             statements += [statement for statement in logged.values() if statement.member == member]

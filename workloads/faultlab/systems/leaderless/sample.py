@@ -113,7 +113,10 @@ class Sampler:
     def sample(
         self, now_ms: int, owners: tuple[str, ...], record: Record, hints: Mapping[str, Sized]
     ) -> dict[str, Any]:
-        """Returns a `Sample` as plain values. `owners` and `record` are those of `key`."""
+        """Returns what the lab's page draws of this member, as JSON values: the followed key's newest
+        versions, its last read and write, and the number of hints for each owner. `owners` and `record` are
+        those of `key`.
+        """
         versions: list[VersionSample] = []
         for version in record.versions[-MAX_VERSIONS:]:
             dot = (version.actor, version.counter) if record.clock else None

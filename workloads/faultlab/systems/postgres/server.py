@@ -113,7 +113,10 @@ class LocalServer:
         return Server(history, int(lsn), primary, attached, streaming, settled)
 
     def describe_progress(self, observed: Server) -> Progress:
-        """Describes the server for the lab's page. `observed` is the latest result of `observe`."""
+        """Returns what the lab's page shows of the server's log: its number of writes, the term and leader of
+        its last two sections, and a primary's writes at promotion. `observed` is the latest result of
+        `observe`.
+        """
         epochs = [None, None, *(f"{epoch.term}/{epoch.leader}" for epoch in observed.history)]
         return Progress(
             self._writes, epochs[-1], epochs[-2], self._writes_at_promotion if observed.primary else None

@@ -171,7 +171,9 @@ class RaftMember(MemberShell):
         return build_info(self.status(), len(self._node.store), self._node.store.expiring_count)
 
     def status(self) -> RaftStatus:
-        """Returns the document served at `/status`."""
+        """Returns the document served at `/status`: the member's Raft state, its traffic from peers, its CPU
+        time and the digest of its data.
+        """
         status = build_status(
             self._node, self._storage, self._config.cluster, self._started_at, self.not_ready()
         )

@@ -50,7 +50,9 @@ def explain_not_ready(node: RaftNode, replay_until: int) -> str | None:
 def build_status(
     node: RaftNode, storage: Storage, cluster: str, started_at: str, reason: str | None
 ) -> RaftStatus:
-    """Returns the document served at `/status`. `reason` is why the member is not ready, or None."""
+    """Returns the document served at `/status`: the member's role, term, log indexes, configuration and
+    followers. `reason` is why the member is not ready, or None.
+    """
     core = node.core
     return RaftStatus(
         system="raft",
@@ -77,7 +79,10 @@ def build_status(
 
 
 def build_info(status: RaftStatus, keys: int, expiring: int) -> dict[str, dict[str, object]]:
-    """Returns the sections of the INFO reply."""
+    """Returns the Raft, Replication and Keyspace sections of the reply to Redis' INFO command.
+
+    `expiring` is the number of keys that have a deadline.
+    """
     return {
         "Raft": {
             "cluster": status.cluster,

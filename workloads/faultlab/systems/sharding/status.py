@@ -25,7 +25,10 @@ def explain_not_ready(node: ShardNode) -> str | None:
 
 
 def build_status(node: ShardNode, cluster: str, name: str, started_at: str) -> ShardsStatus:
-    """Returns the document served at `/status`."""
+    """Returns the document served at `/status`: the node's readiness and its role in the directory.
+
+    Once the node has a shard map, adds the shards, nodes, moves and hot keys.
+    """
     directory, current = node.groups.get(DIRECTORY), node.maps.current
     core = None if directory is None else directory.node.core
     leader = node.router.leader_of(DIRECTORY)

@@ -125,7 +125,9 @@ class Adapter:
         return next((content for content in contents if not content.routine), contents[0])
 
     def summarize_frame(self, channel: int, payload: bytes) -> MessageContent | None:
-        """Describes a frame by its first message that has a summary. Returns None if none has one."""
+        """Decodes a network frame, and returns the arrow label and text of its first message that carries
+        data. Returns None if the frame has only other messages, such as heartbeats.
+        """
         for message in self.decode_frame(channel, payload):
             if content := self.summarize_message(message):
                 return content

@@ -137,7 +137,9 @@ class ShopTracker:
         )
 
     def _build_transaction_cell(self, service: str, order: str) -> Cell:
-        """Returns the state of an order's transaction in one service's database."""
+        """Returns a table cell with the state of an order's transaction in one service's database: prepared,
+        committed, rolled back, refused, or `-` if the service has not voted.
+        """
         for name, (_, held) in self._get_database(service).prepared.items():
             if parse_order_id(name) == order:
                 locks = [f"{key} in {table}" for table, key in sorted(held) if table not in _BOOKKEEPING]

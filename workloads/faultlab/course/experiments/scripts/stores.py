@@ -31,7 +31,9 @@ class _RaftSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 def build_store(experiment: Experiment, seed: int, trace: Trace) -> Adapter:
-    """Returns the experiment's store, with no member started. Raises ExperimentError."""
+    """Builds a simulation of the Raft, sharded, leaderless or multi-leader store that the experiment names,
+    and returns its adapter, with no member started. Raises ExperimentError for invalid settings.
+    """
     if experiment.store == "raft":
         return _build_raft(experiment, seed, trace)
     if experiment.store == "shards":

@@ -306,9 +306,8 @@ class RaftStage(Stage):
                 self._show_round("appends", arrow, message.term, f"stored {message.index}", phrase)
 
     def _show_round(self, topic: str, arrow: Message, round_: object, label: str, phrase: str) -> None:
-        """Adds an arrow to its round if the topic is shown.
-
-        `label` is for the arrow, `phrase` for the sentence.
+        """Adds a message's arrow to the step that shows its round, such as a broadcast, if the experiment's
+        `show` lists the topic. `label` is for the arrow, `phrase` for the sentence.
         """
         if self._is_topic_shown(topic):
             labelled = msgspec.structs.replace(arrow, label=label)

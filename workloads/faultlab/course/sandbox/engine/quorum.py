@@ -61,7 +61,11 @@ class QuorumPlayground(HostedPlayground):
         )
 
     def perform(self, action: Action) -> str:
-        """Performs an action, and returns its description. `clock` moves a member's clock."""
+        """Applies a student's action to the simulation, and returns a sentence that describes it.
+
+        Adds the verb `clock`, which sets a member's clock ahead or back by the action's number of
+        milliseconds.
+        """
         if action.verb != "clock":
             return super().perform(action)
         (name,), by_ms = action.members, action.number or 0

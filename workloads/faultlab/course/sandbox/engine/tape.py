@@ -48,7 +48,9 @@ class Tape:
         return TICK if action.verb == "wait" else action
 
     def copy_until(self, position: int) -> "Tape":
-        """Returns a copy that ends at this position. A wait that spans the position is shortened."""
+        """Returns a copy that ends at `position`, which counts one for each action and for each 10 ms of
+        waiting. A wait that spans the position is shortened.
+        """
         whole, tape = bisect_right(self._ends, position), Tape()
         tape.actions, tape.texts, tape._ends = self.actions[:whole], self.texts[:whole], self._ends[:whole]
         if position > tape.end:

@@ -19,7 +19,9 @@ _MAX_NOTES: Final = 40
 
 
 def build_view(session: Session) -> View:
-    """Returns the view of a session at its current position."""
+    """Returns all that the sandbox's page shows at the session's current position: the members, messages in
+    flight, timers, available actions, requests and verdict.
+    """
     setup, playground, start = session.setup, session.playground, session.to_start()
     verbs = [verb for verb in setup.verbs if verb in MEMBER_VERBS]
     return View(

@@ -149,7 +149,9 @@ class LockClientsProcess:
             await self._admin.stop()
 
     def status(self) -> LockersStatus:
-        """Returns the document served at `/status`."""
+        """Returns the document served at `/status`: the counts and latencies of acquisitions, and which
+        clients hold the lock now.
+        """
         config, recorder = self._config, self._recorder
         held = [(client.number, client.tenure) for client in self._clients]
         return LockersStatus(
@@ -229,7 +231,7 @@ class LockClientsProcess:
         return web.Response(body=b"".join(lines), content_type="application/x-ndjson")
 
     def load_status(self) -> LoadStatus:
-        """Returns the status in the format of a load pod."""
+        """Returns the phase and the counts of operations in the format of a load pod's status."""
         recorder, totals = self._recorder, self._recorder.totals
         at_work = any(thread.is_alive() for thread in self._threads)
         phase = "running"

@@ -114,7 +114,9 @@ class Section:
         return {name: self.inside[name].until_ms - now_ms for name in self.holders(now_ms)}
 
     def get_counts(self, now_ms: int) -> LockCounts:
-        """Returns the counts, with the availability up to `now_ms`."""
+        """Returns the lock's counts of holders, overlaps and stale writes, with the percentage of the time
+        from its first tenure to `now_ms` in which it was available.
+        """
         if self._first_ms is None or now_ms <= self._first_ms:
             return self.counts
         unavailable_ms = self._unavailable_ms + _count_as_unavailable(now_ms - self._last_entered_ms)

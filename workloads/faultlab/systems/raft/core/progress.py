@@ -169,7 +169,9 @@ class Progress:
         return not self.probing and now - self.last_contact < config.election_ticks
 
     def to_status(self, learner: bool = False) -> PeerProgress:
-        """Returns this progress as the status document shows it."""
+        """Returns the follower's entry in the leader's status: its match index, how much is in flight, and
+        whether it is being probed, replicated to or sent a snapshot.
+        """
         state: Literal["probe", "replicate", "snapshot"] = "replicate"
         in_flight = len(self._in_flight)
         if self.snapshot_sender is not None:

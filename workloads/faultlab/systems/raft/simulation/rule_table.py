@@ -164,7 +164,9 @@ GUARDED_INVARIANTS: Mapping[Rule, tuple[str, ...]] = MappingProxyType(
 
 
 def load_counterexamples() -> dict[Rule, Counterexample]:
-    """Returns the counterexample for each rule from rule_seeds.json."""
+    """Reads from rule_seeds.json, for each safety rule, a seed that violates an invariant when the rule is
+    off.
+    """
     return msgspec.json.decode(
         files(__package__).joinpath(_DATA).read_bytes(), type=dict[Rule, Counterexample]
     )
@@ -189,7 +191,9 @@ def _passes_with_all_rules(seed: int) -> bool:
 
 
 def find_counterexample(rule: Rule, first: int = 1, seeds: int = MAX_SEEDS) -> Counterexample | None:
-    """Tries `seeds` seeds from `first` on, and returns the first counterexample for the rule, or None."""
+    """Simulates up to `seeds` seeds from `first` on, and returns the first that violates the rule's invariant
+    only when the rule is off, with its violation. Returns None if no seed does.
+    """
     for seed in range(first, first + seeds):
         found = try_seed(rule, seed)
         if found is not None:

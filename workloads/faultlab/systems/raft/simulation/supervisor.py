@@ -150,7 +150,9 @@ class Supervisor:
             self.reached = True
 
     def _on_lost_data(self, name: str, member_id: str) -> None:
-        """Marks a member that lost its data for replacement."""
+        """Marks a member that lost its data as damaged and due for replacement, so that the membership is
+        reconciled again.
+        """
         del name
         self.damaged[member_id] = None
         self.lost[member_id] = None

@@ -15,7 +15,10 @@ def export_item(data: Keyspace, key: bytes) -> Item:
 
 
 def estimate_bytes(item: Item) -> int:
-    """Returns the approximate size of an item in bytes."""
+    """Returns the approximate size of a key and its value in bytes.
+
+    A deleted key counts with its name only.
+    """
     key, plain, _ = item
     if plain is None or isinstance(plain, bytes):
         return len(key) + len(plain or b"")

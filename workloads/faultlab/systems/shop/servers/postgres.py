@@ -145,7 +145,12 @@ def _build_query(transaction: Transaction) -> tuple[str, list[Any]]:
 
 
 def _may_commit_at_once(transaction: Transaction) -> bool:
-    """Returns whether a refusal would leave nothing to roll back. A refused statement changes no row."""
+    """Returns whether the transaction can commit in the same round trip as its statements.
+
+    It must have no `prepare_as` and no failpoint, and either a single statement or none that can be refused
+    for affecting no row (`otherwise`). A refusal then leaves nothing to roll back, since a refused statement
+    changes no row.
+    """
     if transaction.prepare_as or transaction.moment:
         return False
     return len(transaction.statements) == 1 or not any(

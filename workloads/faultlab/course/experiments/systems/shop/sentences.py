@@ -81,7 +81,10 @@ def describe_failure(client: str, error: str) -> str:
 
 
 def describe_votes(order: str, arrows: Sequence[Message], refusals: Mapping[str, str]) -> str:
-    """Describes the votes so far. `refusals` has the reason of each no."""
+    """Returns sentences that say which services have voted yes on committing the order, and which no.
+
+    `refusals` has the reason of each no.
+    """
     sentences: list[str] = []
     if ayes := sorted(arrow.source for arrow in arrows if arrow.source not in refusals):
         sentences.append(
