@@ -275,7 +275,10 @@ def _build_statistics(
 
 
 def _write_statistics(path: Path, statistics: dict[str, Any]) -> None:
-    """Writes the statistics as JSON, creating the folder. Raises CliError if the write fails."""
+    """Writes the results of simulating many seeds to a JSON file, creating its folder.
+
+    Raises CliError if the write fails.
+    """
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(msgspec.json.format(msgspec.json.encode(statistics), indent=2) + b"\n")

@@ -17,7 +17,7 @@ def build_path(
     name: str | None = None,
     subresource: str | None = None,
 ) -> str:
-    """Builds the path of a collection, object or subresource.
+    """Builds the Kubernetes API's URL path of a collection, object or subresource.
 
     `api_version` is as in manifests, such as `v1` or `apps/v1`.
     """

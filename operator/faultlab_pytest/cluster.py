@@ -98,7 +98,10 @@ class Cluster:
 
     @translate_errors
     def patch(self, name: str, changes: Mapping[str, Any], *, namespace: str | None = None) -> Document:
-        """Changes an object by a merge patch, and returns it."""
+        """Applies a JSON merge patch to a Kubernetes object, and returns the patched object.
+
+        The API server rejects unknown fields.
+        """
         options = {"params": STRICT, "headers": {"Content-Type": wire.MERGE}, "json": dict(changes)}
         patched: Document = self._kube.request("PATCH", self._build_path(name, namespace), **options).json()
         return patched

@@ -79,7 +79,10 @@ def _expect_anomaly(expect: list[Document], anomaly: str) -> None:
 
 
 def _find_violated_checks(expect: list[Document], anomaly: str) -> list[Document]:
-    """Returns the entries for the check that this anomaly violates."""
+    """Returns the entries of a scenario's `expect` list that name the check that this anomaly violates.
+
+    They are not copies, so the caller can change them in place.
+    """
     from faultlab_operator.judge.check_registry import find_check_for_anomaly
 
     return _find_entries(expect, "check", find_check_for_anomaly(anomaly))

@@ -102,7 +102,10 @@ def _suggest_field(kind: str, path: str) -> str:
 
 
 def _find_field_schema(kind: str, path: list[str]) -> dict[str, Any]:
-    """Returns the schema of the field at `path`, or an empty dict for an unknown kind or path."""
+    """Returns the OpenAPI schema of a resource's field, or an empty dict for an unknown kind or path.
+
+    In `path`, `[]` stands for the items of a list.
+    """
     from faultlab_cli.reference.fields import load_kinds  # deferred to keep start-up fast
 
     schema: dict[str, Any] = load_kinds()[kind].root.schema if kind in load_kinds() else {}

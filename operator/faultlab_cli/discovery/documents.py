@@ -50,9 +50,10 @@ def build_container_field(workloads: Sequence[Workload]) -> Document:
 def build_scenario(
     namespace: str, proposal: Proposal, system: str, spec: Document, load: Document
 ) -> Document:
-    """Builds the Scenario for a proposal.
+    """Builds the Scenario manifest for a proposed experiment: a load, one fault at 1 s, and expectations.
 
-    `system` is the name, and `spec` the spec, of its ExistingSystem.
+    `system` is the name, and `spec` the spec, of its ExistingSystem. The timeout is extended if the run may
+    have to wait long for pods.
     """
     name = _shorten_name(system)
     if not name[0].isalpha():

@@ -24,9 +24,9 @@ class _Dumper(yaml.SafeDumper):
 
 
 def write_plan(plan: Plan, file: Path, *, overwrite: bool) -> None:
-    """Writes the plan's scenarios to the file.
+    """Writes the proposed scenarios to a YAML file, below a comment on how to use them.
 
-    Raises CliError if it exists without `overwrite`, or on an error.
+    Raises CliError if the file exists without `overwrite`, or cannot be written.
     """
     header = (
         "# Proposed by `faultlab try`; change the bounds to what you promise your users.\n"

@@ -110,7 +110,10 @@ def find_workloads_behind(service: Object, workloads: Sequence[Workload]) -> lis
 
 
 def list_service_ports(service: Object, workload: Workload, routes: Sequence[Route]) -> Iterator[ServicePort]:
-    """Yields the TCP ports of a Service that leads to the workload."""
+    """Yields each TCP port of a Service that leads to the workload, with its guessed protocol and route.
+
+    For a headless Service, the number is the pods' own port, if that is known.
+    """
     name, spec = service["metadata"]["name"], service["spec"]
     kind = "Headless" if spec.get("clusterIP") == "None" else spec.get("type", "ClusterIP")
     selector = spec.get("selector")

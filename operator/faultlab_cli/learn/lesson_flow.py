@@ -206,7 +206,7 @@ def _compare_runs(dialogue: Dialogue, comparison: SideBySide, run: Run, other_ru
 
 
 def _build_steps_table(labels: Sequence[str], runs: Sequence[Run]) -> Table:
-    """Returns a table with one labeled column of steps for each run."""
+    """Returns a table of the runs side by side, with a step's time and narration in each cell."""
     table = _create_table(labels, ratio=1)
     for steps in zip_longest(*(run.steps for run in runs)):
         table.add_row(*map(_format_step, steps))

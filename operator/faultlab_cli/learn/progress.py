@@ -38,7 +38,10 @@ def mark_done(kind: Kind, name: str) -> None:
 
 
 def reset() -> None:
-    """Deletes all progress. Raises OSError."""
+    """Deletes the folder that records which lessons and exercises the student has done.
+
+    If it is a symbolic link, only the link is removed. Raises OSError.
+    """
     if get_progress_folder().is_dir() and not get_progress_folder().is_symlink():
         shutil.rmtree(get_progress_folder())
     else:

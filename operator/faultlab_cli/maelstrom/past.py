@@ -108,7 +108,10 @@ def _read_test(file: Path) -> PastTest | None:
 
 
 def mark_latest(results_folder: Path, folder: Path) -> None:
-    """Points `latest` at the run's folder. Leaves a file or folder of that name alone."""
+    """Points the symbolic link `latest` in the results folder at the run's folder.
+
+    Leaves a real file or folder of that name alone, and ignores a failure to create the link.
+    """
     link, temporary_link = results_folder / LATEST, results_folder / f".{LATEST}-{os.getpid()}"
     if link.exists() and not link.is_symlink():
         return

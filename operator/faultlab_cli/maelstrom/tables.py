@@ -67,7 +67,10 @@ def _build_lost_values_table(judgement: Judgement) -> TableRecord | None:
 
 
 def _format_ranges(ordered: Sequence[int]) -> Iterator[str]:
-    """Yields `1`, `2` and `5..9` for 1, 2, 5, 6, 7, 8, 9."""
+    """Yields sorted numbers as text, with three or more consecutive numbers shortened to a range.
+
+    For example, 1, 2, 5, 6, 7, 8, 9 give `1`, `2` and `5..9`.
+    """
     start = 0
     for end in range(1, len(ordered) + 1):
         if end < len(ordered) and ordered[end] == ordered[end - 1] + 1:

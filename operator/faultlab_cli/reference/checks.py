@@ -167,7 +167,10 @@ def explain_checks() -> dict[str, CheckReference]:
 
 
 def find_check(name: str) -> CheckReference:
-    """Returns the documentation of the check with this name, or of the check that finds this anomaly."""
+    """Returns the documentation of the check with this name, or of the check that finds this anomaly.
+
+    Raises StopIteration for an unknown name.
+    """
     return next(
         reference
         for reference in explain_checks().values()

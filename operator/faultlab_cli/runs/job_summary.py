@@ -144,7 +144,10 @@ def _shorten(text: str) -> str:
 
 
 def _format_report_link(file: Path, page: str | None, environ: Mapping[str, str]) -> str:
-    """Returns a link to the report that others can follow, or else the path of its file."""
+    """Returns a Markdown link to the report that others can follow, or else its file's path in Markdown.
+
+    The link leads to `page` unless that is missing or on localhost, and otherwise to the CI job's artifacts.
+    """
     address = (
         page if page and urlsplit(page).hostname not in _LOCAL_HOSTS else _find_artifact_url(file, environ)
     )

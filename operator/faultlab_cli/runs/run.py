@@ -236,7 +236,10 @@ class RunningScenario:
         return verdict
 
     def find_report_url(self) -> str | None:
-        """Returns the report's URL, if the operator knows it."""
+        """Fetches the report's URL from the Scenario's status.
+
+        Returns None if there is no URL, or if the request fails.
+        """
         with contextlib.suppress(CliError):
             return ((self._kube.find(self._path) or {}).get("status") or {}).get("reportURL")
         return None

@@ -27,7 +27,7 @@ DOWN_KEYS: Final = ("j", "\x1b[B", "\x1bOB")
 
 
 def print_once(operator: OperatorPod, console: Console, namespace: str | None = None) -> None:
-    """Prints the lab as it is now."""
+    """Fetches the lab's recent history from the operator, and prints a single frame of `faultlab top`."""
     state, now_ms = LabState(namespace), 0
     for change in read_until_now(Feed(follow(operator, HISTORY_S)), HISTORY_S):
         state.apply(change)

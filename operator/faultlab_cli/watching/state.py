@@ -126,7 +126,11 @@ def _belongs(state: System | Load | Fault | Run, namespace: str) -> bool:
 
 
 def classify_member(member: Member, leader: str | None) -> Condition:
-    """Returns the member's condition. `leader` is the leader on which the system's members agree."""
+    """Returns whether a member `leads`, `serves`, is unreachable (`away`) or is not ready (`unsure`).
+
+    `leader` is the leader on which the system's members agree. Any other member that believes that it leads
+    gets `claims`.
+    """
     if not member.reachable:
         return "away"
     if member.leader == member.name:

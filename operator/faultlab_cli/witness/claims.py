@@ -13,7 +13,10 @@ _PREFIXES: Final = ("", "k", "m", "g", "t")
 
 
 def parse_seconds(text: str, *, signed: bool = False) -> float:
-    """Parses a duration as Go writes it, and returns seconds. Raises CliError."""
+    """Parses a duration as Go writes it, such as `1m30s`, and returns seconds.
+
+    Raises CliError if the text is malformed, or has a sign without `signed`.
+    """
     if not re.fullmatch(f"0|{'[-+]?' if signed else ''}({_DURATION_TERM})+", text):
         raise CliError(f"{text!r} is not a duration: write for example 50ms or 1m30s")
     total = sum(float(number) * _SECONDS[unit] for number, unit in re.findall(_DURATION_TERM, text))

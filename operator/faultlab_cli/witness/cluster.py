@@ -121,7 +121,7 @@ class WitnessCluster(ExitStack):
         return None
 
     def read_node_memory_bytes(self, name: str) -> float | None:
-        """Returns the node's memory capacity, or None if it cannot be read."""
+        """Fetches a Kubernetes node's total memory from its status, or returns None if it cannot be read."""
         try:
             node = self._kube.find(self._kube.find_resource("nodes").build_path(None, name)) or {}
             return parse_quantity(str(node["status"]["capacity"]["memory"]))

@@ -171,7 +171,11 @@ class Witness:
         return "confirmed" if "confirmed" in verdicts else verdicts[0]
 
     async def _measure_container(self, pod: Document, container: str, start: ExperimentStart) -> Verdict:
-        """Runs the measurement for the experiment's kind on one container, and returns the verdict."""
+        """Measures whether the Chaos Mesh experiment has its claimed effect on one container.
+
+        The returned verdict names the pod, and also the container if the pod has several or the experiment
+        selects containers.
+        """
         subject = pod["metadata"]["name"]
         if self._spec.containers or len(list_container_names(pod)) > 1:
             subject += f"/{container}"

@@ -21,7 +21,10 @@ class ExperimentStart(NamedTuple):
     """Whether the real start is unknown, so that `at` is LOOK_BACK ago."""
 
     def confirm(self, event: str, happened_at: datetime) -> Result:
-        """Returns a confirmed result for an event that happened at this time."""
+        """Returns a `confirmed` result that says how many seconds into the experiment the event happened.
+
+        If the experiment's start is unknown, the result says how long ago the event happened.
+        """
         after_s = (happened_at - self.at).total_seconds()
         if self.assumed:
             return Result("confirmed", f"{event} {max(0, LOOK_BACK.total_seconds() - after_s):.0f} s ago")
@@ -33,7 +36,7 @@ class ExperimentStart(NamedTuple):
 
 
 def judge_container_kill(status: Mapping[str, Any], start: ExperimentStart) -> Result:
-    """Judges from a container's status whether the container has ended since the experiment started."""
+    """Returns `confirmed` if the container has ended since the experiment started, or else `mismatch`."""
     ended = status.get("state", {}).get("terminated") or status.get("lastState", {}).get("terminated") or {}
     if ended.get("finishedAt") and (finished_at := datetime.fromisoformat(ended["finishedAt"])) >= start.at:
         return start.confirm(f"its container ended with code {ended.get('exitCode')}", finished_at)

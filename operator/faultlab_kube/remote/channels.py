@@ -104,7 +104,11 @@ class WebSocketConnection:
 
 
 def parse_chunk(message: bytes, *, can_close: bool) -> Chunk | None:
-    """Parses a channel message, or returns None if it is empty. With `can_close`, byte 255 ends a channel."""
+    """Splits a WebSocket message into its channel number (the first byte) and data; None if it is empty.
+
+    With `can_close`, a first byte of 255 ends the channel that the second byte names, and gives None if that
+    byte is missing.
+    """
     if not message:
         return None
     if can_close and message[0] == CLOSE:

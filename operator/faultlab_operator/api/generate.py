@@ -22,7 +22,7 @@ HEADER: Final = "# Generated from faultlab_operator.api by `make generate`; chan
 
 
 def build_crd(kind: type[Resource]) -> dict[str, Any]:
-    """Returns the CustomResourceDefinition of one kind."""
+    """Generates the CustomResourceDefinition manifest of a resource class, with its schema and columns."""
     singular = kind.kind_name.lower()
     version: dict[str, Any] = {
         "name": VERSION,

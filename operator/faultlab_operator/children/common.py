@@ -50,7 +50,7 @@ def build_selector_labels(app: str, component: str, instance: str) -> dict[str, 
 
 
 def build_child_metadata(name: str, owner_kind: str, owner: Metadata, labels: dict[str, str]) -> Object:
-    """Returns the metadata of a child in its owner's namespace, with a reference to the owner."""
+    """Returns the `metadata` of an object that a resource owns, with the owner's namespace and reference."""
     return {
         "name": name,
         "namespace": owner.namespace,

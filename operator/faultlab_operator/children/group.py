@@ -173,7 +173,7 @@ def _hash_role_config(config: GroupConfig, plan: Plan, role: str) -> str:
 def _build_role(
     group: Group, plan: Plan, role: str, default_image: str, pulls: PullPolicies, config_hash: str
 ) -> Object:
-    """Returns a role's StatefulSet."""
+    """Returns the manifest of the StatefulSet that runs all members with this role, each with a volume."""
     name, labels = group.metadata.name, build_group_labels(group, plan, role)
     selector = build_selector_labels(plan.program, role, name)
     image = group.spec.image or default_image

@@ -92,7 +92,10 @@ class GroupReconciler(BaseReconciler[Group]):
     def _build_status(
         self, key: Key, group: Group, views: Mapping[str, MemberView], blocker: ConditionValue | None = None
     ) -> GroupStatus:
-        """Returns the group's status. `blocker` is its Ready condition, if something blocks the group."""
+        """Returns a system's status: each member's state, how many are ready, the leader and its term.
+
+        `blocker` replaces the computed Ready condition, if something blocks the system.
+        """
         plan, generation = self._plan(group), group.metadata.generation
         members = [
             self._build_member_entry(key, plan, name, role, views.get(name))

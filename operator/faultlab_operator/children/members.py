@@ -159,7 +159,10 @@ def build_headless_service(metadata: Object, selector: dict[str, str]) -> Object
 
 
 def build_data_claim(labels: dict[str, str], size: str, storage_class_name: str | None) -> Object:
-    """Returns the claim template of the volume at /data."""
+    """Returns the PersistentVolumeClaim template for the volume that each member has at /data.
+
+    Without `storage_class_name`, the claim uses the cluster's default class.
+    """
     spec: dict[str, Any] = {
         "accessModes": ["ReadWriteOnce"],
         "resources": {"requests": {"storage": size}},

@@ -20,7 +20,11 @@ Harm = Literal["", "shown", "broken"]
 
 
 def get_check_state(check: CheckRecord) -> CheckState:
-    """Returns a check's result. A passed check of an expected anomaly is `shown` or `prevented` instead."""
+    """Returns the word to display for a check: its result, `pass`, `fail` or `unknown`.
+
+    A passed check of an expected anomaly is `shown` instead, or `prevented` if it names settings that
+    prevented the anomaly.
+    """
     if check.result != "pass" or check.anomaly is None:
         return check.result
     return "prevented" if check.prevented_by else "shown"

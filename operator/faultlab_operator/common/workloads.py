@@ -13,9 +13,9 @@ _MAX_WORKLOADS: Final = 6
 
 
 def group_by_workload(pods: Iterable[str], workloads: Mapping[str, str]) -> dict[str, list[str]]:
-    """Groups the pods by workload, in the order of the workloads' names.
+    """Groups pod names by their Deployment, StatefulSet or other workload, sorted by the workload's name.
 
-    `workloads` maps each pod to its own.
+    `workloads` maps each pod to its workload. Pods without one come last, under `NO_WORKLOAD`.
     """
     groups: dict[str, list[str]] = {}
     for pod in pods:

@@ -44,7 +44,7 @@ def pick_example(run: FinishedRun, settings: TransactionSettings) -> Transaction
 
 
 def get_read_entries(transaction: Operation) -> set[str]:
-    """Returns the list entries that a committed transaction has read."""
+    """Returns all values that a committed transaction saw in the lists that it read, whatever their key."""
     entries: set[str] = set()
     for f, _, value in transaction.result or ():
         if f == "r":

@@ -62,7 +62,10 @@ def iter_statements(
 
 
 def _build_read(name: str, key: str, entries: list[str] | None, locking: bool) -> SentStatement:
-    """Builds a read of one list. `entries` is None in an aborted transaction, whose results are unknown."""
+    """Describes a transaction's read of one list for a lesson: its SQL, its result, and both in plain words.
+
+    `entries` are the values that were read; None in an aborted transaction, whose results are unknown.
+    """
     list_name, query = (
         _shorten_key(key),
         _fill_parameters(sql.select(1, locking=locking), _quote(_shorten_key(key))),

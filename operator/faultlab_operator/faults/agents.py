@@ -124,7 +124,10 @@ class Agents:
     """The name in earlier releases, which the `prove` of an added fault may call."""
 
     async def fetch_states(self, fault: str, pods: Iterable[PodLocation]) -> dict[str, InjectionState]:
-        """Returns the state of one fault's injection for each of these pods, by pod name."""
+        """Asks the agents of these pods' nodes whether a fault is applied, and returns states by pod name.
+
+        The result has every pod on those nodes with an injection of this fault, and no pod without one.
+        """
         nodes = sorted({pod.node for pod in pods})
         states: dict[str, InjectionState] = {}
         for status in await asyncio.gather(*map(self.fetch_active_injections, nodes)):

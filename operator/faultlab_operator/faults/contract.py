@@ -358,7 +358,7 @@ class FaultKind(NamedTuple, Generic[FaultT]):
         return self.run_hook is not None or self.relays is not None
 
     def capabilities_for(self, fault: FaultT) -> list[str]:
-        """Returns all capabilities that a node needs for this fault."""
+        """Returns the names of the features that a node must support for this fault, given its settings."""
         needed = [self.needs, *self.also_needs(fault)]
         for variant in self.variants:
             if variant.applies(fault):

@@ -41,9 +41,9 @@ class LiveViews:
         self._tails: dict[Path, _EventTail] = {}
 
     def build_view(self, namespace: str, name: str, after: int) -> LiveView | None:
-        """Builds a scenario's live view with the events after id `after`.
+        """Returns a snapshot of a scenario's run: its phase, members, cut links, load, events and verdict.
 
-        Returns None if it does not exist.
+        Only events with an id greater than `after` are included. Returns None if the scenario does not exist.
         """
         obj = self._services.cache.get("Scenario", namespace, name)
         if obj is None:
@@ -96,7 +96,7 @@ class LiveViews:
         return tuple(members)
 
     def _list_cut_edges(self, scenario: Scenario) -> tuple[CutEdge, ...]:
-        """Returns the edges that the scenario's faults currently cut."""
+        """Returns the one-way network links between pods that the scenario's faults currently cut."""
         now = self._services.clock.now()
         cut: list[CutEdge] = []
         for key in list_fault_keys(scenario):

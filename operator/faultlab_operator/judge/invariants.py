@@ -116,7 +116,7 @@ def check_invariants(
 
 
 def collect_report_sections(run: RecordedRun, faults: Sequence[FaultWindow]) -> dict[str, ReportSection]:
-    """Returns each system's section of the report, by the system's name."""
+    """Returns the tables, sentences and figures that each system adds to the report, by system name."""
     return {
         name: system.display.account(system_run) for name, system, system_run in iter_system_runs(run, faults)
     }

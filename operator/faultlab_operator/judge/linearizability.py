@@ -77,7 +77,10 @@ class HistoryChecks:
         return replace(self, events=events)._check_up_to_gap(model, model, "")
 
     def _check_up_to_gap(self, name: str, model: str, note: str) -> CheckRecord:
-        """Checks the history up to `gap_ns`. If there is a gap, the result is `fail` or `unknown`."""
+        """Checks the history against a consistency model, up to where operations may be missing.
+
+        If there is such a gap (`gap_ns`), the result is `fail` or `unknown`, and never `pass`.
+        """
         if self.gap_ns is None:
             return self._check(name, model, note)
         complete = (event for event in self.events if event.time < self.gap_ns)
@@ -139,7 +142,7 @@ def _serialize_window(result: CheckResult) -> dict[str, Any]:
 
 
 def serialize_operation(operation: Operation) -> dict[str, Any]:
-    """Serializes an operation for a check's evidence."""
+    """Converts a client's operation to a dict for JSON, which a check attaches to its result as evidence."""
     return {
         "index": operation.index,
         "process": operation.process,

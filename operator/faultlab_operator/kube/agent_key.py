@@ -81,7 +81,10 @@ class AgentKey:
 
 
 def extract_agent_key(secret: dict[str, Any], namespace: str) -> str:
-    """Returns the key in the agents' Secret. Raises SecretUnusable if there is no usable one."""
+    """Returns the key that the operator shares with its agents, from their Kubernetes Secret.
+
+    Raises SecretUnusable, with instructions for replacing the Secret, if it has no usable key.
+    """
     key = extract_key_text(secret)
     if key is not None:
         return key

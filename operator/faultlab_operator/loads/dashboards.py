@@ -49,7 +49,7 @@ def find_dashboards(cache: Cache, systems: Iterable[Key]) -> list[Dashboard]:
 
 
 def list_dashboards(cache: Cache) -> list[Dashboard]:
-    """Returns the dashboards of all systems."""
+    """Returns the pod that serves Locust's web page for each system that has such a pod, with the system."""
     systems: list[Key] = []
     for kind, system in SYSTEMS.items():
         if system.clients.dashboard is not None:

@@ -178,7 +178,10 @@ _MAX_STAGES: Final = 32
 
 
 def _require_min_duration(field: str, minimum: str, message: str) -> Rule:
-    """Returns the rule that the duration in `field`, if it is given, is at least `minimum`."""
+    """Returns a CEL validation rule that rejects a duration in `field` that is shorter than `minimum`.
+
+    A missing or malformed duration passes this rule.
+    """
     return Rule(
         f"!has(self.{field}) || !self.{field}.matches('{get_cel_pattern()}') || "
         f"duration(self.{field}) >= duration('{minimum}')",

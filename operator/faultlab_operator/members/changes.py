@@ -110,7 +110,10 @@ def _has_stale_term(before: MemberStatus | None, after: MemberStatus) -> bool:
 
 
 def _diff_statuses(before: MemberStatus | None, after: MemberStatus) -> Iterator[_Change]:
-    """Returns the changes between two statuses. `before` is None for the first status of a process."""
+    """Returns the events, such as a change of leader, that explain two successive statuses of a member.
+
+    `before` is None for the first status of a process.
+    """
     if not after.leads:
         return _diff_follower(before, after)
     if after.shard:

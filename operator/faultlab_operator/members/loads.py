@@ -286,7 +286,10 @@ class LoadsHub:
         return bytes(body)
 
     def _require_load(self, namespace: str, name: str) -> _LoadPoller:
-        """Returns the load's poller. Raises MemberUnreachable if the load is not followed."""
+        """Returns the object that polls this load's pod.
+
+        Raises MemberUnreachable if the load is not being polled.
+        """
         load = self._loads.get((namespace, name))
         if load is None:
             raise MemberUnreachable(f"load {namespace}/{name} has no running pod")

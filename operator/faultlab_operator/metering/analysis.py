@@ -35,7 +35,11 @@ class TrafficAnalysis:
         self._streams = Streams(traces, self._spans.values(), probes_per_s)
 
     def analyze_fault(self, fault: FaultRecord, entry: int | None) -> FaultTraffic:
-        """Returns the traffic that the fault affected. `entry` is the index of its timeline entry, if any."""
+        """Returns whether a fault hit real work or only background traffic, with each pod's message counts.
+
+        The result also says why a target could not be measured, if that is known. `entry` is the index of the
+        fault's timeline entry, if any.
+        """
         problems = [
             self._traces.problems[pod] for pod in _get_target_pods(fault) if pod in self._traces.problems
         ]
@@ -139,7 +143,11 @@ class TrafficAnalysis:
         return bool(members)
 
     def _iter_disturbed_streams(self, fault: FaultRecord) -> Iterator[Stream]:
-        """Yields all streams that the fault can have disturbed."""
+        """Yields the target pods' network traffic on the fault's ports and links, or to its external hosts.
+
+        Each stream is the messages of one shape in one flow. Traffic with the pod's node may belong to an
+        affected link, so it is yielded as `unclear`, unless it is background traffic.
+        """
         span, links, ports = self._spans[fault.name], _get_links(fault), _get_ports(fault)
         present = self._find_measured_members(span)
         external = AddressSet.of(fault.external_networks) - AddressSet.of(fault.exempt_networks)
@@ -199,7 +207,10 @@ def _count_messages(streams: Iterable[Stream], loaded: Span, fault: Span) -> Cou
 
 
 def _may_be_among(address: str, addresses: AddressSet) -> bool:
-    """Returns whether the address is in the set. Merged flows may be, and the node is not."""
+    """Returns whether a peer's IP address is, or may be, in the set.
+
+    The placeholder for merged flows gives True, and that for the pod's node gives False.
+    """
     try:
         return ip_address(address).packed in addresses
     except ValueError:  # The node, or the flows beyond the limit, which were merged.

@@ -334,7 +334,11 @@ def _mark_wrong_answers(run: RecordedRun) -> Iterator[Mark]:
 
 
 def read_history_for_replay(directory: Path) -> Iterator[Event]:
-    """Yields the history's events. Consuming all of them caches the ticks for `build_replay`."""
+    """Yields the events of a run's history, and precomputes the replay's statistics along the way.
+
+    Once all events are consumed, the statistics for each time slice are saved in a cache file for
+    `build_replay`. Nothing is saved if the load never started.
+    """
     run = RecordedRun(directory)
     path, since_ms = directory / HISTORY_FILE, parse_unix_ms(run.record.load_started_at)
     if since_ms is None:

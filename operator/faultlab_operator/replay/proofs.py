@@ -52,7 +52,11 @@ def read_proofs(directory: Path) -> Proofs:
 
 
 def extract_proofs(checks: Sequence[CheckRecord], since_ms: int) -> Iterator[Proof]:
-    """Yields the proofs in the checks' evidence. `since_ms` is the Unix time of the history's time 0."""
+    """Yields a drawable explanation of each violation in the checks' evidence, such as a stale read.
+
+    Each explanation has a text, and the offending operations or events. `since_ms` is the Unix time of the
+    history's time 0.
+    """
     for check in checks:
         evidence = check.evidence
         if not isinstance(evidence, Mapping):

@@ -137,7 +137,7 @@ def get_key_value_protocol(manifest: Mapping[str, Any]) -> str | None:
 
 
 def parse_fault(manifest: Mapping[str, Any]) -> FaultResource | None:
-    """Parses a fault's manifest; None if it is invalid."""
+    """Parses a fault's manifest into its resource class; None if it is invalid or its kind is unknown."""
     try:
         fault: FaultResource = FAULTS[manifest["kind"]].resource.parse(manifest)
     except (ValidationError, KeyError):

@@ -78,7 +78,10 @@ def _list_operations(about: str, operations: Sequence[Mapping[str, Any]]) -> _Li
 
 
 def _list_lost_writes(writes: Sequence[Mapping[str, Any]], count: int) -> _Listing:
-    """Returns a table of the lost writes with an explanation. `count` is their total number."""
+    """Returns a table of writes that were acknowledged and then lost, with an explanation for the report.
+
+    `count` is the total number of lost writes, of which `writes` may be only a part.
+    """
     about = (
         f"{_format_truncation(writes, count)}Clients were told that these writes had succeeded. "
         "The last reads of their keys show neither them nor a later write."

@@ -31,7 +31,10 @@ LogicalClocks = Annotated[
 
 
 def require_duration_between(field: str, minimum: str, maximum: str) -> Rule:
-    """Returns the rule that the duration in `field`, if it is given, is within a range."""
+    """Returns a CEL validation rule that rejects a duration in `field` outside an inclusive range.
+
+    A missing or malformed duration passes this rule.
+    """
     value = f"duration(self.{field})"
     return Rule(
         f"!has(self.{field}) || !self.{field}.matches('{get_cel_pattern()}') || "

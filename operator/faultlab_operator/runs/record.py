@@ -175,7 +175,10 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
 
     @property
     def kinds_of_systems(self) -> dict[str, str]:
-        """The kind of each system. Falls back on the scenario's spec if `kinds` is empty."""
+        """The resource kind of each system, such as RaftCluster, by the system's name.
+
+        Falls back on the scenario's spec if `kinds` is empty.
+        """
         return self.kinds or {
             str((manifest.get("metadata") or {}).get("name")): str(manifest.get("kind"))
             for manifest in self.spec.get("systems") or ()
@@ -318,7 +321,10 @@ def _format_directory_hint(directory: Path) -> str:
 
 
 def read_record(directory: Path) -> RunRecord:
-    """Reads `run.json`. Raises RecordError if it is missing or damaged."""
+    """Reads a run's `run.json`, which has the scenario's spec and all facts except operations and events.
+
+    Raises RecordError if the file is missing or damaged.
+    """
     path = directory / RUN_FILE
     try:
         record = decode_stored(path.read_bytes(), RunRecord)

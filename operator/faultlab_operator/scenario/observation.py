@@ -59,7 +59,11 @@ def observe_systems(
 
 
 def observe_load(scenario: Scenario, cache: Cache, status: LoadStatus | None) -> ObservedLoad:
-    """Returns the state of the scenario's load. `status` is what the load's pod last reported."""
+    """Returns whether the scenario's LoadTest exists, how far it is, and why it failed or cannot start.
+
+    A leftover of an earlier run counts as absent, and another owner's LoadTest as a name conflict. `status`
+    is what the load's pod last reported, and is passed on only once the LoadTest has started.
+    """
     obj = cache.get("LoadTest", scenario.metadata.namespace, get_load_name(scenario))
     if obj is None:
         return ObservedLoad()
@@ -228,7 +232,10 @@ def _observe_own_system(scenario: Scenario, obj: Mapping[str, Any] | None, cache
 
 
 def _observe_external_system(scenario: Scenario, key: Key, cache: Cache) -> ObservedSystem:
-    """Returns the state of an external system. It is `foreign` while another run is using it."""
+    """Returns whether a system that the run did not create exists and is ready.
+
+    While another run is using the system, the result's `foreign` describes the conflict.
+    """
     obj = cache.get(*key)
     if obj is None or classify_ownership(obj, scenario, cache) == "leftover":
         return ObservedSystem(external=True, message=f"there is no {key.kind} of this name any more")

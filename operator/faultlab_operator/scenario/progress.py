@@ -19,7 +19,10 @@ MAX_TEXT_LENGTH = 1000
 
 
 def read_progress(status: ScenarioStatus) -> Progress:
-    """Returns the progress that `set_progress` stored in the status."""
+    """Returns how far a run has got: its current and past phases, and what has gone wrong.
+
+    This reads what `set_progress` stored in the Scenario's status.
+    """
     return Progress(
         phase=status.phase or "Pending",
         phases=tuple(PhaseRecord(phase.name, phase.started_at, phase.ended_at) for phase in status.phases),

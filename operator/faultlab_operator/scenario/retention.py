@@ -65,7 +65,7 @@ def select_expired(finished: Sequence[StoredRun], limits: RetentionLimits, now: 
 
 
 def make_initial_summary(scenario: Scenario, now: datetime, masker: Masker) -> RunSummary:
-    """Returns the summary of a run that has just started."""
+    """Returns a new run's entry for the list of runs: its name, masked title, start and expected duration."""
     metadata = scenario.metadata
     return RunSummary(
         namespace=metadata.namespace,

@@ -19,7 +19,10 @@ class ChangeTarget(NamedTuple):
 
 
 def group_changes(spec: ScenarioSpec) -> dict[ChangeTarget, list[SystemChange]]:
-    """Returns the changes of each system, ordered by time."""
+    """Groups the spec patches that a scenario schedules by their system, each group ordered by time.
+
+    A patch that names no system belongs to the system under load.
+    """
     changes: dict[ChangeTarget, list[SystemChange]] = {}
     for change in sorted(spec.changes, key=lambda change: change.at.ms):
         system = change.system or (None if spec.load is None else spec.load.system)
@@ -48,7 +51,10 @@ def count_applied_changes(obj: Mapping[str, Any]) -> int:
 
 
 def build_changed_manifests(scenario: Scenario) -> list[dict[str, Any]]:
-    """Returns the manifest of each changed system after each of its changes."""
+    """Returns every manifest that the systems will have as the scenario's scheduled patches are applied.
+
+    There is one manifest for each patch, which includes the system's earlier patches.
+    """
     own = {ChangeTarget(key.kind, key.name): system for key, system in get_own_systems(scenario).items()}
     manifests: list[dict[str, Any]] = []
     for system, changes in group_changes(scenario.spec).items():

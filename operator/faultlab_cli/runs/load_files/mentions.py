@@ -46,9 +46,9 @@ class Mentions:
 
 
 def find_mentions(tree: ast.Module, file: str, env: Mapping[str, str]) -> Mentions:
-    """Extracts a module's mentions.
+    """Returns what a module refers to: its imports, identifiers, environment variables and possible paths.
 
-    `file` is its absolute path, and `env` the environment that it will get.
+    The code is not run. `file` is the module's absolute path, and `env` the environment that it will get.
     """
     return _MentionReader(tree, file, env).read()
 

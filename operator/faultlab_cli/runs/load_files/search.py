@@ -316,9 +316,11 @@ class FileSearch:
         return sorted(self._packages) if self._uses(_READS_PACKAGES) else []
 
     def _note_folders(self, name: str, text: str, module_folder: Path) -> None:
-        """Records the folders that a name refers to.
+        """Records the project's existing folders that the path `name` may refer to.
 
-        `text` is the string in the code that the name came from.
+        A relative path that exists below only one possible working directory also counts as evidence for that
+        directory. A path with an unknown part is ignored. `text` is the string in the code that `name` came
+        from.
         """
         if UNKNOWN in name:
             return

@@ -125,9 +125,9 @@ class Actions:
         return Done(_to_yaml(manifest), (format_id(get_object_key(manifest)),))
 
     def _build_fault(self, action_request: Order) -> Manifest:
-        """Builds the manifest of a fault action.
+        """Builds the manifest of a fault requested in the web UI, on one member or between two.
 
-        Raises HTTPUnprocessableEntity for a bad target or duration.
+        The name gets a random suffix. Raises HTTPUnprocessableEntity for a bad system, target or duration.
         """
         kind, ui_action = self._fault_actions[action_request.deed]
         key, obj = self._find_system(action_request)
@@ -162,9 +162,9 @@ class Actions:
         }
 
     def _find_system(self, action_request: Order) -> tuple[Key, Object]:
-        """Returns the (key, object) of the request's system.
+        """Looks up the system that the request names by its id, and returns its key and its cached manifest.
 
-        Raises HTTPUnprocessableEntity if there is none.
+        Raises HTTPUnprocessableEntity if there is no such system.
         """
         key = Key(*parts) if len(parts := (action_request.system or "").split("/")) == 3 else None
         obj = self._services.cache.get(*key) if key is not None and key.kind in SYSTEMS else None

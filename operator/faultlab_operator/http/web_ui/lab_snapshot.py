@@ -265,7 +265,10 @@ def _make_clients_load_id(system: Key) -> str:
 def _build_load(
     id_: str, system: str, pods: tuple[str, ...], status: LoadStatus | None, page: str | None
 ) -> Load:
-    """Returns a load's document for the page. Without a status it has only the id, system and pods."""
+    """Describes a load for the web UI: its pods, phase, users, request rate and link to Locust's page.
+
+    Without a status, the description has only the id, system and pods.
+    """
     if status is None:
         return Load(0, id_, system, pods)
     return Load(0, id_, system, pods, status.phase, status.users, status.offered_per_second, page)

@@ -59,7 +59,10 @@ class ReplayHandlers:
         return web.Response(body=msgspec.json.encode(changes), content_type="application/json")
 
     async def _find(self, uid: str) -> StoredRun:
-        """Returns a finished run. Raises HTTPNotFound, or HTTPConflict if it is still running."""
+        """Looks up a finished run in the artifact store by its uid.
+
+        Raises HTTPNotFound if there is no such run, or HTTPConflict if it is still running.
+        """
         run = await asyncio.to_thread(self._store.find_by_uid, uid) if is_name(uid) else None
         if run is None:
             raise web.HTTPNotFound(

@@ -118,7 +118,10 @@ def _were_startup_errors(
 
 
 def _summarize(occurrences: Sequence[LogRecord], timing: Timing) -> LoggedError:
-    """Merges the occurrences of one error into a single record."""
+    """Merges the repetitions of one logged error into a record of its text, count, pods and time span.
+
+    The text is that of the first occurrence. The record also notes whether any of the logs was truncated.
+    """
     first = occurrences[0]
     logs = {id(record.log): record.log for record in occurrences}.values()
     log_was_cut = False

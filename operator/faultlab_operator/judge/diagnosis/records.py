@@ -94,7 +94,10 @@ def _group_lines(lines: Sequence[LogLine]) -> Iterator[tuple[int, list[str]]]:
 
 
 def _is_continuation(record: Sequence[str], line: str, following: Sequence[str]) -> bool:
-    """Returns whether the line belongs to the record. `following` are the next few lines."""
+    """Returns whether a log line continues the multi-line entry before it, as a stack trace's lines do.
+
+    `record` has the entry's lines so far, and `following` are the next few lines.
+    """
     if line.endswith(PYTHON_HEADER) and not line.lstrip().startswith("|"):
         return any(previous.startswith(_CHAIN) for previous in record[-2:]) or _announces_trace(record)
     if not line or line[0] in " \t" or line.startswith(_CONTINUATIONS) or _POSTGRES_DETAIL.search(line):

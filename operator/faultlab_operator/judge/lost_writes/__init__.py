@@ -277,7 +277,10 @@ def _merge_staleness(results: Sequence[Staleness], view: PrunedBuckets | None) -
 
 
 def summarize_staleness(checked: int, stale: list[StaleRead]) -> Staleness:
-    """Summarizes the stale reads among `checked` reads. `stale` must be ordered by start."""
+    """Returns the count of out-of-date reads, the first few, the worst, and the members that answered them.
+
+    `checked` is the number of reads that were examined. `stale` must be ordered by start.
+    """
     members = {read.last_member for read, _ in stale if read.last_member is not None}
     starts_ns = array("q", (read.start for read, _ in stale))
     return Staleness(checked, len(stale), stale[:MAX_SHOWN], members, _select_stalest(stale), starts_ns)

@@ -291,7 +291,7 @@ class _Siblings(_Cumulative):
         return next((write for write in before if self._misses(read, write)), None)
 
     def find_missing(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> MissingWrites:
-        """Returns the writes that every one of the reads misses."""
+        """Returns the writes whose value no read shows, although no update can have replaced it yet."""
 
         def is_missing(write: Operation) -> bool:
             return all(self._misses(read, write) for read in reads)
@@ -357,7 +357,7 @@ class _RegisterGroup:
 
 
 def _project_read(key: str, read: Operation) -> Operation:
-    """Returns a transaction's read of all keys as a read of one key."""
+    """Returns a copy of a transaction that read all keys, with only this key's value (or None) as result."""
     return msgspec.structs.replace(
         read, result={name: value for _, name, value in parse_steps(read)}.get(key)
     )

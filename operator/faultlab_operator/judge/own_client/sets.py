@@ -205,7 +205,11 @@ def _find_last_change_ns(reads: Sequence[Operation]) -> int:
 def _find_adds(
     operations: Sequence[Operation], values: Intervals, spans: Mapping[int, Sequence[int]]
 ) -> dict[int, Operation]:
-    """Returns the adds of these values, by value. See `_Scan.spans` for `spans`."""
+    """Returns the operations that added these values to the set, by value.
+
+    Only the relevant parts of the history are searched: `spans` has the starts of the first and the last add
+    of each block of values.
+    """
     blocks = {value // _BLOCK_SIZE for value in values}
     adds: dict[int, Operation] = {}
     for first_ns, last_ns in Intervals(sorted(tuple(spans[block]) for block in blocks)).ranges():

@@ -275,7 +275,10 @@ def read_timeouts(spec: RecordedSpec) -> Timeouts:
 
 
 def _make_timeout(timeouts: Timeouts, entry: str | None) -> RequestTimeout:
-    """Returns the timeout of an entry of `endpointTimeouts`, or the general timeout for None."""
+    """Returns how long a request may take, with the message for a request that takes longer.
+
+    `entry` is a key of `endpointTimeouts`, or None for the general timeout.
+    """
     timeout_ms = timeouts.request_ms if entry is None else timeouts.endpoints_ms[entry]
     ns = round(timeout_ms * NS_PER_MS)
     return RequestTimeout(

@@ -58,7 +58,7 @@ class EndpointUsage:
         self.has_status.append(has_status)
 
     def select_user(self, user: User) -> "EndpointUsage":
-        """Returns the usage of one user alone."""
+        """Returns a copy that has only the requests that this user of the load sent to the endpoint."""
         user_usage = EndpointUsage()
         for index in self.indexes[user]:
             user_usage._append(

@@ -218,7 +218,7 @@ class LoadUsers:
 
     @property
     def expects_after_faults(self) -> bool:
-        """Whether an expectation is about the time after the faults."""
+        """Whether the scenario expects the service to recover, or checks the period `after` or `settle`."""
         return any(
             resolve_check_name(entry) == RECOVERED or set(entry.periods) & {"after", "settle"}
             for entry in self._record.scenario_spec.expect

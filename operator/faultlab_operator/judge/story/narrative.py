@@ -206,7 +206,11 @@ def _build_chapters(
 def _make_narrator(
     run: RecordedRun, fault: FaultRecord, active: Sequence[FaultRecord], window: Window, next_ns: int
 ) -> LeadershipNarrator:
-    """Returns the narrator of leadership in the system that the fault hit, up to the next fault."""
+    """Returns an object that describes in sentences who led the system that the fault hit.
+
+    The description covers the time from the fault's start to `next_ns`, when the next fault begins or the run
+    ends.
+    """
     system = find_system_hit_by(fault, run.record)
     reachability = compute_reachability(fault, run.record, active if fault.cut_edges else ())
     ending = "the fault ended" if fault.healed_at else "the run ended"

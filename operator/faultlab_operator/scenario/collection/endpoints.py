@@ -81,7 +81,10 @@ class EndpointsSampler:
         self._task: asyncio.Task[None] | None = None
 
     def start(self, service: str) -> None:
-        """Starts reading the endpoints of this Service. Later calls do nothing."""
+        """Starts a background task that polls which endpoints of this Service are ready.
+
+        Later calls do nothing.
+        """
         if self._log is None:
             self._log = EndpointsLog(service)
             self._task = asyncio.create_task(self._read_forever(self._log))

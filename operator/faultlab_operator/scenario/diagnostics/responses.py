@@ -24,7 +24,10 @@ MAX_DOWNLOAD_BYTES: Final = 1 << 20
 async def fetch_samples(
     services: Services, namespace: str, name: str
 ) -> list[ResponseSample] | WithheldReason:
-    """Fetches the load's sample responses. Returns `unavailable` if that fails, as with an older load."""
+    """Fetches from the load's pod the latest response to each kind of failed request, up to `MAX_SAMPLES`.
+
+    Returns `unavailable` if that fails, as with an older load.
+    """
     load = services.cache.get("LoadTest", namespace, name)
     token = derive_token(services.key(), load["metadata"]["uid"]) if load else ""
     try:

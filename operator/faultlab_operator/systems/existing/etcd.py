@@ -49,7 +49,11 @@ class EtcdClient:
         self._token: str | None = None
 
     async def fetch_status(self, name: str, address: str) -> ServerStatus:
-        """Fetches the member's status. Raises Unsuitable, OSError, aiohttp.ClientError."""
+        """Asks an etcd server for its version, its term and whether it is the leader.
+
+        Raises Unsuitable if the server is not what the manifest says, and OSError or aiohttp.ClientError if
+        the request fails.
+        """
         return parse_status(
             self._describe_server(name, address), await self._call(name, address, "maintenance/status", {})
         )

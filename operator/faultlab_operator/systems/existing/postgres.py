@@ -97,7 +97,10 @@ class PostgresClient:
         """The latest timeline whose primary had a replica, by cluster."""
 
     async def fetch_status(self, name: str, address: str) -> ServerStatus:
-        """Queries the member's status. Raises Unsuitable or OSError."""
+        """Asks a PostgreSQL server for its version and whether it is the primary.
+
+        Raises Unsuitable for a problem that the user can fix, such as a refused login, and otherwise OSError.
+        """
         try:
             async with self._locks[name]:
                 return self.to_status(await self._fetch_row(address))

@@ -80,7 +80,7 @@ def matches_selector(selector: PodSelector, labels: Mapping[str, str]) -> bool:
 
 
 def format_selector(selector: PodSelector) -> str:
-    """Formats the selector for `kubectl -l`."""
+    """Formats a label selector in the syntax of `kubectl -l`, such as `app=db,tier in (a,b)`."""
     terms = [f"{key}={value}" for key, value in selector.match_labels.items()]
     for requirement in selector.match_expressions:
         value_list = f"({','.join(requirement.values)})"

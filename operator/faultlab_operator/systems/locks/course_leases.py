@@ -121,7 +121,7 @@ def _draw_timeline(run: FinishedRun, pause: HolderPause, at_ns: int) -> Timeline
 
 
 def _format_tokens(tenures: Sequence[Tenure]) -> str:
-    """Returns the tenures' fencing tokens as `token 3`, `tokens 3 to 7` or `no token`."""
+    """Formats the fencing tokens of successive lock holders as `token 3`, `tokens 3 to 7` or `no token`."""
     first, last = tenures[0].token, tenures[-1].token
     if first is None:
         return "no token"

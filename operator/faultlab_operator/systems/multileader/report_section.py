@@ -138,7 +138,7 @@ def _describe_delivery(run: SystemRun) -> Iterator[str]:
 
 
 def _build_site_table(conflicting: Sequence[ConflictOutcome]) -> TableRecord:
-    """Returns a table that counts each site's conflicting writes by outcome."""
+    """Returns a table of how many of each site's conflicting writes won, lost, were kept or were merged."""
     counts = Counter((fate.write.site, fate.outcome) for fate in conflicting)
     rows: list[tuple[str, ...]] = []
     for site in sorted({site for site, _ in counts}):

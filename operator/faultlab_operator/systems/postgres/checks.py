@@ -133,7 +133,10 @@ def _did_others_take_writes(split: SplitBrain, writes: list[Operation]) -> bool:
 
 
 def find_read_then_lost(run: SystemRun) -> list[tuple[Operation, Operation]]:
-    """Returns (append, read) for each lost append, with the first read that returned it."""
+    """Returns the appends that a client read and that were later lost, each as (append, first such read).
+
+    The pairs are ordered by the start of the read.
+    """
     lost = {(op.key, op.value): op for op in find_lost_appends(run, run.operations)}
     keys = {key for key, _ in lost}
     pairs: list[tuple[Operation, Operation]] = []

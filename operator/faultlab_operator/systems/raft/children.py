@@ -88,7 +88,7 @@ def get_member_host(cluster: RaftCluster, member: str) -> str:
 
 
 def build_raft_config(cluster: RaftCluster, membership: Membership) -> RaftConfig:
-    """Returns the configuration that all members read."""
+    """Converts a RaftCluster's spec and membership to the settings file that all of its members read."""
     spec = cluster.spec
     return RaftConfig(
         cluster=cluster.metadata.name,

@@ -42,7 +42,10 @@ def build_cluster_status(
     *,
     now: datetime,
 ) -> RaftClusterStatus:
-    """Returns the cluster's whole status, with all of its conditions."""
+    """Returns a RaftCluster's whole status: its leader, term, members, replica counts and conditions.
+
+    The cluster is Ready only if it serves and its membership has settled.
+    """
     selector = ",".join(f"{label}={value}" for label, value in sorted(build_raft_selector(cluster).items()))
     rolled_out = _compute_rolled_out_condition(
         members, _find_condition(cluster.status.conditions, "RolledOut"), now

@@ -93,7 +93,10 @@ def narrate_failovers(shard_failovers: Sequence[ShardFailover]) -> Iterator[Sent
 
 
 def summarize_failovers(shard_failovers: Sequence[ShardFailover]) -> str:
-    """Describes all failovers in one sentence. There must be at least one."""
+    """Says in one sentence how many shards got a new leader or none, and which went longest without a write.
+
+    There must be at least one failover.
+    """
     clauses: list[str] = []
     completed = [failover for failover in shard_failovers if failover.new]
     incomplete = [failover for failover in shard_failovers if not failover.new]

@@ -92,7 +92,7 @@ class ShardedStoreReconciler(BaseReconciler[ShardedStore]):
         self._events.watch(key)
 
     async def _write_status(self, key: Key, store: ShardedStore, settled: ConditionValue, pods: int) -> float:
-        """Writes the status, and returns the requeue delay."""
+        """Writes the store's status from its nodes' reports, and returns the seconds until the next pass."""
         views = self._services.members.get_views(key)
         node_pods = self._services.cache.list("Pod", key.namespace, build_store_selector(store))
         now = self._services.clock.now()

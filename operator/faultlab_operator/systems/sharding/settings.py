@@ -70,7 +70,10 @@ def build_store_settings(store: ShardedStore, nodes: int) -> StoreSettings:
 def build_shards_config(
     store: ShardedStore, settings: StoreSettings, directory: Collection[str]
 ) -> ShardsConfig:
-    """Returns the configuration that all nodes read."""
+    """Converts a ShardedStore's spec to the settings file that all of its nodes read.
+
+    `directory` names the nodes that keep the map of shards.
+    """
     spec = store.spec
     partitioning = spec.partitioning
     return ShardsConfig(

@@ -195,7 +195,7 @@ def measure_books(shop: ShopRun) -> Cost:
 
 
 def _list_first_read_times(reads_and_orders: Iterable[tuple[Operation, str]]) -> list[int]:
-    """Returns the start of the first read of each order."""
+    """Returns, for each distinct customer order, the start time of the first read paired with it."""
     first: dict[str, int] = {}
     for read, order in reads_and_orders:
         first.setdefault(order, read.start)

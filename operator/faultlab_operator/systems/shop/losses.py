@@ -43,7 +43,10 @@ class OrderBalance(NamedTuple):
 
 
 def compute_balances(shop: ShopRun) -> list[OrderBalance]:
-    """Returns the balance of each order that has had an effect."""
+    """Returns how often each order in the audited ledgers was reserved, charged and shipped.
+
+    Compensations, such as refunds, are subtracted.
+    """
     results: list[OrderBalance] = []
     for audit in shop.audits:
         units_by_order = {entry.order: entry.units for entry in audit.books.ledger}
