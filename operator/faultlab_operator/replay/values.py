@@ -53,5 +53,5 @@ def _format_record(record: Mapping[str, Any], function: str) -> str:
 
 
 def _is_short(value: Any) -> bool:
-    """Returns whether a field is short enough to be shown whole."""
+    """Returns whether a field is shown whole: its JSON is short, and it is no mapping or empty string."""
     return value != "" and len(format_json(value)) <= MAX_TEXT_LENGTH and not isinstance(value, Mapping)

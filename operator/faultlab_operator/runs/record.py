@@ -175,7 +175,7 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
 
     @property
     def kinds_of_systems(self) -> dict[str, str]:
-        """The resource kind of each system, such as RaftCluster, by the system's name.
+        """The resource kind of each system, by the system's name.
 
         Falls back on the scenario's spec if `kinds` is empty.
         """

@@ -53,7 +53,7 @@ class Note(NamedTuple):
 
     @property
     def key(self) -> tuple[bytes, bytes]:
-        """The digests of the owner and the target, which together identify the shift."""
+        """The identity of the clock shift: hashes of who requested it, and of the injection and pod."""
         return self.owner, self.target
 
 

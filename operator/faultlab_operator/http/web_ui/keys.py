@@ -105,7 +105,7 @@ def _build_answer(reply: Reply) -> Answer:
 
 
 async def _send_to_etcd(http: aiohttp.ClientSession, member: MemberAddress, request: KeyRequest) -> Answer:
-    """Reads or writes the key through etcd's JSON gateway, and returns the answer with the Raft term.
+    """Reads or writes the key through etcd's JSON gateway, and returns the answer with etcd's term.
 
     Raises NoReply if the response is not a JSON object.
     """

@@ -55,9 +55,10 @@ def select_client_operations(operations: Sequence[Operation]) -> list[Operation]
 
 
 def measure_steps(run: SystemRun, steps: Steps) -> list[StepResult]:
-    """Measures each lock's throughput in each step of the number of clients, and whether it was reached.
+    """Measures each lock's throughput for each number of clients in `steps`.
 
-    The results are ordered by lock and then as in the spec.
+    A result has no throughput if the run never reached that number of clients. The results are ordered by
+    lock and then as in the spec.
     """
     results: list[StepResult] = []
     every_ns = round(steps.every.seconds * NS_PER_S)

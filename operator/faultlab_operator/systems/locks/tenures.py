@@ -129,7 +129,7 @@ def compute_availability(tenures: Mapping[str, Tenure], waits: Sequence[Wait]) -
 
 
 def _is_retry(op: Operation, previous: Operation) -> bool:
-    """Returns whether an acquire continues the wait of the previous, unsuccessful one.
+    """Returns whether an acquire follows an unsuccessful acquire so soon that it continues the same wait.
 
     With steps, an acquire's value is the number of clients, so a new step begins a new wait.
     """

@@ -220,7 +220,7 @@ class MissedFiles:
         return self._get_reason(name) not in _PRIVATE and os.path.basename(name) not in _PROJECT_FILES
 
     def _collect_written_extensions(self, folder: str) -> set[str]:
-        """Returns the extensions of the files in a folder that the load has created itself.
+        """Returns the extensions of all files in the folder, or none if the folder was sent with the load.
 
         If the load has written logs there, the logs that were left behind are only older output.
         """

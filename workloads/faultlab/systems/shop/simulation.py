@@ -211,7 +211,11 @@ class Customer(Client):
 
 
 def _adjust_options(rng: Random, options: Options) -> Options:
-    """Limits loss, since every step crosses the network several times, and aims crashes at failpoints."""
+    """Adapts the randomly drawn options of a simulation to the shop.
+
+    Sets the durations and the clients' workload, and names the roles that reach each failpoint. Loss and
+    delays are limited, since every step of an order crosses the network several times.
+    """
     roles_before_actions: dict[str, list[str]] = {}
     for step in STEPS:
         for action in (step.action, step.compensation):

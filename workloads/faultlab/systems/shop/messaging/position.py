@@ -57,7 +57,7 @@ class LogPosition:
 
     @property
     def is_far_ahead(self) -> bool:
-        """Whether the reader has to finish its oldest message before it takes another."""
+        """Whether the reader is `_MAX_AHEAD` messages past its oldest unfinished message, and must wait."""
         return len(self._taken) >= _MAX_AHEAD
 
     def locate(self, fetch: Fetch) -> Fetch:
