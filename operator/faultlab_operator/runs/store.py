@@ -5,6 +5,7 @@ Every method blocks on the disk, so call them outside the operator's event loop 
 `retention` decides which runs are kept.
 """
 
+import contextlib
 import logging
 import shutil
 from collections.abc import Iterator
@@ -115,8 +116,10 @@ def _read_run(path: Path) -> StoredRun | None:
     sizes: dict[str, int] = {}
     try:
         for file in path.iterdir():
-            if file.is_file():
-                sizes[file.name] = file.stat().st_size
+            # The temporary file of an atomic write can be renamed after it was listed.
+            with contextlib.suppress(FileNotFoundError):
+                if file.is_file():
+                    sizes[file.name] = file.stat().st_size
         modified_s = path.stat().st_mtime
     except OSError:
         return None
