@@ -85,6 +85,9 @@ class Silences:
         self._last_start_ns: dict[User, int] = {}
         if self._faults:
             self._read(requests)
+        # The history's clock starts before the users do, and on a busy machine several seconds before.
+        first_request_ns = min((usage.starts[0] for usage in self._usages.values()), default=0)
+        self._before = Window(first_request_ns, timeline.onset_ns)
         silences: list[SilentEndpoint] = []
         for name in self._usages:
             silences.extend(self._find_silences(name))
@@ -131,7 +134,7 @@ class Silences:
         silence of only some users.
         """
         usage, end_ns = self._usages[name], self._timeline.end_ns
-        pace = usage.measure_steady_pace(self._timeline.onset_ns)
+        pace = usage.measure_steady_pace(self._before)
         if pace is None:
             return
         min_length_ns = _get_min_silence_ns(pace.longest_gap_ns)
@@ -180,7 +183,7 @@ class Silences:
             user_usage = usage.select_user(user)
             gap, pace = (
                 Window(max(user_usage.ends), last_window.end_ns),
-                user_usage.measure_steady_pace(onset_ns),
+                user_usage.measure_steady_pace(self._before),
             )
             if pace is None or not (user_due := self._count_due(gap, pace, min_length_ns)):
                 continue

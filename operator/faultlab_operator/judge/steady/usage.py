@@ -17,7 +17,7 @@ from faultlab_operator.judge.steady.stalls import User, iter_uncovered
 MIN_USE_NS: Final = 2 * NS_PER_S
 """A shorter use cannot be told from the logins of users who are starting."""
 LONG_USE_NS: Final = 10 * NS_PER_S
-"""An endpoint is in steady use after this long, or after half of the time before the first fault."""
+"""An endpoint is in steady use after this long, or after half of the load's time before the first fault."""
 ONSET_ERROR_NS: Final = 250 * NS_PER_MS
 """A fault may take effect this much sooner than its recorded onset."""
 
@@ -108,13 +108,17 @@ class EndpointUsage:
             for earlier, later in pairwise(indexes[bisect_left(indexes, first) :]):
                 yield self.starts[later] - self.starts[earlier]
 
-    def measure_steady_pace(self, onset_ns: int) -> Pace | None:
-        """Returns the pace before the first fault, or None unless the endpoint was served again and again."""
-        served = self.count_served_in(Window(0, onset_ns))
+    def measure_steady_pace(self, before: Window) -> Pace | None:
+        """Returns the pace before the first fault, or None unless the endpoint was served again and again.
+
+        `before` is the time from the load's first request to the first fault.
+        """
+        onset_ns = before.end_ns
+        served = self.count_served_in(before)
         if served < 2:
             return None
         length_ns = onset_ns - self.starts[0]
-        if length_ns < max(MIN_USE_NS, min(onset_ns // 2, LONG_USE_NS)):
+        if length_ns < max(MIN_USE_NS, min(before.length_ns // 2, LONG_USE_NS)):
             return None
         gap_ns = find_longest_gap_ns(self.starts[: self.count_before(onset_ns)])
         if gap_ns > length_ns / 2:

@@ -112,6 +112,14 @@ def test_an_endpoint_is_missed_only_if_the_fault_ended_its_use(
     assert recounted(pushed(sound(ERRORS), *spans), tmp_path).verdict == expected
 
 
+@pytest.mark.parametrize(("subscribed_ns", "doubts"), [(5 * S, ("endpointSilent",)), (8 * S, ())])
+def test_a_slow_start_of_the_load_does_not_hide_a_silence(tmp_path, subscribed_ns, doubts):
+    made = sound(ERRORS)
+    too_early = {event.process for event in made.history if event.time < 5 * S}
+    made.history = [event for event in made.history if event.process not in too_early]
+    assert judged(pushed(made, (subscribed_ns, BEGINS)), tmp_path).doubts == doubts
+
+
 @pytest.mark.parametrize(("resumes_ns", "result"), [(24 * S, "pass"), (26 * S, "unknown")])
 def test_recovery_lasts_until_the_messages_resume(tmp_path: Path, resumes_ns: int, result: str) -> None:
     verdict = recounted(pushed(sound(RECOVERED), (0, BEGINS), (resumes_ns, ENDS)), tmp_path)
