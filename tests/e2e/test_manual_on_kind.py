@@ -34,13 +34,21 @@ def reader(kind_lab: KindLab, tmp_path: Path) -> Iterator[Reader]:
     reader.shell("kubectl delete namespace mine --ignore-not-found")
 
 
+def assert_passes(reader: Reader, name: str) -> None:
+    """Watches the scenario until it has a verdict, which must be Pass."""
+    with reader.leave_running("kubectl -n faultlab get scenarios -w") as output:
+        row = wait_until(
+            lambda: re.search(rf"{name} +Done +(Pass|Fail|Inconclusive)", output.read_text()),
+            f"{name} has a verdict",
+            240,
+        )
+    assert row[1] == "Pass", reader.shell(f"kubectl -n faultlab describe scenario {name}")
+
+
 def test_the_first_run_and_its_logs(reader: Reader) -> None:
     reader.type("kubectl -n faultlab apply -f chaos/scenarios/raft-leader-partition.yaml")
     try:
-        with reader.leave_running("kubectl -n faultlab get scenarios -w") as output:
-            wait_until(
-                lambda: re.search(r"raft-leader-partition .*Pass", output.read_text()), "it passes", 240
-            )
+        assert_passes(reader, "raft-leader-partition")
         printed = reader.type("kubectl -n faultlab describe scenario,raftcluster,networkpartition,loadtest")
         assert "raft-leader-partition" in printed
     finally:
@@ -67,8 +75,7 @@ def test_the_other_main_systems_pass(reader: Reader, command: str) -> None:
     name = Path(command.split()[-1]).stem
     reader.type(command)
     try:
-        with reader.leave_running("kubectl -n faultlab get scenarios -w") as output:
-            wait_until(lambda: re.search(rf"{name} .*Pass", output.read_text()), "it passes", 240)
+        assert_passes(reader, name)
     finally:
         reader.shell(f"kubectl -n faultlab delete scenario {name}")
 
