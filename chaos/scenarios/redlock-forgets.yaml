@@ -19,7 +19,7 @@ spec:
       metadata: {name: locks}
       spec:
         backends: [{type: redlock, servers: 5, persistence: none}]
-        lease: 6s
+        lease: 10s
         clients: 1
         holder: {workPerHold: 20ms, extend: false}
   warmUp: {duration: 1s}
@@ -32,13 +32,14 @@ spec:
             type: oneWay
             with: {members: [locks-redlock-holder]}
             towards: {members: [locks-redlock-3, locks-redlock-4]}
-          duration: 12s
+          duration: 20s
     # Keys that it set before the cut have expired by now. It is paused with the lock on three.
-    - at: 6500ms
+    - at: 10500ms
       fault:
         kind: ProcessFault
-        spec: {target: {members: [locks-redlock-holder]}, action: pause, when: beforeWrite, duration: 4500ms}
-    - at: 8500ms
+        spec: {target: {members: [locks-redlock-holder]}, action: pause, when: beforeWrite, duration: 8500ms}
+    # The server must be back before the pause ends. A busy kubelet takes seconds to start a container.
+    - at: 12500ms
       fault:
         kind: ProcessFault
         spec: {target: {members: [locks-redlock-2]}, action: kill, duration: 200ms}
