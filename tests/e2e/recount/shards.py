@@ -116,19 +116,19 @@ def worst(run: Run, _: re.Match[str]) -> Values:
 
 @rule(r"^Keys moved from one group of nodes to another (once|\d+ times)")
 def moves(run: Run, _: re.Match[str]) -> Values:
-    count = len({event["index"] for event in run.of_type("MoveDone")})
+    count = shard_moves(run)
     yield ("once" if count == 1 else f"{count} times",)
 
 
-def _decisions(run: Run) -> list[Json]:
-    """Returns the decisions up to 100 ms after the last write, since the final reads are not load."""
+def _events_during_load(run: Run, *types: str) -> list[Json]:
+    """Returns the events up to 100 ms after the last write, since the final reads are not load."""
     until = max((call.start + 10**8 for call in run.calls if call.is_write), default=float("inf"))
-    mitigations = [
-        e
-        for e in run.of_type("CureApplied", "CureRefused", "CureEnded", "MoveCancelled")
-        if e["timeNs"] <= until
-    ]
-    return mitigations or [event for event in run.of_type("HotSpotFound") if event["timeNs"] <= until]
+    return [event for event in run.of_type(*types) if event["timeNs"] <= until]
+
+
+def _decisions(run: Run) -> list[Json]:
+    mitigations = _events_during_load(run, "CureApplied", "CureRefused", "CureEnded", "MoveCancelled")
+    return mitigations or _events_during_load(run, "HotSpotFound")
 
 
 @rule(r"^At <time>: (.*)\.$")
@@ -146,7 +146,7 @@ def more_decisions(run: Run, _: re.Match[str]) -> Values:
 
 @figure("shardMoves")
 def shard_moves(run: Run) -> float:
-    return len({event["index"] for event in run.of_type("MoveDone")})
+    return len({event["index"] for event in _events_during_load(run, "MoveDone")})
 
 
 @figure("shardsTakenOver")

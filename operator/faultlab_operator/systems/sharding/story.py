@@ -30,7 +30,7 @@ DIRECTORY_NOTE: Final = (
 def build_story(run: SystemRun) -> ReportSection:
     """Returns the report's sentences and figures about failovers, hot spots and moves."""
     decided = _narrate_decisions(run)
-    moved = len({event.index for event in run.events if event.type == "MoveDone"})
+    moved = len({event.index for event in trim_to_load(run).events if event.type == "MoveDone"})
     totals = _describe_totals(moved, len(decided))
     if run.faults:
         shard_failovers = find_failovers(run)
@@ -66,7 +66,7 @@ def _describe_totals(moves: int, decisions: int) -> list[str]:
     """Returns the sentences that count the moves, and the decisions that the story leaves out."""
     totals = []
     if moves:
-        totals.append(f"Keys moved from one group of nodes to another {format_times(moves)}.")
+        totals.append(f"Keys moved from one group of nodes to another {format_times(moves)} during the load.")
     if decisions > MAX_DECISIONS:
         totals.append(f"The run's events list {format_count(decisions - MAX_DECISIONS, 'more decision')}.")
     return totals

@@ -202,6 +202,17 @@ LAST = [(5000, 0, 0, 0)] * 5
 """The final read, which is no load."""
 
 
+def test_moves_after_the_load_are_not_counted():
+    """Such a move may end while the run is being judged, so counting it would depend on a race."""
+    run = loaded(HOT + COOL)
+    for index, at_s in enumerate((10, 27)):
+        run.events.append(
+            RunEvent(100 + index, "", "member", "MoveDone", "", at_s * S, "demo-0", index=index)
+        )
+    figures = {figure.name: figure.value for figure in SYSTEM.account(run).figures}
+    assert figures["shardMoves"] == 1
+
+
 def test_balance_is_that_of_the_loads_last_seconds() -> None:
     value, message, *_ = SYSTEM_MEASURES["balanced"].by.take(loaded(HOT + COOL + LAST))
     assert value == pytest.approx(1.1)
