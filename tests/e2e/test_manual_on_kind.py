@@ -34,6 +34,17 @@ def reader(kind_lab: KindLab, tmp_path: Path) -> Iterator[Reader]:
     reader.shell("kubectl delete namespace mine --ignore-not-found")
 
 
+def apply_anew(reader: Reader, command: str) -> str:
+    """Types a command that applies a scenario, and returns the scenario's name.
+
+    A finished scenario of that name would not run again, and would show its old verdict.
+    """
+    name = Path(command.split()[-1]).stem
+    reader.shell(f"kubectl -n faultlab delete scenario {name} --ignore-not-found")
+    assert "created" in reader.type(command)
+    return name
+
+
 def assert_passes(reader: Reader, name: str) -> None:
     """Watches the scenario until it has a verdict, which must be Pass."""
     with reader.leave_running("kubectl -n faultlab get scenarios -w") as output:
@@ -46,7 +57,7 @@ def assert_passes(reader: Reader, name: str) -> None:
 
 
 def test_the_first_run_and_its_logs(reader: Reader) -> None:
-    reader.type("kubectl -n faultlab apply -f chaos/scenarios/raft-leader-partition.yaml")
+    apply_anew(reader, "kubectl -n faultlab apply -f chaos/scenarios/raft-leader-partition.yaml")
     try:
         assert_passes(reader, "raft-leader-partition")
         printed = reader.type("kubectl -n faultlab describe scenario,raftcluster,networkpartition,loadtest")
@@ -72,8 +83,7 @@ def test_the_first_run_and_its_logs(reader: Reader) -> None:
     ids=["locks", "sharding"],
 )
 def test_the_other_main_systems_pass(reader: Reader, command: str) -> None:
-    name = Path(command.split()[-1]).stem
-    reader.type(command)
+    name = apply_anew(reader, command)
     try:
         assert_passes(reader, name)
     finally:
