@@ -100,6 +100,10 @@ def _assert_broken(lab: Lab, tmp_path: Path, scenario: Path) -> None:
     assert (code, verdict.get("verdict")) == (1, "Fail"), (tmp_path / "out.log").read_text()
     failed = {check["name"]: check for check in verdict["checks"] if check["result"] == "fail"}
     offending = set(failed) & EVIDENCE[scenario.stem]
+    if scenario.stem == "forget-vote" and not offending and not verdict["faults"]:
+        # The broken rule also elects a stale log, which can end the run at its start. See the manifest.
+        assert "leader completeness" in failed["memberInvariants"]["message"]
+        offending = {"memberInvariants"}
     assert offending, f"failed, but for another reason: {list(failed)}"
     assert all(failed[name]["evidence"] for name in offending)
     page = (out / "report.html").read_text()

@@ -8,8 +8,9 @@
 # comes first is a race, run again about once a second for twenty seconds. preVote and checkQuorum would keep
 # members that hear a leader out of it, so both are off.
 #
-# Now and then the very first election has two winners. The cluster is then never healthy, and the run ends in Fail
-# before its fault.
+# Now and then the cluster breaks while it starts, and the run ends in Fail before its fault. Either the first election
+# has two winners, or a member that started late wins a term with an empty log, because the broken rule also skips the
+# comparison of logs. The second case violates leader completeness, and no term has two leaders.
 apiVersion: faultlab.dev/v1alpha1
 kind: Scenario
 metadata: {name: forget-vote}
