@@ -16,7 +16,7 @@ import msgspec
 from faultlab.contract.load import LoadStatus, MemberOutcomes
 from faultlab.contract.run import MemberView
 from faultlab_operator.common.controllers import Pod
-from faultlab_operator.common.pod_problems import describe_instability, was_restarted
+from faultlab_operator.common.pod_problems import describe_instability
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.runs.record import replace_file
 from faultlab_operator.scenario.environment import ObservedFault
@@ -116,12 +116,6 @@ class ServingMonitor:
     def may_recover(self, member: str) -> bool:
         """Returns false if the member's operations failed, and the load will send it no more."""
         return not (self._is_load_idle and self._describe_failure(member))
-
-    def is_restarting(self, member: str, pod: Pod | None, faults_began: datetime) -> bool:
-        """Returns whether the member was killed or replaced, and is not ready yet."""
-        if _is_ready(self._views[member]):
-            return False
-        return pod is None or was_restarted(pod, faults_began)
 
     def _record_baseline(self) -> None:
         """Notes which members were ready or reachable before the first fault, and their usual refusals."""

@@ -26,7 +26,7 @@ from tests.unit.operator.judge.short_run import judged, short_run
 from tests.unit.operator.scenario.simulated_world import EPOCH, SimulatedWorld, spec
 from tests.unit.operator.scenario.surroundings import LEADS, JudgeHere, Lab, events_of, run
 from tests.unit.operator.scenario.test_nemesis import healed
-from tests.unit.operator.scenario.test_unready import at, backing_off, pod, running
+from tests.unit.operator.scenario.test_unready import at, pod, running
 
 READ = Invocation("read", "key", None, "register")
 READY = MemberView("", True, LEADS)
@@ -160,24 +160,6 @@ def test_a_ready_container_must_stay_up(code, lifetime_s, restarted_s, recovered
     assert list(problems) == ([] if recovered else ["b"])
 
 
-@pytest.mark.parametrize(
-    ("view", "member_pod", "is_restarting"),
-    [
-        pytest.param(DOWN, pod(backing_off(137)), True, id="killed"),
-        pytest.param(UNREADY, pod(backing_off(137) | running(11)), True, id="killed and starting"),
-        pytest.param(READY, pod(backing_off(137) | running(11)), False, id="killed and ready"),
-        pytest.param(DOWN, pod(backing_off(1)), False, id="crashed"),
-        pytest.param(UNREADY, pod(running(0)), False, id="never stopped"),
-        pytest.param(UNREADY, pod(running(7), created_s=6), True, id="replaced"),
-        pytest.param(DOWN, None, True, id="not yet replaced"),
-    ],
-)
-def test_a_restarting_member_is_told_from_a_broken_one(view, member_pod, is_restarting) -> None:
-    store = Store(ALL_SERVE)
-    store.find_problems(b=view)
-    assert store.monitor.is_restarting("b", member_pod, at(5)) == is_restarting
-
-
 def test_outcomes_of_workers_are_merged() -> None:
     reports = [{"a": MemberOutcomes(1, 2, 5, 9, "new", True)}, {"a": MemberOutcomes(3, 4, 7, 8, "old")}]
     assert merge_outcomes(reports) == {"a": MemberOutcomes(4, 6, 7, 9, "new", True)}
@@ -257,24 +239,3 @@ async def test_a_run_stops_at_a_member_that_is_ready_and_serves_nothing(
     assert len(status["faults"]) == 1
     assert sum(f"{member} did not serve again" in reason for reason in status["reasons"]) == 1
     assert sum(mentions(event.message, "waiting", member, "serve") for event in events_of(lab)) == 1
-
-
-@pytest.mark.slow
-async def test_a_run_that_expects_an_anomaly_waits_a_limited_time_for_a_restarting_member(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    skip_idle_time(asyncio.get_running_loop(), monkeypatch)
-    monkeypatch.setattr("faultlab_operator.scenario.run.JudgeProcess", JudgeHere)
-    monkeypatch.setattr("faultlab_operator.scenario.run.READY_TIMEOUT", timedelta(seconds=2))
-    lab = Lab(tmp_path)
-    lab.hub.views = {f"demo-{index}": READY for index in range(3)}
-    store = {"kind": "RaftCluster", "metadata": {"name": "demo"}, "spec": {"replicas": 3}}
-    key = await lab.scenario(systems=[store], expect=[{"anomaly": "staleRead"}])
-    reconciler = ScenarioReconciler(lab.services, lab.store)
-    await run(lab, key, reconciler, until="Heal")
-    lab.hub.views["demo-1"] = DOWN
-    status = await run(lab, key, reconciler)
-    await reconciler.close()
-
-    assert sum(mentions(event.message, "waiting", "demo-1", "serve") for event in events_of(lab)) == 1
-    assert not any("did not serve again" in reason for reason in status.get("reasons", ()))
