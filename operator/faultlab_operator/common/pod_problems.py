@@ -168,17 +168,21 @@ def describe_instability(pod: Pod, healed: datetime, now: datetime) -> str:
     """
     for spec in list_containers(pod):
         status = get_container_status(pod, spec["name"])
-        state = status.get("state") or {}
-        ended = state.get("terminated") or (status.get("lastState") or {}).get("terminated")
+        ended = _get_last_termination(status)
         if not ended:
             continue
         exited = f"its container {spec['name']} exited with code {ended.get('exitCode')}"
-        started = (state.get("running") or {}).get("startedAt")
+        started = ((status.get("state") or {}).get("running") or {}).get("startedAt")
         if not started:
             return f"{exited} and has not been restarted yet"
         if now - parse_time(started) < _compute_min_uptime(ended, healed):
             return f"{exited} and has only just been restarted"
     return ""
+
+
+def _get_last_termination(status: Mapping[str, Any]) -> Mapping[str, Any] | None:
+    """Returns how a container last ended, whether or not it has been restarted since."""
+    return (status.get("state") or {}).get("terminated") or (status.get("lastState") or {}).get("terminated")
 
 
 def _compute_min_uptime(ended: Mapping[str, Any], healed: datetime) -> timedelta:
@@ -189,6 +193,16 @@ def _compute_min_uptime(ended: Mapping[str, Any], healed: datetime) -> timedelta
         return MIN_UPTIME + min(lifetime, MAX_CRASH_INTERVAL)
     # Before the heal, a signal or a clean exit was the fault's doing.
     return timedelta() if ended.get("exitCode") in (0, *_KILLED_EXIT_CODES) else MIN_UPTIME
+
+
+def was_restarted(pod: Pod, since: datetime) -> bool:
+    """Returns whether the pod was replaced after `since`, or a container was killed and none has crashed."""
+    statuses = [get_container_status(pod, spec["name"]) for spec in list_containers(pod)]
+    exit_codes = [ended.get("exitCode") for status in statuses if (ended := _get_last_termination(status))]
+    if exit_codes:
+        return all(code in (0, *_KILLED_EXIT_CODES) for code in exit_codes)
+    started = (pod.get("status") or {}).get("startTime")
+    return not started or parse_time(started) >= since.replace(microsecond=0)
 
 
 def find_ready_pods(pods: Sequence[Pod]) -> set[str]:

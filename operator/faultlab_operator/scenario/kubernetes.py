@@ -67,6 +67,7 @@ from faultlab_operator.scenario.raw.manifests import is_plain
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.retention import get_max_history_bytes
 from faultlab_operator.scenario.run import OngoingRun
+from faultlab_operator.scenario.serving import build_server_view
 from faultlab_operator.scenario.spec_patches import (
     ChangeTarget,
     build_next_patch,
@@ -261,9 +262,12 @@ class KubernetesEnvironment:
             return False
         system = self._services.cache.get(*key)
         members = () if system is None else SYSTEMS[key.kind].topology.members(system)
-        views = {
-            name: view for name, view in self._services.members.get_views(key).items() if name in members
-        }
+        followed = self._services.members.get_views(key)
+        views = {name: view for name, view in followed.items() if name in members}
+        if followed:  # A restarted operator follows no member at first.
+            for name in members:
+                if name not in followed and (pod := self._services.cache.get("Pod", key.namespace, name)):
+                    views[name] = build_server_view(pod)
         self._run.serving.observe(views, load.status, faults, self._services.clock.now())
         return self._run.check_members(self._scenario, progress, [fault.record for fault in faults])
 

@@ -6,6 +6,7 @@ import importlib.metadata
 import platform
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from datetime import datetime
 from itertools import chain
 from pathlib import Path
 
@@ -17,6 +18,7 @@ from faultlab.contract.pod_traffic import FaultTraffic, Link
 from faultlab.contract.run import FaultRecord, VerdictDocument
 from faultlab_operator.common.masking import ManifestSecrets
 from faultlab_operator.common.pod_problems import (
+    READY_TIMEOUT,
     UnreadyContainer,
     find_crashes,
     find_newly_unready,
@@ -260,8 +262,9 @@ class OngoingRun:
     def check_members(self, scenario: Scenario, progress: Progress, faults: Sequence[FaultRecord]) -> bool:
         """Updates `not_serving` while a store settles, and returns whether to wait for a member.
 
-        The run waits for required members that may yet recover, and reports this once the settling time is
-        over. Returns False in other phases, or if a heal is unverified.
+        The run waits for required members that may yet recover, and up to `READY_TIMEOUT` for other members
+        that are restarting. It reports the wait once the settling time is over. Returns False in other
+        phases, or if a heal is unverified.
         """
         since = progress.started_at("Settle")
         # A run with an unverified heal cannot pass anyway, and its fault says what is missing.
@@ -269,10 +272,27 @@ class OngoingRun:
             return False
         self.not_serving = self.find_serving_problems()
         expect = [expectation.to_entry() for expectation in scenario.spec.expectations]
-        required = select_required(self.not_serving, expect, find_corrupted_pods(faults))
-        if (self._services.clock.now() - since).total_seconds() >= get_settle_s(scenario.spec):
-            self.report_waiting(required)
-        return any(self.serving.may_recover(member) for member in required)
+        corrupted = find_corrupted_pods(faults)
+        awaited = select_required(self.not_serving, expect, corrupted)
+        overdue_s = (self._services.clock.now() - since).total_seconds() - get_settle_s(scenario.spec)
+        if overdue_s < READY_TIMEOUT.total_seconds():
+            # Even a member that need not recover may hold the data that the final read asks for.
+            awaited |= self._find_restarting_members(progress.started_at("Fault") or since, corrupted)
+        if overdue_s >= 0:
+            self.report_waiting(awaited)
+        return any(self.serving.may_recover(member) for member in awaited)
+
+    def _find_restarting_members(self, faults_began: datetime, corrupted: Sequence[str]) -> dict[str, str]:
+        """Returns the entries of `not_serving` whose member is starting again after a kill or a deletion.
+
+        Members with corrupted files are left out, because they are right to refuse to start.
+        """
+        pods = {pod["metadata"]["name"]: pod for pod in self._list_member_pods()}
+        return {
+            member: problem
+            for member, problem in self.not_serving.items()
+            if member not in corrupted and self.serving.is_restarting(member, pods.get(member), faults_began)
+        }
 
     def report_waiting(self, problems: dict[str, str]) -> None:
         """Adds a progress event the first time that the run waits for a member."""

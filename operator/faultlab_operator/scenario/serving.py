@@ -14,9 +14,11 @@ from typing import Final
 import msgspec
 
 from faultlab.contract.load import LoadStatus, MemberOutcomes
+from faultlab.contract.member import MemberStatus
 from faultlab.contract.run import MemberView
 from faultlab_operator.common.controllers import Pod
-from faultlab_operator.common.pod_problems import describe_instability
+from faultlab_operator.common.pod_problems import describe_instability, was_restarted
+from faultlab_operator.common.readiness import is_pod_ready
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.runs.record import replace_file
 from faultlab_operator.scenario.environment import ObservedFault
@@ -117,6 +119,12 @@ class ServingMonitor:
         """Returns false if the member's operations failed, and the load will send it no more."""
         return not (self._is_load_idle and self._describe_failure(member))
 
+    def is_restarting(self, member: str, pod: Pod | None, faults_began: datetime) -> bool:
+        """Returns whether the member was killed or replaced, and is not ready yet."""
+        if _is_ready(self._views[member]):
+            return False
+        return pod is None or was_restarted(pod, faults_began)
+
     def _record_baseline(self) -> None:
         """Notes which members were ready or reachable before the first fault, and their usual refusals."""
         for name, view in self._views.items():
@@ -152,6 +160,12 @@ class ServingMonitor:
     def _is_serving(self, outcomes: MemberOutcomes) -> bool:
         """Returns whether the member served after the heal, and no failure came much later than that."""
         return outcomes.served_ns > max(self._healed_ns, outcomes.failed_ns - MAX_FAILING_NS)
+
+
+def build_server_view(pod: Pod) -> MemberView:
+    """Returns the view of a member that reports no status, such as a broker. Its pod's readiness counts."""
+    name = pod["metadata"]["name"]
+    return MemberView(name, True, MemberStatus(system="server", member=name, ready=is_pod_ready(pod)))
 
 
 def _is_ready(view: MemberView) -> bool:

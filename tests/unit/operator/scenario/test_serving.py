@@ -24,9 +24,9 @@ from tests.support.sentences import Mentioning, mentions
 from tests.unit.operator.idle_time import skip_idle_time
 from tests.unit.operator.judge.short_run import judged, short_run
 from tests.unit.operator.scenario.simulated_world import EPOCH, SimulatedWorld, spec
-from tests.unit.operator.scenario.surroundings import LEADS, JudgeHere, Lab, events_of, run
+from tests.unit.operator.scenario.surroundings import LEADS, NAMESPACE, JudgeHere, Lab, events_of, run
 from tests.unit.operator.scenario.test_nemesis import healed
-from tests.unit.operator.scenario.test_unready import at, pod, running
+from tests.unit.operator.scenario.test_unready import at, backing_off, pod, running
 
 READ = Invocation("read", "key", None, "register")
 READY = MemberView("", True, LEADS)
@@ -160,6 +160,24 @@ def test_a_ready_container_must_stay_up(code, lifetime_s, restarted_s, recovered
     assert list(problems) == ([] if recovered else ["b"])
 
 
+@pytest.mark.parametrize(
+    ("view", "member_pod", "is_restarting"),
+    [
+        pytest.param(DOWN, pod(backing_off(137)), True, id="killed"),
+        pytest.param(UNREADY, pod(backing_off(137) | running(11)), True, id="killed and starting"),
+        pytest.param(READY, pod(backing_off(137) | running(11)), False, id="killed and ready"),
+        pytest.param(DOWN, pod(backing_off(1)), False, id="crashed"),
+        pytest.param(UNREADY, pod(running(0)), False, id="never stopped"),
+        pytest.param(UNREADY, pod(running(7), created_s=6), True, id="replaced"),
+        pytest.param(DOWN, None, True, id="not yet replaced"),
+    ],
+)
+def test_a_restarting_member_is_told_from_a_broken_one(view, member_pod, is_restarting) -> None:
+    store = Store(ALL_SERVE)
+    store.find_problems(b=view)
+    assert store.monitor.is_restarting("b", member_pod, at(5)) == is_restarting
+
+
 def test_outcomes_of_workers_are_merged() -> None:
     reports = [{"a": MemberOutcomes(1, 2, 5, 9, "new", True)}, {"a": MemberOutcomes(3, 4, 7, 8, "old")}]
     assert merge_outcomes(reports) == {"a": MemberOutcomes(4, 6, 7, 9, "new", True)}
@@ -239,3 +257,49 @@ async def test_a_run_stops_at_a_member_that_is_ready_and_serves_nothing(
     assert len(status["faults"]) == 1
     assert sum(f"{member} did not serve again" in reason for reason in status["reasons"]) == 1
     assert sum(mentions(event.message, "waiting", member, "serve") for event in events_of(lab)) == 1
+
+
+def put_server_pod(lab: Lab, name: str, *, is_ready: bool) -> None:
+    server = pod(running(0) if is_ready else backing_off(137))
+    server["status"]["conditions"][0]["status"] = str(is_ready)
+    lab.kube.put({**server, "kind": "Pod", "metadata": {"name": name, "namespace": NAMESPACE}})
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("is_server", "expect", "is_required"),
+    [
+        pytest.param(False, {"anomaly": "staleRead"}, False, id="member, anomaly expected"),
+        pytest.param(True, {"anomaly": "staleRead"}, False, id="server, anomaly expected"),
+        pytest.param(True, {"check": "linearizable"}, True, id="server"),
+    ],
+)
+async def test_a_run_waits_a_limited_time_for_a_killed_member(
+    is_server: bool,
+    expect: dict[str, str],
+    is_required: bool,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    skip_idle_time(asyncio.get_running_loop(), monkeypatch)
+    monkeypatch.setattr("faultlab_operator.scenario.run.JudgeProcess", JudgeHere)
+    monkeypatch.setattr("faultlab_operator.scenario.run.READY_TIMEOUT", timedelta(seconds=2))
+    monkeypatch.setattr("faultlab_operator.scenario.phases.RECOVERY_TIMEOUT_S", 2 if is_required else 3600)
+    lab = Lab(tmp_path)
+    lab.hub.views = {f"demo-{index}": READY for index in range(3)}
+    if is_server:
+        del lab.hub.views["demo-1"]  # A server reports no status.
+        put_server_pod(lab, "demo-1", is_ready=True)
+    store = {"kind": "RaftCluster", "metadata": {"name": "demo"}, "spec": {"replicas": 3}}
+    key = await lab.scenario(systems=[store], expect=[expect])
+    reconciler = ScenarioReconciler(lab.services, lab.store)
+    await run(lab, key, reconciler, until="Heal")
+    if is_server:
+        put_server_pod(lab, "demo-1", is_ready=False)
+    else:
+        lab.hub.views["demo-1"] = DOWN
+    status = await run(lab, key, reconciler)
+    await reconciler.close()
+
+    assert sum(mentions(event.message, "waiting", "demo-1", "serve") for event in events_of(lab)) == 1
+    assert any("did not serve again" in reason for reason in status.get("reasons", ())) == is_required
