@@ -11,9 +11,11 @@ from faultlab_operator.core import SystemClock
 from tests.support.virtual_time import use_virtual_time
 
 
-def skip_idle_time(loop: asyncio.AbstractEventLoop, monkeypatch: pytest.MonkeyPatch) -> None:
+def skip_idle_time(
+    loop: asyncio.AbstractEventLoop, monkeypatch: pytest.MonkeyPatch, *, has_sockets: bool = True
+) -> None:
     """Puts the loop and the operator's SystemClock on one virtual clock."""
-    clock = use_virtual_time(loop, monkeypatch)
+    clock = use_virtual_time(loop, monkeypatch, has_sockets=has_sockets)
     monkeypatch.setattr(SystemClock, "monotonic", lambda _: clock.monotonic())
     monkeypatch.setattr(SystemClock, "now", lambda _: clock.now())
     # The API server too, or on a slow machine it would create objects in the operator's future.

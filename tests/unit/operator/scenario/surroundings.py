@@ -223,7 +223,9 @@ class JudgeHere(JudgeProcess):
         await asyncio.to_thread(judge_directory, self._directory)
 
 
-async def run(lab: Lab, key: Key, reconciler: ScenarioReconciler, until: str = "Done") -> dict[str, Any]:
+async def run(
+    lab: Lab, key: Key, reconciler: ScenarioReconciler, until: str = "Done", poll_s: float = 0.05
+) -> dict[str, Any]:
     deadline = time.monotonic() + 30 * SLOWDOWN
     while True:
         again = await reconciler.reconcile(key)
@@ -231,7 +233,7 @@ async def run(lab: Lab, key: Key, reconciler: ScenarioReconciler, until: str = "
         if status.get("phase") == until:
             return status
         assert time.monotonic() < deadline, status
-        await asyncio.sleep(0.02 if again is None else min(again, 0.05))
+        await asyncio.sleep(0.02 if again is None else min(again, poll_s))
 
 
 def events_of(lab: Lab, name: str = "run", uid: str = "one") -> list[RunEvent]:

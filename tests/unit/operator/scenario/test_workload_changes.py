@@ -130,7 +130,7 @@ def test_a_rollout_lasts_until_its_own_old_pods_have_ended(owner: str, is_pendin
 @pytest.fixture
 async def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
     """Returns a lab whose Deployment rolls out at once, unless it has the image `broken`."""
-    skip_idle_time(asyncio.get_running_loop(), monkeypatch)
+    skip_idle_time(asyncio.get_running_loop(), monkeypatch, has_sockets=False)
     monkeypatch.setattr("faultlab_operator.scenario.run.JudgeProcess", JudgeHere)
     made = Lab(tmp_path)
 
@@ -161,7 +161,7 @@ async def play(lab: Lab, spec: dict[str, Any], meddle: Callable[[], object] = di
     reconciler = ScenarioReconciler(lab.services, lab.store)
     await run(lab, key, reconciler, until="Fault")
     meddle()
-    status = await run(lab, key, reconciler)
+    status = await run(lab, key, reconciler, poll_s=0.5)
     await reconciler.close()
     return status
 
