@@ -22,24 +22,14 @@ pytestmark = pytest.mark.slow
 TUTORIAL = "tutorial/first-scenario.md"
 
 
-@pytest.mark.parametrize(
-    "options",
-    [
-        pytest.param("--set load.arrival.operationsPerSecond=120", id="light load"),
-        pytest.param("", id="as written", marks=pytest.mark.soak),
-    ],
-)
-def test_the_first_scenario_can_be_finished(
-    options: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_the_first_scenario_can_be_finished(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     *parts, whole = blocks(TUTORIAL, "yaml")
     runs = [command for command in commands(DOCS / TUTORIAL) if command.startswith("faultlab run")]
     results = []
     for step, (manifest, command) in enumerate(zip(("".join(parts), whole, whole), runs, strict=True)):
         Path("first.yaml").write_text(manifest)
-        arguments = f"{command} {options} --world simulation --out {step}".split()[1:]
-        result = CliRunner().invoke(app, arguments)
+        result = CliRunner().invoke(app, [*command.split()[1:], "--world", "simulation", "--out", str(step)])
         verdict = json.loads(Path(str(step), "verdict.json").read_text())
         results.append((result.exit_code, len(verdict["faults"])))
 
