@@ -14,7 +14,7 @@ from faultlab.contract.run import MemberView
 from faultlab.load.recorder import HistoryRecorder
 from faultlab.load.stats.members import merge_outcomes
 from faultlab.load.workloads.contract import Invocation
-from faultlab_operator.common.times import NS_PER_S, format_time
+from faultlab_operator.common.times import NS_PER_S, format_time, parse_time
 from faultlab_operator.scenario.reconciler import ScenarioReconciler
 from faultlab_operator.scenario.serving import ServingMonitor
 
@@ -301,5 +301,7 @@ async def test_a_run_waits_a_limited_time_for_a_killed_member(
     status = await run(lab, key, reconciler)
     await reconciler.close()
 
+    started = {phase["name"]: parse_time(phase["startedAt"]) for phase in status["phases"]}
+    assert 2 <= (started["FinalRead"] - started["Settle"]).total_seconds() < 60  # In virtual time.
     assert sum(mentions(event.message, "waiting", "demo-1", "serve") for event in events_of(lab)) == 1
     assert any("did not serve again" in reason for reason in status.get("reasons", ())) == is_required
