@@ -3,7 +3,7 @@
 import contextlib
 import copy
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
 from typing import Final
@@ -24,6 +24,7 @@ from faultlab_cli.discovery.proposals import build_plan
 from faultlab_cli.discovery.workloads import Workload, select_workloads
 from faultlab_cli.errors import CliError
 from faultlab_cli.library import SCENARIOS, SUFFIXES
+from faultlab_cli.manifest_files import Manifest
 from faultlab_cli.runs.scenario_file import select_scenarios
 from faultlab_cli.validation.destination import Destination
 from faultlab_cli.validation.locations import locate
@@ -36,6 +37,7 @@ from faultlab_operator.overrides import apply_overrides, get_list_entries
 from faultlab_operator.resources.base import API_VERSION
 from faultlab_operator.runs.record import sends_requests
 from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
+from faultlab_operator.systems.locks.resource import LockComparison
 
 _LESSON_FIELDS: Final = ("title", "description", "alternatives", "unpreventable", "invocation", "nemesis")
 """The fields of a Scenario that describe or choose its own faults."""
@@ -57,6 +59,14 @@ class Source:
     def spec(self) -> Document:
         """The spec with the command's options applied."""
         return dict(self.applied["spec"])
+
+    @property
+    def load(self) -> Document:
+        """The spec's load. A LockComparison has its own clients, so its load only names the system."""
+        if load := self.spec.get("load"):
+            return dict(load)
+        (comparison,) = _list_comparisons(self.spec)
+        return {"system": {"kind": comparison["kind"], "name": comparison["metadata"]["name"]}}
 
 
 @dataclass(frozen=True)
@@ -82,7 +92,7 @@ class Subject:
 
     def build_data_rule(self, not_http: Collection[str] = (), *, allows_data_loss: bool = False) -> DataRule:
         """Returns the rule that decides what may be done. `not_http` were seen to use another protocol."""
-        load, inventory = self.source.spec["load"], self.inventory
+        load, inventory = self.load, self.inventory
         existing = self.existing if self.is_disposable else self.existing or inventory
         everyone = [*existing.workloads, *existing.lab_workloads] if existing else []
         members = self.members
@@ -134,9 +144,19 @@ class Subject:
         ]
 
     @property
+    def load(self) -> Document:
+        """The load; see `Source.load`."""
+        return self.source.load
+
+    @property
+    def is_lock_comparison(self) -> bool:
+        """Whether the system is a LockComparison, whose Scenarios have no `load`."""
+        return not self.source.spec.get("load")
+
+    @property
     def is_service(self) -> bool:
         """Whether the load sends requests to a service, rather than operations to a store."""
-        return sends_requests(self.source.spec["load"], self.system)
+        return sends_requests(self.load, self.system)
 
     @cached_property
     def front(self) -> Workload | None:
@@ -168,14 +188,23 @@ def is_scenario_argument(argument: str, destination: Destination) -> bool:
 def read_source(request: RunRequest, destination: Destination) -> Source:
     """Reads and validates the Scenario of a file. Raises CliError."""
     file = SCENARIOS.resolve_file(request.file_or_name)
-    manifest, *others = select_scenarios(request.read(), file, request.only)
+    manifest, *others = select_scenarios(list(map(_wrap_comparison, request.read())), file, request.only)
     if others:
         raise CliError(f"{file} has several Scenarios: choose one with --only NAME")
     written = copy.deepcopy(manifest.document)
     spec = written.get("spec") or {}
-    if not spec.get("load"):
-        raise CliError(f"{file}: find needs a load, whose history shows the failures: write spec.load")
     notes = ["The nemesis is left out, because find chooses the faults."] if spec.get("nemesis") else []
+    match spec.get("load"):
+        case {"system": {"kind": LockComparison.kind_name}}:
+            del spec["load"]
+            notes.append("The load is left out, because a LockComparison has its own clients.")
+    if not spec.get("load"):
+        if len(_list_comparisons(spec)) != 1:
+            raise CliError(
+                f"{file}: find needs a load, whose history shows the failures: write spec.load, or exactly "
+                "one LockComparison in spec.systems"
+            )
+        spec.setdefault("expect", [])
     for name in _LESSON_FIELDS:
         spec.pop(name, None)
     _convert_anomalies(spec)
@@ -186,6 +215,33 @@ def read_source(request: RunRequest, destination: Destination) -> Source:
     return source
 
 
+def _list_comparisons(spec: Document) -> list[Document]:
+    """Returns the LockComparisons that a Scenario creates."""
+    systems = get_list_entries(spec, "systems")
+    return [system for system in systems if system.get("kind") == LockComparison.kind_name]
+
+
+def _wrap_comparison(manifest: Manifest) -> Manifest:
+    """Returns a Scenario that creates a copy of a LockComparison, and any other manifest as it is.
+
+    The copy has another name, so that no fault hits the original if that is running.
+    """
+    match manifest.document:
+        case {"kind": LockComparison.kind_name, "metadata": {"name": str(name)} as metadata} as original:
+            system = {key: original[key] for key in original if key != "status"}
+            system["metadata"] = {"name": f"copy-{name}"[:40].rstrip("-")}
+            if isinstance(system.get("spec"), dict):
+                system["spec"] = {**system["spec"], "record": True}
+            scenario = {
+                "apiVersion": API_VERSION,
+                "kind": "Scenario",
+                "metadata": {key: metadata[key] for key in ("name", "namespace") if key in metadata},
+                "spec": {"systems": [system], "warmUp": {"duration": "1s"}, "settle": "1s"},
+            }
+            return replace(manifest, document=scenario)
+    return manifest
+
+
 def _convert_anomalies(spec: Document) -> None:
     """Replaces each anomaly in the spec's `expect` by the check that finds it.
 
@@ -193,13 +249,20 @@ def _convert_anomalies(spec: Document) -> None:
     """
     if not isinstance(spec.get("expect"), list):
         return
-    read_modes = [spec["load"].get("reads")] if isinstance(spec["load"], dict) else []
+    read_modes = [spec["load"].get("reads")] if isinstance(spec.get("load"), dict) else []
     read_modes += [(system.get("spec") or {}).get("reads") for system in get_list_entries(spec, "systems")]
     is_stale = any(mode in ("stale", "serializable") for mode in read_modes)
     kept = [entry for entry in spec["expect"] if not (is_stale and entry == {"anomaly": "nonLinearizable"})]
     if is_stale and not kept:
         kept = [{"check": "freshReads"}]
     spec["expect"] = list(map(_convert_anomaly, kept))
+    if not spec.get("load"):
+        # Late writes are always checked. Naming the check makes each run without one Inconclusive.
+        spec["expect"] = [
+            entry
+            for entry in spec["expect"]
+            if not (isinstance(entry, dict) and entry.get("check") == "staleWritesRefused")
+        ] or [{"check": "mutualExclusion"}]
 
 
 def _convert_anomaly(entry: object) -> object:
@@ -322,7 +385,7 @@ def locate_subject(kube: Kube, namespace: str, source: Source, *, has_one_user: 
 
     It only reads from the cluster. Raises CliError.
     """
-    reference, manifests = source.spec["load"]["system"], source.spec.get("systems") or []
+    reference, manifests = source.load["system"], source.spec.get("systems") or []
     own = [
         manifest
         for manifest in manifests

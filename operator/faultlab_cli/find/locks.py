@@ -1,0 +1,98 @@
+"""Lists the experiments for a LockComparison. Pure.
+
+A fault at a random moment rarely meets a holder, so each experiment pauses the holder just before its write.
+Either the pause outlasts the lease, or the servers get a reason to forget the lock while the lease is valid.
+"""
+
+from collections.abc import Mapping
+from typing import Final
+
+from faultlab_cli.cluster.kube import Document
+from faultlab_cli.find.experiments import Experiment
+from faultlab_cli.find.subject import Subject
+from faultlab_cli.find.timelines import build_timeline
+from faultlab_operator.faults.shapes import SHAPES, Aim, Step
+from faultlab_operator.systems.locks.members import HOLDER, get_locker_names, list_server_names
+from faultlab_operator.systems.locks.resource import Backend, LockComparisonSpec
+
+PAUSED_HOLDER: Final = "pausedHolder"
+CLOCK_JUMP: Final = "clockJump"
+FORGETFUL_RESTART: Final = "forgetfulRestart"
+REMEDIES: Final[Mapping[str, str]] = {
+    PAUSED_HOLDER: "Use a lock that gives fencing tokens, and let the resource refuse an older token.",
+    CLOCK_JUMP: "Use a lock that measures leases on a monotonic clock and gives fencing tokens, such as etcd's.",
+    FORGETFUL_RESTART: "Sync each lock to disk (persistence: always), or keep a restarted server out for a lease.",
+}
+"""The usual remedy for a failure, by shape."""
+
+TURN_S: Final = 4
+"""The time allowed for a client to get a lock that others compete for."""
+NEXT_HOLDER_WAIT_S: Final = 15
+"""How much longer a pause may last on a busy machine, until another client has the lock."""
+VALID_SHARE: Final = 0.85
+"""The share of the lease for which a holder is paused if its write must still be in time."""
+
+
+def list_lock_expectations(_subject: Subject) -> list[Document]:
+    """Returns what is expected of every run. Checks that need a load, such as `restarts`, cannot be added.
+
+    The judge checks the other invariants unasked. Naming one makes a run Inconclusive unless it tests it.
+    """
+    return [{"check": "mutualExclusion"}]
+
+
+def list_lock_experiments(subject: Subject) -> list[Experiment]:
+    """Returns each shape for each of the comparison's locks, Redlock first."""
+    name, spec = subject.load["system"]["name"], LockComparisonSpec.model_validate(subject.system)
+    experiments = []
+    for backend in sorted(spec.backends, key=lambda backend: backend.type != "redlock"):
+        experiments.append(_build_paused_holder(name, spec, backend))
+        for shape in (CLOCK_JUMP, FORGETFUL_RESTART):
+            experiments.append(_build_server_fault(shape, name, spec, backend))
+    return experiments
+
+
+def _pause_before_write(holder: str, spec: LockComparisonSpec, **fields: str) -> Step:
+    """Returns a pause of the holder that lasts long enough for its next turn and a whole lease."""
+    turn_s = TURN_S + spec.holder.rest.seconds + spec.holder.work_per_hold.seconds
+    fault = {"target": {"members": [holder]}, "action": "pause", "when": "beforeWrite", **fields}
+    return Step("ProcessFault", fault, round(turn_s + spec.lease.seconds))
+
+
+def _build_paused_holder(name: str, spec: LockComparisonSpec, backend: Backend) -> Experiment:
+    """Returns the experiment in which the holder writes after another client has taken the lock."""
+    holder = get_locker_names(name, backend)[HOLDER]
+    return Experiment(
+        PAUSED_HOLDER,
+        backend.name,
+        f"Pause the holder of {backend.name} before its write, for longer than its lease",
+        build_timeline([_pause_before_write(holder, spec, waitForNextHolder=f"{NEXT_HOLDER_WAIT_S}s")]),
+        bounds=[{"check": "staleWritesRefused", "of": backend.name}],
+        wait_s=NEXT_HOLDER_WAIT_S,
+    )
+
+
+def _build_server_fault(shape: str, name: str, spec: LockComparisonSpec, backend: Backend) -> Experiment:
+    """Returns the experiment that hits the servers on which a valid lease rests."""
+    holder, servers = get_locker_names(name, backend)[HOLDER], list(list_server_names(name, backend))
+    lease_s = spec.lease.seconds
+    pause = _pause_before_write(holder, spec, restartAfter=f"{round(VALID_SHARE * spec.lease.ms)}ms")
+    steps = []
+    phrase = f"{'every' if len(servers) > 1 else 'the'} server of {backend.name}"
+    condition = "while a client holds the lock"
+    if backend.type == "redlock" and len(servers) > 1:
+        # Keys that the holder set before the cut need a lease to expire.
+        pause = pause._replace(at_s=lease_s + 0.5)
+        majority = len(servers) // 2 + 1
+        aim = Aim({"members": [holder]}, pause.at_s + pause.duration_s, {"members": servers[majority:]})
+        steps += SHAPES["partition"].build(aim)
+        servers, phrase = servers[:1], "one server of redlock"
+        condition += " on a bare majority"
+    if shape == CLOCK_JUMP:
+        (fault,) = SHAPES["clock"].build(Aim({"members": servers}, 2))
+        title = f"Move the clock of {phrase} an hour ahead, {condition}"
+    else:
+        (fault,) = SHAPES["kill"].build(Aim({"members": servers}, 0.2))
+        title = f"Restart {phrase}, {condition}"
+    steps += [pause, fault._replace(at_s=pause.at_s + lease_s / 5)]
+    return Experiment(shape, backend.name, title, build_timeline(steps), frozenset(range(len(steps) - 1)))
