@@ -19,6 +19,7 @@ from faultlab_operator.judge.leaks.declaration import NO_LEAKS
 from faultlab_operator.judge.measures import MEASURES
 from faultlab_operator.judge.steady.catalog import (
     AUDIT,
+    NO_FALSE_REJECTIONS,
     NO_WRONG_RESPONSES,
     POD_CHECKS,
     READY_ENDPOINTS,
@@ -103,7 +104,7 @@ class CheckReference:
         """A phrase for the systems that the check can judge, such as `services`, if it is a general check."""
         if self.check.name == ALWAYS_CHECKED:
             return "any"
-        if self.check.name in (READY_ENDPOINTS, NO_WRONG_RESPONSES.name):
+        if self.check.name in (READY_ENDPOINTS, NO_WRONG_RESPONSES.name, NO_FALSE_REJECTIONS.name):
             return "services"
         if self.check.name == AUDIT.name:
             return "services with a Locust file"

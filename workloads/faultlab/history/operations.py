@@ -28,7 +28,10 @@ READS = frozenset({"read", "get", "poll", "dequeue"})
 """The operations that store nothing. All others count as writes."""
 
 REQUEST = "request"
-"""The `f` of a request to a service. Its key is the endpoint, and its result the status code."""
+"""The `f` of a request to a service. Its key is the endpoint, and its result the status code.
+
+Its value, if any, is a fingerprint that equal requests share.
+"""
 
 CAS_MISMATCH = "the value was another"
 """The error of a cas that did not swap, because the key held a value other than the expected one."""

@@ -30,8 +30,15 @@ from faultlab_operator.judge.linearizability import Checker, HistoryChecks
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.measures import MEASURES
 from faultlab_operator.judge.steady.audits import select_worst_audit
-from faultlab_operator.judge.steady.catalog import AUDIT, NO_WRONG_RESPONSES, POD_CHECKS, STEADY_CHECKS
+from faultlab_operator.judge.steady.catalog import (
+    AUDIT,
+    NO_FALSE_REJECTIONS,
+    NO_WRONG_RESPONSES,
+    POD_CHECKS,
+    STEADY_CHECKS,
+)
 from faultlab_operator.judge.steady.checks import can_check, check_steady_state
+from faultlab_operator.judge.steady.false_rejections import check_false_rejections
 from faultlab_operator.judge.steady.pod_checks import check_pods
 from faultlab_operator.judge.steady.service import check_service
 from faultlab_operator.judge.steady.state import SteadyState
@@ -159,6 +166,11 @@ def _check_leaks(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
 def _check_responses(_entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     """Decides `noWrongResponses`: whether the Locust file accepted every response with a 2xx status."""
     return check_wrong_responses(findings.steady_state.requests, findings.steady_state.timeline)
+
+
+def _check_rejections(_entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    """Decides `noFalseRejections`: whether a valid request got a 401, 403 or 404 during a fault."""
+    return check_false_rejections(findings.steady_state.requests, findings.steady_state.timeline)
 
 
 def _check_leader_changed(_entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
@@ -410,6 +422,7 @@ _DECLARED: Final = (
     ),
     NO_LEAKS.with_decider(ExpectationRule(_check_leaks)),
     NO_WRONG_RESPONSES.with_decider(ExpectationRule(_check_responses)),
+    NO_FALSE_REJECTIONS.with_decider(ExpectationRule(_check_rejections)),
     AUDIT.with_decider(ExpectationRule(lambda _, findings: select_worst_audit(findings.audits), safety=True)),
 )
 CHECKS: Final[Mapping[str, Check[ExpectationRule]]] = {check.name: check for check in _DECLARED}

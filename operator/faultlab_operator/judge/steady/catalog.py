@@ -115,6 +115,16 @@ NO_WRONG_RESPONSES: Final = Check(
     violated="a response was wrong",
     by=None,
 )
+NO_FALSE_REJECTIONS: Final = Check(
+    name="noFalseRejections",
+    question="Did the service avoid answering valid requests with 401, 403 or 404 during a fault?",
+    details="A request is valid if the same method, URL, headers and body succeeded before and after. A "
+    "status that it also gets without faults does not count, nor does one after a failed write of its user, "
+    "such as a login.",
+    held="no valid request was rejected",
+    violated="a valid request was rejected",
+    by=None,
+)
 CHECKS_WITH_ANOMALY: Final[tuple[Check[Any], ...]] = tuple(
     check for check in (*STEADY_CHECKS.values(), *FAULT_CHECKS.values()) if check.anomaly
 )
@@ -150,6 +160,7 @@ SERVICE_CHECK_NAMES: Final = (
     *FAULT_CHECKS,
     NO_LEAKS.name,
     NO_WRONG_RESPONSES.name,
+    NO_FALSE_REJECTIONS.name,
     AUDIT.name,
 )
 """The names of all checks that a service can be expected to pass."""

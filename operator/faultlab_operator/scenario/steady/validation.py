@@ -9,6 +9,7 @@ from faultlab_operator.judge.leaks.declaration import is_leak_check
 from faultlab_operator.judge.steady.catalog import (
     AUDIT,
     CHANGE,
+    NO_FALSE_REJECTIONS,
     NO_WRONG_RESPONSES,
     PERIODS,
     READY_ENDPOINTS,
@@ -92,7 +93,7 @@ def _find_entry_error(entry: ExpectEntry, *, of_requests: bool, has_faults: bool
     """Returns the first mistake in one expectation; empty if it has none."""
     name = _get_check_name(entry)
     periods = set(entry.periods)
-    if name == NO_WRONG_RESPONSES.name and not of_requests:
+    if name in (NO_WRONG_RESPONSES.name, NO_FALSE_REJECTIONS.name) and not of_requests:
         return f"{name} is about the responses of a service, and this is a store"
     if name == READY_ENDPOINTS and not of_requests:
         return f"{name} is about the Service of a system that speaks http or tcp, and this is a store"

@@ -44,9 +44,11 @@ class Lane(msgspec.Struct, gc=False):
     """When its last request ended."""
 
 
-EndedRequest = tuple[list[Lane], Any, Any, int, int, int | None, EventType, int | None, Any, str | None]
+EndedRequest = tuple[
+    list[Lane], Any, Any, int, int, int | None, EventType, int | None, Any, str | None, str | None
+]
 """A request: its user's lanes, Locust's type and name, begin, end, intended begin, outcome, status, member,
-error."""
+error, fingerprint."""
 
 
 class RequestRecorder(HistoryRecorder):
@@ -72,6 +74,8 @@ class RequestRecorder(HistoryRecorder):
         """The queue to which requests are added as they end. Processing many at once costs much less."""
         self._counted_ns = 0
         self._first_begin_ns = sys.maxsize
+        self.setup_ended_ns = 0
+        """Requests that began before this time belong to the start-up, however long that took."""
         self._buffered_events: list[Event] = []
         self._written_until = 0
 
@@ -82,8 +86,10 @@ class RequestRecorder(HistoryRecorder):
         """
         if not self.ended or self.ended[-1] is not request:
             return False
-        lanes, method, name, begin_ns, end_ns, intended_ns, _, status, member, _ = request
-        self.ended[-1] = lanes, method, name, begin_ns, end_ns, intended_ns, "fail", status, member, error
+        lanes, method, name, begin_ns, end_ns, intended_ns, _, status, member, _, digest = request
+        self.ended[-1] = (
+            lanes, method, name, begin_ns, end_ns, intended_ns, "fail", status, member, error, digest,
+        )  # fmt: skip
         return True
 
     def _process_ended(self) -> None:
@@ -98,7 +104,10 @@ class RequestRecorder(HistoryRecorder):
             SECRETS.mask_name,
         )
         long_requests = self._long_requests
-        for lanes, method, name, begin_ns, end_ns, intended_ns, outcome, status, member, error in ended:
+        for request in ended:
+            lanes, method, name, begin_ns, end_ns, intended_ns, outcome, status, member, error, digest = (
+                request
+            )
             member = mask(str(member))[:MAX_MEMBER_LENGTH] if member else None
             latency_ms = (end_ns - (intended_ns or begin_ns)) / 1e6
             # The statistics need their completions in order; a `with` block may have ended late.
@@ -107,7 +116,8 @@ class RequestRecorder(HistoryRecorder):
             served_by = member or self._service
             self.count(outcome, self._counted_ns, latency_ms, served_by, error, waits_by_design=is_long)
             self._first_begin_ns = min(self._first_begin_ns, begin_ns)
-            self.past_start_up += begin_ns - self._first_begin_ns >= START_UP_NS + ROUNDING_NS
+            judged_from_ns = max(self._first_begin_ns + START_UP_NS, self.setup_ended_ns) + ROUNDING_NS
+            self.past_start_up += begin_ns >= judged_from_ns
             if not is_recording:
                 continue
             lane = (
@@ -116,7 +126,7 @@ class RequestRecorder(HistoryRecorder):
             lane.free_ns, process, key = end_ns, lane.process, mask(f"{method} {name}")[:MAX_KEY_LENGTH]
             if outcome == "info":
                 lane.process = self.allocate_process()
-            invoke = Event(process, "invoke", "request", key, None, begin_ns - zero)
+            invoke = Event(process, "invoke", "request", key, digest, begin_ns - zero)
             if intended_ns is not None:
                 invoke.intended = intended_ns - zero
             if process != lane.session:

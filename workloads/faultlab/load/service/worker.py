@@ -1,5 +1,6 @@
 """One process of a load on a service: follows its users' requests from their start to their end."""
 
+import sys
 import time
 from typing import Any, Final
 
@@ -16,6 +17,7 @@ from faultlab.load.service.ending import LoadEnding
 from faultlab.load.service.error_kinds import find_status
 from faultlab.load.service.errors import explain
 from faultlab.load.service.exceptions import CONTROL_FLOW_EXCEPTIONS
+from faultlab.load.service.fingerprints import compute_fingerprint
 from faultlab.load.service.long_requests import LongRequests
 from faultlab.load.service.old_connections import REPORT_LAG_NS, OldConnections
 from faultlab.load.service.outcomes import classify_failure, describe_rejection, is_unanswered
@@ -36,6 +38,8 @@ NO_REQUEST_NS: Final = 3_000_000_000
 FIRST_REQUEST_TIMEOUT_NS: Final = 30_000_000_000
 """How long a run waits for the first request to end, unless a timeout is longer. Its warm-up counts from
 there."""
+MAX_USER_START_NS: Final = 30_000_000_000
+"""How long after the first request or task the setup waits for users who are still in `on_start`."""
 _RAISE_TIMEOUT_ADVICE: Final = "; if it is meant to take longer, raise requestTimeout"
 _SOCKET_MODULES: Final = ("gevent/_socketcommon.py", "gevent/_socket3.py", "gevent/ssl.py")
 _OK: Final[tuple[EventType, None]] = ("ok", None)
@@ -86,6 +90,7 @@ class OpenRequest(msgspec.Struct, eq=False):
     """Locust's ResponseContextManager, if the request has `catch_response`."""
     client_error: BaseException | None = None
     """The error that the client found before the locustfile judged a response with `catch_response`."""
+    fingerprint: str | None = None
 
 
 class ServiceWorker(BaseWorker):
@@ -115,6 +120,10 @@ class ServiceWorker(BaseWorker):
         self._ends_ns: int | None = None
         """When the load began to end. Later requests are left out: they would not get their time."""
         self._first_user_ns: int | None = None
+        self._first_work_ns: int | None = None
+        self._starting: set[Any] = set()
+        """The greenlets of the first users, until each has begun a task."""
+        recorder.setup_ended_ns = sys.maxsize
         self._users: dict[Any, UserState] = {}
         self._no_user = UserState()
         """The state for requests from outside any user, such as those of event hooks."""
@@ -131,12 +140,15 @@ class ServiceWorker(BaseWorker):
             log.old_connections = lambda: self._connections.spans(start_ns)
         gevent.spawn(self._watch)
 
-    def on_user_started(self, greenlet: Any, user_class: str) -> None:
+    def on_user_started(self, greenlet: Any, user_class: str, *, runs_tasks: bool) -> None:
         """Logs a user's start and follows its greenlet, which must not have run yet.
 
-        The first user moves the load from `starting` to `running`.
+        The first user moves the load from `starting` to `running`. The setup waits for a user that
+        `runs_tasks`, unless others are at work already: a ramp would keep it from ending.
         """
         user = self._users[greenlet] = UserState(user_class, active_ns=_now())
+        if runs_tasks and self._first_work_ns is None:
+            self._starting.add(greenlet)
         self.log.record_start(user_class)
         greenlet.spawn_tree_locals = {_SPAWN_TREE_KEY: user}
         greenlet.rawlink(self._on_user_ended)
@@ -145,10 +157,18 @@ class ServiceWorker(BaseWorker):
         if self.phase == "starting":
             self.phase = "running"
 
-    def end_setup(self) -> None:
-        """Notes that the users have begun their work. Does nothing before the first user has started."""
-        if self.setup_ended_ns is None and self._first_user_ns is not None:
-            self.setup_ended_ns = _now()
+    def advance_setup(self, started: Any = None) -> None:
+        """Notes that users are at work, and ends the setup once all have started or their time is up.
+
+        `started` is the greenlet of a user that is past its `on_start`. Does nothing before the first user.
+        """
+        if self.setup_ended_ns is not None or self._first_user_ns is None:
+            return
+        now_ns = _now()
+        self._first_work_ns = self._first_work_ns or now_ns
+        self._starting.discard(started)
+        if not self._starting or now_ns - self._first_work_ns > MAX_USER_START_NS:
+            self.setup_ended_ns = self.recorder.setup_ended_ns = now_ns
 
     def on_user_exception(self, error: BaseException) -> None:
         """Counts an exception that the locustfile raised in this greenlet, unless the load is ending."""
@@ -161,10 +181,8 @@ class ServiceWorker(BaseWorker):
         return due_ns is not None
 
     def begin_request(self, greenlet: Any, method: Any, name: Any) -> OpenRequest:
-        """Ends the setup if it still lasts, registers an open request that starts now, and returns the
-        request.
-        """
-        self.end_setup()
+        """Registers an open request that starts now, and returns it."""
+        self.advance_setup()
         request = OpenRequest(method, name, self._users.get(greenlet) or self.get_user(greenlet), _now())
         self._open.add(request)
         return request
@@ -187,7 +205,7 @@ class ServiceWorker(BaseWorker):
         greenlet = getcurrent()
         request = self.reporting.pop(greenlet, None)
         if request is None:
-            self.end_setup()
+            self.advance_setup()
             user, end_ns = self.get_user(greenlet), _now()
             begin_ns = max(end_ns - max(int((response_time or 0) * 1e6), 1), self._start_ns)
             request, earliest_ns = OpenRequest("", "", user, begin_ns), begin_ns - REPORT_LAG_NS
@@ -211,6 +229,8 @@ class ServiceWorker(BaseWorker):
         elif exception and status is None:
             status = find_status(exception)
         request.method, request.name = request_type, name
+        if status and self._config.held_back:  # Only a scenario's load is judged.
+            request.fingerprint = compute_fingerprint(response)
         self._has_requested = True
         self._connections.record_request(greenlet, earliest_ns, end_ns, succeeded=outcome == "ok")
         body = get_buffered_body(response, status) if status and self._keeps_bodies else None
@@ -324,8 +344,9 @@ class ServiceWorker(BaseWorker):
         """Forgets a user whose greenlet has ended. Before the load's end, logs why the user ended."""
         user, error = self._users.pop(greenlet), greenlet.exception
         self._changed_ns = _now()
+        self._starting.discard(greenlet)
         if not self._users:
-            self.end_setup()
+            self.advance_setup()
         if self._ends_ns is not None:
             return
         if user.dismissed:
@@ -384,7 +405,7 @@ class ServiceWorker(BaseWorker):
         if self._ends_ns is None or (request.begin_ns <= self._ends_ns and not self.drained):
             user.latest = (
                 user.lanes, request.method, request.name, request.begin_ns, end_ns, user.intended_ns,
-                outcome, status, member, error,
+                outcome, status, member, error, request.fingerprint,
             )  # fmt: skip
             user.active_ns, user.after = end_ns, "success" if outcome == "ok" else "failure"
             self.recorder.ended.append(user.latest)
@@ -419,6 +440,8 @@ class ServiceWorker(BaseWorker):
             self.recorder.flush()
             self._find_waits()
             self._record_forgotten()
+            if self._first_work_ns is not None:
+                self.advance_setup()
             if not self._has_requested:
                 self._check_start()
 
@@ -427,7 +450,7 @@ class ServiceWorker(BaseWorker):
         user's exception, or after a long silence of a load that is held back.
         """
         now_ns = _now()
-        silent_ns = now_ns - max(self._changed_ns or now_ns, self.setup_ended_ns or now_ns)
+        silent_ns = now_ns - max(self._changed_ns or now_ns, self._first_work_ns or now_ns)
         if self._first_error is not None and not self._open:
             since_ns, error = self._first_error
             if now_ns - since_ns > NO_REQUEST_NS:

@@ -33,7 +33,7 @@ def test_the_latency_that_aborts_a_run_leaves_out_polls_in_time(
     recorder = RequestRecorder(
         None, service="web", worker=0, start_ns=0, clock=lambda: 10 * S, long_requests=polls
     )
-    recorder.ended.append(([], "GET", name, (10 - took_s) * S, 10 * S, None, "ok", 200, None, None))
+    recorder.ended.append(([], "GET", name, (10 - took_s) * S, 10 * S, None, "ok", 200, None, None, None))
     pace = recorder.pace(0)
     assert pace is not None
     assert (pace.p99_ms, pace.operations_per_second > 0) == (p99_ms, True)
@@ -42,7 +42,7 @@ def test_the_latency_that_aborts_a_run_leaves_out_polls_in_time(
 def test_a_request_counts_for_the_start_up_by_when_it_began() -> None:
     recorder = RequestRecorder(None, service="web", worker=0, start_ns=0, clock=lambda: 10 * S)
     for begin_s, end_s in ((2, 2), (2, 7), (3, 8), (4, 8), (9, 9)):
-        recorder.ended.append(([], "GET", "/", begin_s * S, end_s * S, None, "ok", 200, None, None))
+        recorder.ended.append(([], "GET", "/", begin_s * S, end_s * S, None, "ok", 200, None, None, None))
     recorder.pace(0)
     assert recorder.past_start_up == 2
 

@@ -80,7 +80,7 @@ def test_overlapping_and_slow_requests_make_a_well_formed_history_in_order(tmp_p
         begin_ns = max(now_ns - chance.choice((MS, MS, 20 * MS, 3000 * MS)), 0)
         outcome: Any = chance.choice(("ok", "ok", "fail", "info"))
         recorder.ended.append(
-            (chance.choice(users), "GET", number, begin_ns, now_ns, None, outcome, 200, None, None)
+            (chance.choice(users), "GET", number, begin_ns, now_ns, None, outcome, 200, None, None, None)
         )
         made.append((f"GET {number}", begin_ns, now_ns, outcome))
         if number % 50 == 0:

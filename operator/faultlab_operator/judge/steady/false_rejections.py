@@ -1,0 +1,93 @@
+"""Decides `noFalseRejections`: whether a service answered a valid request with 401, 403 or 404. Pure.
+
+Two requests are the same if the load gave them the same fingerprint, which is their operation's `value`.
+"""
+
+from collections import defaultdict
+from collections.abc import Sequence
+from typing import Final
+
+from faultlab.contract.run import CheckRecord
+from faultlab.contract.summary import Damage
+from faultlab.history.operations import Operation
+from faultlab.text import format_count
+from faultlab_operator.common.times import NS_PER_S
+from faultlab_operator.judge.availability import Window
+from faultlab_operator.judge.steady.catalog import NO_FALSE_REJECTIONS
+from faultlab_operator.judge.steady.evidence import collect_evidence
+from faultlab_operator.judge.steady.periods import Period, Timeline
+from faultlab_operator.judge.steady.requests import JudgedRequest, RequestClassifier, get_status_code
+from faultlab_operator.systems.damage import sample_onsets
+
+AFTERMATH_NS: Final = 10 * NS_PER_S
+"""A rejection this soon after a heal may be the fault's doing, so it does not show what is usual."""
+_WRITE_METHODS: Final = ("POST", "PUT", "PATCH", "DELETE")
+
+
+def check_false_rejections(requests: RequestClassifier, timeline: Timeline) -> CheckRecord:
+    """Fails if a request was rejected only during a fault. The result is never unknown."""
+    name, checked = NO_FALSE_REJECTIONS.name, len(requests.operations)
+    during = timeline.merge_fault_windows(fault.window for fault in timeline.faults)
+    rejected = _find_false_rejections(requests, during) if during.windows else {}
+    if not rejected:
+        return CheckRecord(name, "pass", checked, 0.0, "no request got a 401, 403 or 404 only during a fault")
+    first = min(rejected.values(), key=lambda request: request.end_ns)
+    clause = f"the service rejected {format_count(len(rejected), 'valid request')}"
+    message = (
+        f"{clause} during the fault, first {first.endpoint} with {first.problem}; "
+        "the same request with the same credentials succeeded before and after"
+    )
+    onsets = sample_onsets(sorted(request.end_ns for request in rejected.values()))
+    judged = (rejected.get(request.operation.index, request) for request in requests.select(during))
+    evidence = collect_evidence(judged, lambda request: request.operation.index in rejected, timeline.faults)
+    damage = Damage(len(rejected), "count", clause, onsets)
+    return CheckRecord(name, "fail", checked, 0.0, message, evidence, damage=damage)
+
+
+def _find_false_rejections(requests: RequestClassifier, during: Period) -> dict[int, JudgedRequest]:
+    """Returns the rejections between two successes that nothing but a fault explains, by operation index."""
+    suspects = {operation.value for operation in requests.operations if _is_rejection(operation)}
+    if not suspects:
+        return {}
+    succeeded_ns: dict[str, int] = {}
+    failed_write_ns: dict[int | str, int] = {}
+    deleted_ns: dict[str, int] = {}
+    usual_statuses: defaultdict[str, set[int]] = defaultdict(set)
+    candidates: list[JudgedRequest] = []
+    for request in requests.select(Period.between(0, during.cutoff_ns)):
+        operation, fingerprint = request.operation, request.operation.value
+        status = get_status_code(operation) or 0
+        method, _, path = request.endpoint.partition(" ")
+        is_success = operation.outcome == "ok" and status < 400
+        if is_success and fingerprint in suspects:
+            succeeded_ns[fingerprint] = operation.start
+        elif _is_rejection(operation) and not _overlaps(request, during.windows, AFTERMATH_NS):
+            usual_statuses[fingerprint].add(status)
+        elif _is_rejection(operation) and operation.outcome != "ok" and _overlaps(request, during.windows):
+            # After a failed login or create, or after a delete, an earlier success no longer proves anything.
+            changed_ns = failed_write_ns.get(request.user, -1)
+            if status == 404:
+                changed_ns = max(changed_ns, deleted_ns.get(path, -1))
+            if succeeded_ns.get(fingerprint, -1) > changed_ns:
+                candidates.append(request._replace(problem=f"status {status}"))
+        if method.upper() in _WRITE_METHODS and not is_success:
+            failed_write_ns[request.user] = request.end_ns
+        if method.upper() == "DELETE":
+            deleted_ns[path] = max(request.end_ns, deleted_ns.get(path, -1))
+    return {
+        request.operation.index: request
+        for request in candidates
+        if succeeded_ns[request.operation.value] > request.end_ns
+        and request.operation.result not in usual_statuses[request.operation.value]
+    }
+
+
+def _is_rejection(operation: Operation) -> bool:
+    """Returns whether the request has a fingerprint, and a status that denies its credential or object."""
+    return get_status_code(operation) in (401, 403, 404) and isinstance(operation.value, str)
+
+
+def _overlaps(request: JudgedRequest, windows: Sequence[Window], extra_ns: int = 0) -> bool:
+    """Returns whether the request was open in one of the windows, or up to `extra_ns` after it."""
+    start_ns = request.operation.start
+    return any(window.start_ns < request.end_ns and start_ns < window.end_ns + extra_ns for window in windows)
