@@ -1,8 +1,11 @@
 """Sentences about what a fault did, to whom and when."""
 
+import re
 from collections.abc import Collection, Iterable, Iterator
 
-from faultlab.contract.run import FaultRecord, RunEvent
+from msgspec.structs import replace
+
+from faultlab.contract.run import CutEdge, FaultRecord, RunEvent
 from faultlab_operator.common.formatting import (
     describe_failpoint,
     format_duration,
@@ -38,6 +41,7 @@ def describe_onset(fault: FaultRecord, record: RunRecord, window: Window) -> lis
         return [Sentence(window.start_ns, f"At {format_history_time(window.start_ns)} {clause}.")]
     if fault.action and fault.onsets:
         return list(_describe_process_fault(fault, record, window.end_ns))
+    fault, record = _rewind_to_onset(fault, record)
     reachability, lasted = compute_reachability(fault, record), _format_length(fault, window)
     if fault.when and fault.began_at is None:
         awaited = "its target's next write" if fault.when == "beforeWrite" else f"the failpoint {fault.when}"
@@ -79,6 +83,45 @@ def describe_restarts(fault: FaultRecord, fenced: Collection[str] = ()) -> list[
         for pod, count in fault.restarts.items()
         if pod not in fenced
     ]
+
+
+def _find_predecessors(fault: FaultRecord, record: RunRecord) -> dict[str, str]:
+    """Maps each successor to which a fault on links has moved to the pod on which the fault began."""
+    workloads: dict[str, str] = {}
+    for replacement in (other.replacement for other in record.faults if other.replacement):
+        workloads |= {pod.name: pod.workload for pod in replacement.removed}
+        workloads |= {pod.name: pod.workload for pod in replacement.successors}
+    # `onsets` has every pod that the fault ever hit, and `pods` only the last ones.
+    hit = [pod for pod in fault.onsets if pod in workloads]
+    hit.sort(key=lambda pod: to_history_ns(record, fault.onsets[pod]))
+    gone = [pod for pod in hit if pod not in (fault.pods or ())]
+    predecessors: dict[str, str] = {}
+    for new in [pod for pod in reversed(hit) if pod not in gone]:
+        if old := next((pod for pod in gone if workloads[pod] == workloads[new]), None):
+            predecessors[new] = old
+            gone.remove(old)
+    return predecessors
+
+
+def _rewind_to_onset(fault: FaultRecord, record: RunRecord) -> tuple[FaultRecord, RunRecord]:
+    """Returns the fault and the run with the pods on which the fault began, in place of their successors."""
+    predecessors = _find_predecessors(fault, record)
+    if not predecessors:
+        return fault, record
+
+    def rename(pod: str) -> str:
+        return predecessors.get(pod, pod)
+
+    edges = tuple(CutEdge(rename(edge.source), rename(edge.target)) for edge in fault.cut_edges)
+    does = re.sub(r"[\w.-]+", lambda word: rename(word[0]), fault.does)
+    members: dict[str, tuple[str, ...]] = {}
+    for system, pods in record.members.items():
+        passing = [pod for pod in record.passing.get(system, ()) if pod in (fault.pods or ())]
+        members[system] = tuple(dict.fromkeys(map(rename, [*pods, *passing])))
+    workloads = {rename(pod): workload for pod, workload in record.workloads.items()}
+    return replace(fault, cut_edges=edges, does=does), replace(
+        record, members=members, passing={}, workloads=workloads
+    )
 
 
 def _describe_process_fault(fault: FaultRecord, record: RunRecord, end_ns: int) -> Iterator[Sentence]:

@@ -7,9 +7,12 @@ import pytest
 from msgspec.structs import replace
 
 from faultlab.contract.facts.stores import Fencing
+from faultlab.contract.replacement import RemovedPod, Replacement, SuccessorPod
 from faultlab.contract.run import CutEdge
 from faultlab.history.operations import CAS_MISMATCH
+from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.loaded_run import load_run
+from faultlab_operator.judge.story.faults import describe_onset
 from faultlab_operator.judge.summary.stored import get_summary
 from faultlab_operator.judge.windows import find_fault_windows, select_during_fault
 from faultlab_operator.report.page import render_report
@@ -230,3 +233,21 @@ def test_the_sides_of_a_large_partition_are_counted_by_workload(tmp_path: Path) 
     story = recounted(made, tmp_path).story
     find_mention(story, "1.0 s", "19 pods", 10, "api", 9, "web", "cut off", "21 pods", "web", "2.0 s")
     assert "→" not in (tmp_path / "events.ndjson").read_text()
+
+
+@pytest.mark.parametrize("edges", [cut("02"), ()], ids=["partition", "delay"])
+def test_a_fault_that_followed_a_successor_names_the_pod_on_which_it_began(
+    edges: tuple[CutEdge, ...],
+) -> None:
+    record = short_run(cut_edges=edges).record
+    onsets = {"demo-0": at(S), "demo-1": at(S), "demo-2": at(2 * S)}
+    fault = replace(record.faults[0], onsets=onsets, pods=("demo-0", "demo-2"), does="delays demo-0→demo-2")
+    replacement = Replacement(
+        (RemovedPod("demo-1", "old", "redis", at(2 * S)),),
+        (SuccessorPod("demo-2", "new", "redis", at(2 * S)),),
+    )
+    faults = fault, replace(record.faults[0], replacement=replacement)
+    record = replace(record, faults=faults, members={"demo": ("demo-0", "demo-2")})
+    (sentence,) = describe_onset(fault, record, Window(S, 3 * S))
+    assert_mentions(sentence.text, "demo-0", "demo-1")
+    assert "demo-2" not in sentence.text
