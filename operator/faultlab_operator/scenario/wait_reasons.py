@@ -58,7 +58,7 @@ def _describe_timeout(spec: ScenarioSpec, phase: Phase, observed: Observation) -
     status = observed.load.status
     if phase == "WarmUp" and status is not None and status.setup_ns and not status.since_setup_ns:
         return (
-            f"the load's setup did not end {within}: no user has begun a task; "
+            f"the load's setup did not end {within}: not every user has begun a task; "
             "if test_start or on_start needs longer, raise timeout"
         )
     if phase in ("Setup", "WarmUp") and (status is None or status.phase == "starting"):

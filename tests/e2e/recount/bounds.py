@@ -103,7 +103,7 @@ def _period(run: Run, name: str) -> Period:
     if name in ("before", "warmUp"):
         onset = service.first_disturbance(run)
         lowered = (c["timeNs"] for c in _load_changes(run) if c.get("by") == "lab" and c["timeNs"] < onset)
-        start = _next_tenth(max([run.calls[0].start, *lowered]) + SECOND)
+        start = _next_tenth(max([service.start_up_end(run), *(time + SECOND for time in lowered)]))
         return Period([(start, min(onset, _phase(run, "Fault")[0]) if name == "warmUp" else onset)], onset)
     if name in ("after", "settle"):
         ends = [fault.end for fault in run.faults]

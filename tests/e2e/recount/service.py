@@ -145,10 +145,16 @@ def _period(run: Run, phrase: str) -> list[ObservedRequest]:
     return requests_in(run, round(float(phrase.split()[1]) * 10) * 10**8, end, end, is_fault=False)
 
 
+def start_up_end(run: Run) -> int:
+    """A second after the first request, or when the users had started if that was later."""
+    setups = [line["value"].get("setupNs", 0) for line in run.history if line["f"] == "users"]
+    return int(max([run.calls[0].start + 10**9, *setups]))
+
+
 def main_period(run: Run) -> list[ObservedRequest]:
     """The requests during any fault, or else any rollout, each once; with neither, all after the start."""
     if not run.faults and not run.rollouts:
-        return _period(run, f"From {math.ceil((run.calls[0].start + 10**9) / 10**8) / 10} s on")
+        return _period(run, f"From {math.ceil(start_up_end(run) / 10**8) / 10} s on")
     by_call: dict[Call, ObservedRequest] = {}
     for fault in run.faults:
         by_call |= {request.call: request for request in _under(run, fault)}
@@ -222,7 +228,7 @@ def first_error(run: Run, match: re.Match[str]) -> Values:
 
 
 def _slow(run: Run) -> int:
-    start = math.ceil((run.calls[0].start + 10**9) / 10**8) / 10
+    start = math.ceil(start_up_end(run) / 10**8) / 10
     before = _period(run, f"From {start} s until the first fault")
     longest = nanoseconds(_spec(run)["requestTimeout"])
     prompt = (request for request in before if timeout_of(run, request.call) <= longest)

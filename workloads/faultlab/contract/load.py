@@ -493,7 +493,7 @@ class LoadStatus(msgspec.Struct, frozen=True, rename="camel"):
     """The completed requests to a service that began after the load's start-up, so that a verdict counts
     them. None from an older load."""
     setup_ns: int = 0
-    """How long a load on a service took until a user began a task or a request. That includes the Locust
+    """How long a load on a service took until its first users were past `on_start`. That includes the Locust
     file's own setup, and grows while it lasts. 0 from other loads and older ones."""
     members: dict[str, MemberOutcomes] = {}
     """The outcomes at each member of a store, by pod name. Empty for a service, and from an older load."""

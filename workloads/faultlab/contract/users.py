@@ -105,6 +105,8 @@ class UsersReport(msgspec.Struct, frozen=True, rename="camel"):
     Requests then succeeded without opening a connection to the Service, or connections to it failed outside
     any request. None if the load did not follow its connections.
     """
+    setup_ns: int = 0
+    """When the first users were past `on_start`, or the load stopped waiting for them. 0 if unknown."""
 
 
 def describe_exception(kind: str, file: str, line: int | None, message: str) -> str:

@@ -82,6 +82,7 @@ class Coordinator(Generic[WorkerT]):
         self.environment: Environment | None = None
         self._config = config
         self._start_ns = start_ns
+        self._setup_ns = 0
         self._change_log = ChangeLog(start_ns, time.monotonic_ns)
         self._loop_watch: LoopWatch | None = None
         """Finds the stalls of a load with a Locust file, and the lines that cause them."""
@@ -300,7 +301,10 @@ class Coordinator(Generic[WorkerT]):
         """Returns the status of the whole load, combined from the latest reports of all workers."""
         reports = self.reports()
         now_ns, now = time.monotonic_ns(), datetime.now(UTC)
-        setup_ended_ns = min((report.setup_ended_ns or now_ns for report in reports), default=now_ns)
+        # A worker without users is still starting. If it gets some later, the setup does not begin again.
+        ends_ns = [report.setup_ended_ns or 0 for report in reports if report.phase != "starting"]
+        if not self._setup_ns and ends_ns and all(ends_ns):
+            self._setup_ns = max(ends_ns) - self._start_ns
         return LoadStatus(
             name=self._config.name,
             phase=self.phase,
@@ -335,7 +339,7 @@ class Coordinator(Generic[WorkerT]):
             longest_wait_ms=max((report.longest_wait_ms for report in reports), default=0.0),
             oldest_request_ms=max((report.oldest_request_ms for report in reports), default=0.0),
             past_start_up=sum(report.past_start_up for report in reports),
-            setup_ns=setup_ended_ns - self._start_ns if self._is_service_load else 0,
+            setup_ns=(self._setup_ns or now_ns - self._start_ns) if self._is_service_load else 0,
             addresses=self._addresses,
             members=merge_outcomes(report.members for report in reports),
             leaders=next((report.leaders for report in reports if report.leaders is not None), None),
@@ -363,7 +367,8 @@ class Coordinator(Generic[WorkerT]):
         yield from self._iter_extra_events()
         if self._user_log is not None:
             worker_reports = [report.users for report in self._reports.values() if report.users]
-            users = msgspec.to_builtins(merge_reports([self._user_log.report(), *worker_reports]))
+            merged = merge_reports([self._user_log.report(), *worker_reports])
+            users = msgspec.to_builtins(msgspec.structs.replace(merged, setup_ns=self._setup_ns))
             now_ns = time.monotonic_ns() - self._start_ns
             yield encode_event(Event(NEMESIS, "info", USERS, None, users, now_ns)) + b"\n"
 

@@ -59,7 +59,7 @@ class BaseWorker(ABC):
         self.responses: list[ResponseSample] = []
         """Samples of a service's error responses. Empty until the worker has drained."""
         self.setup_ended_ns: int | None = None
-        """When a user first began a task or a request. Only a load on a service sets it."""
+        """When the first users had all begun their tasks. Only a load on a service sets it."""
         self.drained = False
         """Whether no operation of this process is open, and none will begin except the final read."""
         self.unread = 0

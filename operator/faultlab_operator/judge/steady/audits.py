@@ -17,7 +17,7 @@ from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.steady.catalog import AUDIT
-from faultlab_operator.judge.steady.periods import Period
+from faultlab_operator.judge.steady.periods import Period, read_users_report
 from faultlab_operator.judge.steady.requests import (
     MAX_NAMED,
     JudgedRequest,
@@ -27,7 +27,6 @@ from faultlab_operator.judge.steady.requests import (
 )
 from faultlab_operator.judge.steady.state import SteadyState
 from faultlab_operator.judge.steady.tally import MAX_HEALTHY_ERROR_RATE
-from faultlab_operator.judge.steady.users import read_users_report
 from faultlab_operator.judge.windows import find_load_end
 from faultlab_operator.runs.record import RunRecord
 

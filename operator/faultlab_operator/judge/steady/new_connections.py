@@ -21,10 +21,9 @@ from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.steady.catalog import PERIODS
 from faultlab_operator.judge.steady.endpoints import ServiceEndpoints
-from faultlab_operator.judge.steady.periods import PERIOD_LABELS, Timeline
+from faultlab_operator.judge.steady.periods import PERIOD_LABELS, Timeline, read_users_report
 from faultlab_operator.judge.steady.requests import FAILURE_KINDS, read_timeouts
 from faultlab_operator.judge.steady.tally import Tally
-from faultlab_operator.judge.steady.users import read_users_report
 from faultlab_operator.judge.windows import iter_notes, to_history_ns
 from faultlab_operator.runs.record import RunRecord
 

@@ -4,7 +4,10 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from typing import Final, NamedTuple
 
+import msgspec
+
 from faultlab.contract.load import START_UP_NS, LoadChange
+from faultlab.contract.users import USERS, UsersReport
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable
@@ -12,7 +15,7 @@ from faultlab_operator.judge.figures.values import get_fault_suffix
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.rollouts import Rollout, find_rollouts
 from faultlab_operator.judge.steady.catalog import CHANGE, get_recovery_allowance_s
-from faultlab_operator.judge.windows import FaultWindow, find_unconfirmed_start, to_history_ns
+from faultlab_operator.judge.windows import FaultWindow, find_unconfirmed_start, iter_notes, to_history_ns
 
 BASELINE_PERIODS: Final = ("before", "warmUp")
 PERIOD_LABELS: Final = {"before": "before", "fault": "during", CHANGE: "during changes", "after": "after"}
@@ -73,6 +76,8 @@ class Timeline:
         """Whether the run had a fault or a rollout, and so has more periods than `before`."""
         self.start_ns = self.end_ns = 0
         """The limits of the judged part of the load, which excludes its start-up and the final read."""
+        self.setup_ns = read_users_report(run).setup_ns
+        """When a service's first users were past `on_start`; 0 if unknown."""
         self.onset_ns = 0
         """The start of the first fault or rollout; without any, the end."""
         if not run.operations or record.load_started_at is None or not record.history_complete:
@@ -84,7 +89,8 @@ class Timeline:
         lowered = (
             change.time_ns for change in changes if change.by == "lab" and change.time_ns < self.onset_ns
         )
-        self.start_ns = _round_up_to_tenth(max([run.operations[0].start, *lowered]) + START_UP_NS)
+        settled_ns = max([run.operations[0].start, *lowered]) + START_UP_NS
+        self.start_ns = _round_up_to_tenth(max(settled_ns, self.setup_ns))
 
     def get_period(self, name: str) -> Period:
         """Returns the named period. Raises Unmeasurable if the run has none, or one that is too short."""
@@ -182,6 +188,11 @@ class Timeline:
         later = (fault.window.start_ns for fault in self.faults)
         ends = (start for start in later if start > window.start_ns + MIN_PERIOD_NS)
         return Window(window.start_ns, min([window.end_ns, *ends]))
+
+
+def read_users_report(run: RecordedRun) -> UsersReport:
+    """Returns the load's report on its users, or an empty report if the history has none."""
+    return msgspec.convert(next(iter_notes(run.history, USERS), {}), UsersReport)
 
 
 def describe_period(period: str) -> str:

@@ -87,7 +87,7 @@ class Silences:
             self._read(requests)
         # The history's clock starts before the users do, and on a busy machine several seconds before.
         first_request_ns = min((usage.starts[0] for usage in self._usages.values()), default=0)
-        self._before = Window(first_request_ns, timeline.onset_ns)
+        self._before = Window(max(first_request_ns, timeline.setup_ns), timeline.onset_ns)
         silences: list[SilentEndpoint] = []
         for name in self._usages:
             silences.extend(self._find_silences(name))

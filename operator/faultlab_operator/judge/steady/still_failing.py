@@ -116,7 +116,7 @@ class FailingEndpoints:
         """The endpoints that were failing at the end of each recovery period, in order of the periods."""
         periods, from_ns = timeline.list_recovery_periods(), timeline.onset_ns
         if periods:
-            self._read_before(from_ns)
+            self._read_before(timeline)
         for period in periods:
             self._read_until_end_of(period, from_ns)
             self.by_period[period] = sorted(self._find_failing(), key=lambda endpoint: -endpoint.failures)
@@ -165,12 +165,14 @@ class FailingEndpoints:
             clauses[MAX_NAMED:] = [f"{len(clauses) - MAX_NAMED:,} more failed too"]
         return "; ".join(clauses)
 
-    def _read_before(self, onset_ns: int) -> None:
+    def _read_before(self, timeline: Timeline) -> None:
         """Counts the requests before the first fault.
 
         The load's first second is included, because it may have a rare endpoint's only success.
         """
-        for request, route in self._iter_requests(0, onset_ns):
+        for request, route in self._iter_requests(0, timeline.onset_ns):
+            if request.is_only_late and request.operation.start < timeline.setup_ns:
+                continue  # Slow logins must not make later failures look usual.
             route.sent_before += 1
             route.failed_before += request.failed
             route.has_worked |= not request.failed

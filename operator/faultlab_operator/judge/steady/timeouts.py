@@ -124,8 +124,9 @@ class LateResponses:
             return ""
         slow = (late for late in self._by_path.values() if self._unstarved.discount(late.longest).failed)
         slowest = sorted(slow, key=lambda late: -late.longest.latency_ns)[:MAX_NAMED]
+        starvation, windows = self._unstarved.starvation, self._before.windows
         if not slowest:
-            return self._unstarved.starvation.describe(self._before.windows, "before the fault")
+            return starvation.describe(windows, "before the fault")
         entries: list[str] = []
         for late in slowest:
             endpoint = json.dumps(late.endpoint, ensure_ascii=False)
@@ -143,6 +144,8 @@ class LateResponses:
             text += (
                 f" (no request matched {join_names([make_printable(entry) for entry in unused[:MAX_NAMED]])})"
             )
+        if starvation.disturbs(windows):
+            text += f"; but {starvation.describe(windows, 'before the fault')}"
         return text
 
 

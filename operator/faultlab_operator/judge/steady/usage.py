@@ -111,10 +111,10 @@ class EndpointUsage:
     def measure_steady_pace(self, before: Window) -> Pace | None:
         """Returns the pace before the first fault, or None unless the endpoint was served again and again.
 
-        `before` is the time from the load's first request to the first fault.
+        `before` is the time from the start of the users' work to the first fault.
         """
         onset_ns = before.end_ns
-        served = self.count_served_in(before)
+        served = self.count_served_in(Window(0, onset_ns))
         if served < 2:
             return None
         length_ns = onset_ns - self.starts[0]

@@ -2,12 +2,10 @@
 
 from collections.abc import Iterator, Sequence
 
-import msgspec
-
 from faultlab.contract.load import LoadChange
 from faultlab.contract.locustfile.left_behind import describe_miss
 from faultlab.contract.run import ExceptionRecord, TableRecord, UserCounts
-from faultlab.contract.users import USERS, ExceptionTally, UsersReport, describe_exception
+from faultlab.contract.users import ExceptionTally, describe_exception
 from faultlab.text import format_count
 from faultlab_operator.common.formatting import format_history_time, format_times
 from faultlab_operator.judge import doubts
@@ -16,9 +14,9 @@ from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.steady.catalog import RECOVERED, resolve_check_name
 from faultlab_operator.judge.steady.evidence import MAX_ROWS
-from faultlab_operator.judge.steady.periods import Timeline
+from faultlab_operator.judge.steady.periods import Timeline, read_users_report
 from faultlab_operator.judge.steady.requests import MAX_NAMED, make_printable
-from faultlab_operator.judge.windows import find_load_end, iter_notes, to_history_ns
+from faultlab_operator.judge.windows import find_load_end, to_history_ns
 
 
 class LoadUsers:
@@ -251,11 +249,6 @@ class LoadUsers:
             if phase.name == "Heal" and ended.time_ns < to_history_ns(record, phase.started_at):
                 planned = "faults" if record.faults else "changes"
                 yield doubts.LOAD_ENDED_EARLY.make_reason(planned=planned, end=ended.message)
-
-
-def read_users_report(run: RecordedRun) -> UsersReport:
-    """Returns the load's report on its users, or an empty report if the history has none."""
-    return msgspec.convert(next(iter_notes(run.history, USERS), {}), UsersReport)
 
 
 def _group_by_line(exceptions: Sequence[ExceptionTally]) -> tuple[ExceptionRecord, ...]:

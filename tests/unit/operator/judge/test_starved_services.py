@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from faultlab.history.events import Event
 from faultlab_operator.judge.linearizability import run_faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
@@ -131,7 +132,7 @@ def test_a_longer_timeout_is_advised_only_if_the_machine_is_not_the_cause(
 ) -> None:
     run = service_run(between(0, ENDS, Answer(latency_ms * MS), "GET /cart"), RECOVERED)
     reasons = " ".join(judged(starve(run), tmp_path).reasons)
-    assert ("endpointTimeouts" in reasons, "machine busy" in reasons) == (is_long_poll, not is_long_poll)
+    assert ("endpointTimeouts" in reasons, "machine busy" in reasons) == (is_long_poll, True)
 
 
 @pytest.mark.parametrize(
@@ -156,3 +157,10 @@ def test_a_starved_pod_may_fail_its_probes(
     restart = Restart(failed_ns, "web-0", "web", exit_code, has_liveness_probe=True)
     run.change(endpoints=EndpointsRecord("web", changes), restarts=RestartsRecord(START, (restart,)))
     assert decide(starve(run, cpu_bound=(pod,)), tmp_path) == result
+
+
+def test_slow_requests_count_only_once_the_users_have_started(tmp_path: Path) -> None:
+    run = starve(service_run(hangs(0, 8 * S), RECOVERED))
+    assert "kept the machine busy" in judged(run, tmp_path).checks[0].message
+    run.history.append(Event("nemesis", "info", "users", None, {"setupNs": 8020 * MS}, ENDS + S))
+    assert judged(run, tmp_path).verdict == "Pass"

@@ -97,7 +97,8 @@ def _wrap_user_start(worker: ServiceWorker, spawn: Method) -> Method:
     @wraps(spawn)
     def start(user: Any, group: Any) -> Any:
         greenlet = spawn(user, group)
-        worker.on_user_started(greenlet, type(user).__name__)
+        # A class with a `run` of its own may never begin a task.
+        worker.on_user_started(greenlet, type(user).__name__, runs_tasks=type(user).run is User.run)
         return greenlet
 
     return start
@@ -125,7 +126,7 @@ def _wrap_execute_task(worker: ServiceWorker, run: Method) -> Method:
         name = getattr(task, "__qualname__", None) or type(task).__name__
         user.begin_task(name)
         if not isinstance(task, type):  # A TaskSet may have an `on_start` of its own.
-            worker.end_setup()
+            worker.advance_setup(started=getcurrent())
         try:
             run(tasks)
         except CONTROL_FLOW_EXCEPTIONS as signal:

@@ -49,3 +49,41 @@ def test_the_setup_lasts_until_the_first_task(tmp_path: Path, unused_tcp_port: i
                 wait_until((tmp_path / step).exists, within_s=30)
                 assert _is_in_setup(wait_for_status(base, bool)) == (step != "task")
                 (tmp_path / step).unlink()
+
+
+LOGINS = f"""{SEEDING}
+    class Visitor(HttpUser):
+        wait_time = constant(0.05)
+
+        @task
+        def home(self):
+            self.client.get("/")
+
+    class Member(Visitor):
+        def on_start(self):
+            self.client.get("/")
+            wait_for_test("on_start")
+"""
+SHORT_LIMIT = """
+    from faultlab.load.service import worker
+    worker.MAX_USER_START_NS = 10**8
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("gives_up", [False, True])
+def test_the_setup_waits_for_the_last_login_within_a_limit(
+    tmp_path: Path, unused_tcp_port: int, gives_up: bool
+) -> None:
+    source = LOGINS + SHORT_LIMIT if gives_up else LOGINS
+    with serving() as service:
+        config = _config(tmp_path, service.server_port, source, {"env": {"MARKERS": str(tmp_path)}}, users=2)
+        with running(config, unused_tcp_port) as base:
+            wait_until((tmp_path / "test_start").exists, within_s=30)
+            (tmp_path / "test_start").unlink()
+            if not gives_up:
+                status = wait_for_status(base, lambda status: status["ok"] > 30)
+                assert _is_in_setup(status)
+                assert not status["pastStartUp"]
+                (tmp_path / "on_start").unlink()
+            assert not _is_in_setup(wait_for_status(base, lambda status: status["pastStartUp"]))
