@@ -20,8 +20,8 @@ CLOCK_JUMP: Final = "clockJump"
 FORGETFUL_RESTART: Final = "forgetfulRestart"
 REMEDIES: Final[Mapping[str, str]] = {
     PAUSED_HOLDER: "Use a lock that gives fencing tokens, and let the resource refuse an older token.",
-    CLOCK_JUMP: "Use a lock that measures leases on a monotonic clock and gives fencing tokens, such as etcd's.",
-    FORGETFUL_RESTART: "Sync each lock to disk (persistence: always), or keep a restarted server out for a lease.",
+    CLOCK_JUMP: "Use a lock with a monotonic clock and fencing tokens, such as etcd's.",
+    FORGETFUL_RESTART: "Sync each lock to disk, or keep a restarted server out of service for a lease.",
 }
 """The usual remedy for a failure, by shape."""
 
@@ -47,14 +47,15 @@ def list_lock_experiments(subject: Subject) -> list[Experiment]:
     experiments = []
     for backend in sorted(spec.backends, key=lambda backend: backend.type != "redlock"):
         experiments.append(_build_paused_holder(name, spec, backend))
-        for shape in (CLOCK_JUMP, FORGETFUL_RESTART):
-            experiments.append(_build_server_fault(shape, name, spec, backend))
+        experiments.append(_build_server_fault(CLOCK_JUMP, name, spec, backend))
+        experiments.append(_build_server_fault(FORGETFUL_RESTART, name, spec, backend))
     return experiments
 
 
 def _pause_before_write(holder: str, spec: LockComparisonSpec, **fields: str) -> Step:
     """Returns a pause of the holder that lasts long enough for its next turn and a whole lease."""
-    turn_s = TURN_S + spec.holder.rest.seconds + spec.holder.work_per_hold.seconds
+    own_s = spec.holder.after.seconds + spec.holder.rest.seconds + spec.holder.work_per_hold.seconds
+    turn_s = TURN_S + own_s + spec.clients * spec.work_per_hold.seconds
     fault = {"target": {"members": [holder]}, "action": "pause", "when": "beforeWrite", **fields}
     return Step("ProcessFault", fault, round(turn_s + spec.lease.seconds))
 
@@ -75,14 +76,13 @@ def _build_paused_holder(name: str, spec: LockComparisonSpec, backend: Backend) 
 def _build_server_fault(shape: str, name: str, spec: LockComparisonSpec, backend: Backend) -> Experiment:
     """Returns the experiment that hits the servers on which a valid lease rests."""
     holder, servers = get_locker_names(name, backend)[HOLDER], list(list_server_names(name, backend))
-    lease_s = spec.lease.seconds
     pause = _pause_before_write(holder, spec, restartAfter=f"{round(VALID_SHARE * spec.lease.ms)}ms")
     steps = []
     phrase = f"{'every' if len(servers) > 1 else 'the'} server of {backend.name}"
     condition = "while a client holds the lock"
     if backend.type == "redlock" and len(servers) > 1:
         # Keys that the holder set before the cut need a lease to expire.
-        pause = pause._replace(at_s=lease_s + 0.5)
+        pause = pause._replace(at_s=spec.lease.seconds + 0.5)
         majority = len(servers) // 2 + 1
         aim = Aim({"members": [holder]}, pause.at_s + pause.duration_s, {"members": servers[majority:]})
         steps += SHAPES["partition"].build(aim)
@@ -94,5 +94,6 @@ def _build_server_fault(shape: str, name: str, spec: LockComparisonSpec, backend
     else:
         (fault,) = SHAPES["kill"].build(Aim({"members": servers}, 0.2))
         title = f"Restart {phrase}, {condition}"
-    steps += [pause, fault._replace(at_s=pause.at_s + lease_s / 5)]
+    # A fault waits until the earlier ones have taken effect, so this one follows the pause at once.
+    steps += [pause, fault._replace(at_s=pause.at_s + 0.01)]
     return Experiment(shape, backend.name, title, build_timeline(steps), frozenset(range(len(steps) - 1)))

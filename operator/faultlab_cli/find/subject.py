@@ -89,6 +89,8 @@ class Subject:
     existing: Inventory | None = None
     """What runs in the namespace already, if `inventory` does not say so and faults can reach it."""
     search: DataSearch | None = None
+    is_discovered: bool = False
+    """Whether the lab has written the Scenario, from what runs in the namespace."""
 
     def build_data_rule(self, not_http: Collection[str] = (), *, allows_data_loss: bool = False) -> DataRule:
         """Returns the rule that decides what may be done. `not_http` were seen to use another protocol."""
@@ -205,6 +207,10 @@ def read_source(request: RunRequest, destination: Destination) -> Source:
                 "one LockComparison in spec.systems"
             )
         spec.setdefault("expect", [])
+        notes.append(
+            "A clock jump or a restart shows a second holder only if it takes effect within the lease. "
+            "On a slow machine, add --set lease=10s."
+        )
     for name in _LESSON_FIELDS:
         spec.pop(name, None)
     _convert_anomalies(spec)
@@ -362,7 +368,9 @@ def discover_subject(
     source = _apply_options(written, request, notes)
     if mistakes := Destination(lambda: kube, namespace=namespace).find_mistakes(source.applied):
         raise CliError("\n  ".join(["these options make the load invalid:", *map(str, mistakes)]))
-    return Subject(source, namespace, source.spec["systems"][0]["spec"], False, inventory, members)
+    return Subject(
+        source, namespace, source.spec["systems"][0]["spec"], False, inventory, members, is_discovered=True
+    )
 
 
 def _refuse_to_choose_store(inventory: Inventory) -> None:

@@ -1,0 +1,63 @@
+"""Renders a search's `report.html`, whose links are relative to the search's folder."""
+
+from typing import Final
+from urllib.parse import quote
+
+from faultlab_cli.find import summary
+from faultlab_cli.find.experiments import WRITTEN
+from faultlab_cli.find.results import PAIR, Results
+from faultlab_cli.find.runner import RUNS_FOLDER
+from faultlab_cli.runs.artifacts import REPORT_FILE
+from faultlab_operator.report.call_graph import Part, draw_call_graph
+from faultlab_operator.report.page import render_page
+
+MAX_GRID_COLUMNS: Final = 8
+_TONES: Final = {"survived": "held", "failed": "broken", "inconclusive": "unproven", "notTried": "untried"}
+_VERDICTS: Final = {0: ("Pass", "held"), 1: ("Fail", "broken"), 2: ("Inconclusive", "unproven")}
+"""The word and its tone, by exit code."""
+
+
+def render_report(results: Results) -> str:
+    """Returns the report of a search, finished or not, as one page that fetches nothing."""
+    grids = list(summary.list_grids(results.experiments, MAX_GRID_COLUMNS))
+    links = {(link.caller, link.callee): _summarize(results, link.name) for link in results.links}
+    if links:
+        names = [*results.workloads, *(name for call in links for name in call)]
+    else:  # A store's faults aim at roles, and a comparison's at locks.
+        names = [target for grid in grids for target in grid.targets]
+    parts = [_summarize(results, name) for name in dict.fromkeys(names)]
+    verdict, tone = _VERDICTS[results.exit_code]
+    return render_page(
+        "search.html",
+        results=results,
+        verdict=verdict,
+        tone=tone,
+        totals=summary.describe_totals(results),
+        parts=parts,
+        drawing=draw_call_graph(parts, links) if links else "",
+        findings=[(finding, summary.describe_finding(finding)) for finding in results.findings],
+        grids=grids,
+        combined=[cell for cell in results.experiments if cell.shape in (WRITTEN, PAIR) and cell.run],
+        notes=[*summary.describe_gaps(results), *results.notes],
+        marks=summary.MARKS,
+        legend=summary.LEGEND,
+        tones=_TONES,
+        link_to_run=lambda run: quote(f"{RUNS_FOLDER}/{run}/{REPORT_FILE}"),
+    )
+
+
+def _summarize(results: Results, target: str) -> Part:
+    """Returns how a target fared. It is green only if it survived each permitted fault that suits it."""
+    cells = [cell for cell in results.singles if cell.target == target and cell.suitable]
+    outcomes = [cell.outcome for cell in cells]
+    survived = outcomes.count("survived")
+    if "failed" in outcomes:
+        outcome = "failed"
+    elif "inconclusive" in outcomes or any(cell.suspicion for cell in cells):
+        outcome = "inconclusive"
+    else:
+        outcome = "survived" if set(outcomes) == {"survived"} else "notTried"
+    untried = outcomes.count("notTried")
+    caption = f"survived {survived} of {len(cells) - untried}{f', {untried} left' if untried else ''}"
+    findings = sorted({cell.finding for cell in cells if cell.finding})
+    return Part(target, _TONES[outcome], caption if untried < len(cells) else "not tried", findings)
