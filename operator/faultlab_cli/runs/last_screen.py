@@ -19,6 +19,7 @@ from faultlab.contract.run import CheckRecord, LockResult, VerdictDocument
 from faultlab.contract.summary import Summary
 from faultlab.text import format_count, join_names
 from faultlab_cli.runs.artifacts import REPORT_FILE
+from faultlab_cli.runs.causes import format_load_exception
 from faultlab_cli.runs.lock_table import format_lock_table
 from faultlab_cli.runs.outcome import NextStep, Outcome
 from faultlab_cli.runs.summary import MARKS, print_verdict
@@ -85,6 +86,8 @@ def print_last_screen(
     # A pipe has no width of its own.
     width = min(console.width, MAX_COLUMNS) if console.is_terminal else MAX_COLUMNS
     lead = list(_format_lead(read_quotes(outcome.folder, verdict)))
+    if exception := format_load_exception(verdict):
+        lead.append(Paragraph(_label("Raised"), exception, _Priority.LEAD, "exception", 2))
     if verbose:
         print_verdict(console, verdict, outcome.folder, outcome.page)
         sections = [lead, [*_iter_remedy_paragraphs(verdict, width), *_step_paragraphs(next_steps)]]

@@ -50,7 +50,7 @@ class LoggedError(msgspec.Struct, frozen=True, rename="camel"):
     frame: Frame | None
     """The innermost frame outside libraries."""
     text: str
-    """The first occurrence, with its stack trace."""
+    """One occurrence, with its stack trace."""
     pods: tuple[str, ...]
     container: str
     count: int
@@ -59,6 +59,8 @@ class LoggedError(msgspec.Struct, frozen=True, rename="camel"):
     timing: Timing
     log_was_cut: bool = False
     """If so, `count` is a lower bound."""
+    is_new: bool = True
+    """False if it also occurred before the fault, or may have, because that part of the log was cut."""
 
 
 class Lead(msgspec.Struct, frozen=True, rename="camel"):
@@ -142,7 +144,8 @@ def describe_origin(error: LoggedError) -> str:
     if len(error.pods) > 1:
         pods.append(format_count(len(error.pods) - 1, "other pod"))
     bound = "at least " if error.log_was_cut else ""
-    return f"{bound}{format_times(error.count)} in {' and '.join(pods)}, {_TIMINGS[error.timing]}"
+    when = "since the fault" if error.timing == "withFault" and not error.is_new else _TIMINGS[error.timing]
+    return f"{bound}{format_times(error.count)} in {' and '.join(pods)}, {when}"
 
 
 def describe_termination(termination: Termination) -> str:

@@ -8,6 +8,7 @@ from typing import Final
 from faultlab.contract.run import VerdictDocument
 from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.availability import Window, select_invoked_within
+from faultlab_operator.judge.diagnosis.messages import normalize
 from faultlab_operator.judge.diagnosis.new_errors import ErrorTimeline, find_last_error, find_new_errors
 from faultlab_operator.judge.diagnosis.records import LogRecord, read_records
 from faultlab_operator.judge.loaded_run import RecordedRun
@@ -81,7 +82,8 @@ def diagnose(directory: Path, run: RecordedRun, verdict: VerdictDocument) -> Dia
         if _is_about_lost_writes(verdict):
             # A store complains while it is killed or cut off, whether or not it loses anything.
             candidates = [error for error in candidates if error.timing != "inTarget"]
-        quoted = _pick_errors(candidates, _explain_crash(crash, records))
+        fatal = _explain_crash(crash, records, was_serving=True)
+        quoted = _pick_errors(candidates, fatal) or _explain_crash(crash, records)
         response = _pick_response(responses.responses, run, timeline)
     elif verdict.verdict != "Pass":
         has_faults = timeline is not None and timeline.fault_ns is not None
@@ -148,10 +150,12 @@ def _is_crash(termination: Termination) -> bool:
     return termination.cause != "fault"
 
 
-def _explain_crash(crash: Termination | None, records: Sequence[LogRecord]) -> list[LoggedError]:
+def _explain_crash(
+    crash: Termination | None, records: Sequence[LogRecord], *, was_serving: bool = False
+) -> list[LoggedError]:
     """Returns a list with the last error of a container that exited by itself or never started up.
 
-    The list is empty for any other crash, and if the container logged nothing.
+    The list is empty for any other crash, and if `find_last_error` finds nothing.
     """
     if crash is None or crash.cause not in ("exited", "startupProbe"):
         return []
@@ -166,24 +170,26 @@ def _explain_crash(crash: Termination | None, records: Sequence[LogRecord]) -> l
         for record in container_records
         if record.time_ns >= container_records[-1].time_ns - MAX_EXIT_DELAY_NS
     ]
-    return [find_last_error(last)] if last else []
+    error = find_last_error(last, was_serving=was_serving) if last else None
+    return [error] if error else []
 
 
 def _pick_errors(errors: Sequence[LoggedError], fatal: list[LoggedError]) -> list[LoggedError]:
-    """Returns the best error, and the one that ended a container or outlasted the faults if that differs.
+    """Returns the error that ended a container or else the best one, and at most one that adds to it.
 
-    Both matter when the first breaks something for good, such as a pool that loses a connection each time.
+    An error that outlasted the faults is paired with an earlier one. Both matter when the earlier one breaks
+    something for good, such as a pool that loses a connection each time.
     """
-    if not errors:
-        return fatal
-    best = errors[0]
-    persistent = next((error for error in errors if error.timing == "persists"), best)
-    for crash in fatal:
-        if crash.frame:
-            persistent = next((error for error in errors if error.frame == crash.frame), persistent)
-    if persistent is best:
-        return [best]
-    return [best, persistent] if best.frame and not persistent.frame else [persistent, best]
+    if fatal or not errors:
+        return fatal + [
+            error for error in errors[:1] if normalize(error.message) != normalize(fatal[0].message)
+        ]
+    best, *others = errors
+    if best.timing == "persists":
+        related = [error for error in others if error.frame and error.first_ns < best.first_ns]
+    else:
+        related = [error for error in others if error.timing == "persists" and error.count > 1]
+    return [best, *related[:1]]
 
 
 def _pick_response(

@@ -16,23 +16,49 @@ MAX_PREFIX_LENGTH: Final = 120
 """How far into a line its level may be."""
 
 _REQUEST_LINE: Final = re.compile(r' HTTP/[\d.]++" \d{3}\b')
-_ERRORS: Final = ("error", "err", "fatal", "critical", "crit", "panic", "severe", "emerg", "alert")
-_WARNINGS: Final = ("warning", "warn")
-_LEVELS: Final = "|".join((*_ERRORS, *_WARNINGS, "info", "debug", "trace", "notice", "log"))
+_ERRORS: Final = (
+    "error",
+    "err",
+    "fatal",
+    "critical",
+    "crit",
+    "panic",
+    "severe",
+    "emerg",
+    "emergency",
+    "alert",
+    "erro",
+    "ftl",
+)
+_WARNINGS: Final = ("warning", "warn", "wrn")
+_LEVELS: Final = "|".join((*_ERRORS, *_WARNINGS, "info", "inf", "debug", "trace", "notice", "log"))
 _LEVEL: Final = re.compile(rf"\b({_LEVELS.upper()})\b|[\[\t]({_LEVELS}) *+[\]\t]|^({_LEVELS})(?: error)?:")
-_KLOG_OR_REDIS: Final = re.compile(r"([IWEF])\d{4} [^\]]++\] |\d++:[MSCX] \d++ \w++ \d++ [\d:.]++ ([#*.-]) ")
+_SHORT_LEVEL: Final = re.compile(
+    r"([IWEF])\d{4} [^\]]++\] "  # klog
+    r"|\d++:[MSCX] \d++ \w++ \d++ [\d:.]++ ([#*.-]) "  # Redis
+    r"|[\d/]++ [\d:.]++ (?:\S++ )?\[([TDIWEF])\] "  # Gitea and Beego
+)
 _SHORT_LEVELS: Final = {"E": "error", "F": "fatal", "W": "warning", "#": "warning"}
+_DOTNET_HEADER: Final = re.compile(
+    r"(?:\[?\d[\d :./TZ+\]-]*+)?(trce|dbug|info|warn|fail|crit): [^\s\[]++\[\d++\]"
+)
+_LEVEL_ALIASES: Final = {"40": "warning", "50": "error", "60": "fatal", "fail": "error"}
+"""The levels of pino, bunyan and .NET."""
 _TIMESTAMP: Final = re.compile(r"^\[?\d{4}[-/]\d\d[-/]\d\d[T ][\d:.,+Z-]++\]? *")
 _EXCEPTION_NAME: Final = re.compile(r"(?:Error|Exception)[:(]|[a-z](?:Error|Exception|Timeout)\b(?![=\"])")
 _FAILURE_WORDS: Final = re.compile(
     r"\b(?:error|exception|fail(?:ed|ure)|fatal|panic|refused|timed out|timeout|cannot|could not|unable to"
+    r"|deadline exceeded|context canceled|connection reset|bad connection|broken pipe|no such host|eof"
+    r"|no route to host|unreachable|panicked|econn[a-z]++|etimedout|socket hang up|php warning"
     r"|exhausted|unavailable|deadlock|leak(?:ed)?|out of memory|too many|giving up|retrying)\b(?![=/\"])"
 )
 _LOGFMT_FIELD: Final = re.compile(r'(?<!\S)([\w.]++)=(?:"((?:[^"\\]|\\.)*)"|(\S*))')
-_LEVEL_KEYS: Final = ("level", "levelname", "severity", "lvl", "log.level")
-_MESSAGE_KEYS: Final = ("msg", "message", "event")
-_ERROR_KEYS: Final = ("error", "err", "error.message", "exception", "exc_info")
+_LEVEL_KEYS: Final = ("level_name", "level", "levelname", "severity", "lvl", "log.level", "loglevel", "@l")
+_MESSAGE_KEYS: Final = ("msg", "message", "event", "@m", "@mt", "messagetemplate")
+_ERROR_KEYS: Final = ("error", "err", "error.message", "exception", "exc_info", "@x")
 _STACK_KEYS: Final = ("stack", "stacktrace", "stack_trace", "error.stack_trace", "traceback")
+_WRAPPER_KEYS: Final = ("record", "fields", "context", "log")
+"""Loguru, Rust's tracing, Monolog and ECS nest a record's fields under these keys."""
 _STATUS: Final = re.compile(r'(?:status|code|HTTP|Error|returned|\d")\W{1,3}([1-5]\d\d)\b')
 _VARIABLE: Final = re.compile(r"""(?<![\w-])[A-Za-z_-]*+\d[\w.-]*|'[^\s']*+'|"[^\s"]*+"(?!:)""")
 
@@ -64,6 +90,10 @@ def parse_message(lines: Sequence[str]) -> Message:
     """
     fields = _parse_fields(lines[0])
     severity, text, embedded = _read_fields(fields) if fields else (*_read_plain(lines[0]), "")
+    if header := _DOTNET_HEADER.match(lines[0]):
+        # .NET's console logger puts the message on the line after the level and the category.
+        text = " ".join([lines[0][header.end() :], *lines[1:2]]).strip()
+        severity = _rate_severity(header[1], text)
     text, frame = text or lines[0], None
     if trace := parse_stack_trace(embedded.splitlines() or lines):
         text, frame = _TIMESTAMP.sub("", trace.exception) or text, trace.frame
@@ -97,8 +127,8 @@ def _read_plain(line: str) -> tuple[Severity, str]:
     """Returns the severity of a plain-text log line, and its text without the timestamp."""
     if is_access_log(line):
         return Severity.INFO, line  # The history already has the statuses.
-    if match := _KLOG_OR_REDIS.match(line):
-        level, text = _SHORT_LEVELS.get(match[1] or match[2], "info"), line[match.end() :]
+    if match := _SHORT_LEVEL.match(line):
+        level, text = _SHORT_LEVELS.get(match[match.lastindex or 0], "info"), line[match.end() :]
     elif match := _LEVEL.search(line, 0, MAX_PREFIX_LENGTH):
         level, text = match[match.lastindex or 0].lower(), _TIMESTAMP.sub("", line)
         if not any(map(str.islower, line[: match.start()])):
@@ -112,6 +142,7 @@ def _read_plain(line: str) -> tuple[Severity, str]:
 
 def _rate_severity(level: str, text: str) -> Severity:
     """Returns a record's severity from its log level, and from exception names or failure words."""
+    level = _LEVEL_ALIASES.get(level, level)
     if level in _ERRORS:
         return Severity.ERROR
     if _EXCEPTION_NAME.search(text):
@@ -129,7 +160,7 @@ def _parse_fields(line: str) -> dict[str, Any]:
             return decode_stored(line.encode(), dict[str, Any])
         except msgspec.DecodeError:
             # A long record is truncated, usually within its stack trace.
-            pairs = re.findall(r'"([\w.]++)": ?(?:"((?:[^"\\]|\\.)*)|(\d++))', line)
+            pairs = re.findall(r'"([\w.@]++)": ?(?:"((?:[^"\\]|\\.)*)|(\d++))', line)
     elif "level=" in line or "lvl=" in line:
         pairs = _LOGFMT_FIELD.findall(line) if _LOGFMT_FIELD.match(line) else []
     else:
@@ -142,8 +173,13 @@ def _parse_fields(line: str) -> dict[str, Any]:
 
 def _read_fields(fields: Mapping[str, Any]) -> tuple[Severity, str, str]:
     """Returns the severity, the message and the stack trace of a structured record."""
-    level = next((str(fields[key]).lower() for key in _LEVEL_KEYS if key in fields), "")
-    level = {"40": "warning", "50": "error", "60": "fatal"}.get(level, level)  # pino and bunyan
+    fields = {key.lower(): value for key, value in fields.items()}
+    for key in _WRAPPER_KEYS:
+        if isinstance(fields.get(key), dict):
+            fields = {**fields[key], **fields}
+    level = next((fields[key] for key in _LEVEL_KEYS if key in fields), "")
+    if isinstance(level, dict):
+        level = level.get("name", "")
     first_lines: list[str] = []
     traces: list[str] = []
     for key in (*_MESSAGE_KEYS, *_ERROR_KEYS, *_STACK_KEYS):
@@ -156,4 +192,4 @@ def _read_fields(fields: Mapping[str, Any]) -> tuple[Severity, str, str]:
             if "\n" in value:
                 traces.append(value)
     text = ": ".join(first_lines)
-    return _rate_severity(level, text), text, "\n".join(traces)
+    return _rate_severity(str(level).lower(), text), text, "\n".join(traces)

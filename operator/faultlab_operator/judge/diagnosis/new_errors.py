@@ -1,14 +1,20 @@
-"""Finds the errors that containers logged since the first fault and not before it, and ranks them."""
+"""Finds the errors that containers logged more often since the first fault than before it, and ranks them."""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
+from itertools import pairwise
 from typing import Final, NamedTuple
 
+from faultlab_operator.common.times import NS_PER_S
+from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.diagnosis.messages import Severity
 from faultlab_operator.judge.diagnosis.records import LogRecord
+from faultlab_operator.runs.diagnostics import ContainerLog
 from faultlab_operator.runs.lead import LoggedError, Timing
 
 MAX_ERRORS: Final = 100
+MIN_RISE: Final = 3
+"""An error that also occurred before the fault counts once its rate is more than this many times as high."""
 MIN_VARIANTS: Final = 10
 """A word that takes this many values in otherwise equal messages is a parameter, such as a user's name."""
 MAX_TEMPLATE_WORDS: Final = 20
@@ -35,17 +41,29 @@ class ErrorTimeline(NamedTuple):
 def find_new_errors(
     records: Sequence[LogRecord], timeline: ErrorTimeline, targets: set[str]
 ) -> list[LoggedError]:
-    """Returns up to MAX_ERRORS errors that are new since the timeline's onset, the best lead first.
+    """Returns up to MAX_ERRORS errors whose rate rose at the timeline's onset, the best lead first.
 
-    The most severe error is the best lead, and among equals the earliest. `targets` are the pods that faults
-    hit, whose ordinary errors are expected and rank lower.
+    The best lead has the most occurrences beyond its earlier rate. Each step of severity doubles their
+    weight, so that an application's stack trace outranks its proxy's lines about the same requests.
+    `targets` are the pods that faults hit, whose ordinary errors are expected and rank lower.
     """
     target_workloads = {_get_workload(record) for record in records if record.log.pod in targets}
-    ranked: list[tuple[tuple[bool, bool, int, int], list[LogRecord], Timing]] = []
+    logs = {id(record.log): record.log for record in records}
+    cuts = {key: _list_cuts(log) for key, log in logs.items()}
+    baseline = Window(timeline.load_ns, timeline.onset_ns)
+    ranked: list[tuple[tuple[bool, bool, float, int], LoggedError]] = []
     for occurrences in _group_errors(records):
         earlier = [record for record in occurrences if record.time_ns < timeline.onset_ns]
         later = occurrences[len(earlier) :]
-        if not later or (earlier and not _were_startup_errors(earlier, later, timeline)):
+        if not later:
+            continue
+        usual_count = 0.0
+        if earlier and not _were_startup_errors(earlier, later, timeline):
+            count = sum(record.time_ns >= timeline.load_ns for record in earlier) or len(earlier)
+            since = Window(timeline.onset_ns, later[-1].time_ns)
+            before_ns = _measure_uncut_ns(baseline, cuts[id(earlier[-1].log)])
+            usual_count = count * max(1, _measure_uncut_ns(since, cuts[id(later[0].log)]) / before_ns)
+        if len(later) <= MIN_RISE * usual_count:
             continue
         timing: Timing = "withLoad" if timeline.fault_ns is None else "withFault"
         first = later[0]
@@ -56,17 +74,43 @@ def find_new_errors(
         elif is_expected:
             timing = "inTarget"
         was_harmless = later[-1].time_ns < timeline.harmful_fault_ns
-        rank = was_harmless, is_expected, -first.message.severity, first.time_ns
-        ranked.append((rank, later, timing))
+        rise = (len(later) - usual_count) * 2**first.message.severity
+        is_new = not usual_count and not any(cut.overlap_ns(baseline) for cut in cuts[id(first.log)])
+        # An old error about one host and a new one about another share a template.
+        known = {record.message.text for record in earlier}
+        example = next((record for record in later if record.message.text not in known), first)
+        error = _summarize(later, example, timing, is_new=is_new)
+        ranked.append(((was_harmless, is_expected, -rise, first.time_ns), error))
     ranked.sort(key=lambda candidate: candidate[0])
-    return [_summarize(later, timing) for _, later, timing in ranked[:MAX_ERRORS]]
+    return [error for _, error in ranked[:MAX_ERRORS]]
 
 
-def find_last_error(records: Sequence[LogRecord]) -> LoggedError:
-    """Returns the last of the most severe errors of a container that exited, or else its last record."""
-    groups = _group_errors(records) or [[records[-1]]]
-    last = max(groups, key=lambda group: (group[-1].message.severity, group[-1].time_ns))
-    return _summarize(last, "beforeExit")
+def find_last_error(records: Sequence[LogRecord], *, was_serving: bool) -> LoggedError | None:
+    """Returns the error that probably ended a container, given at least one of its last records.
+
+    A supervisor may complain after the fatal error, so the more severe error wins. But a container that
+    `was_serving` also logs errors that it has handled, so only its last second of errors counts, and all
+    stack traces are equal. Without any error, returns None for such a container, and else the last record.
+    """
+    groups = _group_errors(records)
+    if not groups:
+        return None if was_serving else _summarize(records[-1:], records[-1], "beforeExit")
+    groups.sort(key=lambda group: group[-1].time_ns)
+    ceiling = Severity.STACK_TRACE if was_serving else Severity.APPLICATION_TRACE
+    if was_serving:
+        groups = [group for group in groups if group[-1].time_ns >= groups[-1][-1].time_ns - NS_PER_S]
+    last = max(reversed(groups), key=lambda group: min(group[-1].message.severity, ceiling))
+    return _summarize(last, last[-1], "beforeExit")
+
+
+def _list_cuts(log: ContainerLog) -> list[Window]:
+    """Returns the stretches of wall time that were dropped from the middle of a log."""
+    return [Window(last.time_ns, line.time_ns) for last, line in pairwise(log.lines) if line.cut_before]
+
+
+def _measure_uncut_ns(window: Window, cuts: Sequence[Window]) -> int:
+    """Returns how much of the window lies outside the cuts, but at least 1 ns."""
+    return max(1, window.length_ns - sum(cut.overlap_ns(window) for cut in cuts))
 
 
 def _group_errors(records: Iterable[LogRecord]) -> list[list[LogRecord]]:
@@ -118,10 +162,12 @@ def _were_startup_errors(
     )
 
 
-def _summarize(occurrences: Sequence[LogRecord], timing: Timing) -> LoggedError:
+def _summarize(
+    occurrences: Sequence[LogRecord], example: LogRecord, timing: Timing, *, is_new: bool = True
+) -> LoggedError:
     """Merges the repetitions of one logged error into a record of its text, count, pods and time span.
 
-    The text is that of the first occurrence. The record also notes whether any of the logs was truncated.
+    The text is that of `example`. The record also notes whether any of the logs was truncated.
     """
     first = occurrences[0]
     logs = {id(record.log): record.log for record in occurrences}.values()
@@ -129,9 +175,9 @@ def _summarize(occurrences: Sequence[LogRecord], timing: Timing) -> LoggedError:
     for log in logs:
         log_was_cut |= log.cut_after or any(line.cut_before for line in log.lines)
     return LoggedError(
-        message=first.message.text,
+        message=example.message.text,
         frame=first.message.frame,
-        text=first.text,
+        text=example.text,
         pods=tuple(dict.fromkeys(log.pod for log in logs)),
         container=first.log.container,
         count=len(occurrences),
@@ -139,4 +185,5 @@ def _summarize(occurrences: Sequence[LogRecord], timing: Timing) -> LoggedError:
         last_ns=occurrences[-1].time_ns,
         timing=timing,
         log_was_cut=log_was_cut,
+        is_new=is_new,
     )

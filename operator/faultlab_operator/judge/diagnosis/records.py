@@ -13,7 +13,12 @@ from faultlab_operator.judge.diagnosis.messages import (
     normalize,
     parse_message,
 )
-from faultlab_operator.judge.diagnosis.stack_traces import PYTHON_EXCEPTION, PYTHON_HEADER
+from faultlab_operator.judge.diagnosis.stack_traces import (
+    EXCEPTION_HEADER,
+    PYTHON_EXCEPTION,
+    PYTHON_HEADER,
+    RUST_PANIC,
+)
 from faultlab_operator.runs.diagnostics import ContainerLog, LogLine
 
 MAX_PAUSE_NS: Final = 2 * NS_PER_S
@@ -23,7 +28,12 @@ MAX_EXCEPTION_LINES: Final = 8
 
 _COLOR: Final = re.compile(r"\x1b\[[\d;]*m")
 _CHAIN: Final = ("During handling of the above exception", "The above exception was the direct cause")
-_CONTINUATIONS: Final = (*_CHAIN, "Caused by: ", "goroutine ", "[signal ", "}", "[SQL: ", "(Background on ")
+_CONTINUATIONS: Final = (
+    *_CHAIN, "Caused by: ", "goroutine ", "[signal ", "}", "[SQL: ", "(Background on ",
+    "Emitted 'error' event", "--- End of ", "Stack trace:", "[stacktrace]", "stack backtrace:",
+)  # fmt: skip
+_FRAME_STARTS: Final = ("\tat ", "    at ", "   at ")
+_NUMBERED_FRAME: Final = re.compile(r"#\d++ [/{\[]")
 _POSTGRES_DETAIL: Final = re.compile(r"(?:DETAIL|HINT|STATEMENT|CONTEXT):  ")
 _STATUS_OR_LEVEL: Final = re.compile(r'[ :=][45]\d\d\b|"level": ?\d+')
 
@@ -102,10 +112,17 @@ def _is_continuation(record: Sequence[str], line: str, following: Sequence[str])
         return any(previous.startswith(_CHAIN) for previous in record[-2:]) or _announces_trace(record)
     if not line or line[0] in " \t" or line.startswith(_CONTINUATIONS) or _POSTGRES_DETAIL.search(line):
         return True
+    if _NUMBERED_FRAME.match(line) or RUST_PANIC.match(record[-1]):
+        return True
     if has_log_prefix(line):
         return False
+    if _leads_to_frame(following):
+        if EXCEPTION_HEADER.match(line):
+            return _announces_trace(record)
+        if _ends_within_message(record):
+            return True
     next_line = following[0] if following else ""
-    if next_line.startswith(("\tat ", "    at ")):
+    if next_line.startswith(_FRAME_STARTS):
         return _announces_trace(record)
     if next_line.startswith("\t") and ".go:" in next_line:
         return True
@@ -114,6 +131,24 @@ def _is_continuation(record: Sequence[str], line: str, following: Sequence[str])
     for later in following:
         if later.endswith(PYTHON_HEADER) or later.startswith(_CHAIN):
             return later.startswith(_CHAIN)
+    return False
+
+
+def _leads_to_frame(lines: Sequence[str]) -> bool:
+    """Returns whether a stack frame comes before any line that begins another record or exception."""
+    for index, line in enumerate(lines):
+        if line.startswith(_FRAME_STARTS):
+            return not any(has_log_prefix(text) or EXCEPTION_HEADER.match(text) for text in lines[:index])
+    return False
+
+
+def _ends_within_message(record: Sequence[str]) -> bool:
+    """Returns whether the record ends with an exception that has no frame yet."""
+    for line in reversed(record[-MAX_EXCEPTION_LINES:]):
+        if line.startswith(_FRAME_STARTS):
+            break
+        if EXCEPTION_HEADER.match(line.removeprefix("Caused by: ")):
+            return True
     return False
 
 

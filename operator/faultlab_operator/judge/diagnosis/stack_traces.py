@@ -1,4 +1,7 @@
-"""Finds the exception and the innermost application frame in a Python, JVM, Node.js or Go stack trace."""
+"""Finds the exception and the innermost application frame in a stack trace.
+
+It reads those of Python, the JVM, Node.js, .NET, Go, PHP and Rust.
+"""
 
 import re
 from collections.abc import Sequence
@@ -10,15 +13,23 @@ from faultlab_operator.runs.lead import Frame
 
 PYTHON_HEADER: Final = "Traceback (most recent call last):"
 PYTHON_EXCEPTION: Final = re.compile(r"[A-Za-z_][\w.<>]*+(?::|$)")
+EXCEPTION_HEADER: Final = re.compile(
+    r'\s*+(?:Exception in thread "[^"]*+" |Unhandled exception\. )?'
+    r"[\w.$+]*(?:Error|Exception)(?: [(\[]\w++[)\]])?(?::|$)"
+)
+"""The first line of an exception of the JVM, Node.js or .NET."""
+RUST_PANIC: Final = re.compile(r"thread '[^']*+' (?:\(\d++\) )?panicked at ([^\s:]++):(\d{1,9}):\d++:$")
 
 _GROUP_MARGIN: Final = re.compile(r"^ ++\| ?")
 _PYTHON_FRAME: Final = re.compile(r' ++File "([^"]++)", line (\d{1,9})(?:, in (.+))?')
 _JVM_FRAME: Final = re.compile(r"\s++at (?:[^\s/(]*+/){0,2}([\w.$<>]++)\(([\w$.-]++):(\d{1,9})\)")
 _NODE_FRAME: Final = re.compile(r"\s++at (?:async )?(?:([^()]{1,200}) \()?([^\s()]+?):(\d{1,9}):\d+")
+_DOTNET_FRAME: Final = re.compile(r"\s++at ([^\s(]++)\([^)]*+\)(?: in (.+):line (\d{1,9}))?$")
+_PHP_FRAME: Final = re.compile(r"(?:^#\d++| in| at) (/[^\s:(]+\.php)[:(](\d{1,9})")
 _GO_FRAME: Final = re.compile(r"\s++(\S+\.go):(\d{1,9})")
 _LIBRARY_PATH: Final = re.compile(
     r"(?:site|dist)-packages/|/lib(?:64)?/python\d|^<(?!string>|stdin>)|node_modules/|^node:|^internal/"
-    r"|/pkg/mod/|/vendor/|@v\d|/bin/[\w-]+$"
+    r"|/pkg/mod/|/vendor/|@v\d|/registry/src/|^/rustc/|^/_/|/bin/[\w-]+$"
 )
 _JVM_LIBRARY: Final = re.compile(
     r"(?:javax?|jakarta|jdk|sun|kotlinx?|scala|akka|reactor|okhttp3|okio|feign|redis|software\.amazon"
@@ -45,7 +56,11 @@ def parse_stack_trace(lines: Sequence[str]) -> StackTrace | None:
     """Returns the exception and the innermost application frame, or None if the lines have no frame."""
     if len(lines) < 2:
         return None
-    return _parse_python(lines) or _parse_jvm_or_node(lines) or _parse_go(lines)
+    if panic := RUST_PANIC.match(lines[0]):
+        return StackTrace(
+            f"panic: {lines[1]}", None if _is_library(panic[1]) else Frame(panic[1], int(panic[2]))
+        )
+    return _parse_python(lines) or _parse_at_frames(lines) or _parse_go(lines) or _parse_php(lines)
 
 
 @lru_cache(maxsize=1024)
@@ -82,8 +97,8 @@ def _parse_python(lines: Sequence[str]) -> StackTrace | None:
     return next((trace for trace in reversed(traces) if trace.frame), traces[-1])
 
 
-def _parse_jvm_or_node(lines: Sequence[str]) -> StackTrace | None:
-    """Returns the root cause and application frame of a JVM or Node.js stack trace, or else None.
+def _parse_at_frames(lines: Sequence[str]) -> StackTrace | None:
+    """Returns the root cause and application frame of a JVM, Node.js or .NET stack trace, or else None.
 
     The root cause is printed last. Its frames may be elided as those of its wrapper.
     """
@@ -92,6 +107,8 @@ def _parse_jvm_or_node(lines: Sequence[str]) -> StackTrace | None:
         text = line.strip()
         if line.startswith("Caused by: ") or text.startswith("[cause]: "):
             exception, needs_frame = text.partition(": ")[2], True
+        elif text.startswith("---> "):
+            exception = text.removeprefix("---> ")
         elif match := _JVM_FRAME.match(line):
             has_stack = True
             if needs_frame and not _JVM_LIBRARY.match(match[1]):
@@ -100,9 +117,25 @@ def _parse_jvm_or_node(lines: Sequence[str]) -> StackTrace | None:
             has_stack = True
             if needs_frame and not _is_library(match[2]):
                 frame, needs_frame = Frame(match[2], int(match[3]), match[1] or ""), False
-        elif not has_stack and line[:1].strip():
+        elif match := _DOTNET_FRAME.match(line):
+            has_stack = True
+            if needs_frame and match[2] and not _is_library(match[2]):
+                frame, needs_frame = Frame(match[2], int(match[3]), match[1].rpartition(".")[2]), False
+        elif has_stack or EXCEPTION_HEADER.match(exception):
+            continue  # The exception's message may have further lines.
+        elif line[:1].strip() or EXCEPTION_HEADER.match(line):
             exception = text
     return StackTrace(exception, frame) if has_stack else None
+
+
+def _parse_php(lines: Sequence[str]) -> StackTrace | None:
+    """Returns a PHP trace with its innermost application frame, if any, or None without PHP frames."""
+    trace = None
+    for match in filter(None, map(_PHP_FRAME.search, lines)):
+        if not _is_library(match[1]):
+            return StackTrace("", Frame(match[1], int(match[2])))
+        trace = StackTrace("", None)
+    return trace
 
 
 def _parse_go(lines: Sequence[str]) -> StackTrace | None:

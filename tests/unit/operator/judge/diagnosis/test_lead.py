@@ -5,14 +5,16 @@ from collections.abc import Iterable
 from pathlib import Path
 from xml.etree import ElementTree
 
+import msgspec
 import pytest
 from msgspec.structs import replace
 from rich.console import Console
 
 from faultlab.contract.responses import ResponseSample
-from faultlab.contract.run import CheckRecord, VerdictDocument
+from faultlab.contract.run import CheckRecord, ExceptionRecord, VerdictDocument
 from faultlab.masking import Masker
 from faultlab_cli.runs import job_summary, junit
+from faultlab_cli.runs.causes import describe_lead, describe_load_exception
 from faultlab_cli.runs.last_screen import MAX_LINES, print_last_screen
 from faultlab_cli.runs.outcome import Outcome
 from faultlab_operator.judge.diagnosis.findings import diagnose
@@ -270,3 +272,49 @@ def test_an_error_that_quotes_a_request_is_no_access_log() -> None:
 def test_an_old_error_does_not_become_new_by_naming_another_user() -> None:
     noise = [(at_s, f"ERROR no avatar for user {'x' * at_s}") for at_s in range(1, 15)]
     assert rank(make_log("web-0", *noise, (15, "ERROR no db"))) == ["ERROR no db"]
+
+
+def repeat(text: str, start_s: int, end_s: int, per_second: int = 10) -> list[tuple[float, str]]:
+    return [(tick / per_second, text) for tick in range(start_s * per_second, end_s * per_second)]
+
+
+def test_the_error_whose_rate_rose_most_comes_first() -> None:
+    entries = [
+        *repeat("ERROR no avatar", 0, 30, per_second=20),
+        *repeat('ERROR cannot reach "metrics"', 9, 11, per_second=1),
+        *repeat('ERROR cannot reach "db"', 11, 15),
+        (10, make_trace("Stray")),
+    ]
+    assert rank(make_log("web-0", *sorted(entries))) == ['ERROR cannot reach "db"', "Stray"]
+
+
+def test_a_cut_before_the_fault_makes_no_error_new_or_more_frequent(tmp_path: Path) -> None:
+    log = make_log("web-0", *repeat("ERROR no avatar", 0, 15), (15, "ERROR no db"))
+    lines = (*log.lines[:5], replace(log.lines[95], cut_before=True), *log.lines[96:])
+    judge(tmp_path, [replace(log, lines=lines)])
+    lead = describe_lead(tmp_path)
+    assert lead.startswith("ERROR no db;")
+    assert "new" not in lead
+
+
+def test_the_last_error_before_a_crash_outranks_handled_errors(tmp_path: Path) -> None:
+    fatal = "error: terminating connection\n    at parse (/app/node_modules/pg/parser.js:2:9)"
+    handled = "Error: ECONNREFUSED\n    at query (/app/app.js:8:3)"
+    write_containers(tmp_path, Containers((Termination(START + 12 * S, "web-0", "app", exit_code=1),)))
+    restarted = replace(make_log("web-0", *repeat(handled, 13, 19)), instance=1)
+    judge(tmp_path, [make_log("web-0", (11.5, handled), (12, fatal)), restarted])
+    assert_mentions(describe_lead(tmp_path), "terminating connection", "before it exited")
+
+
+def test_an_exception_of_the_locust_file_is_named_with_its_line(tmp_path: Path) -> None:
+    assert describe_lead(tmp_path) is describe_load_exception(tmp_path) is None
+    verdict = judge(tmp_path, [])
+    assert describe_lead(tmp_path) is describe_load_exception(tmp_path) is None
+    raised = ExceptionRecord(
+        type="KeyError", file="shop.py", line=9, count=4, message="\x1b[2J\n", first_ns=0, deaths=0
+    )
+    verdict = replace(verdict, service=replace(verdict.service, exceptions=(raised,)))
+    (tmp_path / "verdict.json").write_bytes(msgspec.json.encode(verdict))
+    line = r"shop.py, line 9: KeyError: \x1b[2J\n (4 times)"
+    assert describe_load_exception(tmp_path) == line
+    assert f"Raised  {line}" in render_screen(tmp_path, verdict)

@@ -114,3 +114,51 @@ def test_a_cut_does_not_join_two_tracebacks() -> None:
         LogLine(2, "KeyError: 1", cut_before=True),
     )
     assert read_records(ContainerLog("web-0", "app", lines=lines))[-1].message.frame is None
+
+
+DOTNET = """\
+fail: Microsoft.AspNetCore.Server.Kestrel[13]
+      An unhandled exception was thrown by the application.
+      Npgsql.NpgsqlException (0x80004005): Failed to connect
+       ---> System.TimeoutException: no slot
+         at Npgsql.NpgsqlConnection.Open()
+         --- End of inner exception stack trace ---
+         at Shop.Cart.Load(Int32 id) in /src/Cart.cs:line 3
+"""
+PHP = """\
+NOTICE: PHP message: PHP Fatal error:  Uncaught PDOException: no slot in /app/vendor/db/Pool.php:70
+Stack trace:
+#0 /app/vendor/db/Pool.php(70): PDO->__construct()
+#1 /app/Cart.php(3): Pool->get()
+#2 {main}
+  thrown in /app/vendor/db/Pool.php on line 70
+"""
+DOTNET_TRACE = "System.TimeoutException: no slot\n   at Shop.Cart.Load() in /src/Cart.cs:line 3"
+ERRORS = {
+    "java": (TRACES["java-long-message"], "SQLException: Database link failure", "Shop.java"),
+    "node": (TRACES["node-crash"], "error: terminating connection", "/app/a.js"),
+    "rust": (TRACES["rust"], "panic: called `Result::unwrap()`", "main.rs"),
+    "tracing": ('{"level":"ERROR","fields":{"message":"no slot"}}', "no slot", None),
+    "dotnet": (DOTNET, "TimeoutException: no slot", "/src/Cart.cs"),
+    "dotnet crash": (f"Unhandled exception. {DOTNET_TRACE}", "no slot", "/src/Cart.cs"),
+    "dotnet warning": ("warn: Shop.Cart[0]\n      no slot", "no slot", None),
+    "dotnet json": ('{"LogLevel":"Error","Message":"no slot"}', "no slot", None),
+    "serilog": (json.dumps({"@l": "Error", "@mt": "Failed", "@x": DOTNET_TRACE}), "no slot", "/src/Cart.cs"),
+    "php": (PHP, "PDOException: no slot", "/app/Cart.php"),
+    "monolog": ('{"message":"no slot","level":400,"level_name":"ERROR"}', "no slot", None),
+    "ecs": ('{"log":{"level":"ERROR"},"message":"no slot"}', "no slot", None),
+    "loguru": ('{"record":{"level":{"name":"ERROR"},"message":"no slot"}}', "no slot", None),
+    "go": ("2026/01/01 00:00:11 get stock: context deadline exceeded", "get stock", None),
+    "gitea": ("2026/01/01 00:00:11 auth/oauth2.go:12:userIDFromToken() [E] no slot", "no slot", None),
+}
+
+
+@pytest.mark.parametrize("name", ERRORS)
+def test_the_usual_error_of_each_runtime_is_one_record(name: str) -> None:
+    log, text, file = ERRORS[name]
+    records = read(f"{log}\n{log}")
+    first, second = [record.message for record in records if record.message.severity > Severity.INFO]
+    assert first == second
+    assert text in first.text
+    assert not first.text.startswith("{")
+    assert (first.frame and first.frame.file) == file
