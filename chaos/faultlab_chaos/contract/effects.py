@@ -7,6 +7,8 @@ import msgspec
 MAX_DELAY_MS: Final = 10_000
 MIN_RATE_BITS_PER_S: Final = 8_000
 MAX_RATE_BITS_PER_S: Final = 1_000_000_000
+ESTABLISHED_COUNTER: Final = "established"
+"""The name under which the connections that `Reset.idle` ended are counted, beside the effects' packets."""
 
 Chance: TypeAlias = Annotated[float, msgspec.Meta(ge=0, le=1)]
 Milliseconds: TypeAlias = Annotated[float, msgspec.Meta(ge=0, le=MAX_DELAY_MS)]
@@ -50,6 +52,8 @@ class Reset(_Effect, frozen=True):
     """Resets a TCP connection at both ends, in place of delivering a segment with data."""
 
     chance: Chance
+    idle: bool = False
+    """Whether all established connections are also reset once, when the fault begins."""
 
 
 class Dns(_Effect, frozen=True):

@@ -45,7 +45,11 @@ _EXAMPLE_BOUNDS: Final = {
     RECOVERED: {"atMost": "10s"},
     READY_ENDPOINTS: {"during": "fault", "atLeast": "1"},
     RESTARTS: {"atMost": "0"},
-    **{name: {"atMost": check.by.example_bound} for name, check in FAULT_CHECKS.items()},
+    **{
+        name: {"atMost": check.by.example_bound}
+        for name, check in FAULT_CHECKS.items()
+        if check.by.example_bound
+    },
 }
 """Bounds that a healthy service keeps. Those in the library's scenarios mostly exist to show a weakness."""
 
@@ -230,7 +234,7 @@ def _list_fields(name: str) -> tuple[tuple[str, ...], tuple[str, ...]]:
     endpoint = ("endpoint",) if name in STEADY_CHECKS else ()
     if name in MEASURES or name in SYSTEM_MEASURES or name == RECOVERED:
         return ("atMost",), endpoint
-    if name in FAULT_CHECKS:
+    if name in FAULT_CHECKS and FAULT_CHECKS[name].by.example_bound:
         return ("atMost",), ("during", "relativeTo")
     if name == NO_LEAKS.name:
         return (), ("of", "tolerance", "drainTimeout")

@@ -45,8 +45,11 @@ class Comparison:
 
     run: Callable[[ExpectEntry, JudgedRun], CheckRecord]
     """Evaluates an entry of `spec.expect`. The judge turns a pass into unknown if the run was aborted."""
-    example_bound: str
-    """A bound that a healthy system keeps, for messages and the reference."""
+    example_bound: str | None = None
+    """A bound that a healthy system keeps, for messages and the reference.
+
+    None for a check that chooses its bound and its periods itself, and so takes no fields.
+    """
     healthy_bound: ClassVar[str] = "atMost"
 
 

@@ -99,6 +99,8 @@ class _Repeat(msgspec.Struct, frozen=True):
 class _FaultSpec(msgspec.Struct, frozen=True):
     duration: str | None = None
     repeat: _Repeat = _Repeat()
+    headers: dict[str, str] | None = None
+    percent: float | None = None
 
 
 class _Fault(msgspec.Struct, frozen=True):
@@ -172,6 +174,7 @@ class RecordedSpec(msgspec.Struct, frozen=True, rename="camel"):
     alternatives: tuple[Alternative, ...] = ()
     unpreventable: str = ""
     invocation: Invocation = Invocation()
+    end_when_recovered: bool = False
 
 
 def read_spec(spec: Mapping[str, Any]) -> RecordedSpec:

@@ -54,7 +54,8 @@ _SYSTEM_MEASURES: Final = sorted(
 _BOUNDED: Final = " and ".join(f"check: {name}" for name in (*_DURATION_CHECKS, *_SYSTEM_MEASURES))
 _NUMBER: Final = r"^[0-9]{1,6}([.][0-9]{1,6})?$"
 _FIGURES: Final = [name for name in {**FIGURES, **STEADY_CHECKS} if name != RECOVERED]
-_OVER_PERIODS: Final = [*_FIGURES, *POD_CHECKS, *FAULT_CHECKS]
+_BOUNDED_FAULT_CHECKS: Final = {name: check for name, check in FAULT_CHECKS.items() if check.by.example_bound}
+_OVER_PERIODS: Final = [*_FIGURES, *POD_CHECKS, *_BOUNDED_FAULT_CHECKS]
 
 PeriodName = Annotated[
     str,
@@ -251,7 +252,7 @@ class Expectation(Model):
                 "this check takes an upper bound only: write for example "
                 f'{{check: {name}, atMost: "{check.by.example_bound}"}}',
             )
-            for name, check in FAULT_CHECKS.items()
+            for name, check in _BOUNDED_FAULT_CHECKS.items()
         ),
         Rule(
             (

@@ -12,8 +12,9 @@ import pytest
 
 from faultlab_chaos import linux_calls, sock_diag
 from faultlab_chaos.errors import KernelRefused
+from faultlab_chaos.injectors.disconnect import Descriptor, disconnect
 from faultlab_chaos.injectors.http import direct
-from faultlab_chaos.injectors.http.disconnect import Descriptor, disconnect
+from faultlab_chaos.injectors.network import established
 
 from tests.support.platforms import require_linux
 
@@ -133,3 +134,29 @@ def test_a_descriptor_that_now_belongs_to_another_socket_is_left_alone(older: Ol
         assert not disconnect(Descriptor(os.getpid(), older.caller.fileno(), inode))
         older.caller.sendall(b"x")
         assert accepted.recv(1) == b"x"
+
+
+def test_a_network_fault_resets_only_the_idle_connections_of_its_link(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(established, "is_probe_port", lambda _: False)
+    with (
+        socket.create_server(("127.0.0.1", 0)) as server,
+        socket.create_server(("127.0.0.1", 0)) as other_server,
+        socket.create_connection(server.getsockname(), 10, ("127.0.0.87", 0)) as caller,
+        server.accept()[0] as accepted,
+        socket.create_connection(server.getsockname()) as other_peer,
+        server.accept()[0],
+        socket.create_connection(other_server.getsockname(), 10, ("127.0.0.87", 0)) as other_port,
+        other_server.accept()[0],
+    ):
+        link = ["127.0.0.87"], [server.getsockname()[1]]
+        with monkeypatch.context() as hidden:
+            hidden.setattr(established, "find_descriptors", lambda *_: {})
+            with pytest.raises(KernelRefused):
+                established.reset_established(*link)
+        assert established.reset_established(*link) == 1
+        for end in (caller, accepted):
+            with pytest.raises(ConnectionResetError):
+                end.recv(1)
+        assert not select.select([other_peer, other_port], [], [], 0)[0]

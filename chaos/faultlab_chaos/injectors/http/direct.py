@@ -11,7 +11,7 @@ from faultlab_chaos import sock_diag
 from faultlab_chaos.contract.traffic import is_probe_port
 from faultlab_chaos.errors import KernelRefused
 from faultlab_chaos.injectors.contract import ALLOW_PTRACE
-from faultlab_chaos.injectors.http.disconnect import Descriptor, disconnect, find_descriptors
+from faultlab_chaos.injectors.disconnect import Descriptor, disconnect, find_descriptors
 from faultlab_chaos.netlink import Netlink
 from faultlab_chaos.sock_diag import ESTABLISHED, LISTEN, SOCK_DIAG, TcpSocket
 

@@ -4,6 +4,7 @@ import socket
 import time
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import partial
 from itertools import chain, product
 from typing import ClassVar, Final
 
@@ -12,8 +13,9 @@ from msgspec.structs import replace
 from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.agent.limits import check_count, check_pod
 from faultlab_chaos.agent.namespaces import NetworkNamespace, read_host_inodes
-from faultlab_chaos.contract.effects import Dns, Effect
+from faultlab_chaos.contract.effects import ESTABLISHED_COUNTER, Dns, Effect, Reset
 from faultlab_chaos.contract.wire import (
+    Counter,
     Counters,
     InjectionState,
     Leftover,
@@ -32,6 +34,7 @@ from faultlab_chaos.injectors.addresses import explain_protection
 from faultlab_chaos.injectors.contract import CapabilityCheck, search_networks
 from faultlab_chaos.injectors.network import external
 from faultlab_chaos.injectors.network.capability_checks import make_checks
+from faultlab_chaos.injectors.network.established import reset_established
 from faultlab_chaos.shaping.detour import NAME_PREFIX
 from faultlab_chaos.shaping.messages import Lease, Reply, Request, Rule
 from faultlab_chaos.shaping.shaper_client import ShaperClient
@@ -41,6 +44,7 @@ MAX_PODS: Final = 512
 MAX_ADDRESSES: Final = 1024
 MAX_PORTS: Final = 16
 MAX_PATTERNS: Final = 16
+_MAX_KEPT_RESETS: Final = 256
 _TIMEOUT_S: Final = 0.7
 """The timeout for the shaper's replies. It is short, because the other injectors' leases wait meanwhile."""
 
@@ -60,6 +64,8 @@ class NetworkInjector:
         self._owners: set[str] = set()
         """The owners that may have leases with the shaper."""
         self._sweeps = 0
+        self._resets: dict[str, dict[str, int]] = {}
+        """The number of established connections that each of the latest injections reset, by pod uid."""
 
     def check(self, injection: NetworkInjection) -> None:
         """Raises RequestRefused for missing or repeated effects, invalid targets or an exceeded limit."""
@@ -95,7 +101,10 @@ class NetworkInjector:
                 InjectionState(lease.rule.id, owner, lease.rule.pod, False, str(error)) for lease in leases
             ]
         self._owners = self._owners | {owner} if leases else self._owners - {owner}
-        return [*refused, *reply.states]
+        by_target = {(lease.rule.id, lease.rule.pod): lease for lease in leases}
+        return refused + [
+            self._reset_once(state, by_target.get((state.id, state.pod))) for state in reply.states
+        ]
 
     def active(self) -> list[InjectionState]:
         """Returns the states that the shaper reports; empty if there is no owner or the shaper fails."""
@@ -106,7 +115,11 @@ class NetworkInjector:
     def counters(self, injection_id: str) -> Counters | None:
         """Returns the injection's packet counters, or None if the shaper has none or cannot be asked."""
         with suppress(KernelRefused):
-            return self._call_shaper(Request(counters_of=injection_id)).counters
+            counters = self._call_shaper(Request(counters_of=injection_id)).counters
+            if counters is not None and injection_id in self._resets:
+                count = sum(self._resets[injection_id].values())
+                counters.effects[ESTABLISHED_COUNTER] = Counter(seen=count, hit=count)
+            return counters
         return None
 
     def leftovers(self) -> list[Leftover | SearchFailure]:
@@ -138,6 +151,29 @@ class NetworkInjector:
     def close(self) -> None:
         """Ends all injections too, because no other agent could take over the shaper."""
         self.undo()
+
+    def _reset_once(self, state: InjectionState, lease: Lease | None) -> InjectionState:
+        """Resets the pod's established connections if the lease asks for it and that has not happened yet.
+
+        Returns the state, which is no longer applied if a connection survived.
+        """
+        if lease is None or not state.applied or state.pod.uid in self._resets.get(state.id, ()):
+            return state
+        if not any(isinstance(effect, Reset) and effect.idle for effect in lease.rule.effects):
+            return state
+        count = 0
+        reset = partial(reset_established, list(chain.from_iterable(lease.rule.peers)), lease.rule.ports)
+        try:
+            # The container may just have crashed, because its connections were reset from the other end.
+            with suppress(NamespaceRefused), NetworkNamespace(f"/proc/{lease.pid}/ns/net") as namespace:
+                if namespace.inode == lease.inode:
+                    count = namespace.run(reset)
+        except KernelRefused as error:
+            return replace(state, applied=False, message=str(error))
+        self._resets.setdefault(state.id, {})[state.pod.uid] = count
+        if len(self._resets) > _MAX_KEPT_RESETS:
+            del self._resets[next(iter(self._resets))]
+        return state
 
     def _get_shaper(self, *, start: bool) -> ShaperClient | None:
         """Returns the client of the running shaper process, which delays, drops or changes packets.

@@ -757,6 +757,10 @@ spec:
                     x-kubernetes-validations:
                     - message: write a percentage above 0 and up to 100 in quotes, such as "10" or "0.5"
                       rule: self.matches('^(100(\\.0+)?|[1-9][0-9]?(\\.[0-9]+)?|0\\.0*[1-9][0-9]*)$')
+                  idle:
+                    type: boolean
+                    description: Also reset every open connection when the fault begins, even an idle
+                      one.
                 type: object
               dns:
                 description: Names do not resolve.
@@ -830,6 +834,8 @@ spec:
                 duplicate, corrupt or reset, write direction: in'
               rule: '!has(self.externalHosts) || !(has(self.duplicate) || has(self.corrupt) || has(self.reset))
                 || (has(self.direction) && self.direction == ''in'')'
+            - message: 'reset.idle is for links between pods: leave it out with externalHosts'
+              rule: '!has(self.externalHosts) || !has(self.reset) || !has(self.reset.idle) || !self.reset.idle'
             - message: 'queue belongs to rate: write a rate, or leave queue out'
               rule: '!has(self.queue) || has(self.rate)'
             - message: 'queue must be between 1ms and 10s: write for example queue: 200ms'

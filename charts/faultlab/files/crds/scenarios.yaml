@@ -1511,6 +1511,11 @@ spec:
                 x-kubernetes-validations:
                 - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
                   rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
+              endWhenRecovered:
+                type: boolean
+                description: 'For a service: stop waiting for the bound of `recovered` once all pods are
+                  ready, and requests have been normal for the time of `settle`, at least 3s. The run
+                  misses damage that appears later. It has no effect beside a bound on `after` or `settle`.'
               expect:
                 items:
                   description: 'One thing that must hold for the run to be a Pass: a check, or an anomaly
@@ -1594,8 +1599,10 @@ spec:
                       - readyEndpoints
                       - restarts
                       - amplification
+                      - retryAfterHonored
                       - noLeaks
                       - noWrongResponses
+                      - noFalseRejections
                       - audit
                       - electionSafety
                       - logMatching
@@ -2181,8 +2188,10 @@ spec:
                         - readyEndpoints
                         - restarts
                         - amplification
+                        - retryAfterHonored
                         - noLeaks
                         - noWrongResponses
+                        - noFalseRejections
                         - audit
                         - electionSafety
                         - logMatching

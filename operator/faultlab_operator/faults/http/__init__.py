@@ -9,6 +9,7 @@ from faultlab_operator.faults.http.doubts import DOUBTS
 from faultlab_operator.faults.http.preparation import plan_relays
 from faultlab_operator.faults.http.proof import measure, prove
 from faultlab_operator.faults.http.resource import HttpFault
+from faultlab_operator.faults.http.retry_after import RETRY_AFTER_HONORED
 from faultlab_operator.faults.http.rules import choose_verb
 from faultlab_operator.faults.http.run_relays import RunRelays
 from faultlab_operator.faults.http.selection import choose, injections, touches
@@ -34,7 +35,7 @@ FAULT: Final = FaultKind(
         doubts=DOUBTS,
         find_untested_doubt=find_no_request_doubt,
         find_doubts=find_relay_doubts,
-        checks=(AMPLIFICATION,),
+        checks=(AMPLIFICATION, RETRY_AFTER_HONORED),
         list_counters=list_call_counters,
     ),
 )

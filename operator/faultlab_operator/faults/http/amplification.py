@@ -27,12 +27,14 @@ MIN_DEVIATIONS: Final = 3
 """If only some requests make a call, a Fail must exceed the bound by this many standard deviations."""
 
 
-class _CallCounts(NamedTuple):
+class CallCounts(NamedTuple):
     """The calls that reached the pods, and the load's requests in the same time."""
 
     calls: int
     requests: int
     period: NamedPeriod
+    length_ns: int
+    """The time that the readings cover."""
 
     @property
     def ratio(self) -> float:
@@ -48,7 +50,7 @@ class _Finding(NamedTuple):
     start_ns: int = 0
 
 
-class _NotCounted(Exception):
+class NotCounted(Exception):
     """The calls were not counted well enough for a comparison. The message is a clause that says why."""
 
 
@@ -89,47 +91,48 @@ def _iter_findings(
     """Yields a finding for each HTTP fault, and for each span of `during` that fails by itself."""
     for calls in run.record.calls:
         try:
-            usual = _count_baseline_calls(calls, run, baseline)
-            yield _compare(entry, calls, _count_calls(calls, run, during), usual)
-        except _NotCounted as error:
+            usual = count_baseline_calls(calls, run, baseline)
+            yield _compare(entry, calls, count_calls(calls, run, during), usual)
+        except NotCounted as error:
             yield _Finding("unknown", f"cannot be stated for {calls.calls}: {error}")
             continue
         # Mild faults must not make up for one that breaks the bound.
         for span in during.spans if len(during.spans) > 1 else ():
-            with suppress(_NotCounted):
-                observed = _count_calls(calls, run, during._replace(spans=[span]))
+            with suppress(NotCounted):
+                observed = count_calls(calls, run, during._replace(spans=[span]))
                 finding = _compare(entry, calls, observed, usual)
                 if finding.result == "fail":
                     yield finding
 
 
-def _count_calls(calls: CallsRecord, run: JudgedRun, period: NamedPeriod) -> _CallCounts:
+def count_calls(calls: CallsRecord, run: JudgedRun, period: NamedPeriod) -> CallCounts:
     """Counts calls and requests from the first to the last reading in each span.
 
-    Raises _NotCounted if the readings cover less than a third of a span, or some calls bypassed the relay.
+    Raises NotCounted if the readings cover less than a third of a span, or some calls bypassed the relay.
     """
     assert run.record.load_started_at is not None, "a run with periods had a load"
     zero_ns = parse_wall_ns(run.record.load_started_at)
-    called = requested = 0
+    called = requested = length_ns = 0
     for start_ns, end_ns in period.spans:
         inside = [reading for reading in calls.readings if start_ns <= reading.time_ns - zero_ns < end_ns]
         if not inside or inside[-1].time_ns - inside[0].time_ns < (end_ns - start_ns) / 3:
-            raise _NotCounted("the calls were not counted for long enough")
+            raise NotCounted("the calls were not counted for long enough")
         first, last = inside[0], inside[-1]
         if last.gaps > first.gaps or calls.lost:
-            raise _NotCounted("some calls were not counted, because they did not pass through a relay")
+            raise NotCounted("some calls were not counted, because they did not pass through a relay")
+        length_ns += last.time_ns - first.time_ns
         called += last.calls - first.calls
         requested += sum(
             1 for _ in select_started_between(run.operations, first.time_ns - zero_ns, last.time_ns - zero_ns)
         )
-    return _CallCounts(called, requested, period)
+    return CallCounts(called, requested, period, length_ns)
 
 
-def _count_baseline_calls(calls: CallsRecord, run: JudgedRun, baseline: NamedPeriod) -> _CallCounts:
-    """Counts the calls and requests of the baseline period. Raises _NotCounted if there are too few."""
-    usual = _count_calls(calls, run, baseline)
+def count_baseline_calls(calls: CallsRecord, run: JudgedRun, baseline: NamedPeriod) -> CallCounts:
+    """Counts the calls and requests of the baseline period. Raises NotCounted if there are too few."""
+    usual = count_calls(calls, run, baseline)
     if min(usual.calls, usual.requests) < MIN_SAMPLE:
-        raise _NotCounted(
+        raise NotCounted(
             f"there were {format_count(usual.calls, 'call')} for {format_count(usual.requests, 'request')} "
             f"{baseline.phrase}, and {MIN_SAMPLE} of each are needed: use a longer warm-up, "
             "or send more requests that need the target"
@@ -137,11 +140,11 @@ def _count_baseline_calls(calls: CallsRecord, run: JudgedRun, baseline: NamedPer
     return usual
 
 
-def _compare(entry: ExpectEntry, calls: CallsRecord, observed: _CallCounts, usual: _CallCounts) -> _Finding:
+def _compare(entry: ExpectEntry, calls: CallsRecord, observed: CallCounts, usual: CallCounts) -> _Finding:
     """Returns a finding with the ratio of the observed calls per request to the usual ones: `pass` within the
     entry's limit, `fail` above it, or `unknown` if the excess may be chance.
 
-    Raises _NotCounted if too few requests began.
+    Raises NotCounted if too few requests began.
     """
     limit, when = float(entry.at_most or 0), observed.period.phrase
     start_ns, _ = observed.period.spans[0]
@@ -151,7 +154,7 @@ def _compare(entry: ExpectEntry, calls: CallsRecord, observed: _CallCounts, usua
     variance = max(0.0, usual.ratio * (1 - usual.ratio)) * requests * (1 + requests / usual.requests)
     is_evident = excess > limit * (EDGE_CALLS + MIN_DEVIATIONS * sqrt(variance))
     if not observed.requests or (observed.requests < MIN_SAMPLE and not is_evident):
-        raise _NotCounted(
+        raise NotCounted(
             f"only {format_count(observed.requests, 'request')} began {when}, and {MIN_SAMPLE} are needed"
         )
     factor = observed.ratio / usual.ratio

@@ -134,6 +134,12 @@ class Reset(Share):
     percent: Percent = Field(
         default="100", description="The share of segments with data that reset their connection."
     )
+    idle: bool | None = Field(
+        default=None, description="Also reset every open connection when the fault begins, even an idle one."
+    )
+
+    def __str__(self) -> str:
+        return super().__str__() + (" and idle connections" if self.idle else "")
 
 
 class Dns(Share):

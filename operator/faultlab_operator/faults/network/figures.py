@@ -86,6 +86,9 @@ def compute_figures(fault: NetworkFault) -> Iterator[Figure]:
             )
     else:
         yield Figure("no matching traffic")
+    if fault.spec.reset and fault.spec.reset.idle:
+        resets = [count.hit for count in counts if count.effect == effects.ESTABLISHED_COUNTER]
+        yield Figure(f"{format_count(sum(resets), 'open connection')} reset at the start", bool(resets))
     for external in fault.status.external_hosts:
         if external.host not in external.addresses:
             yield Figure(f"{external.host} was {join_names(abbreviate_names(external.addresses))}")

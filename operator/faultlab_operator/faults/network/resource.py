@@ -132,6 +132,10 @@ class NetworkFaultSpec(FaultSpec):
             "the lab sends no packets of its own making to a host outside the cluster: with duplicate, "
             "corrupt or reset, write direction: in",
         ),
+        Rule(
+            "!has(self.externalHosts) || !has(self.reset) || !has(self.reset.idle) || !self.reset.idle",
+            "reset.idle is for links between pods: leave it out with externalHosts",
+        ),
         Rule("!has(self.queue) || has(self.rate)", "queue belongs to rate: write a rate, or leave queue out"),
         effects.make_delay_rule("queue", "200ms"),
     )
@@ -183,7 +187,7 @@ class NetworkFaultSpec(FaultSpec):
             effects.make_rate_effect(self.rate, self.queue) if self.rate else None,
             self.delay.effect() if self.delay else None,
             wire.Reorder(self.reorder.chance, self.reorder.by.ms) if self.reorder else None,
-            wire.Reset(self.reset.chance) if self.reset else None,
+            wire.Reset(self.reset.chance, bool(self.reset.idle)) if self.reset else None,
             wire.Dns(self.dns.chance, tuple(self.dns.names), self.dns.failure) if self.dns else None,
         )
         return tuple(effect for effect in effects_or_none if effect is not None)

@@ -891,6 +891,9 @@
 - name: a network fault that would send an outside host a reset
   resource: {kind: NetworkFault, metadata: {name: bad}, spec: {<<: *links, reset: {}, externalHosts: [db]}}
   says: ["write direction: in"]
+- name: a network fault that would reset idle connections to an outside host
+  resource: {kind: NetworkFault, metadata: {name: bad}, spec: {<<: *links, reset: {idle: true}, direction: in, externalHosts: [db]}}
+  says: [reset.idle is for links between pods]
 - name: a network fault on outside hosts with a wildcard
   resource: {kind: NetworkFault, metadata: {name: bad}, spec: {<<: *links, rate: 1Mbit, externalHosts: ["*.example.com"]}}
   says: [without wildcards]

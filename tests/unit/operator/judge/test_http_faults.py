@@ -1,4 +1,4 @@
-"""Runs with an HttpFault: what its counts say about the run, and the check `amplification`."""
+"""Runs with an HttpFault: what its counts say about the run, and the checks of retries."""
 
 import re
 
@@ -221,3 +221,34 @@ def test_a_short_time_after_the_fault_shows_no_failure_to_recover(tmp_path, fail
     assert document.service.recovered is recovered
     assert says in str(document)
     assert ("had not recovered" in str(document)) == (recovered is False)
+
+
+WAIT = {"headers": {"Retry-After": "3"}}
+
+
+def rate_limited_run(calls, spec=WAIT, **options):
+    timeline = [{"at": "5s", "fault": {"kind": "HttpFault", "spec": {"statusCode": 429, **spec}}}]
+    return http_run("{check: retryAfterHonored}", calls, timeline=timeline, **options)
+
+
+@pytest.mark.parametrize(
+    ("calls", "spec", "verdict"),
+    [
+        pytest.param(retries(4), WAIT, "Fail", id="at once"),
+        pytest.param(retries(2), WAIT, "Fail", id="one retry"),
+        pytest.param(retries(4, endpoint="GET /"), WAIT, "Fail", id="one endpoint at once"),
+        pytest.param(retries(4), {"headers": {"grpc-retry-pushback-ms": "3000"}}, "Fail", id="gRPC"),
+        pytest.param(retries(4, BEGINS + 3 * S), WAIT, "Pass", id="after the wait"),
+        pytest.param(retries(1, endpoint="GET /"), WAIT, "Pass", id="never"),
+        pytest.param(retries(1), {**WAIT, "percent": 1}, "Inconclusive", id="too few rejected"),
+        pytest.param(retries(4), {}, "Inconclusive", id="not asked to wait"),
+    ],
+)
+def test_only_retries_before_the_wait_is_over_violate_retry_after(tmp_path, calls, spec, verdict):
+    assert judged(rate_limited_run(calls, spec), tmp_path).verdict == verdict
+
+
+def test_background_calls_that_go_on_while_users_wait_are_no_early_retries(tmp_path):
+    run = rate_limited_run(retries(1), service=hangs(BEGINS, HEALED))
+    with_readings(run, lambda reading, now: replace(reading, calls=reading.calls + (now + S) // (20 * MS)))
+    assert judged(run, tmp_path).checks[0].result != "fail"
