@@ -187,7 +187,8 @@ def test_elections_before_the_first_fault_are_left_out_or_explained() -> None:
 def test_a_fault_that_moves_to_a_successor_does_not_begin_again(tmp_path: Path) -> None:
     recorder = Recorder(tmp_path)
     for pod in ("old", "new"):
-        fault = FaultRecord("demo-fault-1", "NetworkFault", at(2), None, None, None, does=f"delays {pod}")
+        edges = (CutEdge("web", pod),)
+        fault = FaultRecord("demo-fault-1", "NetworkPartition", at(2), None, None, None, cut_edges=edges)
         record_fault(recorder, ObservedFault(fault, selected_at=at(1)), at(6))
     recorder.close()
     assert [event.message.split()[-1] for event in read_run_events(tmp_path)] == ["old", "old"]
