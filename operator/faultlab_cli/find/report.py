@@ -21,10 +21,10 @@ def render_report(results: Results) -> str:
     """Returns the report of a search, finished or not, as one page that fetches nothing."""
     grids = list(summary.list_grids(results.experiments, MAX_GRID_COLUMNS))
     links = {(link.caller, link.callee): _summarize(results, link.name) for link in results.links}
-    if links:
-        names = [*results.workloads, *(name for call in links for name in call)]
-    else:  # A store's faults aim at roles, and a comparison's at locks.
-        names = [target for grid in grids for target in grid.targets]
+    names = [*results.workloads, *(name for call in links for name in call)]
+    targets = [target for grid in grids for target in grid.targets]
+    if not {*names, *(link.name for link in results.links)}.issuperset(targets):
+        names, links = targets, {}  # A store's faults aim at roles, and a comparison's at locks.
     parts = [_summarize(results, name) for name in dict.fromkeys(names)]
     verdict, tone = _VERDICTS[results.exit_code]
     return render_page(

@@ -35,10 +35,13 @@ from faultlab_operator.judge.check_registry import ANOMALIES, find_check_for_ano
 from faultlab_operator.judge.invariants import INVARIANTS
 from faultlab_operator.overrides import apply_overrides, get_list_entries
 from faultlab_operator.resources.base import API_VERSION
+from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.record import sends_requests
 from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
-from faultlab_operator.systems.locks.resource import LockComparison
+from faultlab_operator.systems.locks.resource import LockComparison, LockComparisonSpec
 
+MIN_LEASE: Final = Duration("8s")
+"""Long enough for a busy kubelet to restart a lock's server."""
 _LESSON_FIELDS: Final = ("title", "description", "alternatives", "unpreventable", "invocation", "nemesis")
 """The fields of a Scenario that describe or choose its own faults."""
 _CHOSEN_FIELDS: Final = ("timeline", "nemesis", "expect", "timeout", "seed", "cleanup")
@@ -207,10 +210,6 @@ def read_source(request: RunRequest, destination: Destination) -> Source:
                 "one LockComparison in spec.systems"
             )
         spec.setdefault("expect", [])
-        notes.append(
-            "A clock jump or a restart shows a second holder only if it takes effect within the lease. "
-            "On a slow machine, add --set lease=10s."
-        )
     for name in _LESSON_FIELDS:
         spec.pop(name, None)
     _convert_anomalies(spec)
@@ -218,7 +217,30 @@ def read_source(request: RunRequest, destination: Destination) -> Source:
     # Bounds on faults are valid although the timeline is still empty.
     mistakes = destination.find_mistakes({**source.applied, "spec": _add_example_fault(source.spec)})
     raise_for_mistakes(locate(manifest, mistakes), "nothing was started")
-    return source
+    return source if source.spec.get("load") else _lengthen_lease(source, request)
+
+
+def _lengthen_lease(source: Source, request: RunRequest) -> Source:
+    """Returns a comparison's source with a lease in which a server can restart, or else with a warning.
+
+    The lease is kept if `--set` chose it, or if a timeline may depend on it.
+    """
+    if _get_lease(source).ms >= MIN_LEASE.ms:
+        return source
+    reason = "a restart or a clock jump shows a second holder only if it takes effect within the lease"
+    written = copy.deepcopy(source.written)
+    for comparison in _list_comparisons(written["spec"]):
+        comparison["spec"] = {**(comparison.get("spec") or {}), "lease": str(MIN_LEASE)}
+    note = f"The lease is raised to {MIN_LEASE}, because {reason}. --set lease={_get_lease(source)} keeps it."
+    longer = _apply_options(written, request, [*source.notes, note])
+    if _get_lease(longer) == MIN_LEASE and not source.spec.get("timeline"):
+        return longer
+    return replace(source, notes=[*source.notes, f"A lease below {MIN_LEASE} can hide failures: {reason}."])
+
+
+def _get_lease(source: Source) -> Duration:
+    (comparison,) = _list_comparisons(source.spec)
+    return LockComparisonSpec.model_validate(comparison.get("spec") or {}).lease
 
 
 def _list_comparisons(spec: Document) -> list[Document]:
@@ -307,6 +329,8 @@ def _apply_options(written: Document, request: RunRequest, notes: Sequence[str])
     applied = apply_request(copy.deepcopy(written), request).document
     if applied["spec"].get("nemesis"):
         raise CliError("--set nemesis: find chooses the faults, so leave it out")
+    if not applied["spec"].get("load") and len(_list_comparisons(applied["spec"])) != 1:
+        raise CliError("--set: find needs a load, or exactly one LockComparison in spec.systems")
     _convert_anomalies(applied["spec"])
     return Source(written, applied, notes)
 

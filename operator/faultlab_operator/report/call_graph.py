@@ -17,7 +17,7 @@ _Slot = tuple[int, str | Call]
 _BOX_WIDTH: Final = 168
 _GAP: Final = 100
 _ROW_HEIGHT: Final = 62
-_MAX_LABEL_LENGTH: Final = 21
+_MAX_LABEL_LENGTH: Final = 19
 
 
 class Part(NamedTuple):

@@ -81,3 +81,12 @@ def test_the_server_that_forgets_completes_a_second_majority(servers):
         unreachable = cut["topology"]["towards"]["members"]
         assert len(unreachable) == servers // 2
         assert len({*unreachable, *fault["target"]["members"]}) == servers // 2 + 1
+
+
+def test_a_short_lease_is_raised_unless_a_setting_or_a_timeline_needs_it(tmp_path):
+    file = write_lesson(tmp_path)
+    raised = read_subject(file)
+    assert raised.system["lease"] == raised.source.written["spec"]["systems"][0]["spec"]["lease"] == "8s"
+    for kept in (read_subject(file, "lease=2s"), read_subject(LESSON)):
+        assert kept.system["lease"] == "2s"
+        assert "can hide failures" in kept.source.notes[-1]

@@ -58,3 +58,9 @@ def test_workloads_that_call_each_other_get_a_place_each():
 
 def test_a_search_that_has_just_begun_claims_nothing():
     assert "<title>Inconclusive: find demo</title>" in render_report(Results("demo", 1, 600))
+
+
+def test_a_store_shows_its_roles_even_if_its_workloads_have_links():
+    results = make_results()
+    results.experiments = [ExperimentResult("pause", "leader", "Pause the leader", "failed", finding=1)]
+    assert '<div class="tile broken"><div class="value">leader' in render_report(results)
