@@ -187,6 +187,8 @@ class Observation:
     """The time for which the killed pods have been short of CPU since the last heal."""
     last_requests: Mapping[str, int] = field(default_factory=dict)
     """How many requests have completed in the periods `after` and `settle`, where the world counts them."""
+    looks_recovered: bool = False
+    """Whether a scenario with `endWhenRecovered` has seen its service healthy for long enough."""
     draining: bool = False
     """Whether `noLeaks` waits for a container's resource usage to return to its level."""
     awaits_head_start: bool = False

@@ -126,6 +126,7 @@ class KubernetesEnvironment:
             read_progress(scenario.status), (fault.record for fault in faults.values())
         )
         run.usage.observe(read_progress(scenario.status), faults.values())
+        looks_healthy = run.recovery_monitor.observe(scenario.spec, scenario.status.phase, load.status)
         self.observed = Observation(
             systems=await self._observe_systems(),
             refusals=run.refusals,
@@ -145,6 +146,7 @@ class KubernetesEnvironment:
             last_requests=run.last_periods.count(
                 scenario.spec, read_progress(scenario.status), load.status, self._services.clock.now()
             ),
+            looks_recovered=looks_healthy and load.is_request_load and not unready,
             draining=run.awaits_drain(),
             awaits_head_start=run.traffic.needs_head_start,
             awaits_hooks=any(hook.blocks_load for hook in run.hooks),

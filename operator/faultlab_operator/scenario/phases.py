@@ -658,7 +658,7 @@ def _plan_settle(context: _Context) -> Step:
     """
     left_s = (
         0.0
-        if _has_load_ended(context.observed)
+        if _has_load_ended(context.observed) or context.observed.looks_recovered
         else get_settle_s(context.spec) - context.seconds_since("Settle")
     )
     if context.observed.load.failed:
@@ -670,7 +670,10 @@ def _plan_settle(context: _Context) -> Step:
         waits = awaits_readiness(context.spec, context.observed)
         waits = waits or (context.observed.awaits_members and -left_s < RECOVERY_TIMEOUT_S)
         waits = waits or (context.observed.draining and not _has_load_ended(context.observed))
-        waits = waits or awaits_starved_start(context.spec, context.observed, -left_s)
+        waits = waits or (
+            not context.observed.looks_recovered
+            and awaits_starved_start(context.spec, context.observed, -left_s)
+        )
         waits = waits or awaits_last_responses(context.spec, context.observed.load.status, -left_s)
         waits = waits or (
             not _has_load_ended(context.observed)

@@ -324,6 +324,12 @@ class ScenarioSpec(Model):
         description="Load continues for this long after the last heal, and at least until 5s after the bound "
         "of `recovered`. It goes on for up to 30s more while a bound on this period lacks requests.",
     )
+    end_when_recovered: bool | None = Field(
+        default=None,
+        description="For a service: stop waiting for the bound of `recovered` once all pods are ready, and "
+        "requests have been normal for the time of `settle`, at least 3s. The run misses damage that appears "
+        "later. It has no effect beside a bound on `after` or `settle`.",
+    )
     expect: Annotated[list[Expectation], Field(min_length=1, max_length=16)] | None = Field(
         default=None,
         description="What must hold for a Pass. Required, except for your own client, whose workload has "

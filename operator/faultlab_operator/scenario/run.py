@@ -78,6 +78,7 @@ from faultlab_operator.scenario.run_record import (
     name_systems,
 )
 from faultlab_operator.scenario.serving import BASELINE_FILE, ServingMonitor
+from faultlab_operator.scenario.steady.early_settling import RecoveryMonitor
 from faultlab_operator.scenario.steady.guards import get_settle_s
 from faultlab_operator.scenario.steady.last_periods import LastPeriods
 from faultlab_operator.services import Services
@@ -141,6 +142,7 @@ class OngoingRun:
         self.fault_durations: dict[str, str | None] = {}
         """The first `CreateFault.duration` of each fault, by its name."""
         self.last_periods = LastPeriods()
+        self.recovery_monitor = RecoveryMonitor()
         self.transfer = HistoryTransfer()
         self._agents = agents
         self._spec = scenario.spec.wire()

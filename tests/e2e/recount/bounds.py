@@ -115,6 +115,8 @@ def _period(run: Run, name: str) -> Period:
             if _check(expectation) in ("recovered", "notRecovered")
         ]
         allowed = max(map(service.nanoseconds, bounds), default=0) if name == "after" else 0
+        if _spec(run).get("endWhenRecovered"):
+            allowed = max(0, min(allowed, end - healed - 3 * SECOND))
         return Period([(_next_tenth(healed + allowed), end)], end)
     if name not in ("fault", "change"):
         start = _of_timeline(run, "Injected", name)

@@ -36,9 +36,8 @@ from faultlab_operator.judge.steady.catalog import (
     resolve_check_name,
 )
 from faultlab_operator.judge.steady.evidence import collect_evidence
-from faultlab_operator.judge.steady.periods import BASELINE_PERIODS, Period, describe_period
+from faultlab_operator.judge.steady.periods import BASELINE_PERIODS, MIN_HEALTHY_NS, Period, describe_period
 from faultlab_operator.judge.steady.recovery import (
-    MIN_HEALTHY_NS,
     Baseline,
     Recovery,
     select_recovery_requests,

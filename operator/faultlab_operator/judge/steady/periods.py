@@ -21,6 +21,8 @@ BASELINE_PERIODS: Final = ("before", "warmUp")
 PERIOD_LABELS: Final = {"before": "before", "fault": "during", CHANGE: "during changes", "after": "after"}
 """The periods' names in tables."""
 MIN_PERIOD_NS: Final = 500 * NS_PER_MS
+MIN_HEALTHY_NS: Final = 3 * NS_PER_S
+"""A service that was healthy for less than this at the end of the load is not known to stay so."""
 MIN_ROLLOUT_NS: Final = 5 * NS_PER_S
 """A quicker rollout counts as this long, so that its period has enough requests to judge."""
 _TENTH_NS: Final = 100 * NS_PER_MS
@@ -161,8 +163,10 @@ class Timeline:
             start_ns = self._find_last_heal_ns()
             if start_ns is None:
                 return Period((), self.end_ns)
-            start_ns = _round_up_to_tenth(start_ns + round((allowed_s or 0) * NS_PER_S))
-            return Period.between(start_ns, self.end_ns)
+            due_ns = start_ns + round((allowed_s or 0) * NS_PER_S)
+            if self._record.scenario_spec.end_when_recovered:
+                due_ns = max(start_ns, min(due_ns, self.end_ns - MIN_HEALTHY_NS))
+            return Period.between(_round_up_to_tenth(due_ns), self.end_ns)
         suffix = get_fault_suffix(name)
         return self.merge_fault_windows(
             self._clip_at_next_fault(fault.window) for fault in self.faults if fault.name.endswith(suffix)

@@ -10,17 +10,16 @@ from itertools import chain
 from math import ceil, sqrt
 from typing import Final, NamedTuple
 
+from faultlab.text import format_count
 from faultlab_operator.common.formatting import format_duration
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.steady.catalog import OBSERVATION_S
-from faultlab_operator.judge.steady.periods import Period
+from faultlab_operator.judge.steady.catalog import MIN_REQUESTS, OBSERVATION_S
+from faultlab_operator.judge.steady.periods import MIN_HEALTHY_NS, Period
 from faultlab_operator.judge.steady.requests import JudgedRequest, RequestClassifier
 from faultlab_operator.judge.steady.stalls import find_endpoint_stalls
 from faultlab_operator.judge.steady.tally import Tally
 
-MIN_HEALTHY_NS: Final = 3 * NS_PER_S
-"""A service that was healthy for less than this at the end of the load is not known to stay so."""
 SLOWDOWN_FACTOR: Final = 2
 """A slow request takes this many times the 95th percentile before the fault, which few do by chance."""
 MIN_SLOWDOWN_NS: Final = 100 * NS_PER_MS
@@ -95,6 +94,15 @@ class Recovery(NamedTuple):
     """The number of requests since the last symptom."""
     is_open: bool = False
     """Whether an endpoint that had failed did not succeed again, so that the failure has no known end."""
+    unanswered: int = 0
+    """The number of requests from the fault that never ended, if newer requests succeeded again."""
+    back_after_ns: int = 0
+    """The time from the heal to the last failure of any other request."""
+
+    @property
+    def has_only_unanswered(self) -> bool:
+        """Whether the service was back, apart from requests that the fault had left open."""
+        return self.unanswered > 0 and self.ended_with_failures
 
     @property
     def ended_with_failures(self) -> bool:
@@ -119,7 +127,7 @@ class Recovery(NamedTuple):
 
     def describe(self) -> str:
         """Describes the time after the heal in a clause, with what was wrong in it."""
-        if not self.symptom:
+        if not self.symptom or self.has_only_unanswered:
             return self.describe_time()
         return f"{self.describe_time()}{'; until then' if self.is_confirmed else ':'} {self.symptom}"
 
@@ -127,6 +135,12 @@ class Recovery(NamedTuple):
         """Returns a clause that says how long after the fault the service was, or was not yet, normal."""
         if not self.symptom:
             return "the service was back to normal as soon as the fault ended"
+        if self.has_only_unanswered:
+            back = f"{format_duration(self.back_after_ns)} after" if self.back_after_ns else "as soon as"
+            return (
+                f"the service was back {back} the fault ended, but "
+                f"{format_count(self.unanswered, 'request')} from the fault never ended"
+            )
         state = "was back to normal" if self.is_confirmed else "had not recovered"
         return f"the service {state} {format_duration(self.after_ns)} after the fault ended"
 
@@ -171,7 +185,12 @@ def measure_recovery(requests: RequestClassifier, period: Period, baseline: Base
     """
     window = period.windows[0]
     seconds = [_Second() for _ in range(window.length_ns // NS_PER_S + 1)]
+    unanswered = back_after_ns = 0
     for request in select_recovery_requests(requests, period):
+        if request.failed and request.operation.start < window.start_ns and request.end_ns >= window.end_ns:
+            unanswered += 1
+        elif request.failed:
+            back_after_ns = max(back_after_ns, request.end_ns - window.start_ns)
         second = seconds[max(0, request.operation.start - window.start_ns) // NS_PER_S]
         second.count(request, window)
         if baseline.is_slow(request):
@@ -194,7 +213,11 @@ def measure_recovery(requests: RequestClassifier, period: Period, baseline: Base
     ) is not None:
         after_ns, symptom = low_until_ns, "fewer requests were served than before"
     since = sum(second.total for second in seconds[after_ns // NS_PER_S :])
-    return Recovery(period, after_ns, symptom, since)
+    recovery = Recovery(period, after_ns, symptom, since)
+    served_since = sum(second.total - second.failed for second in seconds[back_after_ns // NS_PER_S :])
+    if unanswered and served_since >= MIN_REQUESTS and window.length_ns - back_after_ns >= MIN_HEALTHY_NS:
+        return recovery._replace(unanswered=unanswered, back_after_ns=back_after_ns)
+    return recovery
 
 
 def _find_symptoms(seconds: Sequence[_Second], baseline: Baseline) -> Iterable[tuple[int, str]]:

@@ -26,8 +26,8 @@ from typing import Final, NamedTuple
 from faultlab.text import join_names
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.steady.periods import Period, Timeline
-from faultlab_operator.judge.steady.recovery import MIN_HEALTHY_NS, Recovery
+from faultlab_operator.judge.steady.periods import MIN_HEALTHY_NS, Period, Timeline
+from faultlab_operator.judge.steady.recovery import Recovery
 from faultlab_operator.judge.steady.requests import MAX_NAMED, RequestClassifier
 from faultlab_operator.judge.steady.stalls import MIN_DUE_REQUESTS, User
 from faultlab_operator.judge.steady.usage import ONSET_ERROR_NS, EndpointUsage, Pace, find_longest_gap_ns

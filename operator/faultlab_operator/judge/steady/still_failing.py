@@ -19,8 +19,8 @@ from faultlab_operator.common.formatting import format_times
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.steady.evidence import FailureCounter
-from faultlab_operator.judge.steady.periods import Period, Timeline
-from faultlab_operator.judge.steady.recovery import MIN_HEALTHY_NS, Baseline, Recovery
+from faultlab_operator.judge.steady.periods import MIN_HEALTHY_NS, Period, Timeline
+from faultlab_operator.judge.steady.recovery import Baseline, Recovery
 from faultlab_operator.judge.steady.requests import (
     MAX_NAMED,
     JudgedRequest,
