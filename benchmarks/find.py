@@ -2,12 +2,16 @@
 
     python benchmarks/find.py library --json results/benchmarks/find.json
     python benchmarks/find.py library --only kafka-acks-one --nemesis ../faultlab-0.3.0/.venv/bin/faultlab
-    python benchmarks/find.py shop [--context kind-faultlab --weaknesses 1]
+    python benchmarks/find.py shop [--context kind-faultlab]
+    python benchmarks/find.py apps --only FOLDER --disposable db [--fix web]
     python benchmarks/find.py healthy
     python benchmarks/find.py files --only A.yaml B.yaml --repair env.BUG=none [--client client.py]
 
-A search is interrupted once it has confirmed the failure that its case is about. Every reproducer is then run
+A search of a file is interrupted once it has the failure that its case is about. Every reproducer is then run
 on the case's repaired twin. All cases together take hours, so the JSON file is extended case by case.
+
+An app is a folder with k8s.yaml and locustfile.py, and is named like its namespace. `--fix NAME` repairs it
+by setting FIXED=1 in that Deployment.
 """
 
 import argparse
@@ -19,7 +23,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import closing, contextmanager
+from contextlib import AbstractContextManager, closing, contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -57,8 +61,7 @@ LIBRARY = (
 )
 HEALTHY = ("etcd-leader-partition", "raft-leader-partition", "mended-shop")
 SHOP = ROOT / "examples" / "shop"
-SHOP_SEARCH = ("shop", "--disposable", "cache")
-SHOP_WEAKNESSES = ("pool", "cache timeout", "shutdown", "single replica")
+SHOP_SEARCH = ("shop", "--disposable", "cache", "--disposable", "database")
 NEMESIS = {"faults": ["partition", "kill", "pause", "clock"], "duration": "80s"}
 """The kinds that `find` tries too. The intervals are the default ones, and a run has about four faults."""
 OVERRUN_S = 400
@@ -82,9 +85,9 @@ class Bench:
             return subprocess.call([program, *map(str, arguments)], stdout=log, stderr=log, timeout=1800)
 
     def search(self, name: str, arguments: Sequence[str], is_done: Callable[[Results], bool]) -> Results:
-        """Runs `faultlab find` into the folder `name`, and interrupts it once `is_done`."""
+        """Begins or continues a search in the folder `name`, and interrupts it once `is_done`."""
         out, options = self.folder / name, self.options
-        command = [FAULTLAB, "find", *arguments, *self.cluster, "--out", str(out), "--no-open"]
+        command = [FAULTLAB, "find", *arguments, *self.cluster, "--continue", str(out), "--no-open"]
         command += ["--seed", str(options.seed), "--budget", options.budget]
         deadline = time.monotonic() + Duration(options.budget).seconds + OVERRUN_S
         with (
@@ -121,8 +124,7 @@ class Bench:
             return [found for found in results.findings if wanted is None or set(wanted) & set(found.checks)]
 
         def is_done(results: Results) -> bool:
-            skips = self.options.unconfirmed
-            return any(found.confirmed_after_s or (skips and found.minimal) for found in select(results))
+            return any(found.confirmed_after_s or self.options.unconfirmed for found in select(results))
 
         results = self.search("find", [str(file), *self.list_load_options(), *self.list_settings()], is_done)
         record = summarize(results) | {"found": any(finding.faults for finding in select(results))}
@@ -172,85 +174,77 @@ class Bench:
         return [f"--set={setting}" for setting in self.options.set]
 
     @contextmanager
-    def deploy_shop(self, *files: str) -> Iterator[None]:
-        """Keeps the example shop running, with these further manifests applied."""
+    def deploy(self, namespace: str, *files: Path) -> Iterator[None]:
+        """Keeps the manifests of a namespace running."""
         if not self.cluster:
             self.call("up")
         try:
-            for file in ("shop.yaml", "allow-faults.yaml", *files):
-                self.call("apply", "-f", SHOP / file, *self.cluster)
-            self.await_shop()
+            self.apply(namespace, *files)
             yield
         finally:
-            self.call(*(("delete", "namespace", "shop", *self.cluster) if self.cluster else ("down",)))
+            self.call(*(("delete", "namespace", namespace, *self.cluster) if self.cluster else ("down",)))
 
-    def await_shop(self) -> None:
-        """Waits until the shop's rollouts are over and all its web servers listen."""
-        kube, deadline = (
-            connect_existing(None, None, self.options.context),
-            time.monotonic() + START_TIMEOUT_S,
-        )
-        with closing(kube):
-            while problem := describe_starting_shop(kube):
+    def deploy_shop(self, *files: str) -> AbstractContextManager[None]:
+        """Keeps the example shop running, with these further manifests applied."""
+        return self.deploy("shop", *(SHOP / file for file in ("shop.yaml", "allow-faults.yaml", *files)))
+
+    def apply(self, namespace: str, *files: Path) -> None:
+        """Applies the manifests, and waits until the namespace's rollouts are over."""
+        for file in files:
+            self.call("apply", "-f", file, *self.cluster)
+        deadline = time.monotonic() + START_TIMEOUT_S
+        with closing(connect_existing(None, None, self.options.context)) as kube:
+            while problem := describe_start(kube, namespace):
                 if time.monotonic() > deadline:
-                    raise SystemExit(f"the shop did not start within {START_TIMEOUT_S} s: {problem}")
-                time.sleep(0.25)
+                    raise SystemExit(f"{namespace} did not start within {START_TIMEOUT_S} s: {problem}")
+                time.sleep(0.5)
 
-    def measure_shop(self) -> Record:
-        """Searches the shop, repairs what was found, and searches again, until all weaknesses are known."""
-        load = ["--locustfile", str(SHOP / "locustfile.py")]
-        found: dict[str, Record] = {}
-        calls = []
-        with self.deploy_shop():
-            while len(found) < self.options.weaknesses and len(calls) < len(SHOP_WEAKNESSES):
-                name = f"find-{len(calls) + 1}"
+    def measure_namespace(self, arguments: Sequence[str], locustfile: Path, repair: Path | None) -> Record:
+        """Searches a namespace in up to `--calls` calls, and runs the reproducers after the repair."""
+        load, calls = ["--locustfile", str(locustfile)], []
 
-                def is_done(results: Results) -> bool:
-                    confirmed = [finding for finding in results.findings if finding.confirmed_after_s]
-                    names = {name_weakness(results, finding) for finding in confirmed} - {""}
-                    return len(names | found.keys()) >= int(self.options.weaknesses)
+        def is_done(results: Results) -> bool:
+            is_decided = bool(results.singles) and all(cell.is_decided for cell in results.singles)
+            return self.options.unconfirmed and is_decided
 
-                results = self.search(name, [*SHOP_SEARCH, *load], is_done)
-                calls.append(summarize(results))
-                for finding in results.findings:
-                    weakness = name_weakness(results, finding) or f"other: {finding.title}"
-                    file = self.folder / name / finding.scenario
-                    found.setdefault(weakness, {"call": len(calls), "file": str(file)})
-                self.apply_repairs(found.keys())
-            self.call("apply", "-f", SHOP / "mended.yaml", *self.cluster)
-            self.await_shop()
-            for entry in found.values():
-                entry["twin"] = self.run_twin(Path(entry.pop("file")), load)
-        return {"weaknesses": found, "calls": calls}
+        for _ in range(self.options.calls):
+            results = self.search("find", [*arguments, *load], is_done)
+            calls.append(summarize(results))
+            if results.is_complete:
+                break
+        if repair and results.findings:
+            self.apply(arguments[0], repair)
+            for entry in calls[-1]["findings"]:
+                entry["twin"] = self.run_twin(self.folder / "find" / entry["scenario"], load)
+        return {"calls": calls}
 
-    def apply_repairs(self, weaknesses: Any) -> None:
-        """Applies the parts of mended.yaml that repair these weaknesses."""
-        web = yaml.safe_load((SHOP / "mended.yaml").read_text())
-        container = web["spec"]["template"]["spec"]["containers"][0]
-        variables = {
-            "CACHE_TIMEOUT_S": "cache timeout",
-            "POOL_RECONNECTS": "pool",
-            "GRACEFUL_SHUTDOWN": "shutdown",
-        }
-        container["env"] = [
-            variable for variable in container["env"] if variables[variable["name"]] in weaknesses
-        ]
-        if "shutdown" not in weaknesses:
-            del container["readinessProbe"], container["lifecycle"]
-        if "single replica" not in weaknesses:
-            web["spec"]["replicas"] = 1
-        (self.folder / "web.yaml").write_text(yaml.safe_dump(web))
-        self.call("apply", "-f", self.folder / "web.yaml", *self.cluster)
-        self.await_shop()
+    def measure_app(self, app: Path) -> Record:
+        """Deploys and searches an app. Its last workload starts last, as it may not wait for the others."""
+        manifests = list(yaml.safe_load_all((app / "k8s.yaml").read_text()))
+        deployments = [manifest for manifest in manifests if manifest["kind"] == "Deployment"]
+        dependencies, repair = self.folder / "dependencies.yaml", None
+        dependencies.write_text(yaml.safe_dump_all(other for other in manifests if other != deployments[-1]))
+        for deployment in deployments:
+            if deployment["metadata"]["name"] == self.options.fix:
+                container = deployment["spec"]["template"]["spec"]["containers"][0]
+                container.setdefault("env", []).append({"name": "FIXED", "value": "1"})
+                repair = self.folder / "fixed.yaml"
+                repair.write_text(yaml.safe_dump(deployment))
+        with self.deploy(app.name, dependencies):
+            self.apply(app.name, app / "k8s.yaml")
+            permissions = [f"--disposable={name}" for name in self.options.disposable]
+            return self.measure_namespace([app.name, *permissions], app / "locustfile.py", repair)
 
     def measure(self, group: str, case: str) -> Record:
         """Returns the result of one case of a group."""
+        if group == "apps":
+            return self.measure_app(Path(case).resolve())
         if group == "shop":
-            return self.measure_shop()
+            with self.deploy_shop():
+                return self.measure_namespace(SHOP_SEARCH, SHOP / "locustfile.py", SHOP / "mended.yaml")
         if case == "mended-shop":
             with self.deploy_shop("mended.yaml"):
-                load = ["--locustfile", str(SHOP / "locustfile.py")]
-                return summarize(self.search("find", [*SHOP_SEARCH, *load], lambda _: False))
+                return self.measure_namespace(SHOP_SEARCH, SHOP / "locustfile.py", None)
         if group == "files":
             scenario = yaml.safe_load(Path(case).read_text())
             return self.measure_file(scenario, self.options.checks, self.options.repair)
@@ -261,19 +255,19 @@ class Bench:
         return self.measure_file(scenario, wanted, repair if group == "library" else ())
 
 
-def describe_starting_shop(kube: Kube) -> str:
-    """Returns what the shop still lacks, or an empty string once it can serve."""
+def describe_start(kube: Kube, namespace: str) -> str:
+    """Returns what the namespace still lacks, or an empty string once it can serve."""
     for kind in ("Deployment", "StatefulSet"):
-        for workload in kube.list_objects(f"/apis/apps/v1/namespaces/shop/{kind.lower()}s"):
+        for workload in kube.list_objects(f"/apis/apps/v1/namespaces/{namespace}/{kind.lower()}s"):
             if pending := describe_pending_rollout({**workload, "kind": kind}):
                 return f"{workload['metadata']['name']}: {pending}"
-    pods = "/api/v1/namespaces/shop/pods"
+    pods = f"/api/v1/namespaces/{namespace}/pods"
     for pod in kube.list_objects(pods, params={"labelSelector": "app=web"}):
         name = pod["metadata"]["name"]
         if "deletionTimestamp" in pod["metadata"]:
             return f"{name} is terminating"
         # Without a readiness probe, only the log shows that the server is up.
-        if "listening on port" not in kube.request("GET", f"{pods}/{name}/log").text:
+        if namespace == "shop" and "listening on port" not in kube.request("GET", f"{pods}/{name}/log").text:
             return f"{name} does not listen"
     return ""
 
@@ -291,30 +285,19 @@ def summarize(results: Results) -> Record:
         "exitCode": results.exit_code,
         "elapsedS": results.elapsed_s,
         "stopped": results.stopped,
+        "faults": len(results.singles),
+        "screened": sum(cell.outcome != "notTried" for cell in results.singles),
+        "advice": results.advice,
         "outcomes": {outcome: outcomes.count(outcome) for outcome in dict.fromkeys(outcomes)},
         "findings": msgspec.to_builtins(results.findings),
     }
-
-
-def name_weakness(results: Results, finding: Finding) -> str:
-    """Returns the shop's weakness that a finding shows; empty if it shows none of the four."""
-    cell = next((cell for cell in results.experiments if cell.finding == finding.number), None)
-    if cell is None:
-        return ""
-    if finding.check == "recovered" and cell.target.endswith("database"):
-        return "pool"
-    if finding.check == "errorRate" and cell.target.endswith("cache"):
-        return "cache timeout"
-    if finding.check == "errorRate" and cell.target == "web":
-        return {"rollout": "shutdown", "kill": "single replica"}.get(cell.shape, "")
-    return ""
 
 
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("group", choices=("library", "shop", "healthy", "files"))
+    parser.add_argument("group", choices=("library", "shop", "healthy", "files", "apps"))
     parser.add_argument(
         "--only", nargs="+", default=[], help="these cases of the group; for files, their paths"
     )
@@ -324,18 +307,22 @@ def parse_options() -> argparse.Namespace:
         "--nemesis", metavar="FAULTLAB", help="measure this program's nemesis instead of find"
     )
     parser.add_argument("--context", help="a cluster with the lab, instead of an embedded world")
-    parser.add_argument("--weaknesses", type=int, default=len(SHOP_WEAKNESSES), help="how many to look for")
+    parser.add_argument("--calls", type=int, default=2, help="for a namespace: the limit with --continue")
+    parser.add_argument("--disposable", nargs="+", default=[], help="for apps: their stores")
+    parser.add_argument("--fix", metavar="DEPLOYMENT", help="for apps: the twin has FIXED=1 there")
     parser.add_argument("--client", type=Path, help="for files: the client of the load")
     parser.add_argument("--set", action="append", default=[], help="for files: a setting of the search")
     parser.add_argument("--repair", action="append", default=[], help="for files: a setting of the twin")
     parser.add_argument("--checks", nargs="*", help="for files: stop only at these; without names, never")
-    parser.add_argument("--unconfirmed", action="store_true", help="stop once the reproducer is shrunk")
+    parser.add_argument(
+        "--unconfirmed", action="store_true", help="stop before reproducers are shrunk and repeated"
+    )
     parser.add_argument("--all-twins", action="store_true", help="also run other findings on the twin")
     parser.add_argument("--keep", type=Path, help="keep the runs in this folder")
     parser.add_argument("--json", type=file_argument, help="add the results to this file")
     options = parser.parse_args()
-    if options.group == "files" and not options.only:
-        parser.error("files needs --only FILE")
+    if options.group in ("files", "apps") and not options.only:
+        parser.error(f"{options.group} needs --only PATH")
     return options
 
 

@@ -2,7 +2,7 @@
 
 import json
 import signal
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -73,22 +73,22 @@ class Visitor:
         self.apply("allow-faults.yaml")
         wait_until(lambda: listens(self._lab, self._namespace), "the web server listens", 120)
 
-    def find_until_interrupted(self, out: Path) -> tuple[int, str]:
-        """Searches the shop, and presses Ctrl-C during the first fault that follows a finding."""
-        arguments = ("--locustfile", str(SHOP / "locustfile.py"), "--out", str(out), "--budget", "30m")
+    def find_until(self, out: Path, condition: Callable[[], bool], what: str) -> tuple[int, str]:
+        """Begins or continues a search of the shop, and presses Ctrl-C once the condition holds."""
+        arguments = ("--locustfile", str(SHOP / "locustfile.py"), "--continue", str(out), "--budget", "30m")
 
-        def is_repeating() -> bool:
+        def is_due() -> bool:
             assert process.poll() is None, process.communicate()[0]
-            return (out / "found-1.yaml").exists() and not self.reaches_stores()
+            return condition()
 
         wait_until(self.reaches_stores, "the stores answer", 120)
         with self._lab.begin("find", self._namespace, *arguments) as process:
             try:
-                wait_until(is_repeating, "a finding is being repeated", 400)
+                wait_until(is_due, what, 400)
             finally:
                 process.send_signal(signal.SIGTERM)
             printed = process.communicate(timeout=60)[0]
-        wait_until(self.reaches_stores, "the fault is healed", 30)
+        wait_until(self.reaches_stores, "the fault is healed", 90)
         assert not self._lab.objects("scenarios", self._namespace)
         return process.returncode, printed
 
@@ -113,7 +113,22 @@ def visitor(world_lab: Lab, tmp_path: Path, request: pytest.FixtureRequest) -> I
 def test_find_hands_back_a_failure_and_an_interruption_heals(visitor: Visitor, tmp_path: Path) -> None:
     skip_without_shaping()
     visitor.begin()
-    code, printed = visitor.find_until_interrupted(tmp_path / "found")
+    out = tmp_path / "found"
+
+    def suspects_the_cache() -> bool:
+        cells = json.loads((out / "find.json").read_text())["experiments"] if (out / "runs").exists() else ()
+        return any(
+            cell["outcome"] == "inconclusive" and cell["suspicion"]
+            for cell in cells
+            if "cache" in cell["target"]
+        )
+
+    def has_finding_and_fault() -> bool:
+        return (out / "found-1.yaml").exists() and not visitor.reaches_stores()
+
+    code, printed = visitor.find_until(out, suspects_the_cache, "a short run has failed")
+    assert (code, "may be a failure" in printed) == (130, True), printed
+    code, printed = visitor.find_until(out, has_finding_and_fault, "a fault follows a finding")
     assert code == 1, printed
     results = json.loads((tmp_path / "found" / "find.json").read_text())
     links = {cell["target"] for cell in results["experiments"] if cell["shape"] == "reset"}

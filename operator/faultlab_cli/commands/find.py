@@ -30,10 +30,16 @@ def find(
     ],
     budget: Annotated[
         str,
-        typer.Option(
-            "--budget", metavar="TIME", help="Begin no run that is expected to end after this time."
-        ),
+        typer.Option("--budget", metavar="TIME", help="How long the search may take."),
     ] = "10m",
+    continued: Annotated[
+        Path | None,
+        typer.Option(
+            "--continue",
+            metavar="FOLDER",
+            help="Go on with the faults that the search in this folder has left. Repeat its other options.",
+        ),
+    ] = None,
     seed: Annotated[
         int | None,
         typer.Option(
@@ -96,9 +102,10 @@ def find(
 ) -> None:
     """Search for faults that a system does not survive, and write a Scenario that repeats each failure.
 
-    It watches one run without faults, tries one fault after another, and then pairs. A failure is shrunk to
-    the faults that it needs, and repeated. It exits with 1 if it found something. Otherwise it exits with 2
-    if it broke off, left a suspected failure undecided, or most faults were Inconclusive, and else with 0.
+    It watches one run without faults, screens each fault in a short run, and then tries pairs. A failure is
+    confirmed by a full run, and shrunk to the faults that it needs. It exits with 1 if it found something.
+    Otherwise it exits with 2 if it broke off, left a suspected failure undecided, or most faults were
+    Inconclusive, and else with 0.
     """
     from faultlab_cli.alternatives.variants import build_request
     from faultlab_cli.find.command import FindCommand
@@ -136,6 +143,7 @@ def find(
         requires_complete=require_complete,
         dry_run=dry_run,
         out=out,
+        continued=continued,
         junit=junit,
         output=output,
         open_page=open_page,

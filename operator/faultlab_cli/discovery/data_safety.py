@@ -109,13 +109,24 @@ class DataRule:
     disposable: Collection[str] = ()
     allows_data_loss: bool = False
 
-    def find_refusal(self, timeline: Sequence[Object], *, is_written: bool = False) -> Refusal | None:
+    def find_refusal(
+        self, timeline: Sequence[Object], *, is_written: bool = False, dependents: Sequence[Workload] = ()
+    ) -> Refusal | None:
         """Returns why the faults may not run, or None if they may. `is_written` if the user chose them.
 
         A written kill or replacement is judged as if it could hit every member, unless its target is
         disposable. The lab did not choose the target, so it does not rely on having read it correctly.
+        `dependents` are the workloads that lose a dependency under the faults.
         """
-        harms = list(list_harms(timeline, self._find_scope, is_store=self.is_store, is_written=is_written))
+        harms = list(
+            list_harms(
+                timeline,
+                self._find_scope,
+                is_store=self.is_store,
+                is_written=is_written,
+                dependents=dependents,
+            )
+        )
         for workload, harm in list(harms) if is_written else ():
             is_restart = harm in (Harm.KILL, Harm.REPLACEMENT)
             if workload and is_restart and self._get_permission(workload) not in ("created", "granted"):

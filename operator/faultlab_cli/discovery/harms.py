@@ -36,11 +36,13 @@ def list_harms(
     *,
     is_store: bool,
     is_written: bool,
+    dependents: Sequence[Workload] = (),
 ) -> Iterator[tuple[Workload | None, Harm]]:
     """Yields each workload that the faults can harm, with the harm. None stands for pods that are not known.
 
     `find_scope` returns the workloads that a fault's `selector` allows, or None if they are not known. A
     timeline that the user has written can pause for any time, and can move a clock by any amount.
+    `dependents` call the faults' targets, directly or not, so an outage may fail their liveness probes.
     """
     faults = [entry["fault"] for entry in timeline]
     # Faults that follow each other count as one to a liveness probe.
@@ -57,9 +59,15 @@ def list_harms(
                 if list_liveness_probes(workload) if is_store else _may_die_in_outage(workload, length_s):
                     yield workload, Harm.KILL
         else:
-            for workload in _select_workloads(spec.get("target"), scope):
+            target = spec.get("target")
+            if target == {"hitBy": "timeline.0"} and not is_written:  # The second fault of a shape.
+                target = (faults[0]["spec"].get("topology") or {}).get("with")
+            for workload in _select_workloads(target, scope):
                 if harm or list_liveness_probes(workload):
                     yield workload, harm or Harm.KILL
+    for workload in dependents:
+        if length_s and _may_die_in_outage(workload, length_s):
+            yield workload, Harm.KILL
 
 
 def _classify_fault(kind: str, spec: Object) -> Harm | None:

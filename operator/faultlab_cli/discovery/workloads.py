@@ -81,6 +81,8 @@ class Workload:
     """Whether a PodDisruptionBudget covers its pods."""
     owner: str | None = None
     """The kind of the resource that owns the controller. Its operator may undo a rollout."""
+    recreates: bool = False
+    """Whether its strategy is `Recreate`, so that a rollout stops all pods before it starts any."""
 
     @property
     def store(self) -> Store | None:
@@ -213,6 +215,7 @@ def build_workload(controller: Controller, related: RelatedObjects) -> Workload:
         grace_s=pod["spec"].get("terminationGracePeriodSeconds", 30),
         rolls=controller.owner is None and _supports_rolling_restart(controller.spec),
         owner=controller.owner,
+        recreates=(controller.spec.get("strategy") or {}).get("type") == "Recreate",
         has_volume=_has_volume(controller.spec, pods),
         has_budget=any(
             selector_matches(budget["spec"].get("selector"), get_labels(pod)) for budget in related.budgets

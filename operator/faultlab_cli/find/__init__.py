@@ -1,7 +1,8 @@
 """`faultlab find`: searches for faults that a system does not survive, and writes a Scenario for each.
 
-`subject` decides what is tested, `experiments` lists the faults to try, and `trials` turns them into
-Scenarios. `search` is the loop, `session` keeps its budget and the system's health, and `findings` shrinks
-and confirms failures. `runner` runs a Scenario, which `observations` reads. `output` shows the `results`.
-`lease` keeps other searches away from the same pods.
+`subject` decides what is tested. `planner` lists its `experiments`, with the help of `services` and `locks`,
+and `trials` turns them into Scenarios. `search` is the loop, `session` keeps its budget and the system's
+health, and `findings` shrinks and repeats failures. `runner` runs a Scenario, which `observations` reads.
+`output` and `report` show the `results`, in the words of `summary` and `explanations`. `lease` keeps other
+searches away from the same pods, and `continuation` picks up an earlier search.
 """

@@ -19,12 +19,14 @@ from faultlab_cli.cluster.kube import Kube
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.discovery.data_search import connect_data_search
 from faultlab_cli.errors import CliError
-from faultlab_cli.find.experiments import list_experiments
-from faultlab_cli.find.output import Output, format_clock
+from faultlab_cli.find.continuation import compute_fingerprints, copy_search, find_obstacle, read_results
+from faultlab_cli.find.output import Output
 from faultlab_cli.find.plan import describe_plan
+from faultlab_cli.find.planner import list_experiments
 from faultlab_cli.find.results import RESULTS_FILE, Results
 from faultlab_cli.find.runner import ClusterRunner
 from faultlab_cli.find.search import Search
+from faultlab_cli.find.services import list_advice
 from faultlab_cli.find.subject import (
     Subject,
     discover_subject,
@@ -33,6 +35,7 @@ from faultlab_cli.find.subject import (
     read_source,
     select_repeated_settings,
 )
+from faultlab_cli.find.summary import format_clock
 from faultlab_cli.images import prefetch
 from faultlab_cli.options import World
 from faultlab_cli.outputs import check_folder
@@ -68,6 +71,8 @@ class FindCommand:
     requires_complete: bool
     dry_run: bool
     out: Path | None
+    continued: Path | None
+    """The folder of `--continue`."""
     junit: Path | None
     output: Format
     open_page: bool | None
@@ -75,6 +80,7 @@ class FindCommand:
     def execute(self) -> int:
         """Prints the plan and searches. Returns the exit code, and raises CliError for invalid input."""
         budget_s = self._parse_budget()
+        earlier = read_results(self.continued) if self.continued else None
         ci_reports = CiReports() if self.dry_run else CiReports(self.junit)
         with ci_reports.report_errors("find"), self._open_subject() as (kube, found):
             subject = self._name_workloads(found)
@@ -84,7 +90,14 @@ class FindCommand:
             if self.dry_run or not subject.is_disposable:
                 experiments = list_experiments(subject, None, allows_data_loss=self.allows_data_loss)
                 rule = subject.build_data_rule(allows_data_loss=self.allows_data_loss)
-                for line in describe_plan(subject, experiments, rule, self.budget):
+                lines = list(
+                    describe_plan(
+                        subject, experiments, rule, self.budget, chooses_users=self._chooses_users(subject)
+                    )
+                )
+                if self.dry_run:  # Otherwise the summary has it.
+                    lines += [f"Advice: {advice}" for advice in list_advice(subject)]
+                for line in lines:
                     self.console.print(line, highlight=False, soft_wrap=True)
                 if self.dry_run and self.output is not Format.table:
                     print_document(
@@ -99,7 +112,13 @@ class FindCommand:
                 self.console.print(
                     f"The namespace does not allow faults yet; {advice} allows them.", soft_wrap=True
                 )
-            return 0 if self.dry_run else self._search(kube, subject, budget_s)
+            return 0 if self.dry_run else self._search(kube, subject, budget_s, earlier)
+
+    def _chooses_users(self, subject: Subject) -> bool:
+        """Returns whether the user has left the number of a service's users to the search."""
+        paths = {setting.partition("=")[0] for setting in self.request.settings}
+        is_set = bool(paths & {"load", "load.users"}) if subject.is_discovered else "users" in subject.load
+        return subject.is_service and not is_set and "arrival" not in subject.load
 
     def _name_workloads(self, subject: Subject) -> Subject:
         """Returns the subject with the workloads of `--protect` and `--disposable`. Raises CliError."""
@@ -158,16 +177,40 @@ class FindCommand:
             namespace = choose_namespace(source.applied, target.namespace, kube.namespace)
             yield kube, locate_subject(kube, namespace, source, has_one_user=is_embedded)
 
-    def _search(self, kube: Kube, subject: Subject, budget_s: float) -> int:
-        """Runs the search, prints its summary, and returns the exit code. Heals everything in any case."""
+    def _begin(self, subject: Subject, budget_s: float, earlier: Results | None) -> tuple[Path, Results]:
+        """Returns the search's folder, and its results with all that an earlier search contributes."""
         name = subject.source.written["metadata"]["name"][:38].rstrip("-.")
-        folder = self.out or choose_default_folder(f"find-{name}", datetime.now())
-        if (folder / RESULTS_FILE).exists():
-            raise CliError(f"{folder} has the results of another search: choose another folder with --out")
-        check_folder(folder)
         seed = random.randrange(2**31) if self.seed is None else self.seed
         results = Results(name, seed, budget_s, notes=list(subject.source.notes))
-        results.requires_complete = self.requires_complete
+        results.requires_complete, results.fingerprints = (
+            self.requires_complete,
+            compute_fingerprints(subject),
+        )
+        obstacle = find_obstacle(earlier, results.fingerprints) if earlier else None
+        continued = None if obstacle else self.continued
+        out = None if self.out == self.continued else self.out
+        folder = out or continued or choose_default_folder(f"find-{name}", datetime.now())
+        if folder != continued and (folder / RESULTS_FILE).exists():
+            raise CliError(
+                f"{folder} has the results of another search: choose another folder with --out, or go on "
+                "with --continue"
+            )
+        check_folder(folder)
+        if obstacle:
+            results.add_note(
+                f"{self.continued} is not continued, because {obstacle}. This search begins anew in {folder}."
+            )
+            self.console.print(results.notes[-1], highlight=False, soft_wrap=True)
+        elif earlier and continued:
+            if folder != continued:
+                copy_search(continued, folder)
+            results.findings, results.experiments = earlier.findings, earlier.experiments
+            results.workloads, results.links = earlier.workloads, earlier.links
+        return folder, results
+
+    def _search(self, kube: Kube, subject: Subject, budget_s: float, earlier: Results | None) -> int:
+        """Runs the search, prints its summary, and returns the exit code. Heals everything in any case."""
+        folder, results = self._begin(subject, budget_s, earlier)
         output = Output(results, folder, self.console, self.junit)
         operator, started = OperatorPod(kube, self.target.lab_namespace), time.monotonic()
         is_interrupted = False
@@ -180,20 +223,29 @@ class FindCommand:
                 kube, operator, subject, folder, self.console, show_progress, open_page=self.open_page
             )
             try:
-                runner.claim(name)
-                Search(subject, runner, output, results, allows_data_loss=self.allows_data_loss).run()
+                runner.claim(results.name)
+                Search(
+                    subject,
+                    runner,
+                    output,
+                    results,
+                    allows_data_loss=self.allows_data_loss,
+                    chooses_users=self._chooses_users(subject),
+                ).run()
             except KeyboardInterrupt:
                 results.stop("it was interrupted")
                 is_interrupted = True
             except CliError as error:
                 if results.runs <= 1:
-                    output.discard()
+                    if not (earlier and folder == self.continued):
+                        output.discard()
                     raise
                 results.stop(str(error))
             finally:
                 runner.close()
         results.elapsed_s = round(time.monotonic() - started, 1)
         output.save()
+        output.write_report()
         output.print_summary(self._list_run_options(subject))
         if self.output is not Format.table:
             print_document(results, self.output)

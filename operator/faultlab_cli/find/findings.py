@@ -1,18 +1,18 @@
 """Turns a failed run into a finding: tells it from earlier ones, shrinks its Scenario, and repeats it."""
 
-import contextlib
-from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Final, NamedTuple
 
 from faultlab.sim.shrink import shrink_list
-from faultlab_cli.find.experiments import Experiment
+from faultlab_cli.find.experiments import SEVERE_OUTAGES, Experiment
+from faultlab_cli.find.explanations import explain
 from faultlab_cli.find.observations import Observation, Violation
 from faultlab_cli.find.results import PAIR, ExperimentResult, Finding, Results
-from faultlab_cli.find.session import Session, Stopped
+from faultlab_cli.find.session import Session
 from faultlab_cli.find.subject import Subject
-from faultlab_cli.find.timelines import Entry, contains_faults
+from faultlab_cli.find.timelines import contains_faults
 from faultlab_cli.find.trials import Trial
+from faultlab_operator.judge.steady.catalog import RECOVERED
 
 CONFIRMATIONS: Final = 3
 """How many valid runs a reproducer gets, counting the one that made it a finding."""
@@ -20,16 +20,28 @@ MAX_CONFIRMATION_ATTEMPTS: Final = 4
 MAX_SHRINK_ATTEMPTS: Final = 60
 
 
+class Run(NamedTuple):
+    """One run of an experiment: what was done, and what it showed."""
+
+    experiment: Experiment
+    cell: ExperimentResult
+    trial: Trial
+    observation: Observation
+
+
 @dataclass
 class _Known:
     """A finding, and what tells later failures from it."""
 
     finding: Finding
-    timeline: Sequence[Entry]
+    trial: Trial
+    """The reproducer."""
     experiment: Experiment
     violation: Violation
     reported: list[Violation] = field(default_factory=list)
     """All violations that the finding shows."""
+    source: Run | None = None
+    """The run that made it a finding. None once it has been refined, or if an earlier call found it."""
 
 
 class Findings:
@@ -39,12 +51,24 @@ class Findings:
         self._subject, self._session, self._results = subject, session, results
         self._known: list[_Known] = []
 
+    def resume(self, experiment: Experiment, cell: ExperimentResult, trial: Trial) -> None:
+        """Remembers the finding that an earlier call made with this experiment, so that none repeats it."""
+        for finding in self._results.findings:
+            if finding.number == cell.finding:
+                violation = Violation(finding.check, None, finding.message, is_proof=False)
+                self._known.append(_Known(finding, trial, experiment, violation, [violation]))
+
     def find_contained(self, experiment: Experiment) -> Finding | None:
         """Returns a finding whose faults are all among the experiment's, which would therefore fail too."""
         for known in self._known:
             # Two shapes can have the same faults at different times.
-            is_comparable = len(known.timeline) == 1 or experiment.shape == PAIR
-            if is_comparable and contains_faults(experiment.timeline, known.timeline):
+            is_comparable = len(known.trial.timeline) == 1 or experiment.shape == PAIR
+            needs_spike = known.trial.has_spike and not experiment.has_spike
+            if (
+                is_comparable
+                and not needs_spike
+                and contains_faults(experiment.timeline, known.trial.timeline)
+            ):
                 return known.finding
         return None
 
@@ -57,33 +81,32 @@ class Findings:
             is_reported = any(
                 _is_same_bound(found, violation)
                 if trial.is_own(violation)
-                else found.check == violation.check
+                else _classify(found) == _classify(violation)
                 for found in known.reported
             )
             if is_reported and _has_same_cause(experiment, known.experiment, violation.check):
                 return known.finding
         return None
 
-    def follow_up(
-        self, experiment: Experiment, cell: ExperimentResult, trial: Trial, observation: Observation
-    ) -> None:
-        """Makes findings of a run's worst violation and the user's broken bounds, unless a finding has them.
+    def is_explained(self, failure: Run) -> bool:
+        """Returns whether the run failed, and earlier findings have all violations that would be reported."""
+        violations = _select_reported(failure)
+        known = [self.find_known(failure.experiment, failure.trial, violation) for violation in violations]
+        return bool(known) and all(known)
 
-        Other violations are taken for consequences of the worst, and so they make no finding of their own.
-        """
-        worst, *lesser = observation.violations
-        for violation in (worst, *filter(trial.is_own, lesser)):
-            known = self.find_known(experiment, trial, violation)
-            cell.finding = cell.finding or (known.number if known else len(self._results.findings) + 1)
-            if known is None:
-                # The remaining violations are still written down. A lasting obstacle stops the next run too.
-                with contextlib.suppress(Stopped):
-                    self.report(experiment, trial, observation, violation)
+    def follow_up(self, failure: Run) -> None:
+        """Marks the cell as failed, and makes a finding of each violation that no finding has yet."""
+        experiment, cell, trial, observation = failure
+        cell.outcome, cell.run, cell.reason, cell.suspicion = "failed", observation.folder.name, "", None
+        cell.shortened = trial.short_periods is not None
+        for violation in _select_reported(failure):
+            finding = self.find_known(experiment, trial, violation) or self.report(failure, violation)
+            cell.finding = cell.finding or finding.number
 
-    def report(
-        self, experiment: Experiment, trial: Trial, observation: Observation, violation: Violation
-    ) -> None:
-        """Adds a finding at once, and then shrinks and repeats its Scenario."""
+    def report(self, failure: Run, violation: Violation) -> Finding:
+        """Adds a finding, and writes its Scenario. `refine_next` shrinks and repeats it later."""
+        experiment, _, trial, observation = failure
+        rule, remedy = explain(experiment, trial, violation)
         number = len(self._results.findings) + 1
         finding = Finding(
             number=number,
@@ -95,20 +118,46 @@ class Findings:
             scenario=f"found-{number}.yaml",
             run="",
             found_after_s=self._session.get_elapsed_s(),
+            minimal=len(trial.timeline) <= 1,
+            rule=rule,
+            remedy=remedy,
         )
-        if observation.verdict != "Fail":  # Only the damage that the run left has shown the failure.
-            finding.failed = finding.runs = 0
         if experiment.killed and not self._subject.is_disposable:
             self._results.notes.append(
                 f"Before you repeat finding {number}, delete the pods that it kills. The kubelet delays "
                 "each further restart of a container, which would count against the recovery."
             )
-        known = _Known(finding, trial.timeline, experiment, violation)
+        known = _Known(finding, trial, experiment, violation, source=failure)
         self._results.findings.append(finding)
         self._known.append(known)
-        trial = trial.keep_only(violation, observation.violations)
-        self._adopt(known, trial, observation)
-        trial = self._shrink(known, experiment, trial)
+        self._adopt(known, trial.keep_only(violation, observation.violations), observation)
+        return finding
+
+    def lengthen(self, failure: Run) -> None:
+        """Makes a failed run with full periods the reproducer of the findings that its shortened run made."""
+        trial, observation = failure.trial, failure.observation
+        for known in self._known:
+            is_short = known.experiment is failure.experiment and known.trial.short_periods
+            if is_short and _find_again(known.violation, observation):
+                known.source = failure
+                self._adopt(known, trial.keep_only(known.violation, observation.violations), observation)
+
+    def refine_next(self) -> bool:
+        """Shrinks and repeats the reproducer of one new finding. Returns whether there was one."""
+        for known in self._known:
+            if known.source is not None:
+                source, known.source = known.source, None
+                try:
+                    self._refine(known)
+                finally:
+                    self.follow_up(source)  # Shrinking may have lost a broken bound of the user's.
+                return True
+        return False
+
+    def _refine(self, known: _Known) -> None:
+        """Shrinks and repeats a finding's reproducer, as far as the budget allows."""
+        finding, experiment, violation = known.finding, known.experiment, known.violation
+        number, trial = finding.number, self._shrink(known, experiment, known.trial)
         self._session.save()
         for _ in range(MAX_CONFIRMATION_ATTEMPTS):
             if finding.runs == CONFIRMATIONS:
@@ -159,14 +208,38 @@ class Findings:
         """Makes a failed trial the finding's reproducer, and writes its file."""
         finding = known.finding
         violation = _find_again(known.violation, observation) or known.violation
-        known.timeline, known.reported = trial.timeline, [violation]
+        known.trial, known.reported = trial, [violation]
         finding.title, finding.message, finding.faults = trial.title, violation.message, len(trial.timeline)
-        finding.run = observation.folder.name
+        finding.run, finding.lead, finding.exception = (
+            observation.folder.name,
+            observation.lead,
+            observation.exception,
+        )
         _add_violations(known, trial, observation)
         scenario = trial.write_into(
             self._subject.source.written, f"found-{finding.number}", self._session.control_s
         )
         self._session.save((finding, scenario))
+
+
+def _select_reported(failure: Run) -> list[Violation]:
+    """Returns a run's worst violation and the user's broken bounds. Others count as its consequences."""
+    violations = failure.observation.violations
+    return [*violations[:1], *filter(failure.trial.is_own, violations[1:])]
+
+
+def _classify(violation: Violation) -> str:
+    """Returns the violated check. An endpoint that waits for a dependency breaks either of two."""
+    return "errorRate" if violation.check == "latencyMs" else violation.check
+
+
+def would_explain(earlier: Run, failure: Run) -> bool:
+    """Returns whether a finding made of the earlier failure would cover this one's worst violation."""
+    if not (earlier.observation.violations and failure.observation.violations):
+        return False
+    check = _classify(failure.observation.violations[0])
+    is_same_check = check == _classify(earlier.observation.violations[0])
+    return is_same_check and _has_same_cause(failure.experiment, earlier.experiment, check)
 
 
 def _get_cause(experiment: Experiment, check: str) -> str:
@@ -184,8 +257,9 @@ def _has_same_cause(experiment: Experiment, earlier: Experiment, check: str) -> 
 
     Each caller of a component handles its failures by itself, so only the same link explains a link.
     """
-    is_link = bool(experiment.component) and experiment.target != experiment.component
-    if is_link and experiment.target != earlier.target:
+    if earlier.shape in SEVERE_OUTAGES and experiment.shape != earlier.shape and check == RECOVERED:
+        return False
+    if experiment.is_on_link and experiment.target != earlier.target:
         return False
     return _get_cause(experiment, check) == _get_cause(earlier, check)
 

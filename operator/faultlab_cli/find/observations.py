@@ -8,6 +8,7 @@ from typing import Final, Literal, NamedTuple
 
 from faultlab.contract.pod_traffic import UNKNOWN_CALLER
 from faultlab.contract.run import CheckRecord, Verdict, VerdictDocument
+from faultlab_cli.runs.causes import describe_lead, describe_load_exception
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.availability import Window
@@ -16,15 +17,30 @@ from faultlab_operator.judge.expectations import is_proof
 from faultlab_operator.judge.leaks.declaration import NO_LEAKS
 from faultlab_operator.judge.leaks.growth import UsageComparison
 from faultlab_operator.judge.loaded_run import RecordedRun, load_run
-from faultlab_operator.judge.steady.catalog import MIN_REQUESTS, NO_WRONG_RESPONSES, RECOVERED, RESTARTS
-from faultlab_operator.judge.steady.periods import Timeline
+from faultlab_operator.judge.steady.catalog import (
+    MIN_REQUESTS,
+    NO_FALSE_REJECTIONS,
+    NO_WRONG_RESPONSES,
+    RECOVERED,
+    RESTARTS,
+)
+from faultlab_operator.judge.steady.periods import MIN_HEALTHY_NS, Period, Timeline
 from faultlab_operator.judge.steady.requests import MAX_TEXT, RequestClassifier
+from faultlab_operator.judge.steady.tally import Tally
 from faultlab_operator.judge.steady.wrong_responses import check_wrong_responses
 from faultlab_operator.judge.windows import find_fault_windows, read_load_changes
 from faultlab_operator.runs.resource_usage import Resource
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 
-_SEVERITY: Final = (NO_WRONG_RESPONSES.name, RESTARTS, RECOVERED, NO_LEAKS.name, "amplification")
+MAX_BOUNDED_ENDPOINTS: Final = 5
+_SEVERITY: Final = (
+    NO_WRONG_RESPONSES.name,
+    RESTARTS,
+    RECOVERED,
+    NO_FALSE_REJECTIONS.name,
+    NO_LEAKS.name,
+    "amplification",
+)
 """The checks that come after safety violations and before all other bounds, the worst first."""
 UNRECOVERED_DOUBTS: Final = frozenset(
     doubt.name for doubt in (doubts.MEMBER_NOT_SERVING, doubts.POD_UNREADY, doubts.ENDPOINT_STILL_FAILING)
@@ -85,7 +101,8 @@ class Observation:
     has_leader: bool = False
     members: int = 0
     seconds_per_fault: float = 0.0
-    """How long a store's load takes to send the operations that each fault must meet."""
+    """How long the load takes to send the operations that each fault must meet. For a service, these are
+    enough requests to judge each of its main endpoints."""
     traffic: Sequence[Traffic] | None = None
     """The busiest first. None if it was not measured."""
     called_by_unknown: Sequence[str] = ()
@@ -99,6 +116,18 @@ class Observation:
     """The checks that were broken, but for which something else than the fault may be to blame."""
     is_down: bool = False
     """Whether the system's pods never became ready, or most operations failed on a machine that kept up."""
+    starts_failing: bool = False
+    ends_failing: bool = False
+    """Whether a service's requests failed or hung before the first fault, and in the run's last seconds."""
+    recovery_s: float | None = None
+    failover_s: float | None = None
+    per_second: float = 0.0
+    """The rate of the load before any fault."""
+    is_shaped: bool = False
+    """Whether the user's load changes its number of users by itself."""
+    lead: str | None = None
+    exception: str | None = None
+    """What the Locust file raised, and where."""
 
     @property
     def shows_damage(self) -> bool:
@@ -112,6 +141,9 @@ def observe(verdict: VerdictDocument, folder: Path, seconds: float) -> Observati
     record = run.record
     timeline = Timeline(run, find_fault_windows(record), read_load_changes(run.history))
     requests = RequestClassifier(run.operations, record.scenario_spec)
+    before = Window(timeline.start_ns, timeline.onset_ns)
+    sent = Counter(operation.key for operation in run.operations if before.contains(operation.start))
+    recovery_ms = verdict.service.recovery_ms if verdict.service else None
     return Observation(
         verdict=verdict.verdict,
         folder=folder,
@@ -125,7 +157,7 @@ def observe(verdict: VerdictDocument, folder: Path, seconds: float) -> Observati
         and check_wrong_responses(requests, timeline).result == "pass",
         has_leader=verdict.leader_before is not None or verdict.leader_after is not None,
         members=len(record.members.get(record.system_under_load, ())),
-        seconds_per_fault=_estimate_seconds_per_fault(run, timeline),
+        seconds_per_fault=_estimate_seconds_per_fault(run, sent, before),
         traffic=_sum_traffic(run),
         called_by_unknown=_find_called_by_unknown(run),
         unaffected_endpoints=_find_unaffected_endpoints(requests, timeline, verdict),
@@ -139,7 +171,21 @@ def observe(verdict: VerdictDocument, folder: Path, seconds: float) -> Observati
             check.name for check in verdict.checks if check.result != "pass" and check.evidence is not None
         ],
         is_down=_is_down(run, verdict),
+        starts_failing=bool(verdict.service) and _is_failing(requests, timeline.start_ns, timeline.onset_ns),
+        ends_failing=bool(verdict.service)
+        and _is_failing(requests, timeline.end_ns - MIN_HEALTHY_NS, timeline.end_ns),
+        recovery_s=None if recovery_ms is None else recovery_ms / 1000,
+        failover_s=None if verdict.failover_ms is None else verdict.failover_ms / 1000,
+        per_second=sent.total() / before.seconds if sent else 0.0,
+        is_shaped=bool(record.load_shaped or record.scenario_spec.load.shape),
+        lead=describe_lead(folder),
+        exception=describe_load_exception(folder),
     )
+
+
+def _is_failing(requests: RequestClassifier, start_ns: int, end_ns: int) -> bool:
+    """Returns whether more requests failed or hung in that time than in a healthy service."""
+    return 0 <= start_ns < end_ns and Tally(Period.between(start_ns, end_ns), requests).is_unhealthy
 
 
 def _is_down(run: RecordedRun, verdict: VerdictDocument) -> bool:
@@ -173,14 +219,17 @@ def _rank_severity(check: CheckRecord) -> int:
     return _SEVERITY.index(check.check) if check.check in _SEVERITY else len(_SEVERITY)
 
 
-def _estimate_seconds_per_fault(run: RecordedRun, timeline: Timeline) -> float:
-    """Returns how long the undisturbed load takes to send the operations that a fault must meet."""
-    before = Window(timeline.start_ns, timeline.onset_ns)
-    operations = sum(before.contains(operation.start) for operation in run.operations)
+def _estimate_seconds_per_fault(run: RecordedRun, sent: Counter[str | None], before: Window) -> float:
+    """Returns `Observation.seconds_per_fault`. `sent` counts the operations of `before` by endpoint."""
+    if not sent:
+        return 0.0
+    if run.record.is_request_load:
+        _, fewest = sent.most_common(MAX_BOUNDED_ENDPOINTS)[-1]
+        return MIN_REQUESTS * before.seconds / fewest
     needed = (
         run.record.spec.get("minimumOperationsPerFault") or run.record.load_profile.min_operations_per_fault
     )
-    return needed * before.seconds / operations if operations else 0.0
+    return needed * before.seconds / sent.total()
 
 
 def _sum_traffic(run: RecordedRun) -> list[Traffic] | None:

@@ -2,53 +2,41 @@
 
 import contextlib
 import shlex
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
 import msgspec
 from rich.console import Console
-from rich.table import Table
+from rich.table import Column, Table
 from rich.text import Text
 
-from faultlab.text import format_count
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.discovery.output import dump_scenarios
-from faultlab_cli.find.experiments import WRITTEN
 from faultlab_cli.find.observations import Observation
-from faultlab_cli.find.plan import describe_skipped
-from faultlab_cli.find.results import PAIR, RESULTS_FILE, Doubt, ExperimentResult, Finding, Results
+from faultlab_cli.find.report import render_report
+from faultlab_cli.find.results import RESULTS_FILE, ExperimentResult, Finding, Results
 from faultlab_cli.find.runner import RUNS_FOLDER
+from faultlab_cli.find.summary import (
+    DOUBTS,
+    LEGEND,
+    MARKS,
+    describe_confirmation,
+    describe_finding,
+    describe_gaps,
+    describe_totals,
+    format_clock,
+    list_grids,
+)
 from faultlab_cli.runs import junit
 from faultlab_cli.runs.artifacts import REPORT_FILE
 from faultlab_operator.common.masking import describe_placeholder_problem, mask_manifest
 from faultlab_operator.runs.record import replace_file
 
 _VERDICT_STYLES: Final = {"Pass": "green", "Fail": "red", "Inconclusive": "yellow"}
-_CELLS: Final = {
-    "survived": ("✔", "green"),
-    "failed": ("✘", "red"),
-    "inconclusive": ("?", "yellow"),
-    "notTried": ("·", "dim"),
-}
-_LEGEND: Final = "✔ survived   ✘ failed, with the finding's number   ? Inconclusive   · not tried"
-_DOUBTS: Final[Mapping[Doubt, str]] = {
-    "unfinished": "the search is unfinished: it still runs, or was killed",
-    "stopped": "the search stopped early",
-    "suspicion": "a suspected failure was left undecided",
-    "nothingTested": "no fault was validly tested",
-    "mostlyInconclusive": "most faults were Inconclusive",
-    "incomplete": "--require-complete needs every permitted single fault to be tried",
-}
+_OUTCOME_STYLES: Final = {"survived": "green", "failed": "red", "inconclusive": "yellow", "notTried": "dim"}
 MAX_GRID_COLUMNS: Final = 4
-MAX_REASON_LENGTH: Final = 300
-
-
-def format_clock(seconds: float) -> str:
-    """Formats a length of time as minutes and seconds, such as `9:05`. A negative one is `0:00`."""
-    minutes, rest = divmod(max(0, round(seconds)), 60)
-    return f"{minutes}:{rest:02}"
 
 
 class Output:
@@ -72,6 +60,10 @@ class Output:
             line.append(f": {observation.violations[0].check}", "red")
         self._console.print(line, soft_wrap=True)
 
+    def show(self, line: str) -> None:
+        """Prints a line among those of the runs."""
+        self._console.print(Text(f"{'':12}{line}"), soft_wrap=True)
+
     def save(self, reproducer: tuple[Finding, Document] | None = None) -> None:
         """Writes find.json and the JUnit file, and a finding's Scenario if one is given."""
         self._folder.mkdir(parents=True, exist_ok=True)
@@ -85,9 +77,13 @@ class Output:
         results = self._results
         if results.state == "unfinished":
             # Readers that know no `state` take an empty `stopped` for a finished search.
-            results = msgspec.structs.replace(results, stopped=results.stopped or _DOUBTS["unfinished"])
+            results = msgspec.structs.replace(results, stopped=results.stopped or DOUBTS["unfinished"])
         replace_file(self._folder / RESULTS_FILE, msgspec.json.format(msgspec.json.encode(results)) + b"\n")
         self.write_junit()
+
+    def write_report(self) -> None:
+        """Writes the search's report.html."""
+        replace_file(self._folder / REPORT_FILE, render_report(self._results).encode())
 
     def discard(self) -> None:
         """Removes find.json of a search that could not begin, so that its folder can be used again."""
@@ -104,18 +100,21 @@ class Output:
     def print_summary(self, run_options: Sequence[str]) -> None:
         """Prints the grids, what was not seen, and the findings. `run_options` are those of a reproducer."""
         results, console = self._results, self._console
-        for grid in _build_grids(results.experiments):
+        for grid in _build_tables(results.experiments):
             console.print()
             console.print(grid)
         if results.experiments:
-            console.print(f"\n{_LEGEND}", style="dim", highlight=False)
-        for line in (*_describe_gaps(results), *results.notes):
+            console.print(f"\n{LEGEND}", style="dim", highlight=False)
+        for line in (*describe_gaps(results), *results.notes):
             console.print(line, highlight=False)
+        for advice in results.advice:
+            console.print(f"Advice: {advice}", highlight=False)
         for finding in results.findings:
             console.print(Text(f"\nFinding {finding.number}: {finding.title}", "bold red"))
-            for message in (finding.message, *finding.other_messages):
-                console.print(f"  {message}", highlight=False)
-            console.print(f"  {describe_confirmation(finding)}", highlight=False)
+            rows = Table.grid(Column(width=14, no_wrap=True), Column(overflow="fold"))
+            for label, text in describe_finding(finding):
+                rows.add_row(f"  {label}:", Text(text))
+            console.print(rows)
             command = shlex.join(["faultlab", "run", str(self._folder / finding.scenario), *run_options])
             report = self._folder / RUNS_FOLDER / finding.run / REPORT_FILE
             console.print(f"  Repeat it:  {command}", soft_wrap=True, highlight=False)
@@ -124,86 +123,28 @@ class Output:
                 console.print(f"  Before it can run: {problem}", highlight=False)
         if results.stopped:
             console.print(Text(f"\nStopped early: {results.stopped}", "yellow"))
+        console.print(
+            f"\nReport of the search: {self._folder / REPORT_FILE}", soft_wrap=True, highlight=False
+        )
         style = ("green", "red", "yellow")[results.exit_code]
-        console.print(Text(f"\n{_describe_totals(results)}", f"bold {style}"), soft_wrap=True)
+        console.print(Text(describe_totals(results), f"bold {style}"), soft_wrap=True)
 
 
-def describe_confirmation(finding: Finding) -> str:
-    """Returns how often a reproducer failed, and whether it is as small as it can be."""
-    size = f"It has {format_count(finding.faults, 'fault')}" if finding.faults else "It needs no fault"
-    if finding.faults > 1:
-        size += ", and needs each" if finding.minimal else ", and may need fewer"
-    if not finding.runs:
-        return f"The Scenario has not been run as it is, because the system stayed damaged. {size}."
-    return f"Failed {finding.failed} of {finding.runs}. {size}."
-
-
-def _describe_totals(results: Results) -> str:
-    """Returns the last line of a search."""
-    runs, elapsed = format_count(results.runs, "run"), format_clock(results.elapsed_s)
-    totals = f"{_describe_outcome(results)} ({runs} in {elapsed}, seed {results.seed})."
-    if results.is_complete:
-        return totals
-    covered = sum(cell.outcome in ("survived", "failed") for cell in results.singles)
-    return f"Covered {covered} of {format_count(len(results.singles), 'permitted fault')}. {totals}"
-
-
-def _describe_outcome(results: Results) -> str:
-    """Returns what the search found, or else how much it tested and why that may prove too little."""
-    if results.findings:
-        return f"Found {format_count(len(results.findings), 'failure')}"
-    survived = sum(experiment.outcome == "survived" for experiment in results.experiments)
-    if not survived:
-        return "No fault was validly tested"
-    untested = len(results.experiments) - survived
-    outcome = "Found nothing" if results.doubt is None else f"Undecided, because {_DOUBTS[results.doubt]}"
-    return f"{outcome}: {survived} survived, {untested} not tested"
-
-
-def _build_grids(experiments: Sequence[ExperimentResult]) -> Iterator[Table]:
-    """Yields grids with a row for each shape and a column for each target. Many targets need several."""
-    cells = {(cell.shape, cell.target): cell for cell in experiments if cell.shape not in (PAIR, WRITTEN)}
-    # Links come before workloads, because they share few shapes.
-    targets = sorted(
-        dict.fromkeys(target for _, target in cells), key=lambda target: ("reset", target) not in cells
-    )
-    links = [target for target in targets if ("reset", target) in cells]
-    for group in (links, targets[len(links) :]):
-        for start in range(0, len(group), MAX_GRID_COLUMNS):
-            columns = group[start : start + MAX_GRID_COLUMNS]
-            grid = Table("", *columns, box=None)
-            for shape in dict.fromkeys(shape for shape, target in cells if target in columns):
-                grid.add_row(shape, *(_format_cell(cells.get((shape, target))) for target in columns))
-            yield grid
+def _build_tables(experiments: Sequence[ExperimentResult]) -> Iterator[Table]:
+    """Yields the grids as tables that fit a terminal."""
+    for grid in list_grids(experiments, MAX_GRID_COLUMNS):
+        table = Table("", *grid.targets, box=None)
+        for shape, cells in grid.rows.items():
+            table.add_row(shape, *map(_format_cell, cells))
+        yield table
 
 
 def _format_cell(cell: ExperimentResult | None) -> Text:
     """Returns the mark for an experiment's outcome. It is empty if the shape does not apply to the target."""
     if cell is None:
         return Text()
-    mark, style = _CELLS[cell.outcome]
+    mark, style = MARKS[cell.outcome], _OUTCOME_STYLES[cell.outcome]
     return Text(f"{mark} {cell.finding}" if cell.finding else mark, style)
-
-
-def _describe_gaps(results: Results) -> Iterator[str]:
-    """Yields a line for the pairs, and one for each reason why experiments were not validly tested."""
-    pairs = [experiment for experiment in results.experiments if experiment.shape == PAIR]
-    if pairs:
-        survived = sum(pair.outcome == "survived" for pair in pairs)
-        yield f"It survived {survived} of {format_count(len(pairs), 'pair')} of faults."
-    for experiment in results.experiments:
-        if experiment.outcome == "inconclusive":
-            reason = experiment.reason
-            shortened = reason if len(reason) <= MAX_REASON_LENGTH else f"{reason[:MAX_REASON_LENGTH]}…"
-            yield f"? {experiment.title}: {shortened} ({RUNS_FOLDER}/{experiment.run})"
-        if experiment.suspicion:
-            yield f"! {experiment.title} may be a failure: {experiment.suspicion}."
-    untried = [experiment for experiment in results.experiments if experiment.outcome == "notTried"]
-    skipped = [(experiment, experiment.reason) for experiment in untried if experiment.reason]
-    yield from describe_skipped("· Not tried", skipped)
-    if len(untried) > len(skipped) and not results.stopped:
-        count = format_count(len(untried) - len(skipped), "experiment")
-        yield f"· No time was left for {count}: raise --budget."
 
 
 def render_junit(results: Results) -> bytes:
@@ -211,7 +152,9 @@ def render_junit(results: Results) -> bytes:
     cases = []
     for finding in results.findings:
         messages = [finding.message, *finding.other_messages]
-        details = "\n".join([*messages, describe_confirmation(finding), f"Scenario: {finding.scenario}"])
+        details = "\n".join(
+            [*messages, finding.rule, describe_confirmation(finding), f"Scenario: {finding.scenario}"]
+        )
         name = f"finding {finding.number}: {finding.title}"
         cases.append(junit.TestCase(name, "failure", "; ".join(messages), details))
     for experiment in results.experiments:
@@ -224,7 +167,7 @@ def render_junit(results: Results) -> bytes:
         else:
             cases.append(junit.TestCase(experiment.title, "skipped", experiment.reason or "no time was left"))
     if results.doubt == "unfinished" or (results.doubt is not None and not results.findings):
-        cases.append(junit.TestCase("the search counts", "error", results.stopped or _DOUBTS[results.doubt]))
+        cases.append(junit.TestCase("the search counts", "error", results.stopped or DOUBTS[results.doubt]))
     return junit.render_cases(
         f"find-{results.name}",
         cases,

@@ -1,29 +1,42 @@
-"""Says before a search where its load goes, which faults it may try, and why these lose no data. Pure."""
+"""Says where a search's load goes, which faults it may try, why these lose no data, and what it misses."""
 
+import math
 from collections.abc import Iterator, Sequence
 
-from faultlab.text import join_names
+from faultlab.text import format_count, join_names
 from faultlab_cli.discovery.data_safety import DataRule
 from faultlab_cli.discovery.harms import Harm
 from faultlab_cli.discovery.workloads import Workload
 from faultlab_cli.find.experiments import Experiment
+from faultlab_cli.find.observations import Observation
 from faultlab_cli.find.results import ExperimentResult
+from faultlab_cli.find.session import USUAL_CONTROL_S
 from faultlab_cli.find.subject import Subject
+from faultlab_cli.find.trials import MAX_CHOSEN_USERS, SPIKE_FACTOR, TrialBuilder
 
 
 def describe_plan(
-    subject: Subject, experiments: Sequence[Experiment], rule: DataRule, budget: str
+    subject: Subject,
+    experiments: Sequence[Experiment],
+    rule: DataRule,
+    budget: str,
+    *,
+    chooses_users: bool = False,
 ) -> Iterator[str]:
     """Yields all that the search may do to the subject. `experiments` are those known before a run."""
     whose = "its own copy of the system" if subject.is_disposable else "the running system"
     yield f"Plan for {whose} in namespace {subject.namespace}, within {budget}:"
     yield f"  {_describe_load(subject)}"
     yield "  Watch it under load, without faults."
+    if chooses_users:
+        yield f"  If that gives too few requests, raise the number of users, to at most {MAX_CHOSEN_USERS}."
     planned = [experiment for experiment in experiments if not experiment.refusal]
     if subject.is_service and subject.members:
         members = join_names([member.name for member in subject.members])
         yield f"  On each link among {members} that carries work:"
-        yield "    reset its connections, cut it, and lose its responses;"
+        yield "    reset its connections, also the idle ones, cut it, and lose its responses;"
+        yield f"    slow it down, also under {SPIKE_FACTOR} times the load;"
+        yield "    if its caller may be replaced, do that while the dependency is down;"
         yield "    for HTTP and gRPC also fail its calls, rate-limit them, and let them hang."
         yield "  On each of these workloads, if it has work:"
         shapes: dict[str, list[str]] = {}
@@ -31,11 +44,13 @@ def describe_plan(
             if experiment.target == experiment.component:
                 shapes.setdefault(experiment.target, []).append(experiment.shape)
         yield from (f"    {workload}: {', '.join(names)}" for workload, names in shapes.items())
-        if any("replace" in names for names in shapes.values()):
-            yield "    A workload gets replace only if another workload calls it."
-            yield "    replace deletes a pod, and so ignores disruption budgets."
+        yield "    A workload gets longOutage, vanish and replace only if another workload calls it."
+        if not subject.missing_consent_to_replace:
+            yield "    replace deletes a pod, and so ignores disruption budgets. So do vanish and coldStart."
     yield from (f"  {experiment.title}." for experiment in planned if not experiment.component)
-    yield "  Combine pairs of the faults that it survives."
+    if not subject.is_lock_comparison:
+        yield "  Combine pairs of the faults that it survives."
+    yield f"  By the manifests: {describe_size(subject, experiments, None)}"
     if not subject.is_disposable:
         if restartable := subject.list_restartable(rule):
             yield f"  If a fault leaves it broken, restart {join_names(restartable)} as needed."
@@ -50,6 +65,19 @@ def describe_plan(
     yield from subject.source.notes
 
 
+def describe_size(subject: Subject, experiments: Sequence[Experiment], control: Observation | None) -> str:
+    """Returns how many of the experiments are permitted, and how long it takes to screen them."""
+    builder, seconds = TrialBuilder(subject), 0.0
+    permitted = [experiment for experiment in experiments if not experiment.refusal]
+    for experiment in permitted:
+        trial = builder.shorten(builder.build(experiment, 0), experiment, control)
+        seconds += trial.estimate_s(control.seconds if control else USUAL_CONTROL_S)
+    minutes = format_count(math.ceil(seconds / 60), "minute")
+    return (
+        f"{format_count(len(permitted), 'fault')} to screen, in about {minutes} if the system survives them."
+    )
+
+
 def describe_skipped(heading: str, skipped: Sequence[tuple[Experiment | ExperimentResult, str]]) -> list[str]:
     """Returns a sentence for each reason why experiments are not run. `skipped` has each with its reason."""
     names: dict[str, list[str]] = {}
@@ -60,7 +88,7 @@ def describe_skipped(heading: str, skipped: Sequence[tuple[Experiment | Experime
 
 def _describe_load(subject: Subject) -> str:
     """Returns where the load goes, and whether it writes."""
-    load, service = subject.source.spec["load"], subject.system.get("service")
+    load, service = subject.load, subject.system.get("service")
     if service:
         place = f"Service {service['name']}, port {service['port']}"
     elif subject.members:
@@ -72,6 +100,8 @@ def _describe_load(subject: Subject) -> str:
         place += f" ({behind[0]})" if behind else ""
     else:
         place = f"{load['system']['kind']} {load['system']['name']}"
+    if subject.is_lock_comparison:
+        return f"The clients of {place} are the load."
     if load.get("locustfile"):
         effect = "It writes whatever your Locust file writes"
     elif subject.is_service:
@@ -102,3 +132,28 @@ def _describe_data(workload: Workload, rule: DataRule) -> str:
     if holdings[0].cause == "unsearched":
         return f"is not restarted, unless a later search shows that it is safe: {seen}"
     return f"is not restarted, because it may lose data: {seen}"
+
+
+def describe_blind_spots(subject: Subject, control: Observation) -> Iterator[str]:
+    """Yields a sentence for each kind of failure that this search cannot see."""
+    if not subject.is_service:
+        if control.members > 1 and not (control.has_leader or subject.is_lock_comparison):
+            yield "No member is known to lead, so the faults hit members at random."
+        return
+    if not subject.load.get("locustfile"):
+        yield "Without --locustfile the load only asks for /, and shows nothing about what that does not use."
+    if not control.has_audit:
+        yield "The load has no audit, so lost or duplicated data, or a worker that stops, is no finding."
+    if subject.members and control.traffic is None:
+        yield "The links could not be measured, so only those that the manifests name are tested."
+    elif control.traffic is not None and subject.front:
+        if called := [name for name in control.called_by_unknown if name != subject.front.name]:
+            yield (
+                f"Calls to {join_names(called)} come from an unknown caller, such as a gateway, so no fault "
+                "was aimed at those links."
+            )
+        busy = {subject.front.name, *called}
+        for link in control.traffic:
+            busy |= {link.caller, link.callee}
+        if idle := [member.name for member in subject.members if member.name not in busy]:
+            yield f"The load causes no work in {', '.join(idle)}, so no fault was aimed there."

@@ -36,6 +36,27 @@ class ExperimentResult(msgspec.Struct, rename="camel"):
     """False if its run showed that the fault does not suit the system or its load."""
     suspicion: str | None = None
     """A sign of a failure that no run has confirmed or ruled out."""
+    shortened: bool = False
+    """Whether its outcome rests on a run with shortened periods."""
+    unaffected_endpoints: list[str] | None = None
+    """The endpoints that worked while its link failed fast. None for other faults."""
+
+    @property
+    def is_decided(self) -> bool:
+        """Whether another run would add nothing to the search's coverage."""
+        return not self.suitable or (self.outcome in ("survived", "failed") and self.suspicion is None)
+
+
+class Link(msgspec.Struct, frozen=True):
+    """The calls from one workload to another."""
+
+    caller: str
+    callee: str
+
+    @property
+    def name(self) -> str:
+        """The `target` of the link's experiments."""
+        return f"{self.caller} → {self.callee}"
 
 
 class Finding(msgspec.Struct, rename="camel"):
@@ -63,6 +84,13 @@ class Finding(msgspec.Struct, rename="camel"):
     """None until the reproducer has been shrunk and repeated."""
     other_messages: list[str] = []
     """What the other `checks` found."""
+    rule: str = ""
+    """Why the result counts as a failure."""
+    remedy: str = ""
+    lead: str | None = None
+    """The error in the system's logs that most likely shows the cause."""
+    exception: str | None = None
+    """What the Locust file raised in the failed run, and where."""
 
 
 class Results(msgspec.Struct, rename="camel"):
@@ -82,6 +110,20 @@ class Results(msgspec.Struct, rename="camel"):
     state: State = "unfinished"
     requires_complete: bool = False
     """Whether every permitted single fault has to be tried."""
+    workloads: list[str] = []
+    """The workload under load comes first."""
+    links: list[Link] = []
+    advice: list[str] = []
+    """The weaknesses that the manifests show. They are no findings."""
+    exception: str | None = None
+    """The first exception that the Locust file raised in any run, with its place."""
+    fingerprints: dict[str, str] | None = None
+    """A digest of each part of the subject that `--continue` needs unchanged. None in files of 0.4.0."""
+
+    def add_note(self, note: str) -> None:
+        """Adds a note, unless the search has it already."""
+        if note not in self.notes:
+            self.notes.append(note)
 
     def stop(self, reason: str) -> None:
         """Records that the search has ended early."""

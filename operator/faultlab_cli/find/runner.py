@@ -1,8 +1,8 @@
 """Runs the Scenarios of a search in one world, and restarts workloads that a fault has left broken."""
 
 import time
-from collections.abc import Callable, Sequence
-from datetime import UTC, datetime
+from collections.abc import Callable, Collection, Sequence
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Final
 
@@ -17,13 +17,18 @@ from faultlab_cli.find.lease import SearchLease
 from faultlab_cli.find.observations import Observation, observe
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.runs.run import SCENARIOS_PATH, RunningScenario, was_refused_in_dry_run
+from faultlab_operator.common.readiness import is_pod_ready
+from faultlab_operator.common.times import parse_time
 from faultlab_operator.faults.pod.workloads import RESTARTED_AT
 from faultlab_operator.judge import doubts
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.scenario.raw.manifests import describe_pending_rollout
+from faultlab_operator.systems.existing.selection import find_workload
 
 RUNS_FOLDER: Final = "runs"
 RESET_TIMEOUT_S: Final = 180
+BACKOFF_RESET: Final = timedelta(minutes=10)
+"""The kubelet forgets the restarts of a container that has run for this long."""
 
 
 class ClusterRunner:
@@ -44,17 +49,18 @@ class ClusterRunner:
         self._console, self._show_progress, self._open_page = console, show_progress, open_page
         self._latest: list[RunningScenario] = []
         """The last two runs. The earlier one's Scenario exists until the later one has replaced it."""
-        self._count = 0
+        numbers = [run.name.partition("-")[0] for run in folder.glob(f"{RUNS_FOLDER}/*")]
+        self._count = max(map(int, filter(str.isdecimal, numbers)), default=0)
         self._lease: SearchLease | None = None
+        self._forgotten_restarts: dict[tuple[str, str], int] = {}
+        """The restarts that no longer cause a back-off, by the pod's UID and the container's name."""
 
     def claim(self, search: str) -> None:
         """Reserves the subject for the search of this name. Raises CliError if another search has it."""
         subject = self._subject
         self._show_progress("Make sure that no other search tests these pods")
         prepare(self._kube, self._operator, subject.namespace, self._show_progress)
-        targets = [member.name for member in subject.members] or [
-            subject.source.spec["load"]["system"]["name"]
-        ]
+        targets = [member.name for member in subject.members] or [subject.load["system"]["name"]]
         self._lease = SearchLease(self._kube, subject.namespace, search, targets)
         try:
             self._lease.acquire(self._remove_leftover)
@@ -79,8 +85,11 @@ class ClusterRunner:
         if self._lease is not None and not self._lease.renew():
             raise CliError("its Lease is gone, so another search may be testing these pods")
 
-    def run(self, scenario: Document, label: str) -> Observation:
-        """Runs the Scenario, and returns what it showed. Raises CliError if the search cannot go on."""
+    def run(self, scenario: Document, label: str, limit_s: float) -> Observation | None:
+        """Runs the Scenario, and returns what it showed; None if it had to be abandoned after `limit_s`.
+
+        Raises CliError if the search cannot go on.
+        """
         self._check_lease()
         self._count += 1
         folder, title = self._folder / RUNS_FOLDER / f"{self._count:02}-{label}", scenario["spec"]["title"]
@@ -100,6 +109,9 @@ class ClusterRunner:
         running.start()
         for view in running.poll_views():
             self._show_progress(f"{title}: {view.phase}")
+            if time.monotonic() - started > limit_s and view.phase not in ("Check", "Done"):
+                running.remove(self._console)
+                return None
         try:
             return observe(running.fetch(view, folder), folder, time.monotonic() - started)
         except (CliError, RecordError) as error:
@@ -119,6 +131,44 @@ class ClusterRunner:
             running.remove(self._console)
         if self._lease is not None:
             self._lease.release()
+
+    def _list_pods(self) -> dict[str, list[Document]]:
+        """Returns the pods of each of the subject's workloads, without those that have ended."""
+        pods: dict[str, list[Document]] = {
+            member.name: [] for member in self._subject.build_data_rule().members
+        }
+        for pod in self._kube.list_objects(f"/api/v1/namespaces/{self._subject.namespace}/pods"):
+            has_ended = pod["status"].get("phase") in ("Succeeded", "Failed")
+            if (name := find_workload(pod).name) in pods and not (
+                has_ended or "deletionTimestamp" in pod["metadata"]
+            ):
+                pods[name].append(pod)
+        return pods
+
+    def count_recent_restarts(self) -> dict[str, int]:
+        """Returns by workload how many restarts the kubelet still holds against one of its containers."""
+        restarts: dict[str, int] = {}
+        for name, pods in self._list_pods().items():
+            for pod in pods:
+                for status in pod["status"].get("containerStatuses") or ():
+                    container = (pod["metadata"]["uid"], status["name"])
+                    started_at = (status["state"].get("running") or {}).get("startedAt")
+                    if started_at and datetime.now(UTC) - parse_time(started_at) > BACKOFF_RESET:
+                        self._forgotten_restarts[container] = status["restartCount"]
+                    recent = status["restartCount"] - self._forgotten_restarts.get(container, 0)
+                    restarts[name] = max(restarts.get(name, 0), recent)
+        return restarts
+
+    def await_ready(self, names: Collection[str]) -> bool:
+        """Waits for a limited time until each workload has a ready pod, and returns whether each has."""
+        deadline = time.monotonic() + RESET_TIMEOUT_S
+        while time.monotonic() < deadline:
+            pods = self._list_pods()
+            if all(any(map(is_pod_ready, pods[name])) for name in pods.keys() & names):
+                return True
+            self._show_progress(f"Wait for {join_names(list(names))}")
+            time.sleep(0.5)
+        return False
 
     def reset(self, names: Sequence[str]) -> str:
         """Restarts these Deployments. Returns why it could not, or an empty string."""

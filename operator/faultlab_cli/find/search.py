@@ -1,28 +1,39 @@
-"""The loop of `faultlab find`: watches the system without faults, and then tries one fault after another."""
+"""The loop of `faultlab find`, which chooses the next run. Every verdict is the judge's.
 
+It watches the system without faults, and screens each fault in a short run. A failure there is a suspect, and
+time is reserved to confirm it by a run with full periods. What is left of the budget goes to smaller
+reproducers, to the survived faults at full length, and to pairs.
+"""
+
+import contextlib
 import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
-from typing import Final
+from typing import Final, NamedTuple
 
 from faultlab.text import join_names
 from faultlab_cli.find.experiments import (
     FAST_FAILURES,
+    SEVERE_OUTAGES,
     SILENCES,
+    SLOWDOWNS,
     WRITTEN,
     Experiment,
     draw_pair,
-    list_experiments,
 )
-from faultlab_cli.find.findings import Findings
-from faultlab_cli.find.observations import UNRECOVERED_DOUBTS, Observation, Violation
-from faultlab_cli.find.results import ExperimentResult, Results
-from faultlab_cli.find.session import Damaged, Recorder, Runner, Session, Stopped
+from faultlab_cli.find.findings import Findings, Run, would_explain
+from faultlab_cli.find.observations import UNRECOVERED_DOUBTS, Observation
+from faultlab_cli.find.plan import describe_blind_spots, describe_size
+from faultlab_cli.find.planner import list_experiments
+from faultlab_cli.find.results import PAIR, ExperimentResult, Link, Results
+from faultlab_cli.find.services import list_advice
+from faultlab_cli.find.session import Damaged, OutOfTime, Recorder, Runner, Session, Stopped
 from faultlab_cli.find.subject import Subject
-from faultlab_cli.find.trials import PATIENT_RECOVERY_S, Trial, TrialBuilder, build_leak_trial
+from faultlab_cli.find.trials import PROMPT_RECOVERY_S, RECOVERY_S, Trial, TrialBuilder, build_leak_trial
 from faultlab_operator.judge import doubts
-from faultlab_operator.judge.steady.catalog import RECOVERED
 
+MAX_FULL_RUNS: Final = 2
+"""How many runs with full periods a suspected failure gets to show itself again."""
 MAX_UNUSABLE_DRAWS: Final = 100
 """The search ends once this many pairs in a row were tried already, or do not fit into the budget."""
 _LASTING_DOUBTS: Final = frozenset(
@@ -40,6 +51,17 @@ _LASTING_DOUBTS: Final = frozenset(
 """The doubts that say that a fault does not suit the system or its load. Another attempt would not help."""
 
 
+class _Suspect(NamedTuple):
+    """A sign of a failure, which a run with full periods has yet to decide."""
+
+    sign: Run
+    trial: Trial
+    """The trial that decides it."""
+    predecessor: Experiment | None = None
+    """The fault that was screened just before on the same pods. Its damage may have appeared late."""
+    label: str = "confirm"
+
+
 class Search:
     """One search on one subject. It fills `results` as it goes, so that an interruption loses nothing."""
 
@@ -51,6 +73,7 @@ class Search:
         results: Results,
         *,
         allows_data_loss: bool = False,
+        chooses_users: bool = False,
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
         self._subject, self._results, self._allows_data_loss = subject, results, allows_data_loss
@@ -59,71 +82,133 @@ class Search:
             subject, runner, recorder, results, self._builder, clock, allows_data_loss=allows_data_loss
         )
         self._findings = Findings(subject, self._session, results)
-        self._leak_suspects: list[tuple[Experiment, ExperimentResult, Trial]] = []
-        self._independent_endpoints: dict[str, Sequence[str]] = {}
-        """The endpoints that worked while a link returned errors, by the link's name."""
+        self._recorder, self._chooses_users = recorder, chooses_users
+        self._cells: dict[Experiment, ExperimentResult] = {}
+        self._suspects: list[_Suspect] = []
+        self._examined: set[Experiment] = set()
+        """The suspects that have had a run with full periods."""
+        self._last_screened: Experiment | None = None
+        """The latest fault, if it passed a short run on a running system."""
 
     def run(self) -> None:
         """Searches until the budget is spent, nothing is left to try, or the subject stays damaged."""
+        self._results.advice = list(list_advice(self._subject))
         self._session.save()
+        is_damaged = False
         try:
-            control = self._watch()
-            experiments = list_experiments(self._subject, control, allows_data_loss=self._allows_data_loss)
-            cells = {experiment: self._add_result(experiment) for experiment in experiments}
-            tried_shapes: set[str] = set()
-            for experiment, cell in cells.items():
-                # Repeating a fault has to wait until every shape has had its turn.
-                if experiment.shape in tried_shapes:
-                    self._examine_leak_suspects()
-                tried_shapes.add(experiment.shape)
-                self._screen(experiment, cell)
-                if experiment.shape == WRITTEN and cell.outcome == "notTried":
-                    reason = cell.reason or "it does not fit into the budget: raise --budget"
-                    raise Stopped(f"the scenario's own timeline was not run, because {reason}")
-            for experiment, cell in cells.items():
-                if cell.outcome == "inconclusive" and cell.suitable:
-                    self._screen(experiment, cell)
-            self._examine_leak_suspects()
-            survived = [experiment for experiment, cell in cells.items() if cell.outcome == "survived"]
-            for pair in self._draw_pairs(survived):
-                self._screen(pair, self._add_result(pair))
+            with contextlib.suppress(OutOfTime):
+                self._plan(self._watch())
+                self._try_single_faults()
+                for pair in self._draw_pairs():
+                    self._cells[pair] = pair.to_result()
+                    self._results.experiments.append(self._cells[pair])
+                    self._try(pair)
+                    self._conclude()
+            self._check_for_late_damage()
         except Stopped as stop:
+            is_damaged = isinstance(stop, Damaged)
             self._results.stop(str(stop))
         else:
             self._results.state = "finished"
-
-    def _add_result(self, experiment: Experiment) -> ExperimentResult:
-        """Adds the experiment to the results as not tried, and returns its entry."""
-        cell = experiment.to_result()
-        self._results.experiments.append(cell)
-        return cell
+        finally:
+            # Lost data needs no second run, and a system that stays damaged allows none.
+            for suspect in self._suspects:
+                if any(is_damaged or found.is_proof for found in suspect.sign.observation.violations):
+                    self._findings.follow_up(suspect.sign)
 
     def _watch(self) -> Observation:
         """Runs the subject without faults, and returns that run. Raises Stopped unless it passes."""
         trial = self._builder.build_control("Watch the system without faults", self._session.draw_seed())
         control = self._session.run(trial, "control")
+        if self._chooses_users and not control.violations and (users := self._builder.choose_users(control)):
+            purpose = f"Watch it with {users} users, to get enough requests"
+            busier = self._session.run(replace(trial, users=users), "control", purpose=purpose)
+            if busier.verdict == "Pass":
+                control, self._builder.users = busier, users
+            else:
+                self._session.doubt_health()
         if control.verdict == "Inconclusive" and doubts.NOT_STARTED.name not in control.doubts:
             control = self._session.run(trial, "control")
+        self._session.control = control
         if control.verdict == "Pass":
-            self._session.control = control
-            has_locustfile = bool(self._subject.source.spec["load"].get("locustfile"))
-            self._builder.checks_responses = has_locustfile and control.has_correct_responses
-            self._results.notes += [*self._builder.notes, *_describe_blind_spots(self._subject, control)]
             return control
         # Requests that always fail are more often a mistake in the load than a finding.
         if violation := next((found for found in control.violations if found.check != "errorRate"), None):
-            self._session.control = control
             experiment = Experiment("control", "", trial.title, [])
-            self._findings.report(experiment, trial, control, violation)
+            failure = Run(experiment, experiment.to_result(), trial, control)
+            self._findings.report(failure, violation)
+            with contextlib.suppress(OutOfTime):
+                self._conclude()
             raise Stopped("the system fails without any fault, so faults would show nothing new")
         raise Stopped(f"the run without faults did not pass: {'; '.join(control.reasons)}")
 
-    def _draw_pairs(self, survived: Sequence[Experiment]) -> Iterator[Experiment]:
-        """Yields different pairs of the experiments, for as long as they fit into the budget."""
-        singles = [experiment for experiment in survived if experiment.shape != WRITTEN]
-        tried: set[str] = set()
+    def _plan(self, control: Observation) -> None:
+        """Lists the experiments that suit what the control showed. Results of an earlier call are kept."""
+        subject, results = self._subject, self._results
+        self._builder.checks_responses = "locustfile" in subject.load and control.has_correct_responses
+        for note in (*self._builder.notes, *describe_blind_spots(subject, control)):
+            results.add_note(note)
+        members = sorted(subject.members, key=lambda member: member is not subject.front)
+        results.workloads = [member.name for member in members]
+        links = [Link(link.caller, link.callee) for link in control.traffic or ()]
+        results.links = list(dict.fromkeys([*results.links, *links]))
+        earlier = {
+            (cell.target, cell.title if cell.shape == PAIR else cell.shape): cell
+            for cell in results.experiments
+            if cell.outcome != "notTried"
+        }
+        for experiment in list_experiments(subject, control, allows_data_loss=self._allows_data_loss):
+            cell = earlier.pop((experiment.target, experiment.shape), experiment.to_result())
+            self._cells[experiment] = cell
+            self._findings.resume(experiment, cell, self._builder.build(experiment, 0))
+        results.experiments = [*self._cells.values(), *earlier.values()]
+        left = [experiment for experiment, cell in self._cells.items() if not cell.is_decided]
+        self._recorder.show(describe_size(subject, left, control))
+
+    def _try_single_faults(self) -> None:
+        """Screens each fault, decides the suspects, and repeats in full what a short run has left open."""
+        for experiment, cell in self._cells.items():
+            if cell.suspicion:  # An earlier call has left it.
+                self._try(experiment, in_full=True)
+        # The second pass gets the time that was reserved for suspects, and that they did not need.
+        for _ in range(2):
+            for experiment, cell in self._cells.items():
+                if cell.outcome == "notTried":
+                    self._try(experiment)
+                if experiment.shape == WRITTEN:
+                    if cell.outcome == "notTried":
+                        reason = cell.reason or "it does not fit into the budget: raise --budget"
+                        raise Stopped(f"the scenario's own timeline was not run, because {reason}")
+                    self._conclude()
+            self._check_for_late_damage()
+            self._decide_suspects()
+        for experiment, cell in self._cells.items():
+            if not (cell.is_decided or cell.outcome == "notTried" or experiment in self._examined):
+                self._try(experiment, in_full=True)
+        self._conclude()
+        for experiment, cell in self._cells.items():
+            if cell.outcome == "survived" and cell.shortened and self._subject.is_service:
+                self._try(experiment, in_full=True)
+                self._conclude()
+
+    def _conclude(self) -> None:
+        """Decides the suspects, and shrinks and repeats the new findings."""
+        self._decide_suspects()
+        while self._findings.refine_next():
+            self._last_screened = None
+
+    def _draw_pairs(self) -> Iterator[Experiment]:
+        """Yields different pairs of the survived experiments, for as long as they fit into the budget."""
+        singles = [
+            experiment
+            for experiment, cell in self._cells.items()
+            if cell.outcome == "survived"
+            and not (experiment.shape == WRITTEN or experiment.has_spike or experiment.refusal)
+        ]
+        tried = {cell.title for cell in self._results.experiments}
         unusable = 0
-        while len(singles) > 1 and unusable < MAX_UNUSABLE_DRAWS:
+        # Each experiment on a lock already combines the faults that it needs.
+        while len(singles) > 1 and unusable < MAX_UNUSABLE_DRAWS and not self._subject.is_lock_comparison:
             pair = draw_pair(singles, self._session.rng)
             if (
                 pair.title in tried
@@ -145,109 +230,170 @@ class Search:
             return "the kubelet would delay another restart of this container by more than a minute"
         return experiment.refusal
 
-    def _screen(self, experiment: Experiment, cell: ExperimentResult) -> None:
-        """Runs an experiment, and follows up a failure. Does nothing if it does not fit into the budget."""
-        if reason := self._explain_skip(experiment):
-            cell.reason = reason
+    def _build_trial(self, experiment: Experiment) -> Trial:
+        """Returns the experiment's trial with full periods."""
+        independent: Sequence[str] = ()
+        for cell in self._cells.values() if experiment.shape in (*SILENCES, *SLOWDOWNS) else ():
+            if cell.target == experiment.target and cell.unaffected_endpoints is not None:
+                independent = cell.unaffected_endpoints
+                break
+        return self._builder.build(experiment, self._session.draw_seed(), independent)
+
+    def _try(self, experiment: Experiment, *, in_full: bool = False) -> None:
+        """Runs an experiment and records its result, unless it may not run or lacks the time."""
+        cell, session, full = self._cells[experiment], self._session, self._build_trial(experiment)
+        trial = full if in_full else self._builder.shorten(full, experiment, session.control)
+        session.restore()
+        if not session.fits(trial, self._estimate_reserve_s()):
             return
-        endpoints = (
-            self._independent_endpoints.get(experiment.target, ()) if experiment.shape in SILENCES else ()
+        # An earlier run may have left new data.
+        refusal = experiment.refusal or experiment.find_refusal(session.data_rule)
+        if reason := refusal or self._explain_skip(experiment):
+            if cell.outcome == "notTried":
+                cell.reason, cell.permitted = reason, not refusal
+            return
+        observation = session.run(
+            trial, experiment.shape, experiment, f"In full: {trial.title}" if in_full else ""
         )
-        trial = self._builder.build(experiment, self._session.draw_seed(), endpoints)
-        if not self._session.fits(trial):
-            return
-        if refusal := experiment.find_refusal(self._session.data_rule):  # An earlier run has left new data.
-            cell.reason, cell.permitted = refusal, False
-            return
-        observation = self._session.run(trial, experiment.shape, experiment)
-        if experiment.shape in FAST_FAILURES and observation.verdict != "Inconclusive":
-            self._independent_endpoints.setdefault(experiment.target, observation.unaffected_endpoints)
-        runs = [(trial, observation)]
-        if self._is_slow_to_recover(experiment, trial, observation):
+        predecessor, self._last_screened = self._last_screened, None
+        if observation.verdict != "Inconclusive":
+            self._learn(experiment, observation)
+        if cell.outcome != "survived" or observation.verdict != "Inconclusive" or observation.shows_damage:
+            _record_outcome(cell, trial, observation)
+        self._examine(Run(experiment, cell, trial, observation), full, predecessor)
+        session.save()
+        if session.restore() and not observation.violations:
+            self._last_screened = None
+            _suspect_damage(cell)
+            if predecessor is not None and observation.verdict != "Pass":
+                _suspect_damage(self._cells[predecessor])
+
+    def _learn(self, experiment: Experiment, observation: Observation) -> None:
+        """Keeps what a valid run has measured for the trials of later experiments."""
+        if experiment.shape in FAST_FAILURES:
+            self._cells[experiment].unaffected_endpoints = list(observation.unaffected_endpoints)
+        if experiment.shape == "partition" and experiment.deposes_leader:
+            self._builder.failover_s = observation.failover_s
+
+    def _examine(self, run: Run, full: Trial, predecessor: Experiment | None) -> None:
+        """Makes a finding or a suspect of a run that shows a failure. `full` is its unshortened trial."""
+        experiment, cell, trial, observation = run
+        if observation.violations and (not trial.short_periods or self._findings.is_explained(run)):
+            self._findings.follow_up(run)
+        elif observation.violations:
+            worst = observation.violations[0]
+            cell.suspicion = f"a short run failed, and no full run has confirmed it ({worst.message})"
+            self._recorder.show(f"Suspected: {worst.message}")
+            if worst.is_proof and predecessor is None:  # Lost data is lost, however short the run was.
+                self._findings.follow_up(run)
+            is_prompt = observation.has_recovered and (observation.recovery_s or 0) < PROMPT_RECOVERY_S / 2
+            if is_prompt and full.recovery_s and self._builder.own_recovery_s is None:
+                full = replace(full, recovery_s=PROMPT_RECOVERY_S + experiment.start_s)
+            self._suspects.append(_Suspect(run, full, predecessor))
+        elif full.recovery_s is None and not UNRECOVERED_DOUBTS.isdisjoint(observation.doubts):
             cell.suspicion = "the system was slow to recover, and no longer run showed whether it does"
-            runs = self._wait_longer(experiment, trial, observation)
-        elif observation.verdict == "Pass" and observation.growths and self._is_repeatable(experiment):
-            self._leak_suspects.append((experiment, cell, build_leak_trial(trial, observation.growths)))
-        _record_outcome(cell, runs[0][1])
-        for trial, observation in runs:
-            if observation.violations:
-                self._findings.follow_up(experiment, cell, trial, observation)
-        self._session.save()
-        if self._session.restore() and cell.outcome != "failed":
-            cell.suspicion = "a restart was needed afterwards"
-            if cell.outcome == "survived":
-                cell.outcome = "inconclusive"
-                cell.reason = f"the requests were served, but {cell.suspicion}: add an audit"
+            bounded = replace(full, recovery_s=RECOVERY_S + experiment.start_s)
+            self._suspects.append(_Suspect(run, bounded, label="recovery"))
+        elif observation.verdict == "Pass":
+            if trial.short_periods and not self._subject.is_disposable:
+                self._last_screened = experiment
+            self._suspect_leak(run)
+        elif predecessor is not None and (observation.shows_damage or observation.starts_failing):
+            _suspect_damage(self._cells[predecessor])
+
+    def _suspect_leak(self, run: Run) -> None:
+        """Makes a suspect of a resource that grew under one short fault, without a kill or a spike."""
+        experiment, cell, trial, observation = run
+        is_plain = experiment.build_shorter is not None and not (experiment.killed or experiment.has_spike)
+        # In a short run, a store is still growing with the pools of its callers.
+        stores = [member.name for member in self._subject.members if member.store and trial.short_periods]
+        growths = [growth for growth in observation.growths if growth.workload not in stores]
+        if growths and is_plain and self._subject.is_service and len(trial.timeline) == 1:
+            workloads = join_names(sorted({growth.workload for growth in growths}))
+            cell.suspicion = f"the resource usage of {workloads} grew, and a leak was not ruled out"
+            self._suspects.append(_Suspect(run, build_leak_trial(trial, growths), label="leak"))
+
+    def _check_for_late_damage(self) -> None:
+        """Checks the subject's health after the last of a series of short runs, and repairs it if need be."""
+        latest, self._last_screened = self._last_screened, None
+        if latest is not None:
+            self._session.doubt_health()
+        if self._session.restore() and latest is not None:
+            _suspect_damage(self._cells[latest])
+
+    def _estimate_reserve_s(self) -> float:
+        """Returns the time that the suspects need. Those that share a cause need only one run."""
+        reserve_s = 0.0
+        for index, suspect in enumerate(self._suspects):
+            if not any(would_explain(earlier.sign, suspect.sign) for earlier in self._suspects[:index]):
+                reserve_s += 1.1 * self._session.estimate_s(suspect.trial)
+                reserve_s += self._session.repair_s if suspect.sign.observation.ends_failing else 0
+        return reserve_s
+
+    def _decide_suspects(self) -> None:
+        """Gives each suspect its full runs. Mild faults come first, as they explain the others."""
+        self._suspects.sort(
+            key=lambda suspect: (suspect.label == "leak", suspect.sign.experiment.shape in SEVERE_OUTAGES)
+        )
+        while self._suspects:
+            self._decide(self._suspects[0])
+            del self._suspects[0]
             self._session.save()
 
-    def _is_repeatable(self, experiment: Experiment) -> bool:
-        """Returns whether the experiment is one fault on a service that leaves all containers running."""
-        keeps_containers = not (experiment.killed or experiment.wait_s or experiment.shape == WRITTEN)
-        return self._subject.is_service and len(experiment.timeline) == 1 and keeps_containers
-
-    def _examine_leak_suspects(self) -> None:
-        """Repeats each fault under which a resource grew, and reports a leak if the growth goes on."""
-        while self._leak_suspects:
-            experiment, cell, trial = self._leak_suspects.pop(0)
-            workloads = join_names([entry["of"] for entry in trial.expect])
-            observation = self._session.run(trial, "leak", experiment) if self._session.fits(trial) else None
-            if observation is not None and observation.violations:
-                cell.outcome, cell.run = "failed", observation.folder.name
-                self._findings.follow_up(experiment, cell, trial, observation)
-            elif observation is None or observation.verdict != "Pass":
-                cell.suspicion = f"the resource usage of {workloads} grew, and a leak was not ruled out"
-            self._session.save()
-            self._session.restore()
-
-    def _is_slow_to_recover(self, experiment: Experiment, trial: Trial, observation: Observation) -> bool:
-        """Returns whether the run ended before the system had recovered, by a default bound."""
-        if self._builder.own_recovery_s is not None:
-            return False
-        if not observation.violations:
-            return not UNRECOVERED_DOUBTS.isdisjoint(observation.doubts)
-        worst = observation.violations[0]
-        return worst.check == RECOVERED and self._findings.find_known(experiment, trial, worst) is None
-
-    def _wait_longer(
-        self, experiment: Experiment, trial: Trial, observation: Observation
-    ) -> list[tuple[Trial, Observation]]:
-        """Finds out whether a system that was slow to recover does recover.
-
-        Returns the trials and runs that count, first the one that decides the experiment.
-        """
-        patient = replace(trial, recovery_s=PATIENT_RECOVERY_S + experiment.start_s)
-        longer, obstacle = None, "no time was left to see whether it does"
-        try:
-            # A system that had to be restarted has shown that waiting does not help.
-            if self._session.restore() and observation.violations:
-                return [(trial, observation)]
-            if self._session.fits(patient):
-                longer = self._session.run(patient, "recovery", experiment)
-        except Damaged as damage:
+    def _decide(self, suspect: _Suspect) -> None:
+        """Confirms a suspect, rules it out, traces it to the fault before it, or leaves it undecided."""
+        experiment, cell, _, sign = suspect.sign
+        if cell.finding is None and self._findings.is_explained(suspect.sign):
+            self._findings.follow_up(suspect.sign)
+            return
+        predecessor = suspect.predecessor
+        for _attempt in range(MAX_FULL_RUNS):
+            observation = self._confirm(experiment, suspect.trial, suspect.label)
+            if observation is None:
+                break
             if observation.violations:
-                return [(trial, observation)]
-            return [
-                (patient, replace(observation, violations=[Violation(RECOVERED, None, str(damage), False)]))
-            ]
-        except Stopped as stop:
-            obstacle = str(stop)
-        others = [violation for violation in observation.violations if violation.check != RECOVERED]
-        if longer is not None and longer.violations:
-            others = list(filter(trial.is_own, others))
-        runs = [(patient, longer)] if longer is not None and (longer.violations or not others) else []
-        if others:
-            runs.append((replace(trial, recovery_s=None), replace(observation, violations=others)))
-        reason = f"the system was slow to recover, and {obstacle}"
-        return runs or [
-            (trial, replace(observation, verdict="Inconclusive", violations=(), reasons=(reason,)))
-        ]
+                return
+            if observation.verdict != "Pass":
+                continue
+            is_ruled_out = not sign.violations
+            if predecessor is not None:
+                earlier = self._confirm(predecessor, self._build_trial(predecessor), "trace")
+                is_ruled_out, predecessor = bool(earlier and earlier.violations), None
+            if is_ruled_out:
+                _record_outcome(cell, suspect.trial, observation)
+                return
+        if any(violation.is_proof for violation in sign.violations):
+            self._findings.follow_up(suspect.sign)
+
+    def _confirm(self, experiment: Experiment, trial: Trial, label: str) -> Observation | None:
+        """Runs a trial with full periods, and makes findings of a failure. Returns None without the time."""
+        self._session.restore()
+        if not self._session.fits(trial):
+            return None
+        self._last_screened = None
+        self._examined.add(experiment)
+        observation = self._session.run(trial, label, experiment, f"In full: {trial.title}")
+        if observation.violations:
+            failure = Run(experiment, self._cells[experiment], trial, observation)
+            self._findings.lengthen(failure)
+            self._findings.follow_up(failure)
+        return observation
 
 
-def _record_outcome(cell: ExperimentResult, observation: Observation) -> None:
-    """Writes into the cell what its deciding run showed. A suspicion remains until a run decides."""
+def _suspect_damage(cell: ExperimentResult) -> None:
+    """Records that the system was damaged after the cell's fault, which gets it a run with full periods."""
+    cell.suspicion = "the system was damaged afterwards"
+    if cell.outcome == "survived":
+        cell.outcome = "inconclusive"
+        cell.reason = f"its run passed, but {cell.suspicion}; if a worker had stopped, add an audit"
+
+
+def _record_outcome(cell: ExperimentResult, trial: Trial, observation: Observation) -> None:
+    """Writes into the cell what a run showed. A failure stays Inconclusive until it has become a finding."""
     cell.run, cell.doubts = observation.folder.name, list(observation.doubts)
+    cell.shortened = trial.short_periods is not None
     if observation.verdict == "Pass" or observation.violations:
-        cell.outcome = "failed" if observation.violations else "survived"
+        cell.outcome = "inconclusive" if observation.violations else "survived"
         cell.reason, cell.suspicion = "", None
         return
     cell.outcome, cell.reason = "inconclusive", "; ".join(observation.reasons)
@@ -256,28 +402,3 @@ def _record_outcome(cell: ExperimentResult, observation: Observation) -> None:
         cell.suspicion = f"{join_names(observation.undecided_checks)} did not hold in an Inconclusive run"
     elif cell.suitable and observation.shows_damage:
         cell.suspicion = cell.suspicion or "a part of the system did not work in an Inconclusive run"
-
-
-def _describe_blind_spots(subject: Subject, control: Observation) -> Iterator[str]:
-    """Yields a sentence for each kind of failure that this search cannot see."""
-    if not subject.is_service:
-        if control.members > 1 and not control.has_leader:
-            yield "No member is known to lead, so the faults hit members at random."
-        return
-    if not subject.source.spec["load"].get("locustfile"):
-        yield "Without --locustfile the load only asks for /, and shows nothing about what that does not use."
-    if not control.has_audit:
-        yield "The load has no audit, so lost or duplicated data, or a worker that stops, is no finding."
-    if subject.members and control.traffic is None:
-        yield "The links could not be measured, so only those that the manifests name are tested."
-    elif control.traffic is not None and subject.front:
-        if called := [name for name in control.called_by_unknown if name != subject.front.name]:
-            yield (
-                f"Calls to {join_names(called)} come from an unknown caller, such as a gateway, so no fault "
-                "was aimed at those links."
-            )
-        busy = {subject.front.name, *called}
-        for link in control.traffic:
-            busy |= {link.caller, link.callee}
-        if idle := [member.name for member in subject.members if member.name not in busy]:
-            yield f"The load causes no work in {', '.join(idle)}, so no fault was aimed there."

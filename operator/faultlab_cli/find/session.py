@@ -1,27 +1,29 @@
 """Runs the trials of a search within its budget, and keeps the subject healthy between them."""
 
+import math
 import random
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Final, Protocol
 
 from faultlab.text import join_names
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.discovery.data_safety import DataRule
-from faultlab_cli.find.experiments import (
-    Experiment,
-)
+from faultlab_cli.find.experiments import Experiment
 from faultlab_cli.find.observations import Health, Observation
 from faultlab_cli.find.results import Finding, Results
 from faultlab_cli.find.subject import Subject
-from faultlab_cli.find.trials import Trial, TrialBuilder
+from faultlab_cli.find.trials import RECOVERY_S, ShortPeriods, Trial, TrialBuilder
+from faultlab_operator.judge.steady.catalog import RECOVERED
 
 MAX_RUNS: Final = 2000
 MAX_HEALTH_CHECKS: Final = 3
 """How many runs in a row may leave the health unknown before the search stops."""
 BACKOFF_S: Final = (0, 10, 20, 40)
 """How long the kubelet delays a container's first four restarts. No new experiment causes a fifth."""
+USUAL_CONTROL_S: Final = 15
+"""The length of a run without faults, until it has been measured."""
 _RESTART_NOTE: Final = (
     "A fault left the system broken until it was restarted. `faultlab run` restarts nothing, so a "
     "reproducer may leave it broken too."
@@ -31,8 +33,17 @@ _RESTART_NOTE: Final = (
 class Runner(Protocol):
     """Runs Scenarios on the subject; implemented by `runner.ClusterRunner`."""
 
-    def run(self, scenario: Document, label: str) -> Observation:
-        """Runs the Scenario. `label` becomes part of its folder's name. Raises CliError."""
+    def run(self, scenario: Document, label: str, limit_s: float) -> Observation | None:
+        """Runs the Scenario. `label` becomes part of its folder's name. Raises CliError.
+
+        After `limit_s` it heals the faults, abandons the run, and returns None.
+        """
+
+    def count_recent_restarts(self) -> Mapping[str, int]:
+        """Returns by workload how many restarts the kubelet still holds against one of its containers."""
+
+    def await_ready(self, names: Collection[str]) -> bool:
+        """Waits for a limited time until these workloads' pods are ready, and returns whether they are."""
 
     def reset(self, names: Sequence[str]) -> str:
         """Restarts these Deployments. Returns why it could not, or an empty string."""
@@ -44,6 +55,9 @@ class Recorder(Protocol):
     def show_run(self, title: str, observation: Observation) -> None:
         """Reports a finished run."""
 
+    def show(self, line: str) -> None:
+        """Reports the search's progress between runs."""
+
     def save(self, reproducer: tuple[Finding, Document] | None = None) -> None:
         """Writes the results so far, and a finding's Scenario if it has changed."""
 
@@ -54,6 +68,10 @@ class Stopped(Exception):
 
 class Damaged(Stopped):
     """The system was seen to be damaged, and has not been seen healthy since."""
+
+
+class OutOfTime(Exception):
+    """A run was abandoned, because it would have outlasted the budget."""
 
 
 class Session:
@@ -76,9 +94,9 @@ class Session:
         self.rng = random.Random(results.seed)
         self.control: Observation | None = None
         """The first run without faults, once it has come to a Pass or a finding."""
-        self._kills: Counter[str] = Counter()
-        """How often a container of each component was killed, where pods outlast a run."""
-        self._needs_health_check = False
+        self._restarts = {} if subject.is_disposable else runner.count_recent_restarts()
+        self._health: Health = "healthy"
+        """What the latest run has shown of the subject's health."""
         self._last_target = ""
         """The workload whose pods the latest fault hit; empty if it hit a link."""
 
@@ -96,7 +114,10 @@ class Session:
     def run(
         self, trial: Trial, label: str, experiment: Experiment | None = None, purpose: str = ""
     ) -> Observation:
-        """Runs a trial. If it is an `experiment`'s, the subject is first proven to be healthy."""
+        """Runs a trial. If it is an `experiment`'s, the subject is first proven to be healthy.
+
+        Raises OutOfTime or Stopped.
+        """
         if self._results.stopped:
             raise Stopped(self._results.stopped)
         if self._results.runs >= MAX_RUNS:
@@ -113,20 +134,28 @@ class Session:
         name = f"find-{self._results.name}"
         self._results.runs += 1
         scenario = trial.write_into(self._subject.source.applied, name, self.control_s)
-        observation = self._runner.run(scenario, label)
+        is_lasting = bool(trial.timeline) and not self._subject.is_disposable
+        if is_lasting and experiment is not None:
+            self._health = "unknown"
+            self._last_target = "" if experiment.is_on_link else experiment.component
+        observation = self._runner.run(scenario, label, self._get_time_left_s() if experiment else math.inf)
         if self._subject.search:
             self._subject.search.expire()
-        if trial.timeline and experiment is not None and not self._subject.is_disposable:
-            self._kills.update(experiment.killed)
-            is_intact = observation.has_recovered and not any(
-                found.is_proof for found in observation.violations
-            )
-            may_hide_damage = bool(experiment.worker) and not observation.has_audit
-            self._needs_health_check = may_hide_damage or (observation.verdict != "Pass" and not is_intact)
-            self._last_target = experiment.component if experiment.target == experiment.component else ""
+        if observation is None:
+            self._recorder.show(f"Abandoned at the end of the budget: {purpose or trial.title}")
+            raise OutOfTime
+        if is_lasting and experiment is not None:
+            self._restarts = self._runner.count_recent_restarts()
+            self._health = _assess_health(experiment, trial, observation)
+        self._results.exception = self._results.exception or observation.exception
         self.save()
         self._recorder.show_run(purpose or trial.title, observation)
         return observation
+
+    def doubt_health(self) -> None:
+        """Makes the next `restore` check a running subject, although its latest run has passed."""
+        if self._health == "healthy" and not self._subject.is_disposable:
+            self._health = "unknown"
 
     def restore(self) -> bool:
         """Proves by a run without faults that the subject is healthy, if the last run left that open.
@@ -134,18 +163,22 @@ class Session:
         Returns whether it had to be reset for that. Raises Damaged if it stays damaged, and Stopped if
         its health stays unknown.
         """
-        if not self._needs_health_check:
+        if self._health == "healthy":
             return False
         trial = self._builder.build_control("Check that the system is healthy", self.draw_seed())
-        health, reason = self._check_health(trial)
+        health: Health = self._health
+        reason = "it had not recovered when the run ended"
+        # If nothing can be restarted, the only hope is that the damage has passed by itself.
+        if health == "unknown" or self._subject.missing_consent_to_replace or not self._choose_restarts():
+            health, reason = self._check_health(trial)
         if health == "healthy":
-            self._needs_health_check = False
+            self._health = health
             return False
         if health == "unknown":
             self._results.stopped = f"it is unknown whether the system is healthy ({reason})"
             raise Stopped(self._results.stopped)
         restarted = self._choose_restarts()
-        obstacle = self._runner.reset(restarted)
+        obstacle = self._restart(restarted)
         if not obstacle:
             health, reason = self._check_after_restart(trial, restarted)
         if health == "unknown":
@@ -155,10 +188,25 @@ class Session:
             remedy = obstacle or "a restart of its stateless Deployments did not help"
             self._results.stopped = f"the system stays damaged ({reason}), and {remedy}"
             raise Damaged(self._results.stopped)
-        self._needs_health_check = False
-        if _RESTART_NOTE not in self._results.notes:
-            self._results.notes.append(_RESTART_NOTE)
+        self._health, self._restarts = "healthy", self._runner.count_recent_restarts()
+        self._results.add_note(_RESTART_NOTE)
         return True
+
+    def _restart(self, names: Sequence[str]) -> str:
+        """Restarts each Deployment once all that it calls is ready. Returns why it could not, if so."""
+        links = (self.control.traffic if self.control else None) or ()
+        waiting = list(names)
+        while True:
+            blocked = {link.caller for link in links if link.callee in waiting}
+            # Workloads that call each other have no order.
+            batch = [name for name in waiting if name not in blocked] or waiting
+            needed = sorted({link.callee for link in links if link.caller in batch}.difference(batch))
+            if not self._runner.await_ready(needed):
+                return f"{join_names(needed)} did not get ready, so {join_names(batch)} was not restarted"
+            obstacle = self._runner.reset(batch)
+            waiting = [name for name in waiting if name not in batch]
+            if obstacle or not waiting:
+                return obstacle
 
     def _check_after_restart(self, trial: Trial, restarted: Sequence[str]) -> tuple[Health, str]:
         """Runs the trial without faults again, and returns the health after the restart, with its reason."""
@@ -175,11 +223,15 @@ class Session:
         Inconclusive runs prove damage only if two in a row saw a part of the system not work.
         """
         showed_damage = False
-        for _ in range(MAX_HEALTH_CHECKS):
-            observation = self.run(trial, "health")
+        for attempt in range(MAX_HEALTH_CHECKS):
+            is_short = attempt == 0 and self._subject.is_service
+            periods = ShortPeriods(2, 2) if is_short else None
+            observation = self.run(replace(trial, short_periods=periods), "health")
             reason = "; ".join(observation.reasons) or observation.verdict
             if observation.verdict == "Pass":
-                return self._compare_callers(observation)
+                health, reason = self._compare_callers(observation)
+                if health == "healthy" or not is_short:  # A short run can miss a rare call.
+                    return health, reason
             if observation.verdict == "Fail" or (showed_damage and observation.shows_damage):
                 return "damaged", reason
             showed_damage = observation.shows_damage
@@ -206,14 +258,29 @@ class Session:
 
     def get_backoff_s(self, experiment: Experiment) -> int | None:
         """Returns how long the kubelet may delay the experiment's restarts; None if that is too long."""
-        kills = self._kills + Counter(experiment.killed)
-        most = max((kills[component] for component in experiment.killed), default=1)
+        most = 1
+        for component, kills in Counter(experiment.killed).items():
+            # A store's experiment names no component, and may hit any member.
+            earlier = [count for name, count in self._restarts.items() if component in ("", name)]
+            most = max(most, kills + max(earlier, default=0))
         return BACKOFF_S[most - 1] if most <= len(BACKOFF_S) else None
 
-    def fits(self, trial: Trial) -> bool:
-        """Returns whether the trial is likely to end within the budget."""
-        needed_s = (self.control_s or 0) + trial.estimate_added_s()
-        return self.get_elapsed_s() + needed_s <= self._results.budget_s
+    def estimate_s(self, trial: Trial) -> float:
+        """Returns how long a run of the trial is likely to take."""
+        return trial.estimate_s(self.control_s or USUAL_CONTROL_S)
+
+    def fits(self, trial: Trial, reserved_s: float = 0.0) -> bool:
+        """Returns whether the trial is likely to end within the budget, and to leave `reserved_s` of it."""
+        return self.estimate_s(trial) + reserved_s <= self._get_time_left_s()
+
+    @property
+    def repair_s(self) -> float:
+        """The usual time for restarting the subject and checking its health."""
+        return 0.0 if self._subject.is_disposable else 1.5 * (self.control_s or USUAL_CONTROL_S)
+
+    def _get_time_left_s(self) -> float:
+        """Returns the time that is left for faults. The budget's end is kept for a last repair."""
+        return self._results.budget_s - self.get_elapsed_s() - self.repair_s
 
     def get_elapsed_s(self) -> float:
         return round(self._clock() - self._started, 1)
@@ -225,3 +292,14 @@ class Session:
         """Brings the elapsed time up to date, and writes the results."""
         self._results.elapsed_s = self.get_elapsed_s()
         self._recorder.save(reproducer)
+
+
+def _assess_health(experiment: Experiment, trial: Trial, observation: Observation) -> Health:
+    """Returns in what state a run with faults has left the subject."""
+    checks = [violation.check for violation in observation.violations]
+    if RECOVERED in checks and observation.ends_failing and (trial.recovery_s or 0) >= RECOVERY_S:
+        return "damaged"
+    if experiment.worker and not observation.has_audit:
+        return "unknown"
+    is_intact = observation.has_recovered and not any(found.is_proof for found in observation.violations)
+    return "healthy" if observation.verdict == "Pass" or is_intact else "unknown"

@@ -70,9 +70,14 @@ def get_length_s(timeline: Sequence[Entry]) -> float:
 
 
 def contains_faults(timeline: Sequence[Entry], others: Sequence[Entry]) -> bool:
-    """Returns whether the timeline has all the other faults, whatever their times and durations."""
-    own = list(map(_strip_duration, timeline))
-    return all(_strip_duration(entry) in own for entry in others)
+    """Returns whether the timeline has all the other faults, at any time and for at least as long."""
+    return all(any(_covers(entry, other) for entry in timeline) for other in others)
+
+
+def _covers(entry: Entry, other: Entry) -> bool:
+    """Returns whether the entry has the other entry's fault, for at least as long."""
+    is_as_long = _get_end_s(entry) - _get_start_s(entry) >= _get_end_s(other) - _get_start_s(other)
+    return is_as_long and _strip_duration(entry) == _strip_duration(other)
 
 
 def _strip_duration(entry: Entry) -> Entry:

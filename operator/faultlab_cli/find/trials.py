@@ -4,40 +4,72 @@ import copy
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import Final
+from typing import Final, NamedTuple
 
 from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab.text import format_count
 from faultlab_cli.cluster.kube import Document
-from faultlab_cli.find.experiments import OUTAGE, WRITTEN, Experiment
-from faultlab_cli.find.observations import Growth, Violation
+from faultlab_cli.find.experiments import (
+    FAST_FAILURES,
+    OPERATIONS_MARGIN,
+    OUTAGE,
+    SLOWDOWNS,
+    WRITTEN,
+    Experiment,
+)
+from faultlab_cli.find.locks import list_lock_expectations
+from faultlab_cli.find.observations import MAX_BOUNDED_ENDPOINTS, Growth, Observation, Violation
 from faultlab_cli.find.subject import Subject
-from faultlab_cli.find.timelines import Entry, get_length_s, select_entries
+from faultlab_cli.find.timelines import START_S, Entry, get_length_s, select_entries
 from faultlab_operator.faults import FAULT_CHECKS, list_kinds_for_check
 from faultlab_operator.judge.checks.general import CHECKS
 from faultlab_operator.judge.invariants import INVARIANTS
 from faultlab_operator.judge.leaks.declaration import NO_LEAKS
-from faultlab_operator.judge.steady.catalog import NO_WRONG_RESPONSES, OBSERVATION_S, RECOVERED, RESTARTS
+from faultlab_operator.judge.steady.catalog import (
+    MIN_REQUESTS,
+    NO_FALSE_REJECTIONS,
+    NO_WRONG_RESPONSES,
+    OBSERVATION_S,
+    RECOVERED,
+    RESTARTS,
+)
+from faultlab_operator.loads.resource import LoadTestSpec
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.resource_usage import Resource
 from faultlab_operator.scenario.resource import MIN_OPERATIONS_PER_FAULT
 
-RECOVERY_S: Final = 10
-PATIENT_RECOVERY_S: Final = 35
-"""A system that misses the first bound is given this one. Circuit breakers often stay open for 30 s."""
+RECOVERY_S: Final = 35
+"""The bound on recovery. Circuit breakers often stay open for 30 s."""
+PROMPT_RECOVERY_S: Final = 10
+"""The bound for repeating a fault from which a service has recovered at once, so that the run is shorter."""
+SHORT_FAULT_S: Final = 4
+SHORT_SETTLE_S: Final = 3
+FULL_PERIODS_S: Final = 10
+"""The default warm-up and settling of a Scenario together."""
+SPIKE_FACTOR: Final = 3
+SLOW_SHARE_OF_TIMEOUT: Final = 0.625
+"""By default an endpoint may wait for 1 s on an optional dependency, but not for a whole slow round trip."""
+WANTED_REQUESTS_PER_S: Final = 20
+MAX_CHOSEN_USERS: Final = 50
 HEALTHY_ERROR_RATE: Final = {"check": "errorRate", "during": "before", "atMost": "0.05"}
 LEAK_ROUNDS: Final = 3
 MAX_EXPECTATIONS: Final = 16
 """The limit of a Scenario's `expect`."""
-MAX_BOUNDED_ENDPOINTS: Final = 5
 MAX_OWN_EXPECTATIONS: Final = 8
 """The number of the user's expectations that leaves room for the default expectations."""
 TIMEOUT_SLACK_S: Final = 60
-POD_REPLACEMENT_S: Final = 15
+POD_REPLACEMENT_S: Final = 10
 """What a replacement of pods usually takes. Its fault's duration is only the longest wait."""
 _RECONNECT_EVERY: Final = "2s"
 """Several times within a fault, so that old connections hide no outage."""
 _CHECKS_OF_ONE_TIMELINE: Final = ("leaderChanged", "leaderUnchanged")
+
+
+class ShortPeriods(NamedTuple):
+    """The least warm-up and settling of a run. The operator extends each until it has its evidence."""
+
+    warm_up_s: int
+    settle_s: int
 
 
 @dataclass(frozen=True)
@@ -56,19 +88,23 @@ class Trial:
     blocks_all_clients: bool = False
     own_bounds: frozenset[tuple[str, str | None]] = frozenset()
     """The check of each of the user's expectations, with its endpoint or component."""
+    users: int | None = None
+    """The number of users, if `find` has chosen it."""
+    has_spike: bool = False
+    short_periods: ShortPeriods | None = None
+    """None for an ordinary Scenario with full periods."""
 
     def is_own(self, violation: Violation) -> bool:
         """Returns whether the violation is of an expectation that the user wrote."""
         return (violation.check, violation.part) in self.own_bounds
 
-    def estimate_added_s(self) -> float:
-        """Returns how much longer the run is likely to take than one without faults."""
-        if not self.timeline:
-            return 0.0
-        faults_s = get_length_s(self.timeline)
-        if self.timeline[-1]["fault"]["kind"] == "PodFault":
-            faults_s += POD_REPLACEMENT_S - Duration(self.timeline[-1]["fault"]["spec"]["duration"]).seconds
-        return faults_s + (self.recovery_s or 0)
+    def estimate_s(self, control_s: float) -> float:
+        """Returns how long the run is likely to take, if one without faults takes `control_s`."""
+        timed = [entry for entry in self.timeline if entry["fault"]["kind"] != "PodFault"]
+        faults_s = get_length_s(timed) + POD_REPLACEMENT_S * (len(self.timeline) - len(timed))
+        if self.short_periods:
+            return max(control_s - FULL_PERIODS_S, 0) + sum(self.short_periods) + faults_s
+        return control_s + faults_s + (self.recovery_s or 0)
 
     def write_into(self, scenario: Document, name: str, control_s: float | None) -> Document:
         """Returns a copy of the Scenario with this name and with the trial's fields.
@@ -93,6 +129,17 @@ class Trial:
             spec.setdefault("minimumOperationsPerFault", MIN_OPERATIONS_PER_FAULT)
         if self.reconnects:
             spec["load"].setdefault("reconnectEvery", _RECONNECT_EVERY)
+        if self.users is not None:
+            spec["load"]["users"] = self.users
+        if self.has_spike:
+            spike = {"times": SPIKE_FACTOR, "duration": self.timeline[0]["fault"]["spec"]["duration"]}
+            spec["load"]["shape"] = {
+                "steps": [{"times": 1, "duration": f"{START_S:g}s"}, spike, {"times": 1}]
+            }
+        if self.short_periods:
+            spec.setdefault("warmUp", {}).setdefault("duration", f"{self.short_periods.warm_up_s}s")
+            spec.setdefault("settle", f"{self.short_periods.settle_s}s")
+            spec.setdefault("endWhenRecovered", True)
         if control_s is not None:
             planned_s = get_length_s(self.timeline) + self.wait_s + (self.recovery_s or 0) + OBSERVATION_S
             spec["timeout"] = f"{math.ceil(1.5 * control_s + planned_s + TIMEOUT_SLACK_S)}s"
@@ -142,8 +189,13 @@ class TrialBuilder:
     """Combines the user's expectations with those that hold for any system."""
 
     def __init__(self, subject: Subject) -> None:
-        self._is_service = subject.is_service
+        self._subject, self._is_service = subject, subject.is_service
         spec = subject.source.spec
+        self._timeout = Duration(spec.get("requestTimeout", "2s"))
+        self.users: int | None = None
+        """The number of users, if the search has chosen it."""
+        self.failover_s: float | None = None
+        """The longest time that the store was seen to need for replacing a leader that was cut off."""
         self._own: list[Document] = []
         self._of_own_timeline: list[Document] = []
         """The user's bounds on single faults of the Scenario's timeline."""
@@ -165,7 +217,7 @@ class TrialBuilder:
         if self._of_own_timeline:
             self.notes.append("The bounds on single faults apply only to the scenario's own timeline.")
         if not any(_is_safety_check(entry["check"]) for entry in self._own):
-            self._own = [*self._list_default_expectations(spec["load"]), *self._own]
+            self._own = [*self._list_default_expectations(subject.load), *self._own]
         if len(self._own) + len(self._of_own_timeline) > MAX_OWN_EXPECTATIONS:
             self.notes.append(
                 f"A Scenario has at most {MAX_EXPECTATIONS} expectations, so some were left out: write "
@@ -176,6 +228,8 @@ class TrialBuilder:
         """Returns the checks of a store's data. A service has none besides its audits."""
         if self._is_service:
             return []
+        if self._subject.is_lock_comparison:
+            return list_lock_expectations(self._subject)
         workload = load.get("workload")
         checks = CLIENT_WORKLOADS[workload].checks if workload else ("acknowledgedWritesKept",)
         return [{"check": check} for check in checks]
@@ -183,19 +237,30 @@ class TrialBuilder:
     def build_control(self, title: str, seed: int) -> Trial:
         """Returns the trial without faults."""
         own = [entry for entry in self._own if not _needs_faults(entry)]
-        defaults = [{"check": RESTARTS, "atMost": "0"}, *([HEALTHY_ERROR_RATE] if self._is_service else [])]
-        return Trial(title, [], _merge(own, defaults), seed, own_bounds=self._own_bounds)
+        defaults = [*self._bound_restarts(0), *([HEALTHY_ERROR_RATE] if self._is_service else [])]
+        return Trial(title, [], _merge(own, defaults), seed, own_bounds=self._own_bounds, users=self.users)
+
+    def _bound_restarts(self, allowed: int | None) -> list[Document]:
+        """Returns the bound on restarts, unless any number is allowed or no load could watch them."""
+        if allowed is None or self._subject.is_lock_comparison:
+            return []
+        return [{"check": RESTARTS, "atMost": str(allowed)}]
 
     def build(self, experiment: Experiment, seed: int, independent_endpoints: Sequence[str] = ()) -> Trial:
         """Returns the trial of an experiment, under which the `independent_endpoints` must go on working."""
         own = [entry for entry in self._own if entry["check"] != "failover" or experiment.deposes_leader]
         if experiment.shape == WRITTEN:
             own += self._of_own_timeline
-        defaults = [{"check": RESTARTS, "atMost": str(experiment.restarts)}, *experiment.bounds]
+        defaults = [*self._bound_restarts(experiment.restarts), *experiment.bounds]
         if self.checks_responses:
             defaults.append({"check": NO_WRONG_RESPONSES.name})
+        if self._is_service:
+            defaults.append({"check": NO_FALSE_REJECTIONS.name})
+        check, limit = "errorRate", OUTAGE
+        if experiment.shape in SLOWDOWNS:
+            check, limit = "latencyMs", str(round(SLOW_SHARE_OF_TIMEOUT * self._timeout.ms))
         defaults += [
-            {"check": "errorRate", "during": "fault", "endpoint": endpoint, "atMost": OUTAGE}
+            {"check": check, "during": "fault", "endpoint": endpoint, "atMost": limit}
             for endpoint in independent_endpoints[:MAX_BOUNDED_ENDPOINTS]
         ]
         recovery_s = self.own_recovery_s
@@ -213,7 +278,39 @@ class TrialBuilder:
             wait_s=experiment.wait_s,
             blocks_all_clients=experiment.blocks_all_clients and not self._is_service,
             own_bounds=self._own_bounds,
+            users=self.users,
+            has_spike=experiment.has_spike,
         )
+
+    def shorten(self, trial: Trial, experiment: Experiment, control: Observation | None) -> Trial:
+        """Returns the trial for screening, whose periods are only as long as their evidence needs."""
+        if experiment.shape == WRITTEN or self._subject.is_lock_comparison:
+            return trial
+        needed_s = control.seconds_per_fault if control else 0.0
+        if self._is_service:
+            fault_s = self._timeout.seconds + SHORT_FAULT_S / 2
+            if experiment.shape in FAST_FAILURES or any("endpoint" in entry for entry in trial.expect):
+                fault_s = max(fault_s, 1 + 1.5 * needed_s)
+            # Late damage shows in the next run, unless that run has a new copy of the system.
+            settle_s = PROMPT_RECOVERY_S + OBSERVATION_S
+            if not self._subject.is_disposable:
+                settle_s = min(settle_s, 5 * needed_s / MIN_REQUESTS)  # Five requests to each main endpoint.
+            periods = ShortPeriods(1, max(SHORT_SETTLE_S, math.ceil(settle_s)))
+        else:
+            failover_s = math.inf if self.failover_s is None else self.failover_s
+            fault_s = max(OPERATIONS_MARGIN * needed_s, 2 * failover_s + 1)
+            periods = ShortPeriods(2, 2)
+        # A bound of the user's on the time of the fault would mean something else for a shorter fault.
+        if experiment.build_shorter and not any(entry.get("during") == "fault" for entry in self._own):
+            trial = replace(trial, timeline=experiment.build_shorter(max(SHORT_FAULT_S, round(fault_s, 1))))
+        return replace(trial, short_periods=periods)
+
+    def choose_users(self, control: Observation) -> int | None:
+        """Returns a larger number of users if the run without faults had too few requests; otherwise None."""
+        if control.is_shaped or not 0 < control.per_second < 0.8 * WANTED_REQUESTS_PER_S:
+            return None
+        users = self._subject.load.get("users", LoadTestSpec.model_fields["users"].default)
+        return min(MAX_CHOSEN_USERS, math.ceil(int(users) * WANTED_REQUESTS_PER_S / control.per_second))
 
 
 def build_leak_trial(trial: Trial, growths: Sequence[Growth]) -> Trial:
@@ -233,7 +330,14 @@ def build_leak_trial(trial: Trial, growths: Sequence[Growth]) -> Trial:
         for workload, tolerance in tolerances.items()
     ]
     title = f"{trial.title}, {LEAK_ROUNDS} times"
-    return replace(trial, title=title, timeline=[entry], expect=expect[:MAX_EXPECTATIONS], recovery_s=None)
+    return replace(
+        trial,
+        title=title,
+        timeline=[entry],
+        expect=expect[:MAX_EXPECTATIONS],
+        recovery_s=None,
+        short_periods=None,
+    )
 
 
 def _is_safety_check(name: str) -> bool:

@@ -6,7 +6,7 @@ A shape is one fault, or a few that belong together, without a target or a lengt
 
 import random
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, Final, NamedTuple
 
@@ -25,6 +25,11 @@ SECOND_FAULT_DELAY_S: Final = 3
 """How long a partition lasts before its member is killed."""
 CATCH_UP_S: Final = 6
 """The time between the heal of a partition and the kill of its member."""
+SLOW_DELAY: Final = "750ms"
+"""The delay of a slow dependency in each direction. A round trip still fits into the usual timeout."""
+RETRY_AFTER_S: Final = 3
+POD_START_S: Final = 60
+"""The time allowed for a new pod to be scheduled, and to pull its image."""
 
 
 @dataclass(frozen=True)
@@ -51,6 +56,10 @@ class Aim:
     is_minority: bool = False
     """Whether the target names a minority of the members. A partition then leaves them connected to each
     other."""
+    keeps_running: bool = False
+    """Whether an outage cuts the target off instead of killing it, so that it keeps its data."""
+    start_s: float = 0
+    """How long a new pod may take to become ready, where a shape with several faults deletes a pod."""
     rng: random.Random | None = None
     """Draws the fault's parameters, such as the length of a delay. Without it, they have fixed values."""
 
@@ -177,7 +186,8 @@ def _build_delay(aim: Aim) -> list[Step]:
 
 
 def _build_reset(aim: Aim) -> list[Step]:
-    return _build_network_fault(aim, reset={"percent": aim.rng.choice(("1", "10"))} if aim.rng else {})
+    reset: Spec = {"percent": aim.rng.choice(("1", "10"))} if aim.rng else {"idle": True}
+    return _build_network_fault(aim, reset=reset)
 
 
 def _build_http_fault(aim: Aim, **effect: Any) -> list[Step]:
@@ -198,8 +208,9 @@ def _build_error(aim: Aim) -> list[Step]:
 
 def _build_rate_limit(aim: Aim) -> list[Step]:
     if aim.is_grpc:
-        return _build_http_fault(aim, grpcStatus="RESOURCE_EXHAUSTED")
-    return _build_http_fault(aim, statusCode=429, headers={"Retry-After": "1"})
+        pushback = {"grpc-retry-pushback-ms": str(1000 * RETRY_AFTER_S)}
+        return _build_http_fault(aim, grpcStatus="RESOURCE_EXHAUSTED", headers=pushback)
+    return _build_http_fault(aim, statusCode=429, headers={"Retry-After": str(RETRY_AFTER_S)})
 
 
 def _build_lost_response(aim: Aim) -> list[Step]:
@@ -214,6 +225,27 @@ def _build_lost_response(aim: Aim) -> list[Step]:
 def _build_pod_fault(aim: Aim, action: str) -> list[Step]:
     """Returns a PodFault. Its duration is the longest wait for the successors."""
     return [Step("PodFault", {"target": dict(aim.target), "action": action}, aim.duration_s)]
+
+
+def _build_outage(aim: Aim) -> list[Step]:
+    return _build_partition(replace(aim, caller=None)) if aim.keeps_running else _build_kill(aim)
+
+
+def _build_sudden_deletion(aim: Aim, target: Mapping[str, Any]) -> Step:
+    """Returns a deletion that follows the shape's first fault, and is over well before that fault is."""
+    # With 0s, a successor could open the volume while the old container still writes to it.
+    spec = {"target": dict(target), "action": "delete", "gracePeriod": "1s"}
+    return Step("PodFault", spec, POD_START_S + aim.start_s + aim.duration_s, at_s=1)
+
+
+def _build_vanishing(aim: Aim) -> list[Step]:
+    """Returns a deletion behind a partition, which swallows the packets that close the connections."""
+    deletion = _build_sudden_deletion(aim, aim.target)
+    return [*_build_partition(aim), deletion._replace(follows_first=True)]
+
+
+def _build_cold_start(aim: Aim) -> list[Step]:
+    return [*_build_outage(aim), _build_sudden_deletion(aim, {**(aim.caller or aim.target), "mode": "all"})]
 
 
 _DECLARED: Final = (
@@ -236,6 +268,10 @@ _DECLARED: Final = (
     Shape("loseResponse", "Lose the responses of {}", _build_lost_response),
     Shape("rollout", "Roll out {}", lambda aim: _build_pod_fault(aim, "restart")),
     Shape("replace", "Replace {}", lambda aim: _build_pod_fault(aim, "delete")),
+    Shape("slow", "Slow {} by 750 ms each way", partial(_build_network_fault, delay={"time": SLOW_DELAY})),
+    Shape("vanish", "Let {} vanish without closing its connections, and come back", _build_vanishing),
+    Shape("longOutage", "Take {} down for longer than clients retry", _build_outage),
+    Shape("coldStart", "Start the caller of {} while its dependency is down", _build_cold_start),
     Shape("evict", "Evict {}", lambda aim: _build_pod_fault(aim, "evict")),
 )
 SHAPES: Final[Mapping[str, Shape]] = {shape.name: shape for shape in _DECLARED}

@@ -1,6 +1,7 @@
 """Subjects for the tests of `faultlab find`, and a search on a system whose behaviour a test describes."""
 
 import json
+from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -81,13 +82,17 @@ def has_fault(spec: Document, *words: str) -> bool:
     return any(all(word in fault for word in words) for fault in list_faults(spec))
 
 
+def is_short(spec: Document) -> bool:
+    return "endWhenRecovered" in spec
+
+
 def get_bounds(spec: Document, check: str) -> list[Document]:
     return [entry for entry in spec["expect"] if entry["check"] == check]
 
 
 @dataclass
 class Lab:
-    """Runs a search in virtual time. A run takes 10 s plus its timeline."""
+    """Runs a search in virtual time. A run takes its warm-up, its faults and its settling."""
 
     folder: Path
     behave: Callable[[Document], Observation] = lambda _: PASS
@@ -97,17 +102,40 @@ class Lab:
     now: float = 0.0
     console: Console = field(default_factory=lambda: PipedConsole(record=True, width=200))
 
-    def run(self, scenario: Document, label: str) -> Observation:
+    restarts: Counter[str] = field(default_factory=Counter)
+    delay_s: Callable[[Document], float] = lambda _: 0
+    await_ready: Callable[[list[str]], bool] = lambda _: True
+
+    def count_recent_restarts(self) -> dict[str, int]:
+        return dict(self.restarts)
+
+    def run(self, scenario: Document, label: str, limit_s: float) -> Observation | None:
         self.scenarios.append(scenario)
         self.labels.append(label)
-        seconds = 10 + min(60, get_length_s(scenario["spec"]["timeline"]))
-        self.now += seconds
+        spec = scenario["spec"]
+        timed = [entry for entry in spec["timeline"] if entry["fault"]["kind"] != "PodFault"]
+        seconds = (4 if is_short(spec) else 10) + get_length_s(timed) + self.delay_s(spec)
+        self.now += min(seconds, limit_s)
+        if seconds > limit_s:
+            return None
+        for fault in (entry["fault"]["spec"] for entry in timed):
+            if fault.get("action") == "kill":
+                self.restarts[fault.get("target", {}).get("labels", {}).get("app", "store")] += 1
         return replace(
             self.behave(scenario["spec"]), folder=Path(f"{len(self.labels)}-{label}"), seconds=seconds
         )
 
-    def search(self, subject: Subject, budget_s: float = 3000, seed: int = 1, **options) -> Results:
+    def search(
+        self,
+        subject: Subject,
+        budget_s: float = 3000,
+        seed: int = 1,
+        earlier: Results | None = None,
+        **options,
+    ) -> Results:
         self.results = Results("demo", seed, budget_s)
+        if earlier:
+            self.results.findings, self.results.experiments = earlier.findings, earlier.experiments
         self.output = Output(self.results, self.folder, self.console, self.folder / "junit.xml")
         Search(subject, self, self.output, self.results, clock=lambda: self.now, **options).run()
         return self.results

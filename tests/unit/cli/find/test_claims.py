@@ -6,8 +6,8 @@ from xml.etree import ElementTree
 
 import pytest
 
-from faultlab_cli.find.experiments import list_experiments
 from faultlab_cli.find.observations import Growth, Traffic, Violation
+from faultlab_cli.find.planner import list_experiments
 from faultlab_cli.find.session import MAX_HEALTH_CHECKS
 from faultlab_operator.runs.resource_usage import Resource
 
@@ -18,7 +18,6 @@ from tests.unit.cli.find.fakes import (
     SHOP_TRAFFIC,
     Lab,
     fail,
-    get_bounds,
     has_fault,
     make_shop,
     make_store,
@@ -29,12 +28,11 @@ DOWN = replace(INCONCLUSIVE, doubts=["notStarted"], has_recovered=False, is_down
 OWN_ERRORS = {"check": "errorRate", "during": "fault", "atMost": "0.05"}
 
 
-def recover_in_20_s(spec):
-    is_impatient = get_bounds(spec, "recovered") == [{"check": "recovered", "atMost": "10s"}]
-    return fail("recovered") if has_fault(spec, "reset", "database") and is_impatient else PASS
+def leave_health_open(spec):
+    return BUSY if has_fault(spec, "reset", "database") else PASS
 
 
-def search_with_health_checks(folder, checks, behave=recover_in_20_s):
+def search_with_health_checks(folder, checks, behave=leave_health_open):
     """Searches a shop whose first health checks end as given. Returns the lab, and what was restarted."""
     checks, restarted = list(checks), []
     lab = Lab(
@@ -62,7 +60,7 @@ def read_red_cases(lab):
 @pytest.mark.parametrize("checks", [[BUSY], [BUSY, BUSY], [DOWN], [DOWN, BUSY]])
 def test_an_inconclusive_health_check_is_repeated_and_causes_no_restart_and_no_finding(tmp_path, checks):
     lab, restarted = search_with_health_checks(tmp_path, checks)
-    assert lab.labels[2 : 4 + len(checks)] == ["health"] * (len(checks) + 1) + ["recovery"]
+    assert lab.labels[2 : 4 + len(checks)] == ["health"] * (len(checks) + 1) + ["partition"]
     assert (restarted, lab.results.exit_code) == ([], 0)
 
 
@@ -70,12 +68,13 @@ def test_health_that_stays_unknown_stops_the_search_without_a_finding(tmp_path):
     lab, restarted = search_with_health_checks(tmp_path, [BUSY] * MAX_HEALTH_CHECKS)
     assert lab.labels == ["control", "reset", *["health"] * MAX_HEALTH_CHECKS]
     assert (restarted, lab.results.exit_code, lab.results.state) == ([], 2, "stopped")
-    assert lab.results.experiments[0].suspicion
+    assert not lab.results.findings
 
 
-def test_a_system_that_is_seen_down_twice_is_restarted_and_its_fault_is_a_finding(tmp_path):
+def test_a_system_that_is_seen_down_twice_is_restarted_and_its_fault_is_suspect(tmp_path):
     lab, restarted = search_with_health_checks(tmp_path, [DOWN, DOWN])
-    assert (restarted, lab.results.findings[0].check) == (["web"], "recovered")
+    assert (restarted, lab.results.findings, lab.results.exit_code) == (["web"], [], 2)
+    assert_mentions(lab.results.experiments[0].suspicion, "damaged")
 
 
 @pytest.mark.parametrize(
@@ -94,7 +93,7 @@ def test_a_few_survivors_and_their_pairs_do_not_make_up_for_inconclusive_faults(
 @pytest.mark.parametrize(
     ("suspect", "fact"),
     [
-        (fail("recovered"), "slow to recover"),
+        (fail("recovered"), "recovered broke"),
         (replace(PASS, growths=[Growth("web", Resource.THREADS, 40)]), "leak"),
         (replace(BUSY, undecided_checks=["p99 during after"]), "p99 during after"),
         (replace(INCONCLUSIVE, doubts=["podCrashed"]), "did not work"),
@@ -103,7 +102,7 @@ def test_a_few_survivors_and_their_pairs_do_not_make_up_for_inconclusive_faults(
 def test_a_suspected_failure_that_no_time_was_left_for_gives_2(tmp_path, suspect, fact):
     lab = Lab(tmp_path, lambda _: suspect if len(lab.labels) == 3 else PASS)
     results = lab.search(make_shop(is_disposable=True), 60)
-    assert (len(lab.labels), results.doubt, results.exit_code) == (3, "suspicion", 2)
+    assert (results.findings, results.doubt, results.exit_code) == ([], "suspicion", 2)
     for text in summarize(lab):
         assert_mentions(text, fact)
 
@@ -120,7 +119,7 @@ def test_untried_faults_begin_the_last_line_and_give_2_only_on_request(tmp_path,
     results = lab.search(make_shop(may_replace=False), budget_s)
     assert not all(cell.permitted for cell in results.experiments)
     last_line = summarize(lab)[0].splitlines()[-1]
-    assert last_line.startswith(f"Covered 1 of {len(results.singles)} ") != is_complete, last_line
+    assert last_line.startswith(f"Covered 2 of {len(results.singles)} ") != is_complete, last_line
     assert results.exit_code == 0
     results.requires_complete = True
     assert results.exit_code == (0 if is_complete else 2)

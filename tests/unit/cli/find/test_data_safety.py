@@ -13,8 +13,8 @@ from faultlab_chaos.contract.data_search import REDIS_LOG, ContainerData, DataFi
 from faultlab_cli.cluster import contexts
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.discovery.data_search import DataSearch
-from faultlab_cli.find.experiments import list_experiments
 from faultlab_cli.find.observations import Traffic
+from faultlab_cli.find.planner import list_experiments
 from faultlab_cli.find.subject import Subject
 
 from tests.support.sentences import assert_mentions
@@ -74,8 +74,12 @@ CONTROL = replace(PASS, traffic=[Traffic("front", "it", 8080, 1)])
 def list_permitted(subject, control=CONTROL, *, target="it", allows_data_loss=False):
     experiments = list_experiments(subject, control, allows_data_loss=allows_data_loss)
     shapes = {planned.shape: not planned.refusal for planned in experiments if planned.target == target}
-    if "rollout" in shapes:
-        assert shapes.setdefault("replace", shapes["rollout"]) == shapes.pop("rollout")
+    for shape in shapes.keys() & {"rollout", "vanish"}:
+        assert shapes.setdefault("replace", shapes[shape]) == shapes.pop(shape)
+    if shapes.pop("longOutage", False):
+        for planned in experiments:
+            if planned.shape in ("longOutage", "coldStart"):
+                assert (planned.timeline[0]["fault"]["kind"] == "ProcessFault") == shapes["kill"]
     return " ".join(sorted(shape for shape, is_permitted in shapes.items() if is_permitted))
 
 
@@ -241,7 +245,7 @@ IT, FRONT = "target: {labels: {app: it}}", "target: {labels: {app: front}}"
 def test_a_written_restart_beside_a_store_without_evidence_needs_permission(tmp_path, kind, spec, is_refused):
     timeline = [{"at": "1s", "fault": {"kind": kind, "spec": yaml.safe_load(f"{{{spec}, duration: 5s}}")}}]
     lab = Lab(tmp_path, lambda _: CONTROL)
-    results = lab.search(build_subject(deploy(redis(port=6379)), {}, timeline), 70)
+    results = lab.search(build_subject(deploy(redis(port=6379)), {}, timeline), 90)
     assert ("timeline" not in lab.labels, "destroy data" in results.stopped) == (is_refused, is_refused)
 
 
@@ -372,11 +376,11 @@ def test_the_command_plans_no_loss_unless_the_workload_is_disposable(plan, case)
     for options, expected in (((), permitted), (("--disposable", "it"), ALL)):
         cells = json.loads(plan(objects, data, "-o", "json", *options).stdout)["experiments"]
         shapes = {
-            cell["shape"].replace("rollout", "replace")
+            cell["shape"].replace("rollout", "replace").replace("vanish", "replace")
             for cell in cells
             if cell["target"] == "it" and not cell["reason"]
         }
-        assert " ".join(sorted(shapes)) == expected
+        assert " ".join(sorted(shapes - {"longOutage"})) == expected
 
 
 def test_the_plan_says_where_the_load_goes_and_why_each_restart_is_safe(plan):
@@ -399,3 +403,14 @@ def test_an_unusual_port_does_not_send_the_load_to_the_store(plan):
 def test_a_contradiction_and_an_unknown_workload_are_errors(plan, options):
     error = plan(deploy(WEB), found(), *options).exception
     assert (error.code, options[1] in str(error), "--disposable" in str(error)) == (2, True, True)
+
+
+def test_an_outage_is_refused_if_a_liveness_probe_could_restart_a_caller_that_has_data():
+    probed = WEB | {"livenessProbe": {"httpGet": {"path": "/health", "port": 8080}}}
+    subject = build_subject(deploy(probed), {"it": found("SQLite:/state")})
+    control = replace(CONTROL, traffic=[Traffic("it", "front", 8080, 1)])
+    experiments = list_experiments(subject, control, allows_data_loss=False)
+    refusals = {planned.shape: planned.refusal for planned in experiments if planned.component == "front"}
+    assert not refusals["kill"], "8 s are too short for three failed probes"
+    assert_mentions(refusals["longOutage"], "data of it")
+    assert_mentions(refusals["coldStart"], "data of it")

@@ -105,7 +105,7 @@ def test_a_silent_search_loses_its_scenario_and_may_not_go_on(namespace, tmp_pat
     namespace.objects[SCENARIO] = {"metadata": {"name": "find-first", "uid": "1"}}
     second, _ = claim_shop(namespace, tmp_path, "second")
     assert (SCENARIO in namespace.objects, len(namespace.objects)) == (False, 1)
-    for action in (lambda: first.run({}, "kill"), lambda: first.reset(["web"])):
+    for action in (lambda: first.run({}, "kill", 60), lambda: first.reset(["web"])):
         with pytest.raises(CliError, match="Lease"):
             action()
     second.close()

@@ -8,8 +8,8 @@ import pytest
 from faultlab.contract.pod_traffic import UNKNOWN_CALLER, Link
 from faultlab.contract.run import PhaseRecord
 from faultlab.contract.users import KEEP_ALIVE_RACE
-from faultlab_cli.find.experiments import list_experiments
 from faultlab_cli.find.observations import Growth, Traffic, observe
+from faultlab_cli.find.planner import list_experiments
 from faultlab_cli.find.trials import TrialBuilder
 from faultlab_operator.runs.resource_usage import Resource
 

@@ -3,14 +3,15 @@
 import copy
 import json
 from dataclasses import replace
-from itertools import cycle
+from itertools import product
 from xml.etree import ElementTree
 
 import pytest
 
 from faultlab_cli.find import search
-from faultlab_cli.find.experiments import STORE_SHAPES, list_experiments
 from faultlab_cli.find.observations import Growth, Traffic
+from faultlab_cli.find.planner import STORE_SHAPES, list_experiments
+from faultlab_cli.find.summary import describe_confirmation
 from faultlab_cli.validation.destination import Destination
 from faultlab_operator.judge.doubt_registry import DOUBTS
 from faultlab_operator.runs.resource_usage import Resource
@@ -56,7 +57,7 @@ def test_every_run_is_a_valid_scenario(tmp_path, subject):
     growth = Growth("web", Resource.MEMORY, 40 << 20)
     seen = replace(WITH_BANK, unaffected_endpoints=["GET /"], growths=[growth])
     lab = Lab(tmp_path, lambda spec: seen if has_fault(spec, "503") else WITH_BANK)
-    lab.search(subject, 1000)
+    lab.search(subject, 1600)
     assert "pair" in lab.labels
     for scenario in dict(zip(lab.labels, lab.scenarios, strict=True)).values():
         assert not Destination().find_mistakes(scenario), scenario
@@ -65,18 +66,16 @@ def test_every_run_is_a_valid_scenario(tmp_path, subject):
 def test_a_failure_is_shrunk_to_the_fault_that_it_needs_and_confirmed(tmp_path):
     """The kill's target was "the members that fault 0 hit", so it must inherit that fault's target."""
     lab = Lab(
-        tmp_path,
-        lambda spec: (
-            fail(LOST) if has_fault(spec, "kill") and not has_fault(spec, "kill", "leader") else PASS
-        ),
+        tmp_path, lambda spec: fail(LOST) if has_fault(spec, '"all"') and has_fault(spec, "kill") else PASS
     )
-    results = lab.search(make_store(), 150)
+    results = lab.search(make_store(), 400)
     (finding,) = results.findings
     assert (finding.faults, finding.failed, finding.runs, finding.minimal) == (1, 3, 3, True)
     (entry,) = lab.read_reproducer()["timeline"]
     assert (entry["at"], entry["fault"]["spec"]["target"]) == ("1s", {"role": "any", "mode": "all"})
-    assert lab.labels[3:7] == ["powerFailure", "shrink-1", "confirm-1", "confirm-1"]
-    assert lab.scenarios[6]["spec"] == lab.read_reproducer()
+    confirmation = lab.labels.index("confirm")
+    assert lab.labels[confirmation + 1 : confirmation + 4] == ["shrink-1", "confirm-1", "confirm-1"]
+    assert lab.scenarios[confirmation + 3]["spec"] == lab.read_reproducer()
     assert results.exit_code == 1
 
 
@@ -84,7 +83,7 @@ def test_two_faults_that_are_both_needed_stay(tmp_path):
     lab = Lab(
         tmp_path, lambda spec: fail(LOST) if has_fault(spec, "isolate") and has_fault(spec, "hitBy") else PASS
     )
-    finding = lab.search(make_store(), 450).findings[0]
+    finding = lab.search(make_store(), 700).findings[0]
     assert (finding.faults, finding.minimal) == (2, True)
     assert lab.labels.count("shrink-1") == 2
 
@@ -95,7 +94,7 @@ def test_a_smaller_run_that_fails_another_check_is_not_taken(tmp_path):
             return PASS
         return fail(LOST if len(spec["timeline"]) == 2 else "restarts")
 
-    assert Lab(tmp_path, behave).search(make_store(), 170).findings[0].faults == 2
+    assert Lab(tmp_path, behave).search(make_store(), 400).findings[0].faults == 2
 
 
 def test_a_shrink_that_was_inconclusive_does_not_prove_the_reproducer_minimal(tmp_path):
@@ -104,14 +103,15 @@ def test_a_shrink_that_was_inconclusive_does_not_prove_the_reproducer_minimal(tm
             return fail(LOST)
         return INCONCLUSIVE if has_fault(spec, "kill", "all") else PASS
 
-    assert not Lab(tmp_path, behave).search(make_store(), 170).findings[0].minimal
+    assert not Lab(tmp_path, behave).search(make_store(), 400).findings[0].minimal
 
 
 def test_a_failure_that_does_not_repeat_says_so_and_inconclusive_runs_do_not_count(tmp_path):
-    verdicts = cycle([fail(LOST), INCONCLUSIVE, PASS, PASS])
-    lab = Lab(tmp_path, lambda spec: next(verdicts) if spec["timeline"] else PASS)
-    (finding,) = lab.search(make_store(), 160).findings
+    verdicts = iter([fail(LOST), fail(LOST), INCONCLUSIVE, PASS, PASS])
+    lab = Lab(tmp_path, lambda spec: next(verdicts) if has_fault(spec, "jump", "leader") else PASS)
+    (finding,) = lab.search(make_store(), 400).findings
     assert (finding.failed, finding.runs) == (1, 3)
+    assert_mentions(describe_confirmation(finding), "one Pass will not prove")
 
 
 def test_experiments_that_contain_a_reproducer_are_not_run(tmp_path):
@@ -217,35 +217,15 @@ def test_wrong_responses_count_only_if_there_are_none_without_faults(tmp_path, h
     assert bool(get_bounds(lab.scenarios[1]["spec"], "noWrongResponses")) == has_correct_responses
 
 
-def test_a_slow_recovery_is_no_finding_if_a_longer_wait_ends_it(tmp_path):
-    def behave(spec):
-        is_impatient = get_bounds(spec, "recovered") == [{"check": "recovered", "atMost": "10s"}]
-        return fail("recovered") if has_fault(spec, "reset") and is_impatient else PASS
-
-    lab = Lab(tmp_path, behave)
-    assert lab.search(make_shop(is_disposable=True), 200).findings == []
-    assert lab.labels[1:3] == ["reset", "recovery"]
-
-
-def test_another_violation_stays_a_finding_if_the_recovery_was_only_slow(tmp_path):
-    def behave(spec):
-        if not has_fault(spec, "reset") or get_bounds(spec, "recovered") == [
-            {"check": "recovered", "atMost": "35s"}
-        ]:
-            return PASS
-        return fail("recovered", "errorRate") if get_bounds(spec, "recovered") else fail("errorRate")
-
-    (finding,) = Lab(tmp_path, behave).search(make_shop(is_disposable=True), 100).findings
-    assert (finding.check, finding.failed) == ("errorRate", 3)
-
-
-def test_a_running_store_that_stays_broken_is_a_finding_whose_scenario_was_not_run(tmp_path):
+def test_a_running_store_that_stays_broken_stops_the_search_with_a_suspicion(tmp_path):
     stuck = replace(INCONCLUSIVE, doubts=["memberNotServing"], has_recovered=False)
     lab = Lab(
         tmp_path, lambda _: stuck if len(lab.labels) > 1 else PASS, lambda _: "nothing can be restarted"
     )
-    (finding,) = lab.search(make_store(is_disposable=False)).findings
-    assert (finding.check, finding.runs, lab.get_outcome("partition", "leader")) == ("recovered", 0, "failed")
+    results = lab.search(make_store(is_disposable=False))
+    assert (results.findings, results.exit_code) == ([], 2), "no run has failed"
+    assert_mentions(results.stopped, "stays damaged")
+    assert results.experiments[0].suspicion
 
 
 def test_the_users_own_bound_on_recovery_gets_no_second_chance(tmp_path):
@@ -266,10 +246,15 @@ def test_a_member_that_never_serves_again_becomes_a_failed_recovery(tmp_path):
 @pytest.mark.parametrize(("repeated", "findings"), [(fail("noLeaks"), 1), (PASS, 0)], ids=["leak", "pool"])
 def test_growth_is_a_leak_only_if_it_goes_on_when_the_fault_is_repeated(tmp_path, repeated, findings):
     grown = replace(PASS, growths=[Growth("web", Resource.FILE_DESCRIPTORS, 40)])
-    lab = Lab(tmp_path, lambda spec: repeated if has_fault(spec, "repeat") else grown)
-    assert len(lab.search(make_shop(is_disposable=True), 365).findings) == findings
-    first_round = lab.labels[: lab.labels.index("leak")]
-    assert (first_round[-1], len(set(first_round))) == ("clock", len(first_round))
+
+    def behave(spec):
+        if has_fault(spec, "repeat"):
+            return repeated
+        return grown if has_fault(spec, "reset", "cache") else PASS
+
+    lab = Lab(tmp_path, behave)
+    results = lab.search(make_shop(is_disposable=True), 400)
+    assert (len(results.findings), results.exit_code) == (findings, findings)
     leak = lab.scenarios[lab.labels.index("leak")]["spec"]
     assert leak["expect"] == [{"check": "noLeaks", "of": "web", "tolerance": {"fileDescriptors": 80}}]
 
@@ -279,14 +264,18 @@ def test_an_audit_is_not_failed_by_replacing_a_pod_whose_data_goes_with_it(has_a
     control = replace(PASS, has_audit=has_audit)
     experiments = list_experiments(make_shop(is_disposable=True), control, allows_data_loss=False)
     refused = [(planned.shape, planned.target) for planned in experiments if planned.refusal]
-    assert refused == [("replace", "database"), ("replace", "cache")] * has_audit
+    assert refused == list(product(("vanish", "replace"), ("database", "cache"))) * has_audit
 
 
 def test_a_reproducer_lacks_the_other_default_bounds_that_its_run_broke(tmp_path):
     lab = Lab(tmp_path, lambda spec: fail("audit", "restarts") if spec["timeline"] else PASS)
     lab.search(make_shop(is_disposable=True, expect=[{"check": "audit"}]), 100)
     assert get_bounds(lab.scenarios[1]["spec"], "restarts")
-    assert [entry["check"] for entry in lab.read_reproducer()["expect"]] == ["audit", "recovered"]
+    assert [entry["check"] for entry in lab.read_reproducer()["expect"]] == [
+        "audit",
+        "noFalseRejections",
+        "recovered",
+    ]
 
 
 def test_failures_of_one_link_are_one_finding_but_a_rollout_and_a_kill_are_two(tmp_path):
@@ -319,8 +308,8 @@ class BrokenPool:
 def test_lasting_damage_is_reset_and_health_is_proven_before_the_next_fault(tmp_path):
     shop = BrokenPool()
     lab = Lab(tmp_path, shop.behave, shop.reset)
-    (finding,) = lab.search(make_shop(), 400).findings
-    assert lab.labels[1:6] == ["reset", "health", "health", "confirm-1", "health"]
+    (finding,) = lab.search(make_shop(), 600).findings
+    assert lab.labels[1:5] == ["reset", "health", "health", "partition"]
     assert (finding.failed, shop.faults_while_broken, shop.is_broken) == (3, 0, False)
 
 
@@ -340,7 +329,7 @@ def test_a_restarted_pod_without_a_readiness_probe_gets_a_second_check(
 
     lab = Lab(tmp_path, behave, shop.reset)
     results = lab.search(replace(subject, members=members), 400)
-    following = [] if stops else ["confirm-1"]
+    following = [] if stops else ["partition"]
     assert lab.labels[3 : 4 + checks] == ["health"] * checks + following
     assert bool(results.stopped) == stops
 
@@ -382,14 +371,20 @@ def test_a_database_without_a_data_volume_is_not_restarted_without_the_option(ch
     (database,) = (member for member in subject.members if member.name == "database")
     database.pods[-1]["spec"]["containers"][0].update(change)
     experiments = list_experiments(subject, PASS, allows_data_loss=False)
-    assert {planned.shape for planned in experiments if planned.refusal} == {*refused, "clock", "replace"}
+    assert {planned.shape for planned in experiments if planned.refusal} == {
+        *refused,
+        "clock",
+        "replace",
+        "vanish",
+    }
 
 
 def test_a_protected_workload_is_neither_killed_nor_replaced_nor_reset():
     subject = replace(make_shop(), protected=["bank"])
     experiments = list_experiments(subject, WITH_BANK, allows_data_loss=False)
     assert [planned.shape for planned in experiments if planned.target == "bank" and not planned.refusal] == [
-        "pause"
+        "longOutage",
+        "pause",
     ]
     assert subject.list_restartable(subject.build_data_rule()) == ["web"]
 
@@ -430,7 +425,7 @@ def test_a_worker_that_falls_silent_is_restarted_and_its_fault_is_not_survived(t
 
     lab = Lab(tmp_path, behave, lambda names: dead.difference_update(names) or "")
     lab.search(make_shop(), 55)
-    assert (lab.labels, dead) == (["control", "reset", "health", "health"], set())
+    assert (lab.labels, dead) == (["control", "reset", "health", "health", "health"], set())
     assert lab.get_outcome("reset", "bank → cache") == "inconclusive"
 
 
@@ -455,7 +450,7 @@ def test_the_kubelets_backoff_is_not_held_against_a_running_system(tmp_path):
 
 def test_an_interruption_keeps_what_was_found(tmp_path):
     def behave(spec):
-        if "confirm-1" in lab.labels:
+        if len(lab.labels) == 3:
             raise KeyboardInterrupt
         return fail(LOST) if spec["timeline"] else PASS
 
@@ -489,9 +484,9 @@ def test_the_summary_and_junit_show_what_was_survived_failed_and_not_tested(tmp_
     lab.output.write_junit()
     text = lab.console.export_text()
     rows = [line.split() for line in text.splitlines()]
-    for row in (["partition", "✘", "1", "·"], ["killAndRestart", "✔", "·"], ["powerFailure", "?"]):
+    for row in (["partition", "✘", "1", "✔"], ["killAndRestart", "✔", "·"], ["powerFailure", "?"]):
         assert row in rows, text
-    assert_mentions(text, "too few requests", "--budget", "Failed 3 of 3", "found-1.yaml --client client.py")
+    assert_mentions(text, "too few requests", "--budget", "Failed 1 of 1", "found-1.yaml --client client.py")
     suite = ElementTree.parse(tmp_path / "junit.xml").getroot()[0]
     assert (suite.get("failures"), suite.get("errors")) == ("2", "0")
     assert len(suite.findall("testcase/skipped")) == int(suite.get("skipped")) > 0

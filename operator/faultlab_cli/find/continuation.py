@@ -1,0 +1,70 @@
+"""`--continue`: decides whether the results of an earlier search still describe the subject."""
+
+import hashlib
+import shutil
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from faultlab.text import join_names
+from faultlab_cli.errors import CliError
+from faultlab_cli.find.results import RESULTS_FILE, Results
+from faultlab_cli.find.subject import Subject
+from faultlab_operator.common.containers import list_containers
+from faultlab_operator.common.masking import mask_manifest
+
+MAX_RESULTS_BYTES: Final = 32 * 2**20
+
+
+def compute_fingerprints(subject: Subject) -> dict[str, str]:
+    """Returns digests of the images, the load and the rest of the Scenario. No secret goes into them."""
+    images: dict[str, set[str]] = {}
+    for member in subject.build_data_rule().members:
+        used = images.setdefault(member.name, set())
+        for pod in member.pods:
+            used.update(container.get("image", "") for container in list_containers(pod))
+            # A tag may have been pushed again.
+            statuses = (pod.get("status") or {}).get("containerStatuses") or ()
+            used.update(status["imageID"] for status in statuses if status.get("imageID"))
+    spec = dict(mask_manifest(subject.source.applied)["spec"])
+    parts = {"images": images, "load": spec.pop("load", None), "scenario": [subject.namespace, spec]}
+    return {
+        name: hashlib.sha256(msgspec.json.encode(part, order="deterministic")).hexdigest()[:16]
+        for name, part in parts.items()
+    }
+
+
+def read_results(folder: Path) -> Results | None:
+    """Returns the results in a search's folder; None if the folder is missing or empty. Raises CliError."""
+    file = folder / RESULTS_FILE
+    try:
+        if not folder.exists() or not any(folder.iterdir()):
+            return None
+        if file.stat().st_size > MAX_RESULTS_BYTES:
+            raise CliError(f"--continue: {file} is larger than {MAX_RESULTS_BYTES >> 20} MiB")
+        return msgspec.json.decode(file.read_text("utf-8-sig"), type=Results)
+    except OSError as error:
+        raise CliError(
+            f"--continue: expected the folder of a search, but {file}: {error.strerror}"
+        ) from error
+    except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
+        raise CliError(f"--continue: {file} is damaged: {error}") from error
+
+
+def find_obstacle(earlier: Results, fingerprints: dict[str, str]) -> str | None:
+    """Returns why an earlier search cannot be continued on this subject, or None if it can."""
+    if earlier.fingerprints is None:
+        return "it is from version 0.4.0"
+    changed = [f"the {part}" for part in fingerprints if earlier.fingerprints.get(part) != fingerprints[part]]
+    return f"{join_names(changed)} changed" if changed else None
+
+
+def copy_search(source: Path, destination: Path) -> None:
+    """Copies a search's folder, so that it can be continued elsewhere. Raises CliError."""
+    if destination.resolve().is_relative_to(source.resolve()) or any(destination.glob("*")):
+        raise CliError(f"--out {destination}: with --continue, expected an empty folder outside {source}")
+    try:
+        shutil.copytree(source, destination, symlinks=True, dirs_exist_ok=True)
+    except OSError as error:
+        raise CliError(f"{source} could not be copied to {destination}: {error}") from error

@@ -1,0 +1,98 @@
+"""Says why a violation counts as a failure, and what usually repairs it. Pure."""
+
+from collections.abc import Mapping
+from typing import Final, NamedTuple
+
+from faultlab_cli.find import locks
+from faultlab_cli.find.experiments import Experiment
+from faultlab_cli.find.observations import Violation
+from faultlab_cli.find.trials import Trial
+
+
+class Explanation(NamedTuple):
+    """Two sentences about a kind of finding."""
+
+    rule: str
+    remedy: str
+
+
+_SPREADING: Final = Explanation(
+    "This endpoint worked while the dependency returned errors, so it need not wait for it.",
+    "Give the calls to the dependency a short timeout, and a pool of their own.",
+)
+_BY_CHECK: Final[Mapping[str, Explanation]] = {
+    "audit": Explanation(
+        "Your audit must hold after any fault.",
+        "Acknowledge work only once it is durable, and make retries idempotent.",
+    ),
+    "noWrongResponses": Explanation(
+        "A response that reports success must be right, also during a fault.",
+        "Discard a connection after a timeout or an error, and do not answer a failure with 2xx.",
+    ),
+    "noFalseRejections": Explanation(
+        "The same request succeeded before and after the fault. Clients take a 401, 403 or 404 as final.",
+        "Answer with 503 if a credential or an object cannot be looked up.",
+    ),
+    "restarts": Explanation(
+        "A container restarted, although the fault did not kill it.",
+        "Handle the client's connection errors, and keep dependencies out of the liveness probe.",
+    ),
+    "recovered": Explanation(
+        "Once a fault has ended, the system must serve all requests again without anybody's help.",
+        "Give each call a deadline, and replace connections that have failed.",
+    ),
+    "amplification": Explanation(
+        "More than three retries of each call overload a dependency that is already failing.",
+        "Retry at one layer only, with a budget and exponential backoff.",
+    ),
+    "retryAfterHonored": Explanation(
+        "A caller that is rate-limited must wait before it calls again.",
+        "Wait for the time in Retry-After, or pass the error on.",
+    ),
+    "noLeaks": Explanation(
+        "The usage grew each time that the fault was repeated.",
+        "Close connections and end tasks on the error path too.",
+    ),
+    "errorRate": _SPREADING,
+    "latencyMs": _SPREADING,
+}
+_ERRORS_BY_SHAPE: Final[Mapping[str, Explanation]] = {
+    "rollout": Explanation(
+        "A rolling update must lose no request.",
+        "Add a readiness probe and a preStop sleep, and finish open requests after SIGTERM.",
+    ),
+    "kill": Explanation(
+        "The other replicas must take over when one pod dies.",
+        "Add a readiness probe, and keep no state that only one pod has.",
+    ),
+}
+_RECOVERY_BY_SHAPE: Final[Mapping[str, str]] = {
+    "longOutage": "Reconnect without a limit on the attempts, and with a limit on the delay.",
+    "coldStart": "Retry the first connection, or exit so that Kubernetes restarts the container.",
+    "vanish": "Give each call a deadline, and detect dead connections with keepalives.",
+    "replace": "Give each call a deadline, and resolve the name again for each new connection.",
+    "slowSpike": "Bound the queues, and drop work whose client has given up.",
+}
+_OF_DATA: Final = Explanation(
+    "The system must keep this guarantee under any fault.",
+    "Acknowledge a write only once a majority has synced it to disk, and read through a majority.",
+)
+_OF_OTHER_BOUND: Final = Explanation(
+    "Your own `expect` sets this bound for every fault.",
+    "Shorten the timeouts that detect this fault, add a fallback, or relax the bound.",
+)
+
+
+def explain(experiment: Experiment, trial: Trial, violation: Violation) -> Explanation:
+    """Returns why the violation is a failure under this experiment, and its usual remedy."""
+    check, shape = violation.check, experiment.shape
+    explanation = _BY_CHECK.get(check, _OF_DATA if violation.is_proof else _OF_OTHER_BOUND)
+    if shape in locks.REMEDIES:
+        return Explanation("Only one client at a time may act under a lock.", locks.REMEDIES[shape])
+    if check == "errorRate":
+        explanation = _ERRORS_BY_SHAPE.get(shape, explanation if violation.part else _OF_OTHER_BOUND)
+    elif check == "recovered":
+        explanation = explanation._replace(remedy=_RECOVERY_BY_SHAPE.get(shape, explanation.remedy))
+    if trial.is_own(violation) and not violation.is_proof:
+        return explanation._replace(rule=_OF_OTHER_BOUND.rule)
+    return explanation

@@ -1,0 +1,192 @@
+"""Lists the experiments that suit a subject, in the order in which they are tried. Pure."""
+
+import math
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import Final, NamedTuple
+
+from faultlab_cli.cluster.kube import Document
+from faultlab_cli.discovery.documents import choose_container
+from faultlab_cli.discovery.harms import list_liveness_probes
+from faultlab_cli.discovery.storage import list_data_mounts
+from faultlab_cli.discovery.workloads import Workload
+from faultlab_cli.find.experiments import (
+    FAST_FAILURES,
+    FAULT_S,
+    MAX_FAULT_S,
+    OPERATIONS_MARGIN,
+    SILENCES,
+    SLOWDOWNS,
+    WRITTEN,
+    Experiment,
+    build_experiment,
+)
+from faultlab_cli.find.locks import list_lock_experiments
+from faultlab_cli.find.observations import Observation
+from faultlab_cli.find.services import ServicePlanner
+from faultlab_cli.find.subject import Subject
+from faultlab_cli.find.timelines import Entry
+from faultlab_operator.faults.shapes import Aim
+
+STORE_SHAPES: Final = (
+    "partition",
+    "killAndRestart",
+    "powerFailure",
+    "killDuringPartition",
+    "killAfterPartition",
+    "pause",
+    "clock",
+)
+SERVICE_SHAPES: Final = (
+    "fail",
+    "reset",
+    "hang",
+    "partition",
+    "loseResponse",
+    "coldStart",
+    "longOutage",
+    "vanish",
+    "rollout",
+    "kill",
+    "rateLimit",
+    "slow",
+    "slowSpike",
+    "replace",
+    "pause",
+    "clock",
+)
+"""Each list has the shapes that find the most first."""
+FAILOVER_S: Final = 25
+"""How long a store's leader is cut off or paused. Kafka and MongoDB need about 20 s to replace it."""
+_KILLING_SHAPES: Final = (
+    "kill",
+    "killAndRestart",
+    "powerFailure",
+    "killDuringPartition",
+    "killAfterPartition",
+)
+
+
+class _Role(NamedTuple):
+    """A target among a store's members."""
+
+    name: str
+    phrase: str
+    target: Document
+
+
+def list_experiments(
+    subject: Subject, control: Observation | None, *, allows_data_loss: bool
+) -> list[Experiment]:
+    """Returns the experiments for the subject in their order, and then those that are not permitted.
+
+    `control` is the run without faults. Without it, the list assumes what the manifests suggest.
+    """
+    rule = subject.build_data_rule(control.not_http if control else (), allows_data_loss=allows_data_loss)
+    if subject.is_lock_comparison:
+        experiments = list_lock_experiments(subject)
+        shapes: Sequence[str] = [experiment.shape for experiment in experiments]
+    elif subject.is_service and subject.members:
+        shapes = SERVICE_SHAPES
+        experiments = list(ServicePlanner(subject, control, rule).list_all())
+    else:
+        shapes = STORE_SHAPES
+        experiments = list(_list_for_store(subject, control))
+
+    def apply_rule(experiment: Experiment) -> Experiment:
+        return replace(experiment, refusal=experiment.refusal or experiment.find_refusal(rule))
+
+    experiments = sorted(map(apply_rule, experiments), key=lambda experiment: shapes.index(experiment.shape))
+    ordered = _order([experiment for experiment in experiments if not experiment.refusal])
+    ordered += [experiment for experiment in experiments if experiment.refusal]
+    if timeline := subject.source.spec.get("timeline"):
+        ordered.insert(0, apply_rule(_wrap_timeline(subject, timeline)))
+    return ordered
+
+
+def _order(experiments: Sequence[Experiment]) -> list[Experiment]:
+    """Returns the experiments with every shape once before any twice, and otherwise in the given order.
+
+    Two rules take precedence. Every dependency gets a fault before any gets its third. And a link fails fast
+    before it falls silent or slows down, because a fast failure shows which endpoints need the link.
+    """
+    remaining, ordered = list(experiments), []
+    untouched = {experiment.component for experiment in experiments if experiment.is_on_link}
+    unprobed = {experiment.target for experiment in experiments if experiment.shape in FAST_FAILURES}
+    by_shape: Counter[str] = Counter()
+    by_component: Counter[str] = Counter()
+
+    def rank(experiment: Experiment) -> tuple[bool, bool, int]:
+        is_too_early = experiment.shape in (*SILENCES, *SLOWDOWNS) and experiment.target in unprobed
+        has_had_its_turn = bool(untouched) and by_component[experiment.component] >= 2
+        return is_too_early, has_had_its_turn, by_shape[experiment.shape]
+
+    while remaining:
+        chosen = min(remaining, key=rank)
+        remaining.remove(chosen)
+        ordered.append(chosen)
+        by_shape[chosen.shape] += 1
+        by_component[chosen.component] += 1
+        untouched.discard(chosen.component)
+        if chosen.shape in FAST_FAILURES:
+            unprobed.discard(chosen.target)
+    return ordered
+
+
+def _wrap_timeline(subject: Subject, timeline: Sequence[Entry]) -> Experiment:
+    """Returns the experiment that runs the Scenario's own timeline."""
+    kinds = list(dict.fromkeys(entry["fault"]["kind"] for entry in timeline))
+    return Experiment(
+        WRITTEN,
+        "the scenario",
+        f"Run the scenario's own timeline ({', '.join(kinds)})",
+        timeline,
+        restarts=len(timeline) * any(map(list_liveness_probes, subject.members)),
+        reconnects=False,
+        deposes_leader=True,
+    )
+
+
+def _list_for_store(subject: Subject, control: Observation | None) -> Iterator[Experiment]:
+    """Yields the store's shapes for each of its roles."""
+    members = control.members if control else sum(member.replicas for member in subject.members) or 3
+    if members == 1:
+        roles = [_Role("member", "the only member", {"role": "any"})]
+    elif control is None or control.has_leader:
+        roles = [
+            _Role("leader", "the leader", {"role": "leader"}),
+            _Role("follower", "a follower", {"role": "follower"}),
+        ]
+    else:
+        roles = [_Role("member", "one member", {"role": "any"})]
+    everyone = _Role("all", "all members", {"role": "any", "mode": "all"}) if members > 1 else roles[0]
+    needed_s = OPERATIONS_MARGIN * control.seconds_per_fault if control else 0
+    short_s = min(MAX_FAULT_S, max(FAULT_S, math.ceil(needed_s)))
+    container = choose_container(subject.members)
+    has_liveness_probe = any(map(list_liveness_probes, subject.members))
+    for shape in STORE_SHAPES:
+        is_partition = shape in ("partition", "killDuringPartition", "killAfterPartition")
+        if is_partition and members == 1:
+            continue
+        for role in [everyone] if shape == "powerFailure" else roles:
+            deposes = members > 1 and role.name != "follower" and (is_partition or shape == "pause")
+            duration_s = max(short_s, FAILOVER_S) if deposes else short_s
+            aim = Aim(
+                role.target, duration_s, container=container, data_path=_find_data_path(subject.members)
+            )
+            may_restart = has_liveness_probe and (shape == "pause" or is_partition)
+            yield replace(
+                build_experiment(shape, role.name, role.phrase, aim),
+                killed=("",) if shape in _KILLING_SHAPES else (),
+                restarts=int(may_restart),
+                blocks_all_clients=shape == "pause" and members == 1,
+                start_s=max((member.ready_after_s or 0 for member in subject.members), default=0),
+                deposes_leader=deposes and role.name == "leader" and shape in ("partition", "pause"),
+            )
+
+
+def _find_data_path(members: Sequence[Workload]) -> str | None:
+    """Returns the folder with the members' data, or None unless all have the same single data volume."""
+    paths = {mount.path for member in members for mount in list_data_mounts(member, member.pods[-1])}
+    return paths.pop() if len(paths) == 1 else None

@@ -1,0 +1,187 @@
+"""`faultlab find` screens in short runs, confirms in full ones, and spends its budget on what is unknown."""
+
+from dataclasses import replace
+
+import pytest
+
+from faultlab_cli.find.observations import Traffic
+from faultlab_cli.find.planner import SERVICE_SHAPES, list_experiments
+from faultlab_cli.find.timelines import get_length_s
+
+from tests.support.sentences import assert_mentions, find_mention
+from tests.unit.cli.find.fakes import (
+    INCONCLUSIVE,
+    PASS,
+    SHOP_TRAFFIC,
+    Lab,
+    fail,
+    get_bounds,
+    has_fault,
+    is_short,
+    make_shop,
+    make_store,
+)
+
+CHAIN = replace(
+    PASS, traffic=[*SHOP_TRAFFIC, Traffic("web", "bank", 8080, 9), Traffic("bank", "cache", 6379, 1)]
+)
+STUCK = fail("recovered", ends_failing=True)
+
+
+def resets_database(spec):
+    return has_fault(spec, "reset", "database")
+
+
+def get_spec(lab, label):
+    return lab.scenarios[lab.labels.index(label)]["spec"]
+
+
+def test_every_dependency_gets_a_fault_before_any_gets_its_third_and_every_shape_comes_early():
+    experiments = list_experiments(make_shop(), CHAIN, allows_data_loss=True)
+    components = [experiment.component for experiment in experiments]
+    until_all = components[: max(map(components.index, ("database", "cache", "bank")))]
+    assert max(map(until_all.count, until_all)) <= 2
+    assert {experiment.shape for experiment in experiments[: len(SERVICE_SHAPES) + 2]} == set(SERVICE_SHAPES)
+
+
+def test_a_suspect_is_shown_at_once_and_confirmed_in_full_with_the_reserved_time(tmp_path):
+    crash = fail("restarts", lead="web: terminating connection", exception="KeyError at load.py:7")
+    lab = Lab(tmp_path, lambda spec: crash if resets_database(spec) else PASS)
+    results = lab.search(make_shop(), 150)
+    assert not results.is_complete
+    assert lab.labels.index("confirm") > lab.labels.index("loseResponse")
+    short, full = get_spec(lab, "reset"), lab.read_reproducer()
+    assert (is_short(short), get_length_s(short["timeline"])) == (True, 5)
+    assert (is_short(full), get_length_s(full["timeline"]), "warmUp" in full) == (False, 9, False)
+    progress = lab.console.export_text()
+    assert progress.index("Suspected: restarts broke") < progress.index("Cut off")
+    lab.output.print_summary([])
+    assert_mentions(
+        lab.console.export_text(), "did not kill it", "terminating connection", "load.py:7", "liveness probe"
+    )
+
+
+def test_a_failure_that_no_full_run_repeats_is_neither_a_finding_nor_survived(tmp_path):
+    lab = Lab(tmp_path, lambda spec: fail("restarts") if resets_database(spec) and is_short(spec) else PASS)
+    results = lab.search(make_shop(), 500)
+    assert (lab.labels.count("confirm"), results.findings, results.doubt) == (2, [], "suspicion")
+
+
+@pytest.mark.parametrize(
+    "symptom", [fail("restarts"), fail("audit"), replace(INCONCLUSIVE, starts_failing=True)]
+)
+def test_damage_that_appears_in_the_next_run_is_traced_to_its_fault(tmp_path, symptom):
+    def behave(spec):
+        previous = lab.scenarios[-2]["spec"] if len(lab.scenarios) > 1 else spec
+        if resets_database(previous) and is_short(previous):
+            return symptom
+        return fail("restarts") if resets_database(spec) and not is_short(spec) else PASS
+
+    lab = Lab(tmp_path, behave)
+    (finding,) = lab.search(make_shop(), 420).findings
+    assert finding.title == "Reset the connections of web → database"
+    assert lab.get_outcome("partition", "web → database") == "survived"
+    assert lab.labels.index("confirm-1") < len(lab.results.singles) + 8, "it needs no second pass"
+
+
+def test_damage_after_the_last_short_run_is_repaired_and_suspected(tmp_path):
+    restarted = []
+    lab = Lab(
+        tmp_path,
+        lambda _: fail("errorRate") if lab.labels[-1] == "health" and not restarted else PASS,
+        lambda names: restarted.extend(names) or "",
+    )
+    assert (lab.search(make_shop(), 40).doubt, restarted) == ("suspicion", ["web"])
+
+
+def test_survived_faults_get_their_full_length_before_any_pair(tmp_path):
+    lab = Lab(tmp_path, lambda spec: fail("audit") if has_fault(spec, "oneWay", "cache", '"8s"') else PASS)
+    (finding,) = lab.search(make_shop(), 750).findings
+    assert finding.title == "Lose the responses of web → cache"
+
+
+def test_giving_up_and_not_retrying_at_the_start_are_two_findings_unless_a_mild_fault_explains_them(tmp_path):
+    def search(*words):
+        lab = Lab(
+            tmp_path, lambda spec: STUCK if any(has_fault(spec, "database", word) for word in words) else PASS
+        )
+        return [finding.remedy for finding in lab.search(make_shop(), 500).findings]
+
+    remedies = search('"all"')
+    assert [find_mention(remedies, "attempts"), find_mention(remedies, "first connection")] == remedies
+    assert len(search('"all"', "reset")) == 1
+
+
+def test_an_endpoint_that_needs_no_dependency_must_stay_fast_also_under_a_spike(tmp_path):
+    lab = Lab(tmp_path, lambda _: replace(PASS, unaffected_endpoints=["GET /"]))
+    lab.search(make_shop(), 250)
+    for label, multipliers in (("slow", []), ("slowSpike", [1, 3, 1])):
+        spec = get_spec(lab, label)
+        assert [bound["endpoint"] for bound in get_bounds(spec, "latencyMs")] == ["GET /"]
+        assert [step["times"] for step in spec["load"].get("shape", {}).get("steps", ())] == multipliers
+
+
+@pytest.mark.parametrize(
+    ("replicas", "recreates", "bounded", "advice"),
+    [
+        (2, False, ["rollout", "kill"], []),
+        (1, False, ["rollout"], ["one replica"]),
+        (2, True, ["kill"], ["Recreate"]),
+    ],
+)
+def test_an_outage_that_the_manifest_shows_is_advice(tmp_path, replicas, recreates, bounded, advice):
+    subject, lab = make_shop(), Lab(tmp_path)
+    for member in subject.members:
+        vars(member).update(replicas=replicas, recreates=recreates)
+    results = lab.search(subject, 200)
+    assert [
+        shape for shape in ("rollout", "kill") if get_bounds(get_spec(lab, shape), "errorRate")
+    ] == bounded
+    assert get_bounds(get_spec(lab, "kill"), "recovered")
+    assert results.advice == [find_mention(results.advice, word) for word in advice]
+
+
+@pytest.mark.parametrize(
+    ("per_second", "chooses", "capacity", "users"),
+    [(10, True, 99, 40), (1, True, 99, 50), (30, True, 99, None), (1, False, 99, None), (1, True, 30, None)],
+)
+def test_a_thin_load_gets_more_users_if_the_system_carries_them(
+    tmp_path, per_second, chooses, capacity, users
+):
+    thin = replace(PASS, per_second=per_second)
+    lab = Lab(tmp_path, lambda spec: fail("errorRate") if spec["load"].get("users", 0) > capacity else thin)
+    assert lab.search(make_shop(), 60, chooses_users=chooses).exit_code == 0
+    assert get_spec(lab, "reset")["load"].get("users") == users
+
+
+@pytest.mark.parametrize(("failover_s", "duration"), [(0.5, "4s"), (5, "11s"), (20, "25s"), (None, "25s")])
+def test_a_stores_faults_outlast_its_measured_failover(tmp_path, failover_s, duration):
+    lab = Lab(tmp_path, lambda _: replace(PASS, failover_s=failover_s))
+    lab.search(make_store(), 250)
+    assert get_spec(lab, "pause")["timeline"][0]["fault"]["spec"]["duration"] == duration
+
+
+def test_a_run_that_would_outlast_the_budget_is_abandoned_and_the_system_checked(tmp_path):
+    lab = Lab(tmp_path, delay_s=lambda spec: 500 * has_fault(spec, "isolate"))
+    results = lab.search(make_shop(), 100)
+    assert (lab.labels[-2:], lab.now <= 100, results.state) == (["partition", "health"], True, "finished")
+    assert lab.get_outcome("partition", "web → database") == "notTried"
+
+
+@pytest.mark.parametrize("gets_ready", [True, False])
+def test_a_caller_is_restarted_only_after_its_dependencies_are_ready(tmp_path, gets_ready):
+    steps = []
+    lab = Lab(
+        tmp_path,
+        lambda _: STUCK if len(lab.labels) == 2 else CHAIN,
+        lambda names: steps.append(("restart", *names)) or "",
+        await_ready=lambda names: steps.append(("wait", *names)) or gets_ready,
+    )
+    lab.search(make_shop(), 50)
+    expected = [
+        ("wait", "cache"),
+        ("restart", "bank"),
+        ("wait", "bank", "cache", "database"),
+        ("restart", "web"),
+    ]
+    assert steps == (expected if gets_ready else expected[:1])
