@@ -29,7 +29,7 @@ TURN_S: Final = 4
 """The time allowed for a client to get a lock that others compete for."""
 NEXT_HOLDER_WAIT_S: Final = 15
 """How much longer a pause may last on a busy machine, until another client has the lock."""
-VALID_SHARE: Final = 0.85
+VALID_SHARE: Final = 0.75
 """The share of the lease for which a holder is paused if its write must still be in time."""
 
 
