@@ -119,8 +119,8 @@ NO_FALSE_REJECTIONS: Final = Check(
     name="noFalseRejections",
     question="Did the service avoid answering valid requests with 401, 403 or 404 during a fault?",
     details="A request is valid if the same method, URL, headers and body succeeded before and after. A "
-    "status that it also gets without faults does not count, nor does one after a failed write of its user, "
-    "such as a login.",
+    "status that it also gets without faults does not count, nor does one that a failed login or create "
+    "of its user explains.",
     held="no valid request was rejected",
     violated="a valid request was rejected",
     by=None,

@@ -50,7 +50,7 @@ def _find_false_rejections(requests: RequestClassifier, during: Period) -> dict[
     if not suspects:
         return {}
     succeeded_ns: dict[str, int] = {}
-    failed_write_ns: dict[int | str, int] = {}
+    failed_write_ns: dict[tuple[int | str, int], int] = {}
     deleted_ns: dict[str, int] = {}
     usual_statuses: defaultdict[str, set[int]] = defaultdict(set)
     candidates: list[JudgedRequest] = []
@@ -65,13 +65,15 @@ def _find_false_rejections(requests: RequestClassifier, during: Period) -> dict[
             usual_statuses[fingerprint].add(status)
         elif _is_rejection(operation) and operation.outcome != "ok" and _overlaps(request, during.windows):
             # After a failed login or create, or after a delete, an earlier success no longer proves anything.
-            changed_ns = failed_write_ns.get(request.user, -1)
+            changed_ns = failed_write_ns.get((request.user, status), -1)
             if status == 404:
                 changed_ns = max(changed_ns, deleted_ns.get(path, -1))
             if succeeded_ns.get(fingerprint, -1) > changed_ns:
                 candidates.append(request._replace(problem=f"status {status}"))
         if method.upper() in _WRITE_METHODS and not is_success:
-            failed_write_ns[request.user] = request.end_ns
+            # A write that was itself denied is the same symptom, and explains only a missing object.
+            for explained in (404,) if status in (401, 403) else (401, 403, 404):
+                failed_write_ns[request.user, explained] = request.end_ns
         if method.upper() == "DELETE":
             deleted_ns[path] = max(request.end_ns, deleted_ns.get(path, -1))
     return {

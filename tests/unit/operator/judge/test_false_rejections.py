@@ -39,6 +39,12 @@ def test_a_rejection_between_two_successes_fails_whatever_counts_as_a_failure(tm
     assert [shown["problem"] for shown in check.evidence["requests"]] == [f"status {status}"]
 
 
+@pytest.mark.parametrize(("status", "verdict"), [(401, "Fail"), (404, "Pass")])
+def test_a_denied_write_explains_only_a_missing_object(tmp_path, status, verdict):
+    events = VALID + request(14, 401, "b", name="POST /item") + request(15, status)
+    assert judge(events, tmp_path).verdict == verdict
+
+
 EXCUSED = {
     "no rejection": [],
     "an honest error": VALID + request(15, 503),
