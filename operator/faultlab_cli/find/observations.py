@@ -21,10 +21,11 @@ from faultlab_operator.judge.steady.catalog import (
     MIN_REQUESTS,
     NO_FALSE_REJECTIONS,
     NO_WRONG_RESPONSES,
+    OBSERVATION_S,
     RECOVERED,
     RESTARTS,
 )
-from faultlab_operator.judge.steady.periods import MIN_HEALTHY_NS, Period, Timeline
+from faultlab_operator.judge.steady.periods import Period, Timeline
 from faultlab_operator.judge.steady.requests import MAX_TEXT, RequestClassifier
 from faultlab_operator.judge.steady.tally import Tally
 from faultlab_operator.judge.steady.wrong_responses import check_wrong_responses
@@ -173,7 +174,7 @@ def observe(verdict: VerdictDocument, folder: Path, seconds: float) -> Observati
         is_down=_is_down(run, verdict),
         starts_failing=bool(verdict.service) and _is_failing(requests, timeline.start_ns, timeline.onset_ns),
         ends_failing=bool(verdict.service)
-        and _is_failing(requests, timeline.end_ns - MIN_HEALTHY_NS, timeline.end_ns),
+        and _is_failing(requests, timeline.end_ns - round(OBSERVATION_S * NS_PER_S), timeline.end_ns),
         recovery_s=None if recovery_ms is None else recovery_ms / 1000,
         failover_s=None if verdict.failover_ms is None else verdict.failover_ms / 1000,
         per_second=sent.total() / before.seconds if sent else 0.0,

@@ -2,6 +2,7 @@
 
 import contextlib
 import shlex
+import textwrap
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
@@ -9,7 +10,7 @@ from typing import Final
 
 import msgspec
 from rich.console import Console
-from rich.table import Column, Table
+from rich.table import Table
 from rich.text import Text
 
 from faultlab_cli.cluster.kube import Document
@@ -37,6 +38,7 @@ from faultlab_operator.runs.record import replace_file
 _VERDICT_STYLES: Final = {"Pass": "green", "Fail": "red", "Inconclusive": "yellow"}
 _OUTCOME_STYLES: Final = {"survived": "green", "failed": "red", "inconclusive": "yellow", "notTried": "dim"}
 MAX_GRID_COLUMNS: Final = 4
+LABEL_WIDTH: Final = 14
 
 
 class Output:
@@ -111,10 +113,10 @@ class Output:
             console.print(f"Advice: {advice}", highlight=False)
         for finding in results.findings:
             console.print(Text(f"\nFinding {finding.number}: {finding.title}", "bold red"))
-            rows = Table.grid(Column(width=14, no_wrap=True), Column(overflow="fold"))
             for label, text in describe_finding(finding):
-                rows.add_row(f"  {label}:", Text(text))
-            console.print(rows)
+                heading = f"  {label}:".ljust(LABEL_WIDTH)
+                lines = textwrap.wrap(text, max(console.width - LABEL_WIDTH, 20), break_on_hyphens=False)
+                console.print(Text(heading + f"\n{'':{LABEL_WIDTH}}".join(lines)), soft_wrap=True)
             command = shlex.join(["faultlab", "run", str(self._folder / finding.scenario), *run_options])
             report = self._folder / RUNS_FOLDER / finding.run / REPORT_FILE
             console.print(f"  Repeat it:  {command}", soft_wrap=True, highlight=False)

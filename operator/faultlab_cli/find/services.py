@@ -22,6 +22,7 @@ from faultlab_cli.find.experiments import (
 from faultlab_cli.find.observations import Observation, Traffic
 from faultlab_cli.find.results import Link
 from faultlab_cli.find.subject import Subject
+from faultlab_cli.find.trials import RECOVERY_S
 from faultlab_operator.common.containers import MESH_SIDECARS
 from faultlab_operator.faults.shapes import POD_START_S, Aim
 from faultlab_operator.resources.duration import Duration
@@ -189,7 +190,7 @@ class ServicePlanner:
             self._build_on(dependency, shape, aim),
             killed=(dependency.name,) if kills else (),
             # A client that doubles its delays may by now wait for as long as the outage has lasted.
-            start_s=_get_start_s(dependency) + math.ceil(aim.duration_s / 2),
+            start_s=_get_start_s(dependency) + max(0, math.ceil(aim.duration_s) - RECOVERY_S),
             build_shorter=None,
         )
 

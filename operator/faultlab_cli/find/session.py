@@ -10,10 +10,11 @@ from typing import Final, Protocol
 from faultlab.text import join_names
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.discovery.data_safety import DataRule
-from faultlab_cli.find.experiments import Experiment
+from faultlab_cli.find.experiments import SEVERE_OUTAGES, Experiment
 from faultlab_cli.find.observations import Health, Observation
 from faultlab_cli.find.results import Finding, Results
 from faultlab_cli.find.subject import Subject
+from faultlab_cli.find.timelines import START_S, get_length_s
 from faultlab_cli.find.trials import RECOVERY_S, ShortPeriods, Trial, TrialBuilder
 from faultlab_operator.judge.steady.catalog import RECOVERED
 
@@ -129,6 +130,8 @@ class Session:
                 raise Stopped(f'"{trial.title}" was not run, because {refusal}')
             backoff_s = self.get_backoff_s(experiment)
             delay_s = 2 * BACKOFF_S[-1] if backoff_s is None else backoff_s
+            if experiment.shape in SEVERE_OUTAGES:  # The delay begins with the kill, and not with the heal.
+                delay_s = max(0, delay_s - int(get_length_s(trial.timeline[:1]) - START_S))
             recovery_s = None if trial.recovery_s is None else trial.recovery_s + delay_s
             trial = replace(trial, recovery_s=recovery_s, wait_s=trial.wait_s + delay_s)
         name = f"find-{self._results.name}"

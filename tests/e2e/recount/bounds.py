@@ -284,7 +284,7 @@ for _name, (_pattern, _) in {**STEADY, **SAMPLED}.items():
         figure(f"{_name}.{_during}")(partial(_value, _name, _during))
 
 
-@rule(r"the service (?:was back to normal|looked normal|had not recovered) <time> after the fault ended")
+@rule(r"the service (?:was back(?: to normal)?|looked normal|had not recovered) <time> after the fault ended")
 def recovery(run: Run, match: re.Match[str]) -> Values:
     """The clause does not name the symptom, so low throughput counts too: it ends with a whole second."""
     yield from service.recovery(run if run.calls[0].invoke["f"] == "request" else _as_requests(run), match)

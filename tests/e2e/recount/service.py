@@ -271,6 +271,14 @@ def recovery(run: Run, match: re.Match[str]) -> Values:
                 yield (format_duration(request.end - fault.end),)
 
 
+@rule(r"but <n> requests? from the fault never ended")
+def unanswered(run: Run, _: re.Match[str]) -> Values:
+    for fault in run.faults:
+        end = min([load_end(run), *(other.start for other in run.faults if other.start > fault.end)])
+        requests = requests_in(run, fault.end, end, end, is_fault=True)
+        yield (f"{sum(request.call.start < fault.end and request.end >= end for request in requests):,}",)
+
+
 @rule(r"^The service .* requests took longer than <time>")
 def slow(run: Run, _: re.Match[str]) -> Values:
     yield (format_duration(_slow(run)),)
