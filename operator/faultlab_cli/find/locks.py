@@ -12,6 +12,7 @@ from faultlab_cli.find.experiments import Experiment
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.timelines import build_timeline
 from faultlab_operator.faults.shapes import SHAPES, Aim, Step
+from faultlab_operator.systems.locks import MUTUAL_EXCLUSION, STALE_WRITES_REFUSED
 from faultlab_operator.systems.locks.members import HOLDER, get_locker_names, list_server_names
 from faultlab_operator.systems.locks.resource import Backend, LockComparisonSpec
 
@@ -38,7 +39,7 @@ def list_lock_expectations(_subject: Subject) -> list[Document]:
 
     The judge checks the other invariants unasked. Naming one makes a run Inconclusive unless it tests it.
     """
-    return [{"check": "mutualExclusion"}]
+    return [{"check": MUTUAL_EXCLUSION}]
 
 
 def list_lock_experiments(subject: Subject) -> list[Experiment]:
@@ -68,7 +69,7 @@ def _build_paused_holder(name: str, spec: LockComparisonSpec, backend: Backend) 
         backend.name,
         f"Pause the holder of {backend.name} before its write, for longer than its lease",
         build_timeline([_pause_before_write(holder, spec, waitForNextHolder=f"{NEXT_HOLDER_WAIT_S}s")]),
-        bounds=[{"check": "staleWritesRefused", "of": backend.name}],
+        bounds=[{"check": STALE_WRITES_REFUSED, "of": backend.name}],
         wait_s=NEXT_HOLDER_WAIT_S,
     )
 

@@ -38,6 +38,7 @@ from faultlab_operator.resources.base import API_VERSION
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.record import sends_requests
 from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
+from faultlab_operator.systems.locks import MUTUAL_EXCLUSION, STALE_WRITES_REFUSED
 from faultlab_operator.systems.locks.resource import LockComparison, LockComparisonSpec
 
 MIN_LEASE: Final = Duration("8s")
@@ -289,8 +290,8 @@ def _convert_anomalies(spec: Document) -> None:
         spec["expect"] = [
             entry
             for entry in spec["expect"]
-            if not (isinstance(entry, dict) and entry.get("check") == "staleWritesRefused")
-        ] or [{"check": "mutualExclusion"}]
+            if not (isinstance(entry, dict) and entry.get("check") == STALE_WRITES_REFUSED)
+        ] or [{"check": MUTUAL_EXCLUSION}]
 
 
 def _convert_anomaly(entry: object) -> object:

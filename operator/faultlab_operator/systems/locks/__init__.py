@@ -42,6 +42,10 @@ if TYPE_CHECKING:
     from faultlab_operator.services import Services
 
 
+MUTUAL_EXCLUSION: Final = "mutualExclusion"
+STALE_WRITES_REFUSED: Final = "staleWritesRefused"
+
+
 def _create_reconciler(services: "Services") -> SystemReconciler:
     """Imports and returns the reconciler of LockComparisons."""
     # Imported late, so that the judge and the command line start without kubernetes and aiohttp.
@@ -80,7 +84,7 @@ async def _fetch_programs(services: "Services", manifest: Mapping[str, Any]) -> 
 
 CHECKS: Final = (
     Check(
-        name="mutualExclusion",
+        name=MUTUAL_EXCLUSION,
         question="No lock had two holders at once.",
         held="no lock had two holders at once",
         violated="a lock had two holders at once",
@@ -88,7 +92,7 @@ CHECKS: Final = (
         by=Invariant(check_mutual_exclusion, check_exclusion_in_history),
     ),
     Check(
-        name="staleWritesRefused",
+        name=STALE_WRITES_REFUSED,
         question="Where tokens are compared, no write was accepted after a later holder had entered.",
         held="former lock holders' writes were refused",
         violated="a former lock holder's write was accepted",
