@@ -11,6 +11,8 @@ from faultlab_operator.resources.duration import Duration
 
 Object = Mapping[str, Any]
 
+RESTART_S: Final = 40
+"""How long the kubelet's back-off, or the shutdown of an old pod, may keep a workload away."""
 _NETWORK_KINDS: Final = ("NetworkPartition", "NetworkFault", "HttpFault")
 
 
@@ -47,6 +49,7 @@ def list_harms(
     faults = [entry["fault"] for entry in timeline]
     # Faults that follow each other count as one to a liveness probe.
     length_s = sum(map(_get_length_s, (fault["spec"] for fault in faults if fault["kind"] != "PodFault")))
+    restart_s = 0
     for fault in faults:
         kind, spec = fault["kind"], fault["spec"]
         scope, harm = find_scope(spec.get("selector") or {}), _classify_fault(kind, spec)
@@ -63,11 +66,20 @@ def list_harms(
             if target == {"hitBy": "timeline.0"} and not is_written:  # The second fault of a shape.
                 target = (faults[0]["spec"].get("topology") or {}).get("with")
             for workload in _select_workloads(target, scope):
+                if harm in (Harm.KILL, Harm.REPLACEMENT) and _stops_all_pods(spec, workload):
+                    restart_s = RESTART_S + (workload.ready_after_s or 0)
                 if harm or list_liveness_probes(workload):
                     yield workload, harm or Harm.KILL
     for workload in dependents:
-        if length_s and _may_die_in_outage(workload, length_s):
+        if length_s + restart_s and _may_die_in_outage(workload, length_s + restart_s):
             yield workload, Harm.KILL
+
+
+def _stops_all_pods(spec: Object, workload: Workload) -> bool:
+    """Returns whether a kill, a deletion or a rollout leaves the workload without a pod for a while."""
+    if spec.get("action") == "restart" and workload.kind == "Deployment":
+        return workload.recreates
+    return workload.replicas == 1 or (spec.get("target") or {}).get("mode") == "all"
 
 
 def _classify_fault(kind: str, spec: Object) -> Harm | None:

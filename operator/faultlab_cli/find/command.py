@@ -19,7 +19,13 @@ from faultlab_cli.cluster.kube import Kube
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.discovery.data_search import connect_data_search
 from faultlab_cli.errors import CliError
-from faultlab_cli.find.continuation import compute_fingerprints, copy_search, find_obstacle, read_results
+from faultlab_cli.find.continuation import (
+    compute_fingerprints,
+    copy_search,
+    find_obstacle,
+    name_successor,
+    read_results,
+)
 from faultlab_cli.find.output import Output
 from faultlab_cli.find.plan import describe_plan
 from faultlab_cli.find.planner import list_experiments
@@ -182,13 +188,14 @@ class FindCommand:
         name = subject.source.written["metadata"]["name"][:38].rstrip("-.")
         seed = random.randrange(2**31) if self.seed is None else self.seed
         results = Results(name, seed, budget_s, notes=list(subject.source.notes))
-        results.requires_complete, results.fingerprints = (
-            self.requires_complete,
-            compute_fingerprints(subject),
-        )
+        results.requires_complete = self.requires_complete
+        results.fingerprints = compute_fingerprints(subject)
         obstacle = find_obstacle(earlier, results.fingerprints) if earlier else None
         continued = None if obstacle else self.continued
         out = None if self.out == self.continued else self.out
+        if obstacle and self.continued and not out:
+            continued = name_successor(self.continued, results.fingerprints)
+            earlier = read_results(continued)
         folder = out or continued or choose_default_folder(f"find-{name}", datetime.now())
         if folder != continued and (folder / RESULTS_FILE).exists():
             raise CliError(
@@ -197,11 +204,12 @@ class FindCommand:
             )
         check_folder(folder)
         if obstacle:
+            action = "goes on" if earlier and continued else "begins anew"
             results.add_note(
-                f"{self.continued} is not continued, because {obstacle}. This search begins anew in {folder}."
+                f"{self.continued} is not continued, because {obstacle}. This search {action} in {folder}."
             )
             self.console.print(results.notes[-1], highlight=False, soft_wrap=True)
-        elif earlier and continued:
+        if earlier and continued:
             if folder != continued:
                 copy_search(continued, folder)
             results.findings, results.experiments = earlier.findings, earlier.experiments
@@ -211,6 +219,7 @@ class FindCommand:
     def _search(self, kube: Kube, subject: Subject, budget_s: float, earlier: Results | None) -> int:
         """Runs the search, prints its summary, and returns the exit code. Heals everything in any case."""
         folder, results = self._begin(subject, budget_s, earlier)
+        is_new = not (folder / RESULTS_FILE).exists()
         output = Output(results, folder, self.console, self.junit)
         operator, started = OperatorPod(kube, self.target.lab_namespace), time.monotonic()
         is_interrupted = False
@@ -237,7 +246,7 @@ class FindCommand:
                 is_interrupted = True
             except CliError as error:
                 if results.runs <= 1:
-                    if not (earlier and folder == self.continued):
+                    if is_new:
                         output.discard()
                     raise
                 results.stop(str(error))

@@ -60,6 +60,12 @@ def find_obstacle(earlier: Results, fingerprints: dict[str, str]) -> str | None:
     return f"{join_names(changed)} changed" if changed else None
 
 
+def name_successor(folder: Path, fingerprints: dict[str, str]) -> Path:
+    """Returns the folder for a search that cannot continue `folder`. A nightly job finds it again."""
+    digest = hashlib.sha256(msgspec.json.encode(fingerprints)).hexdigest()[:8]
+    return Path(f"{folder.resolve()}-{digest}")
+
+
 def copy_search(source: Path, destination: Path) -> None:
     """Copies a search's folder, so that it can be continued elsewhere. Raises CliError."""
     if destination.resolve().is_relative_to(source.resolve()) or any(destination.glob("*")):

@@ -131,6 +131,11 @@ class Observation:
     """What the Locust file raised, and where."""
 
     @property
+    def proofs(self) -> set[str]:
+        """The failed checks that show lost or wrong data."""
+        return {violation.check for violation in self.violations if violation.is_proof}
+
+    @property
     def shows_damage(self) -> bool:
         """Whether a part of the system was seen not to work, even if the run is Inconclusive."""
         return self.is_down or not _DAMAGE_DOUBTS.isdisjoint(self.doubts)

@@ -102,7 +102,7 @@ class Search:
                 for pair in self._draw_pairs():
                     self._cells[pair] = pair.to_result()
                     self._results.experiments.append(self._cells[pair])
-                    self._try(pair)
+                    self._try(pair, in_full=True)
                     self._conclude()
             self._check_for_late_damage()
         except Stopped as stop:
@@ -113,8 +113,11 @@ class Search:
         finally:
             # Lost data needs no second run, and a system that stays damaged allows none.
             for suspect in self._suspects:
-                if any(is_damaged or found.is_proof for found in suspect.sign.observation.violations):
+                sign = suspect.sign.observation
+                if sign.proofs or (is_damaged and sign.violations):
                     self._findings.follow_up(suspect.sign)
+                    if suspect.predecessor is not None and is_damaged and suspect is self._suspects[-1]:
+                        _suspect_damage(self._cells[suspect.predecessor])
 
     def _watch(self) -> Observation:
         """Runs the subject without faults, and returns that run. Raises Stopped unless it passes."""
@@ -123,8 +126,8 @@ class Search:
         if self._chooses_users and not control.violations and (users := self._builder.choose_users(control)):
             purpose = f"Watch it with {users} users, to get enough requests"
             busier = self._session.run(replace(trial, users=users), "control", purpose=purpose)
-            if busier.verdict == "Pass":
-                control, self._builder.users = busier, users
+            if busier.verdict == "Pass" or busier.proofs:
+                control, trial, self._builder.users = busier, replace(trial, users=users), users
             else:
                 self._session.doubt_health()
         if control.verdict == "Inconclusive" and doubts.NOT_STARTED.name not in control.doubts:
@@ -136,7 +139,8 @@ class Search:
         if violation := next((found for found in control.violations if found.check != "errorRate"), None):
             experiment = Experiment("control", "", trial.title, [])
             failure = Run(experiment, experiment.to_result(), trial, control)
-            self._findings.report(failure, violation)
+            if not any(found.check == violation.check for found in self._results.findings):
+                self._findings.report(failure, violation)
             with contextlib.suppress(OutOfTime):
                 self._conclude()
             raise Stopped("the system fails without any fault, so faults would show nothing new")
@@ -152,6 +156,10 @@ class Search:
         results.workloads = [member.name for member in members]
         links = [Link(link.caller, link.callee) for link in control.traffic or ()]
         results.links = list(dict.fromkeys([*results.links, *links]))
+        for cell in results.experiments:
+            if cell.shape == PAIR and cell.suspicion:  # Only the title of a pair is stored.
+                results.add_note(f'An earlier call left "{cell.title}" undecided: see runs/{cell.run}.')
+                cell.outcome = "notTried"
         earlier = {
             (cell.target, cell.title if cell.shape == PAIR else cell.shape): cell
             for cell in results.experiments
@@ -253,20 +261,38 @@ class Search:
                 cell.reason, cell.permitted = reason, not refusal
             return
         observation = session.run(
-            trial, experiment.shape, experiment, f"In full: {trial.title}" if in_full else ""
+            trial,
+            experiment.shape,
+            experiment,
+            f"In full: {trial.title}" if in_full and cell.shortened else "",
         )
         predecessor, self._last_screened = self._last_screened, None
         if observation.verdict != "Inconclusive":
             self._learn(experiment, observation)
-        if cell.outcome != "survived" or observation.verdict != "Inconclusive" or observation.shows_damage:
+        has_sign = observation.shows_damage or observation.undecided_checks
+        if cell.outcome != "survived" or observation.verdict != "Inconclusive" or has_sign:
             _record_outcome(cell, trial, observation)
         self._examine(Run(experiment, cell, trial, observation), full, predecessor)
         session.save()
-        if session.restore() and not observation.violations:
-            self._last_screened = None
-            _suspect_damage(cell)
-            if predecessor is not None and observation.verdict != "Pass":
-                _suspect_damage(self._cells[predecessor])
+        if not observation.violations:
+            self._restore_after(experiment, None if observation.verdict == "Pass" else predecessor)
+
+    def _restore_after(self, experiment: Experiment, predecessor: Experiment | None = None) -> None:
+        """Restores the subject after a run that did not fail, and holds any damage against these faults."""
+        was_damaged = False
+        try:
+            was_damaged = self._session.restore()
+        except Damaged:
+            was_damaged = True
+            raise
+        finally:
+            for suspected in filter(None, (experiment, predecessor)) if was_damaged else ():
+                self._last_screened = None
+                _suspect_damage(self._cells[suspected])
+            if self._session.data_loss is not None:
+                trial = self._build_trial(experiment)
+                sign = Run(experiment, self._cells[experiment], trial, self._session.data_loss)
+                self._suspects.append(_Suspect(sign, trial, predecessor))
 
     def _learn(self, experiment: Experiment, observation: Observation) -> None:
         """Keeps what a valid run has measured for the trials of later experiments."""
@@ -318,8 +344,8 @@ class Search:
         latest, self._last_screened = self._last_screened, None
         if latest is not None:
             self._session.doubt_health()
-        if self._session.restore() and latest is not None:
-            _suspect_damage(self._cells[latest])
+            self._restore_after(latest)
+        self._session.restore()
 
     def _estimate_reserve_s(self) -> float:
         """Returns the time that the suspects need. Those that share a cause need only one run."""
@@ -355,14 +381,18 @@ class Search:
                 return
             if observation.verdict != "Pass":
                 continue
+            if suspect.label == "leak":  # That run has checked nothing else.
+                cell.suspicion = None if cell.outcome == "survived" else cell.suspicion
+                return
             is_ruled_out = not sign.violations
             if predecessor is not None:
                 earlier = self._confirm(predecessor, self._build_trial(predecessor), "trace")
-                is_ruled_out, predecessor = bool(earlier and earlier.violations), None
+                is_ruled_out = bool(earlier and earlier.violations and earlier.proofs >= sign.proofs)
+                predecessor = None
             if is_ruled_out:
                 _record_outcome(cell, suspect.trial, observation)
                 return
-        if any(violation.is_proof for violation in sign.violations):
+        if sign.proofs:
             self._findings.follow_up(suspect.sign)
 
     def _confirm(self, experiment: Experiment, trial: Trial, label: str) -> Observation | None:
@@ -371,7 +401,8 @@ class Search:
         if not self._session.fits(trial):
             return None
         self._last_screened = None
-        self._examined.add(experiment)
+        if label != "leak":
+            self._examined.add(experiment)
         observation = self._session.run(trial, label, experiment, f"In full: {trial.title}")
         if observation.violations:
             failure = Run(experiment, self._cells[experiment], trial, observation)
@@ -397,7 +428,7 @@ def _record_outcome(cell: ExperimentResult, trial: Trial, observation: Observati
         cell.reason, cell.suspicion = "", None
         return
     cell.outcome, cell.reason = "inconclusive", "; ".join(observation.reasons)
-    cell.suitable = _LASTING_DOUBTS.isdisjoint(observation.doubts)
+    cell.suitable = observation.shows_damage or _LASTING_DOUBTS.isdisjoint(observation.doubts)
     if cell.suitable and observation.undecided_checks:
         cell.suspicion = f"{join_names(observation.undecided_checks)} did not hold in an Inconclusive run"
     elif cell.suitable and observation.shows_damage:

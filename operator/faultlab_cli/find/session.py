@@ -98,6 +98,8 @@ class Session:
         self._restarts = {} if subject.is_disposable else runner.count_recent_restarts()
         self._health: Health = "healthy"
         """What the latest run has shown of the subject's health."""
+        self.data_loss: Observation | None = None
+        """The health check of the latest `restore` that proved lost or wrong data, if any."""
         self._last_target = ""
         """The workload whose pods the latest fault hit; empty if it hit a link."""
 
@@ -166,6 +168,7 @@ class Session:
         Returns whether it had to be reset for that. Raises Damaged if it stays damaged, and Stopped if
         its health stays unknown.
         """
+        self.data_loss = None
         if self._health == "healthy":
             return False
         trial = self._builder.build_control("Check that the system is healthy", self.draw_seed())
@@ -231,6 +234,8 @@ class Session:
             periods = ShortPeriods(2, 2) if is_short else None
             observation = self.run(replace(trial, short_periods=periods), "health")
             reason = "; ".join(observation.reasons) or observation.verdict
+            if observation.proofs:
+                self.data_loss = observation
             if observation.verdict == "Pass":
                 health, reason = self._compare_callers(observation)
                 if health == "healthy" or not is_short:  # A short run can miss a rare call.
@@ -304,5 +309,5 @@ def _assess_health(experiment: Experiment, trial: Trial, observation: Observatio
         return "damaged"
     if experiment.worker and not observation.has_audit:
         return "unknown"
-    is_intact = observation.has_recovered and not any(found.is_proof for found in observation.violations)
+    is_intact = observation.has_recovered and not observation.proofs
     return "healthy" if observation.verdict == "Pass" or is_intact else "unknown"

@@ -71,6 +71,8 @@ def test_a_search_of_something_else_begins_anew_and_overwrites_nothing(find, tmp
     (line, *_) = (line for line in result.output.splitlines() if "not continued" in line)
     assert_mentions(line, change, "begins anew")
     assert (read_files(file.parent), list_screened(second)) == (before, list_screened(first))
+    third, _ = find("--budget", "40s", *["--set=load.users=3"] * (change == "load"), objects=objects)
+    assert list_screened(third) - list_screened(second)
 
 
 @pytest.mark.parametrize(

@@ -411,6 +411,7 @@ def test_an_outage_is_refused_if_a_liveness_probe_could_restart_a_caller_that_ha
     control = replace(CONTROL, traffic=[Traffic("it", "front", 8080, 1)])
     experiments = list_experiments(subject, control, allows_data_loss=False)
     refusals = {planned.shape: planned.refusal for planned in experiments if planned.component == "front"}
-    assert not refusals["kill"], "8 s are too short for three failed probes"
+    assert not refusals["pause"], "8 s are too short for three failed probes"
+    assert_mentions(refusals["replace"], "data of it")
     assert_mentions(refusals["longOutage"], "data of it")
     assert_mentions(refusals["coldStart"], "data of it")

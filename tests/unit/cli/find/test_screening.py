@@ -75,7 +75,7 @@ def test_damage_that_appears_in_the_next_run_is_traced_to_its_fault(tmp_path, sy
         previous = lab.scenarios[-2]["spec"] if len(lab.scenarios) > 1 else spec
         if resets_database(previous) and is_short(previous):
             return symptom
-        return fail("restarts") if resets_database(spec) and not is_short(spec) else PASS
+        return fail(*symptom.proofs, "restarts") if resets_database(spec) and not is_short(spec) else PASS
 
     lab = Lab(tmp_path, behave)
     (finding,) = lab.search(make_shop(), 420).findings
@@ -185,3 +185,32 @@ def test_a_caller_is_restarted_only_after_its_dependencies_are_ready(tmp_path, g
         ("restart", "web"),
     ]
     assert steps == (expected if gets_ready else expected[:1])
+
+
+@pytest.mark.parametrize("run", ["more users", "health"])
+def test_lost_data_is_a_finding_also_in_a_run_without_faults(tmp_path, run):
+    def behave(spec):
+        is_first_check = lab.labels[-1] == "health" and lab.labels.count("health") == 1
+        loses_data = is_first_check if run == "health" else "users" in spec["load"]
+        return fail("audit") if loses_data else replace(PASS, per_second=1)
+
+    lab = Lab(tmp_path, behave)
+    assert [finding.check for finding in lab.search(make_shop(), 60, chooses_users=True).findings] == [
+        "audit"
+    ]
+
+
+def test_another_failure_of_the_fault_before_does_not_explain_lost_data(tmp_path):
+    def behave(_):
+        if len(lab.labels) == 3:
+            return fail("audit")
+        return fail("amplification") if lab.labels[-1] == "trace" else PASS
+
+    lab = Lab(tmp_path, behave)
+    assert [finding.check for finding in lab.search(make_shop(), 400).findings] == ["amplification", "audit"]
+
+
+def test_a_broken_bound_in_an_inconclusive_full_run_takes_the_tick_back(tmp_path):
+    undecided = replace(INCONCLUSIVE, undecided_checks=["recovered"])
+    lab = Lab(tmp_path, lambda spec: undecided if resets_database(spec) and not is_short(spec) else PASS)
+    assert lab.search(make_shop(), 400).doubt == "suspicion"

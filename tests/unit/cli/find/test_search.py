@@ -12,6 +12,7 @@ from faultlab_cli.find import search
 from faultlab_cli.find.observations import Growth, Traffic
 from faultlab_cli.find.planner import STORE_SHAPES, list_experiments
 from faultlab_cli.find.summary import describe_confirmation
+from faultlab_cli.find.trials import RECOVERY_S
 from faultlab_cli.validation.destination import Destination
 from faultlab_operator.judge.doubt_registry import DOUBTS
 from faultlab_operator.runs.resource_usage import Resource
@@ -438,14 +439,15 @@ def test_pods_are_replaced_only_with_the_namespaces_consent(tmp_path):
 @pytest.mark.slow
 def test_the_kubelets_backoff_is_not_held_against_a_running_system(tmp_path):
     lab = Lab(tmp_path)
-    lab.search(make_shop(), 20_000)
+    lab.search(make_shop(), 1000)
     allowed = []
     for scenario in lab.scenarios:
         spec = scenario["spec"]
         if any("kill" in fault and "database" in fault for fault in list_faults(spec)):
             allowed.append(int(get_bounds(spec, "recovered")[0]["atMost"][:-1]))
     assert len(allowed) == 4
-    assert allowed[-1] >= allowed[0] + 40
+    # The third is a plain kill. The longer outages before and after it outlast their back-off.
+    assert allowed[2] - RECOVERY_S >= 20 > allowed[3] - RECOVERY_S
 
 
 def test_an_interruption_keeps_what_was_found(tmp_path):
