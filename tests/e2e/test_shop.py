@@ -92,6 +92,16 @@ class Visitor:
         assert not self._lab.objects("scenarios", self._namespace)
         return process.returncode, printed
 
+    def replace_web(self) -> None:
+        lab, namespace = self._lab, self._namespace
+        (old,) = (pod["metadata"]["name"] for pod in lab.objects("pods", namespace, "app=web"))
+        assert lab.faultlab("delete", "pod", old, "-n", namespace).returncode == 0
+        wait_until(
+            lambda: not lab.object("pod", old, namespace) and listens(lab, namespace),
+            "a new web server listens",
+            120,
+        )
+
     def reaches_stores(self) -> bool:
         """Returns whether the cache and the database answer a new connection from the web server's pod."""
         pod = self._lab.objects("pods", self._namespace, "app=web")[0]["metadata"]["name"]
@@ -115,19 +125,18 @@ def test_find_hands_back_a_failure_and_an_interruption_heals(visitor: Visitor, t
     visitor.begin()
     out = tmp_path / "found"
 
-    def suspects_the_cache() -> bool:
+    def has_failed_short_run() -> bool:
         cells = json.loads((out / "find.json").read_text())["experiments"] if (out / "runs").exists() else ()
         return any(
-            cell["outcome"] == "inconclusive" and cell["suspicion"]
-            for cell in cells
-            if "cache" in cell["target"]
+            cell["suspicion"] and not (cell["reason"] or cell["outcome"] == "survived") for cell in cells
         )
 
     def has_finding_and_fault() -> bool:
         return (out / "found-1.yaml").exists() and not visitor.reaches_stores()
 
-    code, printed = visitor.find_until(out, suspects_the_cache, "a short run has failed")
+    code, printed = visitor.find_until(out, has_failed_short_run, "a short run has failed")
     assert (code, "may be a failure" in printed) == (130, True), printed
+    visitor.replace_web()  # The interrupted search has not repaired it.
     code, printed = visitor.find_until(out, has_finding_and_fault, "a fault follows a finding")
     assert code == 1, printed
     results = json.loads((tmp_path / "found" / "find.json").read_text())

@@ -145,6 +145,7 @@ def _wrap_timeline(subject: Subject, timeline: Sequence[Entry]) -> Experiment:
         restarts=len(timeline) * any(map(list_liveness_probes, subject.members)),
         reconnects=False,
         deposes_leader=True,
+        dependents=subject.members,
     )
 
 

@@ -252,7 +252,7 @@ class Search:
         cell, session, full = self._cells[experiment], self._session, self._build_trial(experiment)
         trial = full if in_full else self._builder.shorten(full, experiment, session.control)
         session.restore()
-        if not session.fits(trial, self._estimate_reserve_s()):
+        if not session.fits(trial, self._estimate_reserve_s(self._suspects)):
             return
         # An earlier run may have left new data.
         refusal = experiment.refusal or experiment.find_refusal(session.data_rule)
@@ -347,11 +347,11 @@ class Search:
             self._restore_after(latest)
         self._session.restore()
 
-    def _estimate_reserve_s(self) -> float:
+    def _estimate_reserve_s(self, suspects: Sequence[_Suspect]) -> float:
         """Returns the time that the suspects need. Those that share a cause need only one run."""
         reserve_s = 0.0
-        for index, suspect in enumerate(self._suspects):
-            if not any(would_explain(earlier.sign, suspect.sign) for earlier in self._suspects[:index]):
+        for index, suspect in enumerate(suspects):
+            if not any(would_explain(earlier.sign, suspect.sign) for earlier in suspects[:index]):
                 reserve_s += 1.1 * self._session.estimate_s(suspect.trial)
                 reserve_s += self._session.repair_s if suspect.sign.observation.ends_failing else 0
         return reserve_s
@@ -398,7 +398,10 @@ class Search:
     def _confirm(self, experiment: Experiment, trial: Trial, label: str) -> Observation | None:
         """Runs a trial with full periods, and makes findings of a failure. Returns None without the time."""
         self._session.restore()
-        if not self._session.fits(trial):
+        # Only a suspect's first run may use the time that the other suspects need.
+        is_further_run = label == "trace" or experiment in self._examined
+        reserved_s = self._estimate_reserve_s(self._suspects[1:]) if is_further_run else 0.0
+        if not self._session.fits(trial, reserved_s):
             return None
         self._last_screened = None
         if label != "leak":

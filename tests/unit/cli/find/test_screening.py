@@ -214,3 +214,13 @@ def test_a_broken_bound_in_an_inconclusive_full_run_takes_the_tick_back(tmp_path
     undecided = replace(INCONCLUSIVE, undecided_checks=["recovered"])
     lab = Lab(tmp_path, lambda spec: undecided if resets_database(spec) and not is_short(spec) else PASS)
     assert lab.search(make_shop(), 400).doubt == "suspicion"
+
+
+def test_a_suspect_that_does_not_fail_again_leaves_the_next_its_time(tmp_path):
+    def behave(spec):
+        if has_fault(spec, "oneWay"):
+            return fail("restarts")
+        return fail("errorRate") if has_fault(spec, "isolate") and is_short(spec) else PASS
+
+    lab = Lab(tmp_path, behave, delay_s=lambda spec: 35 * bool(spec["timeline"] and not is_short(spec)))
+    assert [finding.check for finding in lab.search(make_shop(), 250).findings] == ["restarts"]
