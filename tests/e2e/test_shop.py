@@ -159,7 +159,7 @@ def test_a_reproducer_of_find_fails_until_the_shop_is_mended(world_lab: Lab, tmp
         reader.type("faultlab apply -f examples/shop/allow-faults.yaml")
         wait_until(lambda: listens(world_lab, "shop"), "the web server listens", 120)
         printed = reader.type(
-            "faultlab find shop --locustfile examples/shop/locustfile.py --budget 3m", exits=1
+            "faultlab find shop --locustfile examples/shop/locustfile.py --budget 4m", exits=1
         )
         print(printed)
         repeat = printed.partition("Repeat it:")[2].splitlines()[0]

@@ -41,7 +41,7 @@ from faultlab_operator.scenario.resource import MIN_OPERATIONS_PER_FAULT
 RECOVERY_S: Final = 35
 """The bound on recovery. Circuit breakers often stay open for 30 s."""
 PROMPT_RECOVERY_S: Final = 10
-"""The bound for repeating a fault from which a service has recovered at once, so that the run is shorter."""
+"""The bound for a service that has recovered from the fault at once, or whose user expects it to."""
 SHORT_FAULT_S: Final = 4
 SHORT_SETTLE_S: Final = 3
 FULL_PERIODS_S: Final = 10
@@ -138,7 +138,8 @@ class Trial:
             }
         if self.short_periods:
             spec.setdefault("warmUp", {}).setdefault("duration", f"{self.short_periods.warm_up_s}s")
-            spec.setdefault("settle", f"{self.short_periods.settle_s}s")
+            settle_s = max(self.short_periods.settle_s, Duration(spec.get("settle", "0s")).seconds)
+            spec["settle"] = f"{settle_s:g}s"
             spec.setdefault("endWhenRecovered", True)
         if control_s is not None:
             planned_s = get_length_s(self.timeline) + self.wait_s + (self.recovery_s or 0) + OBSERVATION_S
@@ -265,7 +266,9 @@ class TrialBuilder:
         ]
         recovery_s = self.own_recovery_s
         if recovery_s is None and self._is_service:
-            recovery_s = RECOVERY_S + experiment.start_s
+            # The period `after` begins at this bound, so a generous one would loosen the user's bounds.
+            bounds_later = any(entry.get("during") in ("after", "settle") for entry in own)
+            recovery_s = (PROMPT_RECOVERY_S if bounds_later else RECOVERY_S) + experiment.start_s
         reconnects = self._is_service and experiment.reconnects
         expect = _merge(own, defaults)
         return Trial(

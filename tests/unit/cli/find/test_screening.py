@@ -224,3 +224,9 @@ def test_a_suspect_that_does_not_fail_again_leaves_the_next_its_time(tmp_path):
 
     lab = Lab(tmp_path, behave, delay_s=lambda spec: 35 * bool(spec["timeline"] and not is_short(spec)))
     assert [finding.check for finding in lab.search(make_shop(), 250).findings] == ["restarts"]
+
+
+def test_a_bound_of_the_users_on_the_time_after_a_fault_begins_promptly(tmp_path):
+    lab = Lab(tmp_path)
+    lab.search(make_shop(expect=[{"check": "errorRate", "during": "after", "atMost": "0.05"}]), 50)
+    assert get_bounds(get_spec(lab, "reset"), "recovered") == [{"check": "recovered", "atMost": "10s"}]
