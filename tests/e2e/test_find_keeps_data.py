@@ -1,6 +1,6 @@
 """A search with default permissions loses none of a namespace's data, and still restarts what is stateless.
 
-`FAULTLAB_FIND_MINUTES` sets the budget. All single faults take about half an hour, and the test needs 20 minutes.
+`FAULTLAB_FIND_MINUTES` sets the budget. The test needs 20 minutes, which do not reach all single faults.
 """
 
 import json

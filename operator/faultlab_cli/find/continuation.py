@@ -28,7 +28,11 @@ def compute_fingerprints(subject: Subject) -> dict[str, str]:
             statuses = (pod.get("status") or {}).get("containerStatuses") or ()
             used.update(status["imageID"] for status in statuses if status.get("imageID"))
     spec = dict(mask_manifest(subject.source.applied)["spec"])
-    parts = {"images": images, "load": spec.pop("load", None), "scenario": [subject.namespace, spec]}
+    load = dict(spec.pop("load", None) or {})
+    for field in load.keys() & {"locustfile", "client"}:
+        # The list of the files that were not sent changes with any file nearby, such as the results.
+        load[field] = {**(load[field] or {}), "leftBehind": None}
+    parts = {"images": images, "load": load, "scenario": [subject.namespace, spec]}
     return {
         name: hashlib.sha256(msgspec.json.encode(part, order="deterministic")).hexdigest()[:16]
         for name, part in parts.items()

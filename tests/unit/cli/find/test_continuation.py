@@ -9,6 +9,7 @@ from faultlab_cli.cluster import contexts
 from faultlab_cli.find import command
 from faultlab_cli.main import app
 
+from tests.support import ROOT
 from tests.support.sentences import assert_mentions
 from tests.unit.cli.find.fakes import PASS, SHOP, Lab, fail, has_fault, is_short
 from tests.unit.cli.find.test_command import serve
@@ -84,3 +85,13 @@ def test_a_folder_without_a_readable_search_is_refused(find, tmp_path, name, con
     lab, result = find()
     assert_mentions(str(result.exception), "--continue", "find.json")
     assert (lab.labels, read_files(tmp_path / "nightly")) == ([], {name: content})
+
+
+def test_only_the_files_that_are_sent_belong_to_the_load(find, tmp_path):
+    file, options = tmp_path / "locustfile.py", ("--budget", "40s", "--locustfile", "locustfile.py")
+    file.write_text((ROOT / "examples/shop/locustfile.py").read_text())
+    find(*options)
+    (tmp_path / "notes.txt").touch()
+    assert "not continued" not in find(*options)[1].output
+    file.write_text(file.read_text().replace("/orders", "/carts"))
+    assert "the load changed" in find(*options)[1].output
