@@ -23,6 +23,7 @@ SCENARIO_FIELDS: Final = frozenset(
         "nemesis",
         "changes",
         "settle",
+        "endWhenRecovered",
         "expect",
         "alternatives",
         "unpreventable",

@@ -234,9 +234,12 @@ def _classify(violation: Violation) -> str:
 
 
 def would_explain(earlier: Run, failure: Run) -> bool:
-    """Returns whether a finding made of the earlier failure would cover this one's worst violation."""
+    """Returns whether a finding made of the earlier failure would cover all that this one reports."""
     if not (earlier.observation.violations and failure.observation.violations):
         return False
+    for violation in filter(failure.trial.is_own, failure.observation.violations):
+        if not any(_is_same_bound(violation, found) for found in earlier.observation.violations):
+            return False
     check = _classify(failure.observation.violations[0])
     is_same_check = check == _classify(earlier.observation.violations[0])
     return is_same_check and _has_same_cause(failure.experiment, earlier.experiment, check)

@@ -96,15 +96,8 @@ class Search:
         self._session.save()
         is_damaged = False
         try:
-            with contextlib.suppress(OutOfTime):
-                self._plan(self._watch())
-                self._try_single_faults()
-                for pair in self._draw_pairs():
-                    self._cells[pair] = pair.to_result()
-                    self._results.experiments.append(self._cells[pair])
-                    self._try(pair, in_full=True)
-                    self._conclude()
-            self._check_for_late_damage()
+            self._plan(self._watch())
+            self._try_faults()
         except Stopped as stop:
             is_damaged = isinstance(stop, Damaged)
             self._results.stop(str(stop))
@@ -172,6 +165,22 @@ class Search:
         results.experiments = [*self._cells.values(), *earlier.values()]
         left = [experiment for experiment, cell in self._cells.items() if not cell.is_decided]
         self._recorder.show(describe_size(subject, left, control))
+
+    def _try_faults(self) -> None:
+        """Tries single faults and then pairs while there is time, and leaves the subject healthy."""
+        try:
+            self._try_single_faults()
+            for pair in self._draw_pairs():
+                self._cells[pair] = pair.to_result()
+                self._results.experiments.append(self._cells[pair])
+                self._try(pair, in_full=True)
+                self._conclude()
+        except OutOfTime as abandoned:
+            # The run may have taken so long because the system did not recover.
+            if abandoned.experiment and self._cells[abandoned.experiment].outcome != "failed":
+                predecessor, self._last_screened = self._last_screened, None
+                self._restore_after(abandoned.experiment, predecessor)
+        self._check_for_late_damage()
 
     def _try_single_faults(self) -> None:
         """Screens each fault, decides the suspects, and repeats in full what a short run has left open."""
@@ -375,10 +384,10 @@ class Search:
         predecessor = suspect.predecessor
         for _attempt in range(MAX_FULL_RUNS):
             observation = self._confirm(experiment, suspect.trial, suspect.label)
-            if observation is None:
-                break
-            if observation.violations:
+            if observation is not None and observation.violations and observation.proofs >= sign.proofs:
                 return
+            if observation is None or observation.violations:
+                break
             if observation.verdict != "Pass":
                 continue
             if suspect.label == "leak":  # That run has checked nothing else.

@@ -74,6 +74,10 @@ class Damaged(Stopped):
 class OutOfTime(Exception):
     """A run was abandoned, because it would have outlasted the budget."""
 
+    def __init__(self, experiment: Experiment | None) -> None:
+        super().__init__()
+        self.experiment = experiment
+
 
 class Session:
     """The runs of one search."""
@@ -148,7 +152,7 @@ class Session:
             self._subject.search.expire()
         if observation is None:
             self._recorder.show(f"Abandoned at the end of the budget: {purpose or trial.title}")
-            raise OutOfTime
+            raise OutOfTime(experiment)
         if is_lasting and experiment is not None:
             self._restarts = self._runner.count_recent_restarts()
             self._health = _assess_health(experiment, trial, observation)

@@ -191,7 +191,8 @@ def _make_identity(event: RunEvent) -> _Identity:
     """Returns the key by which duplicates of an event are recognised."""
     if event.source == "fault" and event.type in ("Selected", "Injected"):
         # A fault that has moved to a successor names other pods than those on which it began.
-        return event.source, event.type, event.subject, event.wall_time
+        # Only an event that adds the first details is new.
+        return event.source, event.type, event.subject, event.wall_time, bool(event.detail)
     # An event about a fault or the load is derived again and again, and its facts may change in between.
     has_fixed_facts = event.facts is not None and event.source not in ("fault", "load")
     content = msgspec.json.encode(event.facts).decode() if has_fixed_facts else event.detail

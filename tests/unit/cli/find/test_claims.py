@@ -153,7 +153,8 @@ def test_each_bound_of_the_users_gets_a_finding_although_the_worst_violation_is_
     def behave(spec):
         crash, period = fail("restarts"), "fault" if has_fault(spec, "reset") else "after"
         errors = Violation("errorRate", None, f"errors {period}", False, f"errorRate during {period}")
-        return replace(crash, violations=[*crash.violations, errors]) if spec["timeline"] else PASS
+        is_hit = has_fault(spec, "database")
+        return replace(crash, violations=[*crash.violations, errors]) if is_hit else PASS
 
     lab = Lab(tmp_path, behave)
     subject = make_shop(is_disposable=True, expect=[OWN_ERRORS, OWN_ERRORS | {"during": "after"}])

@@ -230,3 +230,23 @@ def test_a_bound_of_the_users_on_the_time_after_a_fault_begins_promptly(tmp_path
     lab = Lab(tmp_path)
     lab.search(make_shop(expect=[{"check": "errorRate", "during": "after", "atMost": "0.05"}]), 50)
     assert get_bounds(get_spec(lab, "reset"), "recovered") == [{"check": "recovered", "atMost": "10s"}]
+
+
+def test_damage_after_an_abandoned_run_is_suspected(tmp_path):
+    lab = Lab(
+        tmp_path,
+        lambda _: fail("errorRate") if lab.labels[-2:] == ["loseResponse", "health"] else PASS,
+        delay_s=lambda spec: 500 * has_fault(spec, "oneWay"),
+    )
+    results = lab.search(make_shop(), 100)
+    assert [cell.shape for cell in results.experiments if cell.suspicion] == ["coldStart", "loseResponse"]
+
+
+def test_lost_data_stays_a_finding_if_its_full_run_fails_another_check(tmp_path):
+    def behave(spec):
+        if not has_fault(spec, "oneWay", "database"):
+            return PASS
+        return fail("audit" if is_short(spec) else "restarts")
+
+    findings = Lab(tmp_path, behave).search(make_shop(), 150).findings
+    assert [finding.check for finding in findings] == ["restarts", "audit"]
