@@ -48,7 +48,10 @@ FULL_PERIODS_S: Final = 10
 """The default warm-up and settling of a Scenario together."""
 SPIKE_FACTOR: Final = 3
 SLOW_SHARE_OF_TIMEOUT: Final = 0.625
-"""By default an endpoint may wait for 1 s on an optional dependency, but not for a whole slow round trip."""
+"""The share of `requestTimeout` that an endpoint may take while a dependency that it can do without is slow.
+
+By default that allows a timeout of 1 s on the dependency, but not a whole slow round trip.
+"""
 WANTED_REQUESTS_PER_S: Final = 20
 MAX_CHOSEN_USERS: Final = 50
 HEALTHY_ERROR_RATE: Final = {"check": "errorRate", "during": "before", "atMost": "0.05"}

@@ -6,7 +6,7 @@ from hashlib import blake2b
 from typing import Any, Final
 
 _KEY: Final = secrets.token_bytes(32)
-"""It never leaves this process, so nobody can test a guessed credential against a fingerprint."""
+"""The hash key never leaves this process, so nobody can test a guessed credential against a fingerprint."""
 _TRACING_HEADER: Final = re.compile(r"trace|baggage|\bb3\b|(request|correlation)-?id|idempotency", re.I)
 """Headers that differ between equal requests. Any other header may be a credential."""
 
