@@ -59,6 +59,8 @@ class ServiceProxy:
         """The pods that are being deleted but are still Ready, by uid."""
         self._clients = {bridge.node_address: _Client(None)}
         """The clients by address. The node is first, since a thread cannot return from a pod's namespace."""
+        self._removed: set[str] = set()
+        """The addresses of the pods that have ended. Endpoints may still list them for a moment."""
         self._changed = asyncio.Event()
         self._syncing = asyncio.Lock()
         self._nat_error: str | None = None
@@ -87,11 +89,18 @@ class ServiceProxy:
     async def add(self, sandbox: Sandbox) -> None:
         """Registers a new pod, and returns once it can reach all Services."""
         self._clients[sandbox.address] = _Client(sandbox)
+        self._removed.discard(sandbox.address)
         await self._sync()
 
-    def remove(self, sandbox: Sandbox) -> None:
-        """Unregisters a pod. Its rules disappear with its namespace."""
+    async def remove(self, sandbox: Sandbox) -> None:
+        """Unregisters a pod, and returns once no Service leads to it.
+
+        Call this while the pod still has its network. A connection that is sent to a vanished address is not
+        refused, but hangs for minutes.
+        """
         self._clients.pop(sandbox.address, None)
+        self._removed.add(sandbox.address)
+        await self._sync()
 
     async def run(self) -> None:
         """Updates the NAT rules after each change of the Services, Endpoints or draining pods, until
@@ -123,7 +132,11 @@ class ServiceProxy:
         draining = self._draining.values()
         forwards: list[Forward] = []
         for key in sorted(addresses.keys() & services.keys()):
-            forwards += build_forwards(services[key], addresses[key], endpoints.get(key), client, draining)
+            for forward in build_forwards(
+                services[key], addresses[key], endpoints.get(key), client, draining
+            ):
+                backends = [backend for backend in forward.backends if backend.address not in self._removed]
+                forwards.append(forward._replace(backends=tuple(backends)))
         return tuple(forwards)
 
     async def _update(self, addresses: Mapping[Key, str]) -> None:

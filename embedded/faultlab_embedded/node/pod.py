@@ -371,8 +371,10 @@ class PodWorker:
         self._context.hosts.remove(self.uid)
         sandbox, self._sandbox = self._sandbox, None
         if sandbox is not None:
-            self._context.proxy.remove(sandbox)
-            await self._context.bridge.remove(sandbox)
+            try:
+                await self._context.proxy.remove(sandbox)
+            finally:
+                await self._context.bridge.remove(sandbox)
 
     # Status
 

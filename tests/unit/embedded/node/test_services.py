@@ -97,6 +97,24 @@ async def test_without_nat_names_stay_with_the_pods_and_the_service_says_so(
     assert not published
 
 
+async def test_no_service_leads_to_a_removed_pod_even_while_its_endpoints_list_it(monkeypatch):
+    installed = []
+    monkeypatch.setattr(nat, "encode_transaction", lambda forwards, _: forwards)
+    monkeypatch.setattr(nat, "commit", lambda forwards, _: installed.append(forwards[0].backends))
+    monkeypatch.setattr(syscalls, "setns", lambda *_: None)
+    proxy = ServiceProxy(Bridge(["IPv4"], SUBNET), lambda _: None, lambda *_: None)
+    proxy.on_service_event("services", "ADDED", service("198.18.128.7"))
+    proxy.on_service_event("endpoints", "ADDED", {**service(""), **ENDPOINTS})
+    address = ENDPOINTS["subsets"][0]["addresses"][0]["ip"]
+    pod = Sandbox((address,), "", {"net": os.open(os.devnull, os.O_RDONLY)})
+    is_reached = []
+    for change in (proxy.add, proxy.remove, proxy.add):
+        await change(pod)
+        is_reached.append(address in [backend.address for backend in installed[-1]])
+    pod.close()
+    assert is_reached == [True, False, True]
+
+
 async def test_all_pods_get_new_rules_before_any_slow_close_and_a_failure_spares_the_others(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
