@@ -1,5 +1,6 @@
 """Renders a search's `report.html`, whose links are relative to the search's folder."""
 
+from itertools import chain
 from typing import Final
 from urllib.parse import quote
 
@@ -21,8 +22,8 @@ def render_report(results: Results) -> str:
     """Returns the report of a search, finished or not, as one page that fetches nothing."""
     grids = list(summary.list_grids(results.experiments, MAX_GRID_COLUMNS))
     links = {(link.caller, link.callee): _summarize(results, link.name) for link in results.links}
-    names = [*results.workloads, *(name for call in links for name in call)]
-    targets = [target for grid in grids for target in grid.targets]
+    names = [*results.workloads, *chain.from_iterable(links)]
+    targets = list(chain.from_iterable(grid.targets for grid in grids))
     if not {*names, *(link.name for link in results.links)}.issuperset(targets):
         names, links = targets, {}  # A store's faults aim at roles, and a comparison's at locks.
     parts = [_summarize(results, name) for name in dict.fromkeys(names)]

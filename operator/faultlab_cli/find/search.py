@@ -9,19 +9,18 @@ import contextlib
 import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
-from typing import Final, NamedTuple
+from typing import Final
 
 from faultlab.text import join_names
 from faultlab_cli.find.experiments import (
     FAST_FAILURES,
-    SEVERE_OUTAGES,
     SILENCES,
     SLOWDOWNS,
     WRITTEN,
     Experiment,
     draw_pair,
 )
-from faultlab_cli.find.findings import Findings, Run, would_explain
+from faultlab_cli.find.findings import Findings, Run
 from faultlab_cli.find.observations import UNRECOVERED_DOUBTS, Observation
 from faultlab_cli.find.plan import describe_blind_spots, describe_size
 from faultlab_cli.find.planner import list_experiments
@@ -29,37 +28,12 @@ from faultlab_cli.find.results import PAIR, ExperimentResult, Link, Results
 from faultlab_cli.find.services import list_advice
 from faultlab_cli.find.session import Damaged, OutOfTime, Recorder, Runner, Session, Stopped
 from faultlab_cli.find.subject import Subject
+from faultlab_cli.find.suspects import Suspect, Suspects, record_outcome, suspect_damage
 from faultlab_cli.find.trials import PROMPT_RECOVERY_S, RECOVERY_S, Trial, TrialBuilder, build_leak_trial
 from faultlab_operator.judge import doubts
 
-MAX_FULL_RUNS: Final = 2
-"""How many runs with full periods a suspected failure gets to show itself again."""
 MAX_UNUSABLE_DRAWS: Final = 100
 """The search ends once this many pairs in a row were tried already, or do not fit into the budget."""
-_LASTING_DOUBTS: Final = frozenset(
-    {
-        "notInjected",
-        "noRequestAffected",
-        "noPacketMatched",
-        "idleTarget",
-        "idleLinks",
-        "onlyAtStart",
-        "sideWithoutLoad",
-        "writesNotFollowed",
-    }
-)
-"""The doubts that say that a fault does not suit the system or its load. Another attempt would not help."""
-
-
-class _Suspect(NamedTuple):
-    """A sign of a failure, which a run with full periods has yet to decide."""
-
-    sign: Run
-    trial: Trial
-    """The trial that decides it."""
-    predecessor: Experiment | None = None
-    """The fault that was screened just before on the same pods. Its damage may have appeared late."""
-    label: str = "confirm"
 
 
 class Search:
@@ -84,9 +58,7 @@ class Search:
         self._findings = Findings(subject, self._session, results)
         self._recorder, self._chooses_users = recorder, chooses_users
         self._cells: dict[Experiment, ExperimentResult] = {}
-        self._suspects: list[_Suspect] = []
-        self._examined: set[Experiment] = set()
-        """The suspects that have had a run with full periods."""
+        self._suspects = Suspects(self._session, self._findings, self._cells, self._build_trial)
         self._last_screened: Experiment | None = None
         """The latest fault, if it passed a short run on a running system."""
 
@@ -104,13 +76,7 @@ class Search:
         else:
             self._results.state = "finished"
         finally:
-            # Lost data needs no second run, and a system that stays damaged allows none.
-            for suspect in self._suspects:
-                sign = suspect.sign.observation
-                if sign.proofs or (is_damaged and sign.violations):
-                    self._findings.follow_up(suspect.sign)
-                    if suspect.predecessor is not None and is_damaged and suspect is self._suspects[-1]:
-                        _suspect_damage(self._cells[suspect.predecessor])
+            self._suspects.report_remaining(is_damaged=is_damaged)
 
     def _watch(self) -> Observation:
         """Runs the subject without faults, and returns that run. Raises Stopped unless it passes."""
@@ -200,7 +166,7 @@ class Search:
             self._check_for_late_damage()
             self._decide_suspects()
         for experiment, cell in self._cells.items():
-            if not (cell.is_decided or cell.outcome == "notTried" or experiment in self._examined):
+            if not (cell.is_decided or cell.outcome == "notTried" or experiment in self._suspects.examined):
                 self._try(experiment, in_full=True)
         self._conclude()
         for experiment, cell in self._cells.items():
@@ -261,7 +227,7 @@ class Search:
         cell, session, full = self._cells[experiment], self._session, self._build_trial(experiment)
         trial = full if in_full else self._builder.shorten(full, experiment, session.control)
         session.restore()
-        if not session.fits(trial, self._estimate_reserve_s(self._suspects)):
+        if not session.fits(trial, self._suspects.estimate_reserve_s()):
             return
         # An earlier run may have left new data.
         refusal = experiment.refusal or experiment.find_refusal(session.data_rule)
@@ -280,7 +246,7 @@ class Search:
             self._learn(experiment, observation)
         has_sign = observation.shows_damage or observation.undecided_checks
         if cell.outcome != "survived" or observation.verdict != "Inconclusive" or has_sign:
-            _record_outcome(cell, trial, observation)
+            record_outcome(cell, trial, observation)
         self._examine(Run(experiment, cell, trial, observation), full, predecessor)
         session.save()
         if not observation.violations:
@@ -297,11 +263,11 @@ class Search:
         finally:
             for suspected in filter(None, (experiment, predecessor)) if was_damaged else ():
                 self._last_screened = None
-                _suspect_damage(self._cells[suspected])
+                suspect_damage(self._cells[suspected])
             if self._session.data_loss is not None:
                 trial = self._build_trial(experiment)
                 sign = Run(experiment, self._cells[experiment], trial, self._session.data_loss)
-                self._suspects.append(_Suspect(sign, trial, predecessor))
+                self._suspects.add(Suspect(sign, trial, predecessor))
 
     def _learn(self, experiment: Experiment, observation: Observation) -> None:
         """Keeps what a valid run has measured for the trials of later experiments."""
@@ -324,17 +290,17 @@ class Search:
             is_prompt = observation.has_recovered and (observation.recovery_s or 0) < PROMPT_RECOVERY_S / 2
             if is_prompt and full.recovery_s and self._builder.own_recovery_s is None:
                 full = replace(full, recovery_s=PROMPT_RECOVERY_S + experiment.start_s)
-            self._suspects.append(_Suspect(run, full, predecessor))
+            self._suspects.add(Suspect(run, full, predecessor))
         elif full.recovery_s is None and not UNRECOVERED_DOUBTS.isdisjoint(observation.doubts):
             cell.suspicion = "the system was slow to recover, and no longer run showed whether it does"
             bounded = replace(full, recovery_s=RECOVERY_S + experiment.start_s)
-            self._suspects.append(_Suspect(run, bounded, label="recovery"))
+            self._suspects.add(Suspect(run, bounded, label="recovery"))
         elif observation.verdict == "Pass":
             if trial.short_periods and not self._subject.is_disposable:
                 self._last_screened = experiment
             self._suspect_leak(run)
         elif predecessor is not None and (observation.shows_damage or observation.starts_failing):
-            _suspect_damage(self._cells[predecessor])
+            suspect_damage(self._cells[predecessor])
 
     def _suspect_leak(self, run: Run) -> None:
         """Makes a suspect of a resource that grew under one short fault, without a kill or a spike."""
@@ -346,7 +312,7 @@ class Search:
         if growths and is_plain and self._subject.is_service and len(trial.timeline) == 1:
             workloads = join_names(sorted({growth.workload for growth in growths}))
             cell.suspicion = f"the resource usage of {workloads} grew, and a leak was not ruled out"
-            self._suspects.append(_Suspect(run, build_leak_trial(trial, growths), label="leak"))
+            self._suspects.add(Suspect(run, build_leak_trial(trial, growths), label="leak"))
 
     def _check_for_late_damage(self) -> None:
         """Checks the subject's health after the last of a series of short runs, and repairs it if need be."""
@@ -356,92 +322,11 @@ class Search:
             self._restore_after(latest)
         self._session.restore()
 
-    def _estimate_reserve_s(self, suspects: Sequence[_Suspect]) -> float:
-        """Returns the time that the suspects need. Those that share a cause need only one run."""
-        reserve_s = 0.0
-        for index, suspect in enumerate(suspects):
-            if not any(would_explain(earlier.sign, suspect.sign) for earlier in suspects[:index]):
-                reserve_s += 1.1 * self._session.estimate_s(suspect.trial)
-                reserve_s += self._session.repair_s if suspect.sign.observation.ends_failing else 0
-        return reserve_s
-
     def _decide_suspects(self) -> None:
-        """Gives each suspect its full runs. Mild faults come first, as they explain the others."""
-        self._suspects.sort(
-            key=lambda suspect: (suspect.label == "leak", suspect.sign.experiment.shape in SEVERE_OUTAGES)
-        )
-        while self._suspects:
-            self._decide(self._suspects[0])
-            del self._suspects[0]
-            self._session.save()
-
-    def _decide(self, suspect: _Suspect) -> None:
-        """Confirms a suspect, rules it out, traces it to the fault before it, or leaves it undecided."""
-        experiment, cell, _, sign = suspect.sign
-        if cell.finding is None and self._findings.is_explained(suspect.sign):
-            self._findings.follow_up(suspect.sign)
-            return
-        predecessor = suspect.predecessor
-        for _attempt in range(MAX_FULL_RUNS):
-            observation = self._confirm(experiment, suspect.trial, suspect.label)
-            if observation is not None and observation.violations and observation.proofs >= sign.proofs:
-                return
-            if observation is None or observation.violations:
-                break
-            if observation.verdict != "Pass":
-                continue
-            if suspect.label == "leak":  # That run has checked nothing else.
-                cell.suspicion = None if cell.outcome == "survived" else cell.suspicion
-                return
-            is_ruled_out = not sign.violations
-            if predecessor is not None:
-                earlier = self._confirm(predecessor, self._build_trial(predecessor), "trace")
-                is_ruled_out = bool(earlier and earlier.violations and earlier.proofs >= sign.proofs)
-                predecessor = None
-            if is_ruled_out:
-                _record_outcome(cell, suspect.trial, observation)
-                return
-        if sign.proofs:
-            self._findings.follow_up(suspect.sign)
-
-    def _confirm(self, experiment: Experiment, trial: Trial, label: str) -> Observation | None:
-        """Runs a trial with full periods, and makes findings of a failure. Returns None without the time."""
-        self._session.restore()
-        # Only a suspect's first run may use the time that the other suspects need.
-        is_further_run = label == "trace" or experiment in self._examined
-        reserved_s = self._estimate_reserve_s(self._suspects[1:]) if is_further_run else 0.0
-        if not self._session.fits(trial, reserved_s):
-            return None
-        self._last_screened = None
-        if label != "leak":
-            self._examined.add(experiment)
-        observation = self._session.run(trial, label, experiment, f"In full: {trial.title}")
-        if observation.violations:
-            failure = Run(experiment, self._cells[experiment], trial, observation)
-            self._findings.lengthen(failure)
-            self._findings.follow_up(failure)
-        return observation
-
-
-def _suspect_damage(cell: ExperimentResult) -> None:
-    """Records that the system was damaged after the cell's fault, which gets it a run with full periods."""
-    cell.suspicion = "the system was damaged afterwards"
-    if cell.outcome == "survived":
-        cell.outcome = "inconclusive"
-        cell.reason = f"its run passed, but {cell.suspicion}; if a worker had stopped, add an audit"
-
-
-def _record_outcome(cell: ExperimentResult, trial: Trial, observation: Observation) -> None:
-    """Writes into the cell what a run showed. A failure stays Inconclusive until it has become a finding."""
-    cell.run, cell.doubts = observation.folder.name, list(observation.doubts)
-    cell.shortened = trial.short_periods is not None
-    if observation.verdict == "Pass" or observation.violations:
-        cell.outcome = "inconclusive" if observation.violations else "survived"
-        cell.reason, cell.suspicion = "", None
-        return
-    cell.outcome, cell.reason = "inconclusive", "; ".join(observation.reasons)
-    cell.suitable = observation.shows_damage or _LASTING_DOUBTS.isdisjoint(observation.doubts)
-    if cell.suitable and observation.undecided_checks:
-        cell.suspicion = f"{join_names(observation.undecided_checks)} did not hold in an Inconclusive run"
-    elif cell.suitable and observation.shows_damage:
-        cell.suspicion = cell.suspicion or "a part of the system did not work in an Inconclusive run"
+        """Gives the suspects their full runs, after which no damage can be due to the last short run."""
+        runs = self._results.runs
+        try:
+            self._suspects.decide_all()
+        finally:
+            if self._results.runs > runs:
+                self._last_screened = None

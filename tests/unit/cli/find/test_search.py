@@ -8,7 +8,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from faultlab_cli.find import search
+from faultlab_cli.find import suspects
 from faultlab_cli.find.observations import Growth, Traffic
 from faultlab_cli.find.planner import STORE_SHAPES, list_experiments
 from faultlab_cli.find.summary import describe_confirmation
@@ -180,7 +180,7 @@ def test_inconclusive_runs_are_tried_once_more_and_count_as_not_tested(tmp_path)
     assert lab.labels.count("powerFailure") == 2
 
 
-@pytest.mark.parametrize("doubt", sorted(search._LASTING_DOUBTS))
+@pytest.mark.parametrize("doubt", sorted(suspects._LASTING_DOUBTS))
 def test_a_fault_that_does_not_suit_the_system_is_not_tried_again(tmp_path, doubt):
     lab = Lab(tmp_path, lambda spec: replace(INCONCLUSIVE, doubts=[doubt]) if spec["timeline"] else PASS)
     lab.search(make_store())
