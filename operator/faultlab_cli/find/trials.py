@@ -46,6 +46,7 @@ SHORT_FAULT_S: Final = 4
 SHORT_SETTLE_S: Final = 3
 FULL_PERIODS_S: Final = 10
 """The default warm-up and settling of a Scenario together."""
+IDLE_PERIOD_S: Final = 2
 SPIKE_FACTOR: Final = 3
 SLOW_SHARE_OF_TIMEOUT: Final = 0.625
 """The share of `requestTimeout` that an endpoint may take while a dependency that it can do without is slow.
@@ -73,6 +74,8 @@ class ShortPeriods(NamedTuple):
 
     warm_up_s: int
     settle_s: int
+    skips_idle_period: bool = False
+    """Whether the run without faults has already told the targets' work from their background traffic."""
 
 
 @dataclass(frozen=True)
@@ -106,7 +109,9 @@ class Trial:
         timed = [entry for entry in self.timeline if entry["fault"]["kind"] != "PodFault"]
         faults_s = get_length_s(timed) + POD_REPLACEMENT_S * (len(self.timeline) - len(timed))
         if self.short_periods:
-            return max(control_s - FULL_PERIODS_S, 0) + sum(self.short_periods) + faults_s
+            warm_up_s, settle_s, skips_idle_period = self.short_periods
+            overhead_s = control_s - FULL_PERIODS_S - (IDLE_PERIOD_S if skips_idle_period else 0)
+            return max(overhead_s, 0) + warm_up_s + settle_s + faults_s
         return control_s + faults_s + (self.recovery_s or 0)
 
     def write_into(self, scenario: Document, name: str, control_s: float | None) -> Document:
@@ -141,6 +146,8 @@ class Trial:
             }
         if self.short_periods:
             spec.setdefault("warmUp", {}).setdefault("duration", f"{self.short_periods.warm_up_s}s")
+            if self.short_periods.skips_idle_period:
+                spec["warmUp"].setdefault("skipIdlePeriod", True)
             settle_s = max(self.short_periods.settle_s, Duration(spec.get("settle", "0s")).seconds)
             spec["settle"] = f"{settle_s:g}s"
             spec.setdefault("endWhenRecovered", True)
@@ -301,7 +308,8 @@ class TrialBuilder:
             settle_s = PROMPT_RECOVERY_S + OBSERVATION_S
             if not self._subject.is_disposable:
                 settle_s = min(settle_s, 5 * needed_s / MIN_REQUESTS)  # Five requests to each main endpoint.
-            periods = ShortPeriods(1, max(SHORT_SETTLE_S, math.ceil(settle_s)))
+            is_measured = control is not None and control.traffic is not None
+            periods = ShortPeriods(1, max(SHORT_SETTLE_S, math.ceil(settle_s)), is_measured)
         else:
             failover_s = math.inf if self.failover_s is None else self.failover_s
             fault_s = max(OPERATIONS_MARGIN * needed_s, 2 * failover_s + 1)

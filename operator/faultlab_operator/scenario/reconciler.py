@@ -98,8 +98,9 @@ class ScenarioReconciler:
         before = read_progress(status)
         environment = KubernetesEnvironment(self._services, scenario, run, status.seed)
         observed = await environment.observe()
-        if observed.awaits_head_start and len(self._runs) == 1:
-            # The machine is idle now. Several waiting judges would take too much of the operator's memory.
+        skips_head_start = scenario.spec.warm_up.skip_idle_period and before.phase == "WarmUp"
+        if (observed.awaits_head_start or skips_head_start) and len(self._runs) == 1:
+            # No request is timed yet. Several waiting judges would take too much of the operator's memory.
             run.prepare_judge()
         await run.refresh_secrets()
         run.note_faults(fault.record for fault in observed.faults.values())

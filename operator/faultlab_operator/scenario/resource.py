@@ -138,6 +138,11 @@ class WarmUp(Model):
     minimum_operations_per_second: float = Field(
         default=0, ge=0, le=100_000, description="Less than this over the warm-up ends the run Inconclusive."
     )
+    skip_idle_period: bool | None = Field(
+        default=None,
+        description="For a service: start the load at once, without first measuring the pods' background "
+        "traffic for 2s. Use it if an earlier run has shown that the load reaches the faults' targets.",
+    )
 
 
 class Diagnostics(Model):

@@ -1194,6 +1194,11 @@ spec:
                     maximum: 100000
                     minimum: 0
                     type: number
+                  skipIdlePeriod:
+                    type: boolean
+                    description: 'For a service: start the load at once, without first measuring the pods''
+                      background traffic for 2s. Use it if an earlier run has shown that the load reaches
+                      the faults'' targets.'
                 type: object
                 default:
                   duration: 5s

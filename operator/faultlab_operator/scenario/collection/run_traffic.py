@@ -68,7 +68,12 @@ class RunTraffic:
     def needs_head_start(self) -> bool:
         """Whether the load should wait. It need not for a store, whose members have no background traffic."""
         has_services = any(group and name not in self._store_members for name, group in self._groups.items())
-        if self._started_s is None or not (self._scenario.spec.timeline or self._records_links):
+        spec = self._scenario.spec
+        if (
+            self._started_s is None
+            or spec.warm_up.skip_idle_period
+            or not (spec.timeline or self._records_links)
+        ):
             return False
         return has_services and self._now_s() < self._started_s + HEAD_START_S
 

@@ -61,6 +61,15 @@ def test_a_suspect_is_shown_at_once_and_confirmed_in_full_with_the_reserved_time
     )
 
 
+@pytest.mark.parametrize("traffic", [SHOP_TRAFFIC, None])
+def test_the_idle_period_is_skipped_only_if_the_run_without_faults_measured_the_links(tmp_path, traffic):
+    lab = Lab(tmp_path, lambda _: replace(PASS, traffic=traffic))
+    lab.search(make_shop(), 150)
+    control, first_fault = (scenario["spec"] for scenario in lab.scenarios[:2])
+    assert "warmUp" not in control
+    assert ("skipIdlePeriod" in first_fault["warmUp"]) == (traffic is not None)
+
+
 def test_a_failure_that_no_full_run_repeats_is_neither_a_finding_nor_survived(tmp_path):
     lab = Lab(tmp_path, lambda spec: fail("restarts") if resets_database(spec) and is_short(spec) else PASS)
     results = lab.search(make_shop(), 500)

@@ -16,7 +16,7 @@ from faultlab_operator.metering.traces import NODE
 from faultlab_operator.runs.record import RUN_FILE, RunRecord, read_record, write_record
 from faultlab_operator.scenario.collection.run_traffic import HEAD_START_S, MAX_WAIT_S, RunTraffic
 from faultlab_operator.scenario.environment import ApplyLoad
-from faultlab_operator.scenario.resource import Scenario
+from faultlab_operator.scenario.resource import Scenario, WarmUp
 
 from tests.support.fake_clocks import ManualClock
 from tests.support.polling import until
@@ -38,7 +38,7 @@ class Agents:
         return "127.0.0.1"
 
 
-def traffic_of(clock, speaks="http", agents=None, has_faults=True, **entry):
+def traffic_of(clock, speaks="http", agents=None, has_faults=True, warm_up=None, **entry):
     """Sets up the traffic of a run with two pods, each in a workload of its own.
 
     The timeline's first entry has two rounds.
@@ -52,6 +52,7 @@ def traffic_of(clock, speaks="http", agents=None, has_faults=True, **entry):
     scenario = Scenario.parse(
         {"metadata": metadata, "spec": spec(timeline=timeline if has_faults else []).wire()}
     )
+    scenario.spec.warm_up = warm_up or scenario.spec.warm_up
     systems = {SYSTEM: {"spec": {"speaks": speaks}, "status": {"members": members}}}
     services = make_lab(clock).services
     return RunTraffic(services, agents or Agents(), scenario, systems), services
@@ -159,3 +160,10 @@ async def test_reports_to_a_dashboard_are_filed_with_the_labs_own_traffic():
     sampler = traffic_sampler.TrafficSampler(Metering(), tuple, lambda: [{"status": {"podIP": "10.0.0.9"}}])
     readings = await sampler._read("node", [])
     assert [flow.peer for flow in readings["holder"].flows] == [NODE, "10.0.0.2"]
+
+
+async def test_a_scenario_can_skip_the_head_start():
+    traffic, _ = traffic_of(ManualClock(), warm_up=WarmUp(skip_idle_period=True))
+    traffic.start()
+    traffic.close()
+    assert not traffic.needs_head_start
