@@ -44,6 +44,7 @@ PROMPT_RECOVERY_S: Final = 10
 """The bound for a service that has recovered from the fault at once, or whose user expects it to."""
 SHORT_FAULT_S: Final = 4
 SHORT_SETTLE_S: Final = 3
+FULL_WARM_UP_S: Final = 5
 FULL_PERIODS_S: Final = 10
 """The default warm-up and settling of a Scenario together."""
 IDLE_PERIOD_S: Final = 2
@@ -309,7 +310,11 @@ class TrialBuilder:
             if not self._subject.is_disposable:
                 settle_s = min(settle_s, 5 * needed_s / MIN_REQUESTS)  # Five requests to each main endpoint.
             is_measured = control is not None and control.traffic is not None
-            periods = ShortPeriods(1, max(SHORT_SETTLE_S, math.ceil(settle_s)), is_measured)
+            # The operator extends the warm-up for the load's requests, but not for the calls that they cause.
+            counts_calls = any(entry["check"] in FAULT_CHECKS for entry in experiment.bounds)
+            periods = ShortPeriods(
+                FULL_WARM_UP_S if counts_calls else 1, max(SHORT_SETTLE_S, math.ceil(settle_s)), is_measured
+            )
         else:
             failover_s = math.inf if self.failover_s is None else self.failover_s
             fault_s = max(OPERATIONS_MARGIN * needed_s, 2 * failover_s + 1)

@@ -70,6 +70,13 @@ def test_the_idle_period_is_skipped_only_if_the_run_without_faults_measured_the_
     assert ("skipIdlePeriod" in first_fault["warmUp"]) == (traffic is not None)
 
 
+def test_a_short_run_that_compares_numbers_of_calls_keeps_its_whole_baseline(tmp_path):
+    lab = Lab(tmp_path, lambda _: CHAIN)
+    lab.search(make_shop(), 600)
+    warm_ups = [get_spec(lab, shape)["warmUp"]["duration"] for shape in ("fail", "rateLimit", "reset")]
+    assert warm_ups == ["5s", "5s", "1s"]
+
+
 def test_a_failure_that_no_full_run_repeats_is_neither_a_finding_nor_survived(tmp_path):
     lab = Lab(tmp_path, lambda spec: fail("restarts") if resets_database(spec) and is_short(spec) else PASS)
     results = lab.search(make_shop(), 500)
