@@ -29,7 +29,7 @@ from faultlab_operator.faults.cluster_ips import prove_with_services
 from faultlab_operator.faults.contract import Proof, Scope
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.network import external, probes
-from faultlab_operator.faults.network.figures import TOLERANCE
+from faultlab_operator.faults.network.figures import TOLERANCE, measure
 from faultlab_operator.faults.network.probes import Path, Probe
 from faultlab_operator.faults.network.resource import NetworkFault
 from faultlab_operator.faults.pods import PodLocation
@@ -74,6 +74,14 @@ async def _prove_between_pods(agents: "Agents", fault: NetworkFault, scope: Scop
     After an AgentError, retries without the pods that another fault keeps down.
     """
     pods = {name: pod for name, pod in scope.pods.items() if pod.is_running}
+    if active and fault.spec.reset and not count_edges(restrict_edges(fault.status.sources, pods)):
+        # A reset can crash its pods before any probe is sent. Then the real connections are the evidence.
+        await measure(agents, fault, scope)
+        hit = {count.effect for count in fault.status.counts if count.hit}
+        if effects.ESTABLISHED_COUNTER in hit:
+            hit.add("reset")
+        if all(effect.name in hit for effect in fault.spec.build_wire_effects()):
+            return Proof(True, f"its pods have stopped, and the agents counted: {fault.status.measured}")
     try:
         return await _prove_among(agents, fault, pods, active)
     except AgentError:
