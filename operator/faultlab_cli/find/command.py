@@ -82,6 +82,15 @@ class FindCommand:
     junit: Path | None
     output: Format
     open_page: bool | None
+    openapi: str | None = None
+    """The OpenAPI document: a local file, or a path of the service."""
+    allows_writes: bool = False
+    headers: Sequence[str] = ()
+    """The headers that a generated load sends, each as `NAME: VALUE`."""
+    is_copy: bool = False
+    """Whether this call created the namespace, and so may destroy its data."""
+    repeat_options: Sequence[str] = ()
+    """Further options for the `faultlab run` that repeats a reproducer."""
 
     def execute(self) -> int:
         """Prints the plan and searches. Returns the exit code, and raises CliError for invalid input."""
@@ -267,4 +276,4 @@ class FindCommand:
         options = replace(self.request, only=None).source[1:]
         for setting in select_repeated_settings(self.request.settings, subject.source.applied):
             options += ["--set", setting]
-        return [*options, *self.target.arguments]
+        return [*options, *self.repeat_options, *self.target.arguments]
