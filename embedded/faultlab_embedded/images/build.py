@@ -21,6 +21,7 @@ class Build(NamedTuple):
 
     program: str
     version: Version
+    """Empty if the program was not asked for it."""
     source: Source
     directory: Path
     """The installation prefix if it is cached, else the directory of its executables."""

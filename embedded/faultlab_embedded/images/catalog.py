@@ -14,6 +14,7 @@ from faultlab_embedded.images.errors import ImageError
 from faultlab_embedded.images.versions import Version, parse
 
 _BUILT_IN = Path(__file__).with_name("catalog.yaml")
+_ANY_VERSION = r"(\d+(?:\.\d+)+)"
 
 Name = Annotated[str, msgspec.Meta(pattern=r"^\w[\w.+-]*$")]
 AbsolutePath = Annotated[str, msgspec.Meta(pattern=r"^(/(?!\.\.?(/|$))[^/]+)+$")]
@@ -71,7 +72,7 @@ class Program(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields
     wheel: str = ""
     """`PACKAGE/DIRECTORY` in a wheel that earlier releases depended on."""
     version_command: tuple[str, ...] = ()
-    version_pattern: str = r"(\d+(?:\.\d+)+)"
+    version_pattern: str = _ANY_VERSION
     data_version: DataVersion | None = None
 
     scripts: str = ""
@@ -101,6 +102,11 @@ class Program(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields
         for file in all_files:
             if not any(file.startswith(f"{volume}/") for volume in self.volumes):
                 raise ValueError(f"the file {file} is not in any of `volumes`")
+
+    @property
+    def reports_version(self) -> bool:
+        """Whether it may be run outside a pod to print its version. A user's server might start instead."""
+        return bool(self.package or self.version_command) or self.version_pattern != _ANY_VERSION
 
 
 def load(user_table: Path) -> list[Program]:

@@ -112,6 +112,7 @@ mongo:
 nats:
   images: [nats]
   command: [nats-server]
+  versionCommand: [nats-server, --version]
   goModules: {nats-server: github.com/nats-io/nats-server/v2}
 
 python:

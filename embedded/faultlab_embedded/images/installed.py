@@ -71,13 +71,15 @@ def _find_wheel_directories(program: Program) -> list[Path]:
 
 
 def _probe_builds(program: Program, source: Source, directories: Iterable[Path]) -> list[Build]:
-    """Returns a build for each distinct installation in the directories that reports a version."""
+    """Returns a build for each distinct installation in the directories, unless its version probe fails."""
     name = program.command[0]
     homes = dict.fromkeys(
         _find_tools_directory(directory / name)
         for directory in directories
         if os.access(directory / name, os.X_OK)
     )
+    if not program.reports_version:
+        return [Build(program.name, (), source, home) for home in homes]
     builds = (Build(program.name, _probe_version(program, home), source, home) for home in homes)
     return [build for build in builds if build.version]
 

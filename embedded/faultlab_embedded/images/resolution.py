@@ -29,7 +29,8 @@ class Resolution(NamedTuple):
     def description(self) -> str:
         """The program, version and origin, such as `redis 7.2.11 from conda-forge`."""
         origin = _ORIGINS.get(self.build.source, self.build.directory)
-        summary = f"{self.program.name} {format_version(self.build.version)} from {origin}"
+        version = format_version(self.build.version) or "of unknown version"
+        summary = f"{self.program.name} {version} from {origin}"
         return f"{summary}, on {self.java.description}" if self.java else summary
 
     @property
@@ -61,7 +62,7 @@ class Resolution(NamedTuple):
             if any(fnmatchcase(get_tag(self.name), pattern) for pattern in variant.tags):
                 env |= variant.env
                 files |= variant.files
-        version, major = format_version(build.version), str(build.version[0])
+        version, major = format_version(build.version), format_version(build.version[:1])
         scripts = (program.scripts,) if program.scripts else ()
         mounts = dict(program.mounts)
         if program.maven:

@@ -304,10 +304,11 @@ class Resolver:
             raise ImageError(
                 f"no {program.name} is available for {search.name}: {_explain_unavailable(search)}"
             )
-        if search.is_satisfied() or not (search.requested or search.problems):
+        fits_any_tag = not (build.version or program.go_modules)
+        if search.is_satisfied() or fits_any_tag or not (search.requested or search.problems):
             return Resolution(search.name, program, build)
         runs = (
-            f"{program.name} {format_version(build.version)}, "
+            f"{program.name} {format_version(build.version) or 'of unknown version'}, "
             f"not {format_version(search.requested) or 'necessarily the latest'}"
         )
         return Resolution(
@@ -318,6 +319,10 @@ class Resolver:
 def _explain_unavailable(search: _Search) -> str:
     """Explains why the tag's version is unavailable, and how to get it."""
     program, reasons = search.program, list(dict.fromkeys(search.problems))
+    if not (search.builds or program.package or program.go_modules or program.maven):
+        missing = f"{program.command[0]} is not an executable in `installedIn` or on the PATH"
+        probe = " ".join(program.version_command or (program.command[0], "--version"))
+        return f"{missing}, or its versionCommand `{probe}` failed" if program.reports_version else missing
     if search.min_version:
         reasons.insert(
             0,

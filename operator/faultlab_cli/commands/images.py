@@ -118,7 +118,7 @@ def list_images(output: OutputOfList = Output.table) -> None:
         for program in resolver.programs:
             builds = [
                 {
-                    "version": format_version(build.version),
+                    "version": format_version(build.version) or "-",
                     "source": build.source,
                     "sizeBytes": measure_size_bytes(build.directory) if build.cached else None,
                     "directory": str(build.directory),

@@ -43,6 +43,11 @@ _MAX_DOCKERFILE_BYTES = 1 << 18
 _MAX_HINTS_SHOWN = 4
 _NOT_FOR_KUBERNETES = ("EXPOSE", "LABEL", "MAINTAINER", "HEALTHCHECK")
 _ARCHIVES = (".tar", ".tar.gz", ".tgz", ".tar.bz2", ".tar.xz")
+_OTHER_RUNTIMES = re.compile(
+    r"(^|/)(node|bun|deno|golang|rust|ruby|php|elixir|openjdk|eclipse-temurin|maven|gradle|dotnet"
+    r"|nginx|httpd|caddy|traefik|postgres|mysql|mariadb|mongo|redis)([:@/]|$)"
+)
+"""Base images whose program is not Python, even if the folder also has Python files."""
 
 
 def read(name: str, folder: Folder) -> Stage:
@@ -71,10 +76,24 @@ def read(name: str, folder: Folder) -> Stage:
             reader.apply(instruction)
         where = str(file if has_dockerfile else root)
         stage = reader.finish(folder.target, has_dockerfile=has_dockerfile)
+        if not _runs_python(stage, stage.base if has_dockerfile else name):
+            raise ValueError(
+                "it is not Python code (if it is, give it a Dockerfile with `FROM python`). Run it on kind, "
+                "or add an entry to the image table (`faultlab docs images`). For Node, that is `NAME: "
+                "{images: [NAME], package: nodejs, command: [node, /app/app.js], mounts: {/app: FOLDER}}`"
+            )
         stage.installs = [_apply_user_indexes(install, folder) for install in stage.installs]
         return stage
     except (OSError, ValueError, RecursionError) as error:
         raise ImageError(f"cannot build {name}: {where}: {error}") from error
+
+
+def _runs_python(stage: Stage, image: str) -> bool:
+    """Returns whether the image's name, or the stage's command, packages or files, show a Python program."""
+    if "python" in " ".join((image, *stage.entrypoint, *(stage.command if stage.sets_command else ()))):
+        return True
+    has_code = any(path.endswith(".py") and "/node_modules/" not in path for path in stage.files)
+    return (has_code or bool(stage.installs)) and not _OTHER_RUNTIMES.search(stage.base)
 
 
 def _apply_user_indexes(install: Install, folder: Folder) -> Install:
@@ -275,7 +294,7 @@ class _DockerfileInterpreter:
             self._stage = Stage(python=get_tag(base) if parse(get_tag(base)) else "")
         else:
             version = re.search(r"python-?(3\.\d+)", base)
-            self._stage = Stage(python=version[1] if version else "")
+            self._stage = Stage(python=version[1] if version else "", base=base)
             self._skip(f"FROM {base}", instruction)
         for path in base_image.list_directories(self._stage.python):
             self._stage.add_directory(path)

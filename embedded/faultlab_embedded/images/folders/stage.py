@@ -38,6 +38,8 @@ class Stage:
 
     python: str = ""
     """The tag of the `python` base image; empty if the stage names none."""
+    base: str = "python"
+    """The name of the base image."""
     files: Tree = field(default_factory=dict)
     installs: list[Install] = field(default_factory=list)
     environments: list[str] = field(default_factory=list)

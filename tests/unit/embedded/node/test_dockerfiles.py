@@ -322,3 +322,37 @@ def test_a_file_that_changes_during_the_copy_is_not_cached_under_its_old_content
     (tmp_path / "start.sh").write_text("changed")
     with pytest.raises(OSError, match="changed while"):
         files.write(stage.files, tmp_path / "copy")
+
+
+@pytest.mark.parametrize(
+    "dockerfile",
+    [
+        'FROM node:22\nCOPY . .\nRUN npm ci\nCMD ["node", "server.js"]',
+        "FROM mirror.invalid/library/node:22 AS base\nFROM base\nCOPY . .",
+        f"{APP}RUN pip install mkdocs\nFROM nginx\nCOPY --from=0 /app/site /site",
+    ],
+)
+def test_another_runtime_is_refused_even_beside_python_files(tmp_path: Path, dockerfile: str) -> None:
+    with pytest.raises(ImageError, match=r"not Python code.*kind"):
+        read(tmp_path, dockerfile)
+
+
+@pytest.mark.parametrize(
+    "contents",
+    [
+        {"app.js": "", "package.json": "{}", "node_modules/node-gyp/gyp.py": ""},
+        {"server": "", "Dockerfile": 'FROM alpine\nCOPY server /\nENTRYPOINT ["/server"]'},
+    ],
+)
+def test_a_folder_without_python_is_refused(tmp_path: Path, contents: dict[str, str]) -> None:
+    write(tmp_path / "other", contents)
+    with pytest.raises(ImageError, match=r"not Python code.*package: nodejs"):
+        recipe.read("other:1", Folder(str(tmp_path / "other")))
+
+
+@pytest.mark.parametrize(
+    "dockerfile",
+    [f"FROM node:22\n{FROM}", "FROM ubuntu\nCOPY main.py /", "FROM debian\nCMD python3 -m http.server"],
+)
+def test_python_is_accepted_with_other_base_images(tmp_path: Path, dockerfile: str) -> None:
+    assert read(tmp_path / "shop", dockerfile).command

@@ -306,3 +306,25 @@ def test_pods_report_pulls_substitutions_and_failures(
     finally:
         down(tmp_path / "home", purge=True)
     assert "Removed shop 1.2.10" in images("prune", "--all")
+
+
+@pytest.mark.parametrize("name", ["mine", "mine:1.4"])
+def test_a_users_server_is_not_started_to_learn_its_version(tmp_path: Path, name: str) -> None:
+    script(tmp_path / "build" / "server", f"touch {tmp_path}/started")
+    entry = f"mine: {{images: [mine], command: [server], installedIn: [{tmp_path}/build]}}"
+    (tmp_path / "images.yaml").write_text(entry)
+    assert images("pull", name) == f"{name}: mine of unknown version from {tmp_path}/build\n"
+    assert f"{tmp_path}/build" in images("list")
+    image = Resolver().resolve(name).to_image()
+    assert (image.path, image.substitution) == ((f"{tmp_path}/build",), "")
+    assert not (tmp_path / "started").exists()
+
+
+def test_a_version_command_is_run_and_named_if_it_fails(tmp_path: Path) -> None:
+    entry = "mine: {images: [mine], command: [server], versionCommand: [server, version]}"
+    (tmp_path / "images.yaml").write_text(entry)
+    script(tmp_path / "bin" / "server", "echo 1.4.2")
+    assert Resolver().resolve("mine:1.4").build.version == (1, 4, 2)
+    script(tmp_path / "bin" / "server", "exit 1")
+    with pytest.raises(ImageError, match="versionCommand `server version`"):
+        Resolver().resolve("mine:1.4")
