@@ -143,6 +143,19 @@ def list_other_protocols(service: Object, workload: Workload, routes: Sequence[R
     return [port.port for port in ports if port.protocol not in ("HTTP", "metrics")] + not_tcp
 
 
+def list_probe_paths(port: ServicePort) -> list[str]:
+    """Returns the paths that HTTP probes get from this port, including URLs in a probe's command."""
+    target = _find_container_port({"port": port.pod_port or port.port}, port.workload)
+    paths = []
+    for container in list_containers(port.workload.pods[0]):
+        probes = get_probes(container)
+        paths += [action.get("path", "/") for action in _probe_actions(probes, "httpGet", target)]
+        for probe in probes:
+            command = " ".join((probe.get("exec") or {}).get("command") or ())
+            paths += re.findall(r"(?:localhost|127\.0\.0\.1|0\.0\.0\.0)(?::[^/\s]+)?(/[\w/.~-]*)", command)
+    return paths
+
+
 def _find_container_port(port: Object, workload: Workload) -> Object:
     """Returns the container's port to which a Service's port leads.
 

@@ -43,6 +43,7 @@ from faultlab_cli.find.subject import (
 )
 from faultlab_cli.find.summary import format_clock
 from faultlab_cli.images import prefetch
+from faultlab_cli.openapi.generator import LoadGenerator, parse_headers
 from faultlab_cli.options import World
 from faultlab_cli.outputs import check_folder
 from faultlab_cli.runs.artifacts import choose_default_folder
@@ -99,26 +100,39 @@ class FindCommand:
         ci_reports = CiReports() if self.dry_run else CiReports(self.junit)
         with ci_reports.report_errors("find"), self._open_subject() as (kube, found):
             subject = self._name_workloads(found)
-            if subject.inventory is None or subject.inventory.allows_faults:  # Otherwise no fault will run.
+            allows_faults = subject.inventory is None or subject.inventory.allows_faults
+            if allows_faults:
                 operator = OperatorPod(kube, self.target.lab_namespace)
                 subject = replace(subject, search=connect_data_search(operator, subject.namespace))
+            if self.is_copy:
+                subject = subject.mark_as_copy()
+            load_plan = []
+            if generator := self._create_generator(kube, subject):
+                load_plan = generator.plan(
+                    self.openapi, allows_writes=self.allows_writes, may_connect=allows_faults
+                )
             if self.dry_run or not subject.is_disposable:
                 experiments = list_experiments(subject, None, allows_data_loss=self.allows_data_loss)
                 rule = subject.build_data_rule(allows_data_loss=self.allows_data_loss)
                 lines = list(
                     describe_plan(
-                        subject, experiments, rule, self.budget, chooses_users=self._chooses_users(subject)
+                        subject,
+                        experiments,
+                        rule,
+                        self.budget,
+                        chooses_users=self._chooses_users(subject),
+                        generated_load=load_plan,
                     )
                 )
                 if self.dry_run:  # Otherwise the summary has it.
                     lines += [f"Advice: {advice}" for advice in list_advice(subject)]
                 for line in lines:
-                    self.console.print(line, highlight=False, soft_wrap=True)
+                    self._print(line)
                 if self.dry_run and self.output is not Format.table:
                     print_document(
                         {"experiments": [experiment.to_result() for experiment in experiments]}, self.output
                     )
-            if subject.inventory and not subject.inventory.allows_faults:
+            if not allows_faults:
                 advice = f"`{kube.kubectl} label namespace {subject.namespace} {CHAOS}=enabled`"
                 if not self.dry_run:
                     raise CliError(
@@ -127,7 +141,33 @@ class FindCommand:
                 self.console.print(
                     f"The namespace does not allow faults yet; {advice} allows them.", soft_wrap=True
                 )
-            return 0 if self.dry_run else self._search(kube, subject, budget_s, earlier)
+            return 0 if self.dry_run else self._search(kube, subject, budget_s, earlier, generator)
+
+    def _print(self, line: str) -> None:
+        self.console.print(Text(line), soft_wrap=True)
+
+    def _list_load_options(self) -> list[str]:
+        """Returns the given options that shape a generated load, without the values of headers."""
+        options = [f"--header {name}" for name in parse_headers(self.headers)]
+        if self.openapi is not None:
+            options.append(f"--openapi {self.openapi}")
+        if self.allows_writes:
+            options.append("--allow-writes")
+        return options
+
+    def _create_generator(self, kube: Kube, subject: Subject) -> LoadGenerator | None:
+        """Returns the generator of the load, or None if the subject needs none. Raises CliError."""
+        if subject.port is None or subject.system.get("speaks") != "http" or subject.load.get("locustfile"):
+            if self._list_load_options():
+                raise CliError(
+                    "--openapi, --allow-writes and --header generate a load for an HTTP service in a "
+                    "namespace or a Compose file: leave them out with --locustfile, a Scenario or a store"
+                )
+            return None
+        explores = self.is_copy or self.allows_writes or self.openapi is not None
+        if self.headers and not explores:
+            raise CliError("--header is for a load from an OpenAPI document: add --openapi")
+        return LoadGenerator(kube, subject.namespace, subject.port, self.headers, explores=explores)
 
     def _chooses_users(self, subject: Subject) -> bool:
         """Returns whether the user has left the number of a service's users to the search."""
@@ -198,7 +238,7 @@ class FindCommand:
         seed = random.randrange(2**31) if self.seed is None else self.seed
         results = Results(name, seed, budget_s, notes=list(subject.source.notes))
         results.requires_complete = self.requires_complete
-        results.fingerprints = compute_fingerprints(subject)
+        results.fingerprints = compute_fingerprints(subject, self._list_load_options())
         obstacle = find_obstacle(earlier, results.fingerprints) if earlier else None
         continued = None if obstacle else self.continued
         out = None if self.out == self.continued else self.out
@@ -225,14 +265,22 @@ class FindCommand:
             results.workloads, results.links = earlier.workloads, earlier.links
         return folder, results
 
-    def _search(self, kube: Kube, subject: Subject, budget_s: float, earlier: Results | None) -> int:
+    def _search(
+        self,
+        kube: Kube,
+        subject: Subject,
+        budget_s: float,
+        earlier: Results | None,
+        generator: LoadGenerator | None,
+    ) -> int:
         """Runs the search, prints its summary, and returns the exit code. Heals everything in any case."""
         folder, results = self._begin(subject, budget_s, earlier)
         is_new = not (folder / RESULTS_FILE).exists()
         output = Output(results, folder, self.console, self.junit)
         operator, started = OperatorPod(kube, self.target.lab_namespace), time.monotonic()
         is_interrupted = False
-        with self.console.status("") as status:
+        request = self.request
+        with self.console.status("") as status, contextlib.ExitStack() as stack:
 
             def show_progress(text: str) -> None:
                 status.update(Text(f"{format_clock(started + budget_s - time.monotonic())} left  {text}"))
@@ -242,6 +290,12 @@ class FindCommand:
             )
             try:
                 runner.claim(results.name)
+                show_progress("Try the load without faults")
+                if generator and (file := generator.generate(folder, self._print)):
+                    # A word from the document may be the name of a local file, which must not be sent along.
+                    request = replace(request, locustfile=file, exclude=("*",))
+                    subject = subject.apply_request(stack.enter_context(generator.supply_headers(request)))
+                    results.notes += generator.notes
                 Search(
                     subject,
                     runner,
@@ -264,16 +318,20 @@ class FindCommand:
         results.elapsed_s = round(time.monotonic() - started, 1)
         output.save()
         output.write_report()
-        output.print_summary(self._list_run_options(subject))
+        output.print_summary(self._list_run_options(subject, request, generator))
         if self.output is not Format.table:
             print_document(results, self.output)
         if is_interrupted and not results.findings:
             raise KeyboardInterrupt
         return results.exit_code
 
-    def _list_run_options(self, subject: Subject) -> list[str]:
+    def _list_run_options(
+        self, subject: Subject, request: RunRequest, generator: LoadGenerator | None
+    ) -> list[str]:
         """Returns the options with which `faultlab run` repeats a reproducer."""
-        options = replace(self.request, only=None).source[1:]
+        options = replace(request, only=None).source[1:]
+        if generator:
+            options += generator.list_run_options()
         for setting in select_repeated_settings(self.request.settings, subject.source.applied):
             options += ["--set", setting]
         return [*options, *self.repeat_options, *self.target.arguments]

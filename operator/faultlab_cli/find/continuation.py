@@ -2,6 +2,7 @@
 
 import hashlib
 import shutil
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
@@ -17,8 +18,11 @@ from faultlab_operator.common.masking import mask_manifest
 MAX_RESULTS_BYTES: Final = 32 * 2**20
 
 
-def compute_fingerprints(subject: Subject) -> dict[str, str]:
-    """Returns digests of the images, the load and the rest of the Scenario. No secret goes into them."""
+def compute_fingerprints(subject: Subject, generated_load: Sequence[str] = ()) -> dict[str, str]:
+    """Returns digests of the images, the load and the rest of the Scenario. No secret goes into them.
+
+    A load that is yet to be generated is identified by `generated_load`, the options that shape it.
+    """
     images: dict[str, set[str]] = {}
     for member in subject.build_data_rule().members:
         used = images.setdefault(member.name, set())
@@ -32,6 +36,8 @@ def compute_fingerprints(subject: Subject) -> dict[str, str]:
     for field in load.keys() & {"locustfile", "client"}:
         # The list of the files that were not sent changes with any file nearby, such as the results.
         load[field] = {**(load[field] or {}), "leftBehind": None}
+    if generated_load:
+        load["generated"] = list(generated_load)
     parts = {"images": images, "load": load, "scenario": [subject.namespace, spec]}
     return {
         name: hashlib.sha256(msgspec.json.encode(part, order="deterministic")).hexdigest()[:16]

@@ -22,11 +22,16 @@ def describe_plan(
     budget: str,
     *,
     chooses_users: bool = False,
+    generated_load: Sequence[str] = (),
 ) -> Iterator[str]:
-    """Yields all that the search may do to the subject. `experiments` are those known before a run."""
-    whose = "its own copy of the system" if subject.is_disposable else "the running system"
+    """Yields all that the search may do to the subject. `experiments` are those known before a run.
+
+    `generated_load` has the lines that say what the load does, if the lab generates it.
+    """
+    whose = "its own copy of the system" if subject.is_disposable or subject.copied else "the running system"
     yield f"Plan for {whose} in namespace {subject.namespace}, within {budget}:"
-    yield f"  {_describe_load(subject)}"
+    yield f"  {_describe_load(subject, generated_load)}"
+    yield from (f"    {line}" for line in generated_load[1:])
     yield "  Watch it under load, without faults."
     if chooses_users:
         yield f"  If that gives too few requests, raise the number of users, to at most {MAX_CHOSEN_USERS}."
@@ -86,7 +91,7 @@ def describe_skipped(heading: str, skipped: Sequence[tuple[Experiment | Experime
     return [f"{heading} ({', '.join(names[reason])}), because {reason}." for reason in names]
 
 
-def _describe_load(subject: Subject) -> str:
+def _describe_load(subject: Subject, generated_load: Sequence[str]) -> str:
     """Returns where the load goes, and whether it writes."""
     load, service = subject.load, subject.system.get("service")
     if service:
@@ -102,6 +107,8 @@ def _describe_load(subject: Subject) -> str:
         place = f"{load['system']['kind']} {load['system']['name']}"
     if subject.is_lock_comparison:
         return f"The clients of {place} are the load."
+    if generated_load:
+        return f"The load goes to {place}. {generated_load[0]}"
     if load.get("locustfile"):
         effect = "It writes whatever your Locust file writes"
     elif subject.is_service:

@@ -21,6 +21,8 @@ from faultlab_cli.discovery.data_search import DataSearch
 from faultlab_cli.discovery.harms import Harm, select_by_labels
 from faultlab_cli.discovery.inventory import Inventory, build_inventory, read_inventory
 from faultlab_cli.discovery.proposals import build_plan
+from faultlab_cli.discovery.service_ports import ServicePort
+from faultlab_cli.discovery.storage import Lifetime
 from faultlab_cli.discovery.workloads import Workload, select_workloads
 from faultlab_cli.errors import CliError
 from faultlab_cli.library import SCENARIOS, SUFFIXES
@@ -95,6 +97,27 @@ class Subject:
     search: DataSearch | None = None
     is_discovered: bool = False
     """Whether the lab has written the Scenario, from what runs in the namespace."""
+    port: ServicePort | None = None
+    """The port that gets the load, if the lab has chosen it."""
+    copied: Sequence[Workload] = ()
+    """The workloads of a copy that the lab has started, whose data it may destroy."""
+
+    def mark_as_copy(self) -> "Subject":
+        """Returns the subject with its workloads as the lab's own, except those of `--protect`.
+
+        A workload with a database file outside its volumes stays protected too. Docker keeps such a file when
+        it restarts a container and Kubernetes does not, so its loss would be no bug of the application.
+        """
+        rule, copied = replace(self, copied=()).build_data_rule(), []
+        for member in self.members:
+            files = [holding.lifetime for holding in rule.assess(member).holdings if holding.cause == "file"]
+            if member.name not in self.protected and Lifetime.CONTAINER not in files:
+                copied.append(member)
+        return replace(self, copied=copied)
+
+    def apply_request(self, request: RunRequest) -> "Subject":
+        """Returns the subject with these options in place of the command's. Raises CliError."""
+        return replace(self, source=_apply_options(self.source.written, request, self.source.notes))
 
     def build_data_rule(self, not_http: Collection[str] = (), *, allows_data_loss: bool = False) -> DataRule:
         """Returns the rule that decides what may be done. `not_http` were seen to use another protocol."""
@@ -126,7 +149,9 @@ class Subject:
             created=[
                 member
                 for member in members
-                if self.is_disposable or ((member.kind, member.name) in own and not member.is_running)
+                if self.is_disposable
+                or member in self.copied
+                or ((member.kind, member.name) in own and not member.is_running)
             ],
             creates_system=self.is_disposable,
             protected=self.protected,
@@ -394,7 +419,14 @@ def discover_subject(
     if mistakes := Destination(lambda: kube, namespace=namespace).find_mistakes(source.applied):
         raise CliError("\n  ".join(["these options make the load invalid:", *map(str, mistakes)]))
     return Subject(
-        source, namespace, source.spec["systems"][0]["spec"], False, inventory, members, is_discovered=True
+        source,
+        namespace,
+        source.spec["systems"][0]["spec"],
+        False,
+        inventory,
+        members,
+        is_discovered=True,
+        port=plan.service_port,
     )
 
 

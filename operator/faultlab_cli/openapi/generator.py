@@ -1,0 +1,180 @@
+"""Gives a search without a Locust file its load: plans it, tries it through a port-forward, and writes it."""
+
+import contextlib
+import os
+import re
+import secrets
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+import httpx
+
+from faultlab.contract.labels import LOAD
+from faultlab.text import join_names
+from faultlab_cli.alternatives.variants import RunRequest
+from faultlab_cli.cluster.kube import Kube
+from faultlab_cli.cluster.remote import Forwarder, build_api_server
+from faultlab_cli.discovery.service_ports import ServicePort, list_probe_paths
+from faultlab_cli.errors import CliError
+from faultlab_cli.openapi.client import Call
+from faultlab_cli.openapi.document import ApiDocument, is_local_path
+from faultlab_cli.openapi.locustfile import name_variables, render_locustfile, save_locustfile
+from faultlab_cli.openapi.service import Service
+from faultlab_cli.openapi.trial import Trial
+from faultlab_cli.terminal.escaping import escape_to_one_line
+from faultlab_kube import parsing
+from faultlab_kube.errors import InputError
+from faultlab_kube.remote.client import PodName, RemoteError
+from faultlab_operator.common.readiness import is_pod_ready
+
+
+def parse_headers(options: Sequence[str]) -> dict[str, str]:
+    """Returns the values of `--header` by name. Raises CliError, which never repeats a value."""
+    headers = {}
+    for option in options:
+        match = re.fullmatch(r"([\w-]{1,100}): *([!-~][ -~]{0,8191})", option.strip(), re.ASCII)
+        if match is None:
+            raise CliError("--header: expected 'NAME: VALUE' on one line, in at most 8 KiB of ASCII")
+        headers[match[1]] = match[2]
+    return headers
+
+
+@contextlib.contextmanager
+def connect(kube: Kube, namespace: str, port: ServicePort) -> Iterator[httpx.Client]:
+    """Yields a client for a ready pod behind the port. Raises CliError if none can be reached."""
+    pod = next(filter(is_pod_ready, port.workload.pods[1:]), None)
+    if pod is None:
+        raise CliError(f"Service {port.service} has no ready pod on which to try a load: wait until it has")
+    name = PodName(namespace, pod["metadata"]["name"])
+    failures: list[str] = []
+    responses: list[httpx.Response] = []
+    try:
+        with (
+            Forwarder(build_api_server(kube)) as forwarder,
+            forwarder.forward_port(
+                name, port.pod_port or port.port, on_failure=failures.append
+            ) as local_port,
+            httpx.Client(
+                base_url=f"http://127.0.0.1:{local_port}",
+                headers={"Host": f"{port.service}.{namespace}.svc:{port.port}"},
+                event_hooks={"response": [responses.append]},
+                trust_env=False,
+            ) as client,
+        ):
+            yield client
+    except RemoteError as error:
+        failures.append(str(error))
+    if failures and not responses:
+        raise CliError(f"no port-forward to {port.service}: {failures[0]}. --locustfile needs none")
+
+
+class LoadGenerator:
+    """Generates the load for a port. Unless it `explores`, it only replaces a `GET /` that is 404."""
+
+    def __init__(
+        self, kube: Kube, namespace: str, port: ServicePort, headers: Sequence[str], *, explores: bool
+    ) -> None:
+        self._kube, self._namespace, self._port, self._explores = kube, namespace, port, explores
+        self._headers = parse_headers(headers)
+        self._variables = name_variables(self._headers)
+        self._trial: Trial | None = None
+        self.notes: list[str] = []
+        """What the load covers, for the summary."""
+
+    @contextlib.contextmanager
+    def _open_service(self) -> Iterator[Service]:
+        with connect(self._kube, self._namespace, self._port) as client:
+            yield Service(client, self._headers)
+
+    def plan(self, location: str | None, *, allows_writes: bool, may_connect: bool) -> list[str]:
+        """Reads the document, and returns lines for the plan. Tries no operation. Raises CliError."""
+        if not self._explores:
+            return [
+                "It only sends GET /, and writes nothing itself.",
+                "If / answers 404, it gets the probes' paths. --openapi makes a load from the service's API.",
+            ]
+        document: ApiDocument | None
+        try:
+            if location is not None and (os.path.isfile(location) or not is_local_path(location)):
+                if "://" in location:
+                    raise CliError(
+                        "--openapi: expected a file, or a path of the service such as /openapi.json"
+                    )
+                document = ApiDocument(
+                    parsing.parse_value(parsing.read_text(Path(location)), location), location
+                )
+            elif may_connect:
+                with self._open_service() as service:
+                    document = service.fetch_document(location) if location else service.find_document()
+            else:
+                return ["Its OpenAPI document is read, and any writes are listed, once faults are allowed."]
+        except InputError as error:
+            raise CliError(escape_to_one_line(f"--openapi {error}")) from error
+        if document is None:
+            return ["No OpenAPI document was found, so it only gets /, its links and the probes' paths."]
+        self._trial = Trial(document, self._headers, allows_writes=allows_writes)
+        writes = self._trial.list_writes()
+        effect = "these writes, whose objects it leaves there:" if writes else "writes nothing itself."
+        return [f"It tries the GET operations of {document.source}, and {effect}", *writes]
+
+    def generate(self, folder: Path, notify: Callable[[str], object]) -> Path | None:
+        """Tries the load, and returns its Locust file, or None to keep the default load. Raises CliError."""
+        if trial := self._trial:
+            with self._open_service() as service:
+                trial.run(service)
+            lines = list(map(escape_to_one_line, trial.describe()))
+            self.notes.append(lines[0])
+            for line in lines:
+                notify(line)
+            if trial.calls:
+                return save_locustfile(render_locustfile(trial.calls, trial.login, self._headers), folder)
+        if not (self._explores or self._is_root_missing()):
+            return None
+        with self._open_service() as service:
+            pages = service.find_pages(list_probe_paths(self._port))
+            status = service.fetch("/")[1].status_code
+        advice = "Name the API's document with --openapi, or pass a load with --locustfile"
+        if not pages:
+            raise CliError(
+                f"GET / answers {status or 'nothing'}, and no probe has a path that works. {advice}"
+            )
+        cause = "GET / answers 404. " if status == 404 else ""
+        self.notes.append(
+            f"{cause}The load only gets {join_names(pages, limit=5)}. That shows little, because such pages "
+            f"may use no dependency. {advice}."
+        )
+        notify(self.notes[-1])
+        return save_locustfile(
+            render_locustfile([Call(f"GET {page}") for page in pages], None, self._headers), folder
+        )
+
+    def _is_root_missing(self) -> bool:
+        """Returns whether `/` is seen to answer 404. The default load needs no right to forward ports."""
+        with contextlib.suppress(CliError), self._open_service() as service:
+            return service.fetch("/")[1].status_code == 404
+        return False
+
+    @contextlib.contextmanager
+    def supply_headers(self, request: RunRequest) -> Iterator[RunRequest]:
+        """Yields the request with a Secret that has the headers' values, and then deletes the Secret."""
+        if not self._headers:
+            yield request
+            return
+        name, path = f"find-headers-{secrets.token_hex(4)}", f"/api/v1/namespaces/{self._namespace}/secrets"
+        secret = {
+            "apiVersion": "v1",
+            "kind": "Secret",
+            "metadata": {"name": name, "labels": {LOAD: "enabled"}},
+            "stringData": {self._variables[header]: value for header, value in self._headers.items()},
+        }
+        self._kube.request("POST", path, json=secret)
+        try:
+            yield replace(request, secrets=(*request.secrets, name))
+        finally:
+            with contextlib.suppress(CliError):  # The summary is still due if the cluster has gone.
+                self._kube.delete(f"{path}/{name}")
+
+    def list_run_options(self) -> list[str]:
+        """Returns the options with which the user gives the headers' values to `faultlab run`."""
+        return [f"--set=load.locustfile.env.{variable}=VALUE" for variable in self._variables.values()]

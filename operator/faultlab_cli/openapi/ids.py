@@ -1,0 +1,46 @@
+"""Guesses which fields of a response are the ids in a path. The trial checks each guess. Does no I/O."""
+
+import itertools
+from collections.abc import Collection, Sequence
+from typing import Final
+
+from faultlab_cli.openapi.client import Id
+from faultlab_cli.openapi.document import Operation, extract_noun, split_words
+
+MAX_GUESSES: Final = 6
+_USUAL_FIELDS: Final = ("id", "uid", "uuid", "number", "slug", "name", "login", "username", "key", "code")
+
+
+def guess_ids(
+    source: Operation, fields: Collection[str], item: str, parameters: Sequence[str]
+) -> list[tuple[Id, ...]]:
+    """Returns the likeliest values for the parameters of the route `item`, among a response's fields.
+
+    Parameters that the source's own path has too keep their values, so an object stays with its parent.
+    """
+    choices = []
+    for index, parameter in enumerate(parameters):
+        is_last = index == len(parameters) - 1
+        if not is_last and source.route.split("{}")[:-1][: index + 1] == item.split("{}")[: index + 1]:
+            choices.append([f"path:{index}"])
+            continue
+        words = split_words(parameter)
+        names = [words, words[-1:], *([name] for name in _USUAL_FIELDS)]
+        if not is_last:
+            names = [words, *([*words, name] for name in _USUAL_FIELDS)]
+        matches = []
+        for name in filter(None, names):
+            matches += [field for field in fields if split_words(field)[-len(name) :] == name]
+        # An object's own `name` is likelier than its `owner.id` or `owner_id`.
+        matches.sort(key=lambda field: 1 if split_words(field) == words else len(split_words(field)))
+        choices.append(list(dict.fromkeys(matches))[: MAX_GUESSES if is_last else 2])
+    guesses = itertools.islice(itertools.product(*choices), MAX_GUESSES * 3)
+    return [tuple(Id(source.name, field) for field in guess) for guess in guesses]
+
+
+def is_declared_id(source: Operation, item: str, parameter: str, field: str) -> bool:
+    """Returns whether the names leave no doubt, as with the `id` of POST /notes for /notes/{note_id}."""
+    words, field_words = split_words(parameter), split_words(field)
+    if len(field_words) > 1 and extract_noun(field_words[0]) in ("data", extract_noun(item)):
+        del field_words[0]
+    return item == source.route + "/{}" and field_words in (words, words[-1:])

@@ -1,0 +1,68 @@
+"""Lists the ways in which a load might sign up and log in, by the document's security schemes."""
+
+import contextlib
+import itertools
+import re
+from collections.abc import Iterator, Sequence
+from typing import Final, NamedTuple
+
+from faultlab_cli.openapi.client import Call
+from faultlab_cli.openapi.document import ApiDocument, is_local_path
+from faultlab_cli.openapi.safety import LeftOut, is_action
+from faultlab_cli.openapi.samples import EMAIL, Sampler
+
+MAX_LOGINS: Final = 12
+"""Each attempt creates an account."""
+_SIGN_UP: Final = re.compile("/(sign[-_]?up|register|registration|users?|accounts)$", re.I)
+_LOG_IN: Final = re.compile(
+    "/(log[-_]?in|sign[-_]?in|(access[-_])?tokens?|sessions?|auth|authenticate)$", re.I
+)
+
+
+class Login(NamedTuple):
+    """A sign-up and usually a login, and the header that carries the token after its prefix."""
+
+    calls: Sequence[Call]
+    header: str
+    prefix: str
+    is_basic: bool
+
+
+def list_logins(document: ApiDocument) -> list[Login]:
+    """Returns the combinations of a sign-up, a login and a scheme, the likeliest first."""
+    schemes = []
+    for scheme in document.security_schemes:
+        header = str(scheme.get("name"))
+        if "basic" in (scheme.get("type"), str(scheme.get("scheme")).lower()):
+            schemes.append(("Authorization", "Bearer ", True))
+        elif scheme.get("in") == "header" and re.fullmatch(r"(?ai)[\w-]*(auth|key|token)[\w-]*", header):
+            # Only the description of an API key says which prefix it needs.
+            prefixes = ("Bearer ", "Token ", "") if header.lower() == "authorization" else ("",)
+            schemes += [(header, prefix, False) for prefix in prefixes]
+    schemes.append(("Authorization", "Bearer ", False))
+    endings = []
+    for call in _list_calls(document, _LOG_IN):
+        endings.append([call])
+        if call.data and "username" in call.data:  # OAuth 2 has this name for a mail address too.
+            endings.append([call._replace(data=call.data | {"username": EMAIL})])
+    # Beside /signup, /users is usually for administrators.
+    sign_ups = sorted(_list_calls(document, _SIGN_UP), key=lambda call: call.name.rstrip("/").endswith("s"))
+    combinations = itertools.product(sign_ups, [*endings, []], dict.fromkeys(schemes))
+    return [
+        Login([sign_up, *ending], *scheme)
+        for sign_up, ending, scheme in itertools.islice(combinations, MAX_LOGINS)
+    ]
+
+
+def _list_calls(document: ApiDocument, pattern: re.Pattern[str]) -> Iterator[Call]:
+    """Yields a call for each POST that matches the pattern and takes a password. A login may have no body."""
+    for operation in document.operations:
+        is_plain = is_local_path(operation.path) and not (operation.item or is_action(operation.path))
+        if operation.method == "POST" and is_plain and pattern.search(operation.route):
+            for is_full in (False, True):
+                with contextlib.suppress(LeftOut):
+                    sampler = Sampler(document, operation, {}, is_full=is_full)
+                    call = sampler.build_call()
+                    if sampler.has_password or (pattern is _LOG_IN and call == Call(call.name)):
+                        yield call
+                        break

@@ -1,0 +1,75 @@
+"""Decides from the document alone which operations may be tried, and names the reasons against one."""
+
+import re
+from enum import Enum
+from typing import Final
+from urllib.parse import unquote
+
+from faultlab_cli.openapi.document import ApiDocument, Operation, extract_noun, is_local_path, split_words
+
+_ACTION: Final = re.compile(
+    "reset|migrate|restart|reboot|shutdown|quit|stop|start|kill|crash|purge|flush|clear|clean|cleanup|wipe|"
+    "drop|truncate|prune|delete|remove|destroy|revoke|cancel|restore|rollback|seed|init|install|upgrade|"
+    "reload|rebuild|reindex|refresh|rotate|sync|import|exec|execute|trigger|send|enable|disable|activate|"
+    "deactivate|approve|unsubscribe|logout|signout|recover|drain|pause|resume|pprof|heapdump"
+)
+"""Words that mark an action even under GET."""
+_SIDE_EFFECT: Final = re.compile(
+    "(reset|restart|restore|import|migration|backup|mirror|(web)?hook|e?mail|sms|invite|invitation|setting|"
+    "preference|config|configuration|permission|password|token|login|session|oauth|command|action|bulk|"
+    "merge|dispatche?|maintenance)s?"
+)
+"""Words for writes that reach beyond the new object: to other hosts, to access rights, or to all data."""
+_CHANGE: Final = re.compile("update|set|replace|edit|change|run|apply")
+
+
+class Reason(Enum):
+    """Why an operation is not in the load, other than an HTTP status."""
+
+    WRITE = "needs --allow-writes"
+    UNSAFE = "left out for safety, as an action, a deletion or a change to existing data"
+    ACCOUNT = "sets or checks a password"
+    NO_ID = "no response had a suitable id"
+    UNSUPPORTED = "malformed, refers to another file, or needs a body other than JSON or a form"
+    NO_ANSWER = "no complete response"
+    SLOW = "too slow for a load"
+    NO_TIME = "the trial ran out of time"
+
+
+class LeftOut(Exception):
+    """An operation cannot be part of the load, for a reason or because of an HTTP status."""
+
+    def __init__(self, reason: Reason | int) -> None:
+        self.reason = reason
+
+
+def is_action(text: str) -> bool:
+    """Returns whether a path or a value has a word such as `reset`."""
+    words = split_words(re.sub("(?i)(log|sign)[-_]?out", "/logout", unquote(text)))
+    return any(map(_ACTION.fullmatch, words))
+
+
+def find_objection(operation: Operation, document: ApiDocument, *, allows_writes: bool) -> Reason | None:
+    """Returns why the operation may not be tried, or None. A write also needs ids of the load's own."""
+    if not is_local_path(operation.path):
+        return Reason.UNSUPPORTED
+    route, spec = operation.route, operation.spec
+    verbs = split_words(str(spec.get("operationId")))[:1] + split_words(str(spec.get("summary")))[:1]
+    if is_action(route) or operation.method == "DELETE" or any(map(is_action, verbs)):
+        return Reason.UNSAFE
+    if operation.method == "GET":
+        return None
+    if operation.method == "POST":
+        is_collection = route.endswith("s") or f"{route}/{{}}" in document.items
+        has_input = spec.get("requestBody") or spec.get("parameters")
+        is_safe = (
+            is_collection
+            and route != operation.item
+            and bool(has_input or extract_noun(route) in document.nouns)
+            and not any(map(_CHANGE.fullmatch, verbs + split_words(route)))
+        )
+    else:
+        is_safe = route.endswith("/{}")
+    if not is_safe or any(map(_SIDE_EFFECT.fullmatch, split_words(unquote(route)))):
+        return Reason.UNSAFE
+    return None if allows_writes else Reason.WRITE

@@ -1,0 +1,215 @@
+"""Builds a request for an operation from the document's examples and schemas.
+
+Libraries for sample data return random or literal values. A load needs templates instead: names that are new
+in each request, addresses that lead nowhere, and no id that could belong to somebody's data.
+"""
+
+import math
+import re
+from collections.abc import Mapping
+from typing import Any, Final
+
+from faultlab_cli.openapi.client import Call, Id
+from faultlab_cli.openapi.document import (
+    MALFORMED,
+    PARAMETER,
+    ApiDocument,
+    Operation,
+    extract_noun,
+    split_words,
+)
+from faultlab_cli.openapi.safety import LeftOut, Reason, is_action
+
+MAX_DEPTH: Final = 8
+MAX_SCHEMAS: Final = 1000
+"""The most schemas that are visited for one request."""
+MAX_TEXT_LENGTH: Final = 500
+UNIQUE: Final = "<unique>"
+UNIQUE_LENGTH: Final = 12
+EMAIL: Final = f"{UNIQUE}@faultlab.invalid"
+_ID_WORDS: Final = ("id", "ids", "uid", "uuid", "guid", "pk")
+_FREE_TEXT: Final = re.compile(
+    "(user_?)?name|title|slug|key|login|text|body|content|description|message", re.I
+)
+_FORMATS: Final = {
+    "date-time": "2040-01-01T00:00:00Z",
+    "date": "2040-01-01",
+    "time": "12:00:00",
+    "uuid": "<uuid>",
+    "uuid4": "<uuid>",
+}
+_TYPES: Final = {dict: "object", list: "array", bool: "boolean", int: "integer", float: "number"}
+
+
+class Sampler:
+    """Builds one call. `own_ids` has the ids of the load's own objects, by the noun of their collection.
+
+    A body has the required fields, those with an example, and free text. With `is_full`, it has all fields.
+    """
+
+    def __init__(
+        self, document: ApiDocument, operation: Operation, own_ids: Mapping[str, Id], *, is_full: bool = False
+    ) -> None:
+        self._document, self._operation, self._own_ids, self._is_full = document, operation, own_ids, is_full
+        self._is_write = operation.method != "GET"
+        self._visited = 0
+        self.has_password = False
+
+    def build_call(self) -> Call:
+        """Returns the call. Only a GET has sample values for its path. Raises LeftOut."""
+        try:
+            return self._build_call()
+        except (*MALFORMED, RecursionError) as error:
+            raise LeftOut(Reason.UNSUPPORTED) from error
+
+    def _build_call(self) -> Call:
+        operation, resolve = self._operation, self._document.resolve
+        values: dict[str, dict[str, Any]] = {"path": {}, "query": {}, "header": {}, "formData": {}}
+        body = resolve(operation.spec.get("requestBody"))
+        content = body.get("content") or {}
+        for parameter in map(
+            resolve, [*(operation.shared_parameters or ()), *(operation.spec.get("parameters") or ())]
+        ):
+            name, place = str(parameter["name"]), parameter["in"]
+            if place == "body":
+                content = {"application/json": parameter}
+            elif place == "header":
+                # Other headers can choose the host, the method or the user.
+                if re.fullmatch("(?ai)(x-)?(idempotency-key|request-id)", name):
+                    values[place][name] = "<uuid>"
+            elif place in values and parameter.get("required") and not (place == "path" and self._is_write):
+                value = self._sample(parameter.get("schema", parameter), name, self._get_example(parameter))
+                if is_action(str(value)) or value in (".", ".."):
+                    raise LeftOut(Reason.UNSAFE)
+                values[place][name] = value
+        ids = tuple(values["path"].get(name, UNIQUE) for name in PARAMETER.findall(operation.path))
+        call = Call(
+            operation.name,
+            ids,
+            values["query"] or None,
+            None,
+            values["formData"] or None,
+            values["header"] or None,
+        )
+        if not (content and self._is_write):
+            return call
+        for media_type, media in content.items():
+            if re.search(r"json|urlencoded|\*/\*", media_type):
+                value = self._sample(media.get("schema") or {"type": "object"}, "", self._get_example(media))
+                return (
+                    call._replace(data=dict(value))
+                    if "urlencoded" in media_type
+                    else call._replace(json=value)
+                )
+        raise LeftOut(Reason.UNSUPPORTED)
+
+    def _get_example(self, node: Mapping[str, Any]) -> Any:
+        """Returns the first example of a schema, a parameter or a media type, or None."""
+        examples = node.get("examples") or [None]
+        if isinstance(examples, dict):
+            return self._document.resolve(next(iter(examples.values()))).get("value")
+        return node.get("example", node.get("x-example", examples[0]))
+
+    def _merge(self, node: Any, depth: int = 0) -> dict[str, Any]:
+        """Returns a schema combined with all of its `allOf`, and the first of its `oneOf` or `anyOf`."""
+        self._visited += 1
+        if self._visited > MAX_SCHEMAS:
+            raise LeftOut(Reason.UNSUPPORTED)
+        schema = self._document.resolve(node)
+        choices = [
+            choice
+            for choice in schema.pop("oneOf", None) or schema.pop("anyOf", ())
+            if choice != {"type": "null"}
+        ]
+        parts = [*schema.pop("allOf", ()), *choices[:1]]
+        for reference in parts if depth < MAX_DEPTH else ():
+            part = self._merge(reference, depth + 1)
+            schema = part | schema
+            schema["properties"] = part.get("properties", {}) | schema.get("properties", {})
+            schema["required"] = {*part.get("required", ()), *schema.get("required", ())}
+        return schema
+
+    def _sample(self, node: Any, name: str, example: Any, parents: tuple[Any, ...] = ()) -> Any:
+        """Returns a value for the field of this name, or None where a schema contains itself."""
+        if len(parents) > MAX_DEPTH or (node and node in parents):
+            return None
+        schema, parents = self._merge(node), (*parents, node)
+        choices = [schema["const"]] if "const" in schema else schema.get("enum") or []
+        examples = [example, self._get_example(schema), schema.get("default"), *choices]
+        example = next((value for value in examples if value is not None), None)
+        kind = schema.get("type") or ("object" if schema.get("properties") else _TYPES.get(type(example)))
+        if isinstance(kind, list):
+            kind = min(kind, key=lambda choice: choice == "null")
+        if kind == "object":
+            return self._sample_object(schema, example if isinstance(example, dict) else {}, parents)
+        if kind == "array":
+            first = example[0] if isinstance(example, list) and example else None
+            item = self._sample(schema.get("items"), name, first, parents)
+            return [] if item is None else [item]
+        if kind == "boolean":
+            return example is True
+        if self._is_write and self._is_id(name) and not choices:
+            noun = extract_noun("".join(word for word in split_words(name) if word not in _ID_WORDS))
+            if noun in self._own_ids:
+                return self._own_ids[noun]
+            if kind in ("integer", "number"):
+                raise LeftOut(Reason.NO_ID)
+            return "<uuid>" if "uuid" in schema.get("format", "") else UNIQUE
+        if kind in ("integer", "number"):
+            if isinstance(example, int | float) and math.isfinite(example):
+                return example
+            lowest = max(schema.get("minimum", 1), schema.get("exclusiveMinimum", 0) + 1)
+            return math.ceil(min(lowest, schema.get("maximum", lowest)))
+        return self._sample_text(schema, name, str(example or "")[:MAX_TEXT_LENGTH], is_fixed=bool(choices))
+
+    def _is_id(self, name: str) -> bool:
+        """Returns whether a field may identify an object, as `user_id` does, or `user` beside /users/{id}."""
+        words, document = split_words(name), self._document
+        if not words or _FREE_TEXT.fullmatch(name) or words[-1] in ("email", "url", "password"):
+            return False
+        return (
+            words[-1] in _ID_WORDS
+            or name in document.path_parameters
+            or extract_noun(words[-1]) in document.nouns
+        )
+
+    def _sample_object(
+        self, schema: Mapping[str, Any], example: Mapping[str, Any], parents: tuple[Any, ...]
+    ) -> dict[str, Any]:
+        """Returns an object without its read-only fields and its optional ids."""
+        fields, required = {}, schema.get("required") or ()
+        for name, node in (
+            dict.fromkeys([*sorted(required), *example]) | (schema.get("properties") or {})
+        ).items():
+            field = self._document.resolve(node)
+            is_wanted = (
+                self._is_full or name in example or _FREE_TEXT.fullmatch(name) or self._get_example(field)
+            )
+            if not field.get("readOnly") and (name in required or (is_wanted and not self._is_id(name))):
+                fields[name] = self._sample(node, name, example.get(name), parents)
+        return {name: value for name, value in fields.items() if value is not None}
+
+    def _sample_text(self, schema: Mapping[str, Any], name: str, example: str, *, is_fixed: bool) -> str:
+        """Returns a string. An address never comes from the document, since the service may contact it."""
+        words = set() if is_fixed else {*split_words(name), schema.get("format")}
+        if "password" in words:
+            self.has_password = True
+            return "<password>"
+        if "//" in example or words & {"url", "urls", "uri", "website", "link", "endpoint"}:
+            return f"https://faultlab.invalid/{UNIQUE}"
+        if "@" in example or words & {"email", "emails", "mail"}:
+            return EMAIL
+        if words & {"host", "hostname", "domain", "server", "addr", "ip", "ipv4", "ipv6"} or (
+            not is_fixed and re.fullmatch(r"([\w.-]+\.[a-z]{2,}|\d+(\.\d+){3})(:\d+)?(/.*)?", example)
+        ):
+            return f"{UNIQUE}.invalid"
+        if schema.get("format") in _FORMATS and (self._is_write or not example):
+            return _FORMATS[schema["format"]]
+        # A create with the example's name could replace an object that has this name.
+        must_be_new = self._is_write and not is_fixed and _FREE_TEXT.fullmatch(name)
+        if example and not must_be_new:
+            return example
+        length = min(int(schema.get("minLength", 1)), MAX_TEXT_LENGTH)
+        if schema.get("maxLength", UNIQUE_LENGTH) < UNIQUE_LENGTH and not must_be_new:
+            return "x" * length
+        return UNIQUE + "x" * (length - UNIQUE_LENGTH)

@@ -1,0 +1,256 @@
+"""Tries a document's operations without faults, to learn which make a load and which an audit.
+
+The result has no id or account of the trial. It only says which response supplies each id.
+"""
+
+import contextlib
+import time
+from collections.abc import Iterator, Mapping
+from typing import Any, Final
+
+import httpx
+
+from faultlab.text import format_count, join_names
+from faultlab_cli.openapi.client import Call, Client, Id, build_path
+from faultlab_cli.openapi.document import ApiDocument, Operation, extract_noun
+from faultlab_cli.openapi.ids import guess_ids, is_declared_id
+from faultlab_cli.openapi.login import Login, list_logins
+from faultlab_cli.openapi.safety import LeftOut, Reason, find_objection
+from faultlab_cli.openapi.samples import UNIQUE, Sampler
+from faultlab_cli.openapi.service import Service
+
+MAX_PASS_S: Final = 90
+"""The time limit for each of the two passes over the operations."""
+SLOW_S: Final = 1.5
+"""A slower operation would often exceed the default `requestTimeout` without any fault."""
+WORKER_WAIT_S: Final = 5
+"""How long a new object may take to become readable."""
+
+
+class Trial:
+    """The trial of one document. Only `run` sends requests."""
+
+    def __init__(self, document: ApiDocument, headers: Mapping[str, str], *, allows_writes: bool) -> None:
+        self.document = document
+        self.calls: list[Call] = []
+        self.login: Login | None = None
+        self.left_out: dict[str, Reason | int] = {}
+        """The reason or the HTTP status, by the operation's name."""
+        self.succeeded: set[str] = set()
+        """The operations that got a 2xx at least once."""
+        self._operations: list[Operation] = []
+        # Parents come before their children. A read comes before the writes beside it, because it must also
+        # work on an empty copy.
+        for operation in sorted(
+            document.operations, key=lambda operation: (operation.path.count("{"), operation.method != "GET")
+        ):
+            if reason := find_objection(operation, document, allows_writes=allows_writes):
+                self.left_out[operation.name] = reason
+            else:
+                self._operations.append(operation)
+        self._reads = {
+            operation.route: operation for operation in self._operations if operation.method == "GET"
+        }
+        self._logins = list_logins(document) if allows_writes and not headers else []
+        self._client = Client(self._request, self.calls, dict(headers))
+        self._own: dict[str, tuple[Id, ...]] = {}
+        """The ids of objects that the load creates, by route. Writes use no others."""
+        self._listed: dict[str, tuple[Id, ...]] = {}
+        self._sampled: set[str] = set()
+        """The reads that succeeded with sample ids before anything was created."""
+        self._tried: list[Call] = []
+        self._fast: set[str] = set()
+
+    def list_writes(self) -> list[str]:
+        """Returns the names of all writes that the trial and the load may send."""
+        names = [operation.name for operation in self._operations if operation.method != "GET"]
+        for login in self._logins:
+            names += [call.name for call in login.calls]
+        return list(dict.fromkeys(names))
+
+    def run(self, service: Service) -> None:
+        """Tries the operations, and fills `calls`, `login`, `left_out` and `succeeded`."""
+        self._service, self._deadline = service, time.monotonic() + MAX_PASS_S
+        with contextlib.suppress(LeftOut):
+            self._log_in()
+        for operation in self._reads.values():
+            with self._note_failure(operation.name):
+                if operation.item:
+                    self._send(Sampler(self.document, operation, {}).build_call())
+                    self._sampled.add(operation.name)
+        for operation in self._operations * 3:  # A body may need an id from a later operation.
+            if all(call.name != operation.name for call in self.calls):
+                with self._note_failure(operation.name):
+                    self._try_operation(operation)
+        self._deadline = time.monotonic() + MAX_PASS_S
+        self._confirm()
+
+    def _request(self, method: str, path: str, name: str, **options: Any) -> httpx.Response:
+        """Sends a request, and notes whether it succeeded and was fast. Raises LeftOut after the deadline."""
+        started = time.monotonic()
+        if started > self._deadline:
+            raise LeftOut(Reason.NO_TIME)
+        response = self._service.request(method, path, **options)
+        if response.is_success:
+            self.succeeded.add(f"{method} {name}")
+            if time.monotonic() - started < SLOW_S:
+                self._fast.add(f"{method} {name}")
+        return response
+
+    def _send(self, call: Call) -> httpx.Response:
+        """Returns the call's response. Raises LeftOut unless it is a 2xx."""
+        try:
+            response: httpx.Response = self._client.send(call)
+        except LookupError as error:
+            raise LeftOut(Reason.NO_ID) from error
+        if not response.is_success:
+            raise LeftOut(response.status_code or Reason.NO_ANSWER)
+        return response
+
+    @contextlib.contextmanager
+    def _note_failure(self, name: str) -> Iterator[None]:
+        """Catches LeftOut, and removes the operation of this name from the load."""
+        try:
+            yield
+        except LeftOut as error:
+            self.left_out[name] = error.reason
+            self.calls[:] = [call for call in self.calls if call.name != name]
+
+    def _log_in(self) -> None:
+        """Keeps the first login that opens a read which is refused without it, or any if there is none."""
+        if not self._logins:
+            return
+        reads = [Call(operation.name) for operation in self._reads.values() if not operation.item]
+        refused = [call for call in reads if self._client.send(call).status_code in (401, 403)]
+        for login in self._logins:
+            client = Client(self._request, self.calls, {})
+            if client.log_in(login.calls, login.header, login.prefix, basic=login.is_basic) and (
+                not refused or any(client.send(call).is_success for call in refused)
+            ):
+                self.login, self._client = login, client
+                return
+
+    def _try_operation(self, operation: Operation) -> None:
+        """Adds the operation to the load if it succeeds with a small or a full body. Raises LeftOut."""
+        ids = self._own.get(operation.item)
+        if operation.method == "GET":
+            ids = ids or self._listed.get(operation.item)
+        if operation.item and not ids and operation.name not in self._sampled:
+            raise LeftOut(Reason.NO_ID)
+        own_ids = {extract_noun(item): own[0] for item, own in self._own.items() if len(own) == 1}
+        for is_full in (False, True):
+            sampler = Sampler(self.document, operation, own_ids, is_full=is_full)
+            call = sampler.build_call()
+            call = call._replace(ids=ids or call.ids)
+            if sampler.has_password:  # Hashing would take all of the service's CPU.
+                raise LeftOut(Reason.ACCOUNT)
+            if call in self._tried:
+                continue
+            self._tried.append(call)
+            with self._note_failure(call.name):
+                self._send(call)
+                if operation.method == "POST":
+                    call = self._examine_create(operation, call)
+                elif operation.method == "GET" and operation.route != operation.item:
+                    self._examine_list(operation)
+                self.calls.append(call)
+                self.left_out.pop(call.name, None)
+                return
+
+    def _list_guesses(self, source: Operation) -> Iterator[tuple[str, tuple[Id, ...]]]:
+        """Yields each route that may identify the source's objects, with each guess at its ids."""
+        for item, parameters in self.document.items.items():
+            if extract_noun(item) == extract_noun(source.route):
+                for ids in guess_ids(source, self._client.objects[source.name], item, parameters):
+                    yield item, ids
+
+    def _read(self, item: str, ids: tuple[Id, ...], wait_s: float = 0) -> str | None:
+        """Returns the text of an object, or None if it cannot be read within `wait_s`."""
+        reader, deadline = self._reads.get(item), time.monotonic() + wait_s
+        while reader:
+            path = build_path(Call(reader.name), self._client.fill(list(ids), ""))
+            response = self._request("GET", path, reader.path, headers=self._client.headers)
+            if response.is_success:
+                return response.text
+            if response.status_code != 404 or time.monotonic() >= deadline:
+                break
+            time.sleep(0.2)
+        return None
+
+    def _examine_list(self, operation: Operation) -> None:
+        """Notes the routes for which the operation's response has ids."""
+        for item, ids in self._list_guesses(operation):
+            if item not in self._listed and (item not in self._reads or self._read(item, ids) is not None):
+                self._listed[item] = ids
+
+    def _examine_create(self, operation: Operation, call: Call) -> Call:
+        """Repeats a create, notes the routes of its objects, and returns it with its audit if it has one."""
+        first = self._client.objects[call.name]
+        is_queued = self._send(call).status_code == 202
+        second = self._client.objects[call.name]
+        for item, ids in self._list_guesses(operation):
+            field = ids[-1].field
+            if first.get(field) == second[field] or (call.audit and item in self._own):
+                continue  # An id that both responses have belongs to an object that existed before.
+            is_declared = is_declared_id(operation, item, self.document.items[item][-1], field)
+            text = self._read(item, ids)
+            if text is None and is_declared:
+                text = self._read(item, ids, WORKER_WAIT_S)
+                is_queued |= text is not None
+            is_shown = text is not None and second[UNIQUE] in text
+            if text is not None and (is_shown or is_declared) and not call.audit:
+                call = call._replace(
+                    audit=Call(self._reads[item].name, ids), shows=UNIQUE if is_shown else ""
+                )
+            # While a worker is behind, a request for a queued object would rightly get a 404.
+            if is_shown and not is_queued:
+                self._own.setdefault(item, ids)
+            elif is_declared and not is_queued:
+                is_new = any(second[UNIQUE] in str(value) for name, value in second.items() if name != UNIQUE)
+                (self._own if is_new and text is None else self._listed).setdefault(item, ids)
+        return call
+
+    def _confirm(self) -> None:
+        """Repeats the calls in reverse order on new objects, and drops the calls and audits that fail."""
+        client = self._client = Client(self._request, self.calls, self._client.headers)
+        audited = [call for call in self.calls if call.audit]
+        for call in [*audited, *reversed(self.calls)]:
+            with self._note_failure(call.name):
+                self._send(call)
+                if call.name not in self._fast:
+                    raise LeftOut(Reason.SLOW)
+        deadline, unreliable = time.monotonic() + WORKER_WAIT_S, set()
+        for name, path, text in client.acknowledged * 2:  # Reading may consume an object.
+            while name not in unreliable:
+                response = self._service.request("GET", path, headers=client.headers)
+                if response.is_success and text in response.text:
+                    break
+                if time.monotonic() > deadline:
+                    unreliable.add(name)
+                time.sleep(0.2)
+        for call in list(self.calls):
+            if any(isinstance(value, Id) and value.source in self.left_out for value in call.ids):
+                self.left_out[call.name] = Reason.NO_ID
+                self.calls.remove(call)
+            elif call.name in unreliable:
+                self.calls[self.calls.index(call)] = call._replace(audit=None, shows="")
+
+    def describe(self) -> Iterator[str]:
+        """Yields how many operations the load covers, why it lacks the others, and what it audits."""
+        audited = {call.name: call.audit.name for call in self.calls if call.audit}
+        used = {call.name for call in [*self.calls, *(self.login.calls if self.login else ())]}
+        used.update(audited.values())
+        total = format_count(len(self.document.operations), "operation")
+        yield f"The load covers {len(used)} of {total} in {self.document.source}."
+        groups: dict[Reason | int, list[str]] = {}
+        for name, reason in self.left_out.items():
+            if name not in used:
+                groups.setdefault(reason, []).append(name[:100])
+        for reason, names in groups.items():
+            text = reason.value if isinstance(reason, Reason) else f"status {reason}"
+            advice = " (--header supplies a credential)" if reason in (401, 403) else ""
+            yield f"{len(names):5}  {text}{advice}: {join_names(names, limit=3)}"
+        if self.document.unread_paths:
+            yield f"Not counted: {format_count(self.document.unread_paths, 'path')}, malformed or external."
+        if audited:
+            yield f"The audit reads back every acknowledged {join_names(audited)}."
