@@ -53,7 +53,7 @@ class Manifest:
 def read_manifests(path: str) -> Iterator[Document]:
     """Yields every manifest in a file, in a folder's *.yaml and *.yml files, or on standard input (`-`).
 
-    Namespaces come first, since the other objects need them and kompose writes them in between.
+    Namespaces come first, since the other objects need them.
     """
     yield from sorted(_read_in_file_order(path), key=lambda document: document.get("kind") != "Namespace")
 
@@ -182,12 +182,22 @@ def is_compose_tag(error: InputError) -> bool:
     return isinstance(error, UnknownTag) and error.tag in ("!reset", "!override")
 
 
+def is_compose_file(path: Path) -> bool:
+    """Returns whether the path is a Compose file: by its content, or by its name if it cannot be parsed."""
+    try:
+        # A pipe can be read only once.
+        return os.path.isfile(path) and any(
+            map(is_compose, parsing.parse(parsing.read_text(path), str(path)))
+        )
+    except InputError as error:
+        return is_compose_tag(error) or bool(_COMPOSE_NAME.fullmatch(path.name))
+
+
 def compose_error(source: str) -> CliError:
-    """Returns the error for a Docker Compose file, which explains how to convert the file."""
+    """Returns the error for a Docker Compose file, which names the commands that read one."""
     return CliError(
-        f"{source} is a Docker Compose file, and Faultlab reads Kubernetes manifests. Convert it with "
-        "`kompose convert --out k8s.yaml`, then run `faultlab apply -f k8s.yaml`. "
-        "`faultlab docs compose` has all the steps"
+        f"{source} is a Docker Compose file, and this command reads Kubernetes manifests. "
+        "`faultlab find FILE` tests a copy of it, and `faultlab convert compose FILE` prints its manifests"
     )
 
 

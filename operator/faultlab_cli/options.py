@@ -76,3 +76,20 @@ Summary = Annotated[
     ),
 ]
 Out = Annotated[Path | None, typer.Option("--out", help="Where the files go (default: results/NAME-TIME).")]
+Overrides = Annotated[
+    list[Path] | None,
+    typer.Option(
+        "--override", metavar="FILE", help="Merge this file into the Compose file. May be repeated."
+    ),
+]
+Without = Annotated[
+    list[str] | None,
+    typer.Option("--without", metavar="SERVICE", help="Leave this Compose service out. May be repeated."),
+]
+AllowOutside = Annotated[
+    bool,
+    typer.Option(
+        "--allow-outside",
+        help="Start a Compose file's copy on a cluster although it names outside hosts or credentials.",
+    ),
+]

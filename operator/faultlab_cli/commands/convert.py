@@ -1,11 +1,13 @@
 """`faultlab convert`: turns other tools' manifests into the lab's."""
 
+from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
 from faultlab_cli.errors import CliError
 from faultlab_cli.lazy_commands import TYPER_SETTINGS
+from faultlab_cli.options import Overrides, Without
 from faultlab_cli.terminal.documents import to_yaml
 from faultlab_cli.terminal.escaping import escape_controls
 
@@ -18,7 +20,32 @@ app = typer.Typer(no_args_is_help=True, **TYPER_SETTINGS)
 
 @app.callback()
 def _convert() -> None:
-    """Convert Chaos Mesh manifests into the lab's faults and Scenarios."""
+    """Convert Chaos Mesh manifests and Compose files into the lab's manifests."""
+
+
+@app.command()
+def compose(
+    file: Annotated[Path, typer.Argument(metavar="FILE", help="A Compose file.")] = Path("compose.yaml"),
+    overrides: Overrides = None,
+    without: Without = None,
+) -> None:
+    """Print a Compose file's Kubernetes manifests, and every difference on standard error. Needs no cluster.
+
+    The Secrets that they refer to are not printed.
+    """
+    from faultlab_cli.compose.project import ComposeOptions, read_project
+    from faultlab_cli.compose.translation import Translation
+    from faultlab_cli.terminal.console import PipedConsole
+
+    console = PipedConsole(stderr=True, highlight=False, soft_wrap=True)
+    translation = Translation(read_project(ComposeOptions(file, overrides or (), without or ()), console))
+    typer.echo(translation.format_manifests(), nl=False)
+    for note in translation.list_notes():
+        console.print(note)
+    for reference in translation.outside_references:
+        console.print(f"Warning: {reference}.")
+    if secrets := translation.volumes.secrets:
+        console.print(f"Not printed: the Secrets {', '.join(secrets)}. `faultlab find` creates them.")
 
 
 @app.command("chaos-mesh")

@@ -6,14 +6,28 @@ from typing import Annotated
 import typer
 
 from faultlab_cli.commands.discovery import Login, Service
-from faultlab_cli.commands.runs import Client, Exclude, Include, Locustfile, Only, OpenPage, Secrets, Settings
+from faultlab_cli.commands.runs import (
+    Client,
+    Exclude,
+    Headers,
+    Include,
+    Locustfile,
+    Only,
+    OpenPage,
+    Secrets,
+    Settings,
+)
+from faultlab_cli.errors import CliError
 from faultlab_cli.options import (
     DEFAULT_LAB_NAMESPACE,
+    AllowOutside,
     Context,
     Kubeconfig,
     LabNamespace,
     Namespace,
+    Overrides,
     RunWorld,
+    Without,
     WorldOption,
     make_output_option,
 )
@@ -25,7 +39,7 @@ def find(
         str,
         typer.Argument(
             metavar="NAMESPACE|FILE",
-            help="The namespace in which your system runs, or a file with a Scenario that has a load.",
+            help="A Compose file, the namespace in which your system runs, or a Scenario that has a load.",
         ),
     ],
     budget: Annotated[
@@ -74,6 +88,23 @@ def find(
             help="This workload may lose its data, as a cache may: try all faults on it. May be repeated.",
         ),
     ] = None,
+    overrides: Overrides = None,
+    without: Without = None,
+    allow_outside: AllowOutside = False,
+    keep: Annotated[bool, typer.Option("--keep", help="Leave a Compose file's copy running.")] = False,
+    openapi: Annotated[
+        str | None,
+        typer.Option(
+            "--openapi",
+            metavar="FILE-OR-PATH",
+            help="Generate the load from this OpenAPI document: a local file, or a path of the service.",
+        ),
+    ] = None,
+    allow_writes: Annotated[
+        bool,
+        typer.Option("--allow-writes", help="Let the generated load create objects, and audit them."),
+    ] = False,
+    headers: Headers = None,
     locustfile: Locustfile = None,
     client: Client = None,
     include: Include = None,
@@ -109,6 +140,7 @@ def find(
     """
     from faultlab_cli.alternatives.variants import build_request
     from faultlab_cli.find.command import FindCommand
+    from faultlab_cli.manifest_files import is_compose_file
     from faultlab_cli.runs.runner import RunTarget
     from faultlab_cli.terminal.console import PipedConsole
 
@@ -147,5 +179,16 @@ def find(
         junit=junit,
         output=output,
         open_page=open_page,
+        openapi=openapi,
+        allows_writes=allow_writes,
+        headers=headers or (),
     )
+    if is_compose_file(Path(subject)):
+        from faultlab_cli.compose.project import ComposeOptions
+        from faultlab_cli.compose.search import search_copy
+
+        options = ComposeOptions(Path(subject), overrides or (), without or (), allow_outside)
+        raise typer.Exit(search_copy(command, options, keep=keep))
+    if overrides or without or allow_outside or keep:
+        raise CliError("--override, --without, --allow-outside and --keep apply only to a Compose file")
     raise typer.Exit(command.execute())

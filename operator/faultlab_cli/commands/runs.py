@@ -13,14 +13,17 @@ from faultlab_cli import completion
 from faultlab_cli.errors import CliError
 from faultlab_cli.options import (
     DEFAULT_LAB_NAMESPACE,
+    AllowOutside,
     Context,
     Junit,
     Kubeconfig,
     LabNamespace,
     Namespace,
     Out,
+    Overrides,
     RunWorldOption,
     Summary,
+    Without,
     WorldOption,
     make_output_option,
 )
@@ -85,6 +88,14 @@ Secrets = Annotated[
         "VARIABLE=SECRET/KEY gives one. It needs the label faultlab.dev/load=enabled. May be repeated.",
     ),
 ]
+Headers = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--header",
+        metavar="'NAME: VALUE'",
+        help="A header for a load that `find` generates, such as a credential. May be repeated.",
+    ),
+]
 OpenPage = Annotated[
     bool | None,
     typer.Option(
@@ -130,6 +141,15 @@ def run(
     include: Include = None,
     exclude: Exclude = None,
     secrets: Secrets = None,
+    compose: Annotated[
+        Path | None,
+        typer.Option(
+            "--compose", metavar="FILE", help="Run the scenario on a fresh copy of this Compose file."
+        ),
+    ] = None,
+    overrides: Overrides = None,
+    without: Without = None,
+    allow_outside: AllowOutside = False,
     compare_with: Annotated[
         str | None,
         typer.Option(
@@ -162,9 +182,16 @@ def run(
 
     console = PipedConsole(stderr=output is not Output.table)
     target = RunTarget(world, namespace, seed, context, kubeconfig, lab_namespace)
+    compose_options = None
+    if compose:
+        from faultlab_cli.compose.project import ComposeOptions
+
+        compose_options = ComposeOptions(compose, overrides or (), without or (), allow_outside)
+    elif overrides or without or allow_outside:
+        raise CliError("--override, --without and --allow-outside need --compose FILE")
     request = build_request(
         scenario,
-        target.arguments,
+        (*target.arguments, *(compose_options.arguments if compose_options else ())),
         console,
         only=only,
         settings=settings,
@@ -175,6 +202,7 @@ def run(
         secrets=secrets,
     )
     command = RunCommand(
+        compose=compose_options,
         request=request,
         target=target,
         ci_reports=CiReports(junit, summary, output),

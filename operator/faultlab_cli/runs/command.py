@@ -2,11 +2,12 @@
 
 # Imports inside functions are deferred to keep start-up fast.
 
-from collections.abc import Sequence
-from contextlib import AbstractContextManager
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from rich.console import Console
 
@@ -21,6 +22,9 @@ from faultlab_cli.runs.runner import RunTarget, ScenarioRunner, open_world
 from faultlab_cli.runs.series import run_series
 from faultlab_cli.validation.destination import Destination, choose_destination
 from faultlab_cli.validation.running import check_scenarios
+
+if TYPE_CHECKING:
+    from faultlab_cli.compose.project import ComposeOptions
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -39,6 +43,8 @@ class RunCommand:
     verbose: bool = False
     next_steps: Sequence[NextStep] = ()
     """Advice to add to the last screen of each run."""
+    compose: "ComposeOptions | None" = None
+    """The Compose project on whose copy the scenarios run."""
 
     def execute(self) -> int:
         """Validates and runs one scenario, its alternatives too if asked, or all scenarios of a file.
@@ -65,6 +71,8 @@ class RunCommand:
         """Returns the destination against which the manifests are validated, according to the options."""
         target = self.target
         if target.is_simulation:
+            if self.compose:
+                raise CliError("a simulation runs no containers: leave --compose or --world simulation out")
             return Destination()
         return choose_destination(
             contexts.to_cluster_world(target.world), target.kubeconfig, target.context, target.namespace
@@ -169,7 +177,20 @@ class RunCommand:
         if variant.alternative is not None:
             self.console.print(f"Alternative: {variant.alternative}", markup=False, highlight=False)
 
-    def _open_world(self, variants: Sequence[Variant]) -> AbstractContextManager[ScenarioRunner]:
-        """Returns a context manager that opens the chosen world and yields a function to run scenarios."""
+    @contextmanager
+    def _open_world(self, variants: Sequence[Variant]) -> Iterator[ScenarioRunner]:
+        """Opens the chosen world, starts the copy of `--compose`, and yields a function to run scenarios."""
         scenarios = [variant.document for variant in variants]
-        return open_world(scenarios, self.target, self.console, open_page=self.open_page, keep=self.keep)
+        with ExitStack() as stack:
+            if self.compose:
+                from faultlab_cli.compose.copy import Copy
+                from faultlab_cli.compose.front import find_loaded_port
+
+                copy = Copy(self.compose, self.target, find_loaded_port(scenarios[0]), self.console)
+                copy.print_plan()
+                namespace, _ = stack.enter_context(copy.start(keep=self.keep))
+                for scenario in scenarios:
+                    scenario["metadata"]["namespace"] = namespace
+            yield stack.enter_context(
+                open_world(scenarios, self.target, self.console, open_page=self.open_page, keep=self.keep)
+            )

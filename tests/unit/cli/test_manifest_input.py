@@ -116,7 +116,7 @@ def test_a_compose_file_is_recognised_before_a_cluster_is_needed(
     (tmp_path / name).write_text(text)
     result = CliRunner().invoke(app, [*command.split(), name])
     assert_mentions(str(result.exception), name, "Compose")
-    assert "kompose convert" in str(result.exception)
+    assert "faultlab convert compose" in str(result.exception)
 
 
 def test_a_compose_file_with_tags_of_its_own_is_recognised_by_its_name(tmp_path: Path) -> None:

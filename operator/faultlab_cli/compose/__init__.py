@@ -1,0 +1,1 @@
+"""Runs a copy of a Docker Compose application on Kubernetes."""

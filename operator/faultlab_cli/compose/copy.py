@@ -1,0 +1,134 @@
+"""Runs a copy of a Compose application in a namespace of its own, and removes it afterwards."""
+
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from typing import Final
+
+from rich.console import Console
+
+from faultlab.contract.labels import CHAOS
+from faultlab.contract.replacement import CONSENT_LABEL
+from faultlab.text import join_names
+from faultlab_cli import lab
+from faultlab_cli.cluster import contexts
+from faultlab_cli.cluster.kube import ApiError, Document, Kube
+from faultlab_cli.cluster.operator_pod import SELECTOR, OperatorPod
+from faultlab_cli.compose import images
+from faultlab_cli.compose.front import choose_front, list_candidates
+from faultlab_cli.compose.names import to_label
+from faultlab_cli.compose.project import ComposeOptions, read_project
+from faultlab_cli.compose.startup import Startup
+from faultlab_cli.compose.translation import Translation
+from faultlab_cli.compose.volumes import build_manifest
+from faultlab_cli.errors import CliError
+from faultlab_cli.runs.runner import RunTarget
+
+MAX_COPIES: Final = 20
+REMOVAL_WAIT_S: Final = 60
+_LABELS: Final = {
+    CHAOS: "enabled",
+    CONSENT_LABEL: "enabled",
+    "pod-security.kubernetes.io/enforce": "baseline",
+}
+
+
+class Copy:
+    """A copy of a project. Creating this object checks the project, and starts nothing. Raises CliError."""
+
+    def __init__(
+        self, options: ComposeOptions, target: RunTarget, service: str | None, console: Console
+    ) -> None:
+        self._options, self._target, self._console = options, target, console
+        self._project = read_project(options, console)
+        self._candidates = list_candidates(self._project, service)
+        self._kind_cluster = None
+        self._world = contexts.to_cluster_world(target.world)
+        if target.is_embedded:
+            images.find_folders(self._project)
+        else:
+            kube = contexts.connect_existing(self._world, target.kubeconfig, target.context)
+            self._kind_cluster = images.find_kind_cluster(self._project, kube)
+        self.translation = Translation(self._project)
+        self.name = to_label(f"compose-{self._project.model['name']}")
+
+    def print_plan(self) -> None:
+        """Prints what will run, how it differs from Compose's containers, and what it can reach."""
+        names = [
+            f"{name} (once)" if workload["kind"] == "Job" else name
+            for name, workload in self.translation.workloads.items()
+        ]
+        lines = [f"A copy of {self._options.file} runs {join_names(names)}, with fresh volumes."]
+        lines += self.translation.list_notes()
+        if not self._target.is_embedded:
+            lines.append(
+                "The copy can reach the outside, such as a real database, mail server or payment API."
+            )
+            lines += [f"  Needs --allow-outside: {phrase}." for phrase in self.translation.outside_references]
+        self._print("\n".join(lines))
+
+    @contextmanager
+    def start(self, *, keep: bool) -> Iterator[tuple[str, str]]:
+        """Yields the namespace of the running copy, and the SERVICE:PORT for the load. Raises CliError."""
+        target, project, console = self._target, self._project, self._console
+        if (outside := self.translation.outside_references) and not (
+            target.is_embedded or self._options.allows_outside
+        ):
+            raise CliError(
+                f"nothing was started, because {join_names(outside, limit=3)}. Change that, or add "
+                "--allow-outside if the load and the faults may reach those systems"
+            )
+        with (
+            contexts.use_cluster(self._world, target.kubeconfig, target.context, console) as kube,
+            ExitStack() as cleanup,
+        ):
+            served = OperatorPod(kube, target.lab_namespace).await_ready(self._print)
+            if served and target.namespace not in served:
+                raise CliError(
+                    f"a copy needs a new namespace, but the operator serves only {join_names(served)}"
+                )
+            metadata = self._create_namespace(kube)["metadata"]
+            namespace = metadata["name"]
+            cleanup.callback(self._remove_namespace, kube, metadata)
+            built = {}
+            if target.is_embedded:
+                built = images.provide_embedded(project, namespace, cleanup, console)
+            elif self._kind_cluster:
+                built = images.provide_on_kind(project, self._kind_cluster, console)
+            if keep:
+                cleanup.pop_all()
+                command = f"faultlab delete namespace {namespace}{kube.options}"
+                cleanup.callback(self._print, f"The copy keeps running. `{command}` removes it.")
+                if target.is_embedded:
+                    lab.start(persist=True)
+            path = f"/api/v1/namespaces/{target.lab_namespace}/pods"
+            operator = kube.list_objects(path, params={"labelSelector": SELECTOR})[0]
+            self.translation = Translation(project, built, operator["spec"]["containers"][0]["image"])
+            startup = Startup(kube, namespace, self.translation, console)
+            startup.run()
+            yield namespace, choose_front(startup, self._candidates)
+
+    def _create_namespace(self, kube: Kube) -> Document:
+        """Creates the namespace of `-n`, or else the first free one. An existing one is never used."""
+        names = [self.name, *(f"{self.name}-{number}" for number in range(2, MAX_COPIES + 1))]
+        for name in [self._target.namespace] if self._target.namespace else names:
+            manifest = build_manifest("Namespace", name)
+            manifest["metadata"]["labels"] = _LABELS
+            try:
+                return dict(kube.request("POST", "/api/v1/namespaces", json=manifest).json())
+            except ApiError as error:
+                if error.http_status != 409:
+                    raise
+        raise CliError(f"namespace {name} exists, and a copy needs a new one: choose another with -n")
+
+    def _remove_namespace(self, kube: Kube, metadata: Document) -> None:
+        """Deletes the namespace unless somebody has replaced it. A failure does not change the exit code."""
+        path = f"/api/v1/namespaces/{metadata['name']}"
+        try:
+            if kube.has_object(path, metadata["uid"]):
+                with self._console.status("Removing the copy"):
+                    kube.delete(path, wait_s=REMOVAL_WAIT_S)
+        except CliError as error:
+            self._print(f"Namespace {metadata['name']} could not be removed: {error}")
+
+    def _print(self, text: str) -> None:
+        self._console.print(text, highlight=False, soft_wrap=True)

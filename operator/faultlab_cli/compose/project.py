@@ -1,0 +1,166 @@
+"""Reads a project with Compose itself, and refuses the services that would reach into the host."""
+
+import json
+import os
+import re
+import shutil
+import subprocess
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from rich.console import Console
+
+from faultlab_cli.errors import CliError
+from faultlab_cli.images import open_resolver, show_progress_bar
+from faultlab_cli.manifest_files import Document
+from faultlab_kube import parsing
+from faultlab_kube.errors import InputError
+
+MAX_SERVICES: Final = 100
+CONFIG_TIMEOUT_S: Final = 60
+TIME_ZONE_FILES: Final = ("/etc/localtime", "/etc/timezone")
+_HOST_ACCESS_KEYS: Final = ("privileged", "devices", "gpus", "use_api_socket", "provider")
+_NAMESPACE_KEYS: Final = ("network_mode", "pid", "ipc", "uts", "userns_mode", "cgroup")
+
+
+@dataclass(frozen=True)
+class ComposeOptions:
+    """The options that choose a Compose project, and what its copy may do."""
+
+    file: Path
+    overrides: Sequence[Path] = ()
+    without: Sequence[str] = ()
+    allows_outside: bool = False
+
+    @property
+    def arguments(self) -> list[str]:
+        """The options as arguments of `faultlab run`."""
+        words = ["--compose", str(self.file)]
+        words += [f"--override={file}" for file in self.overrides]
+        words += [f"--without={name}" for name in self.without]
+        return [*words, "--allow-outside"] if self.allows_outside else words
+
+
+@dataclass(frozen=True)
+class Project:
+    """A Compose project, with its variables resolved."""
+
+    model: Document
+    """The output of `docker compose config`. It contains secrets."""
+    root: Path
+    """The folder outside of which nothing is mounted or built."""
+    text: str
+    """The Compose files as written. A value that is not in this text came from a variable or another file."""
+
+    @property
+    def services(self) -> dict[str, Document]:
+        """The services by name."""
+        return dict(self.model["services"])
+
+
+def read_project(options: ComposeOptions, console: Console) -> Project:
+    """Returns the project without the services that are left out. Raises CliError."""
+    file = options.file
+    files = [file, *options.overrides]
+    if not options.overrides and file.stem in ("compose", "docker-compose"):
+        files += sorted(file.parent.glob(f"{file.stem}.override.y*ml"))[-1:]
+    try:
+        text = "\n".join(map(parsing.read_text, files))
+    except InputError as error:
+        raise CliError(str(error)) from error
+    command = [*_find_compose(console), *(f"--file={path}" for path in files), "config"]
+    # Compose doubles each dollar sign, so that its output is a Compose file again.
+    model = json.loads(_run_compose([*command, "--format", "json"], file).replace("$$", "$"))
+    for source in (*model.get("secrets", {}).values(), *model.get("configs", {}).values()):
+        if variable := source.get("environment"):
+            listing = _run_compose([*command, "--environment"], file)
+            match = re.search(rf"^{re.escape(variable)}=(.*?)\n(?=[\w.]+=(?!=)|\Z)", listing, re.M | re.S)
+            source["content"] = os.environ.get(variable, match[1] if match else "")
+    project = Project(model, _find_root(file), text.replace("$$", "$"))
+    select_services(project, options.without)
+    return project
+
+
+def select_services(project: Project, without: Sequence[str]) -> None:
+    """Removes the services `without`. Raises CliError if one of the others needs access to the host."""
+    services = project.model.setdefault("services", {})
+    if unknown := sorted(set(without) - services.keys()):
+        raise CliError(f"--without {unknown[0][:100]}: expected a service ({', '.join(services)})")
+    builds = {service.get("image"): service["build"] for service in services.values() if "build" in service}
+    refusals = {}
+    for name, service in project.services.items():
+        if service.get("image") in builds:  # Another service builds this image.
+            service.setdefault("build", builds[service.get("image")])
+        if name in without or count_replicas(service) == 0:
+            del services[name]
+        elif needs := list(_list_host_access(project, service)):
+            refusals[name] = f"\n  {name} needs {', '.join(needs)}"
+    if refusals:
+        advice = " ".join(f"--without {name}" for name in refusals)
+        raise CliError(f"a copy gets no access to the host:{''.join(refusals.values())}\nAdd {advice}")
+    if not 0 < len(services) <= MAX_SERVICES:
+        raise CliError(f"expected 1 to {MAX_SERVICES} services in the active profiles, found {len(services)}")
+
+
+def count_replicas(service: Document) -> int:
+    """Returns how many containers Compose would start for the service."""
+    return int(service.get("scale", service.get("deploy", {}).get("replicas", 1)))
+
+
+def _list_host_access(project: Project, service: Document) -> Iterator[str]:
+    """Yields a phrase for each thing that the service needs from the host."""
+    yield from (key for key in _HOST_ACCESS_KEYS if service.get(key))
+    yield from (f"{key}: host" for key in _NAMESPACE_KEYS if service.get(key) == "host")
+    if service.get("deploy", {}).get("resources", {}).get("reservations", {}).get("devices"):
+        yield "devices"
+    build = service.get("build", {})
+    paths = [mount["source"] for mount in service.get("volumes", ()) if mount["type"] in ("bind", "npipe")]
+    paths += filter(os.path.isabs, [build.get("context", ""), *build.get("additional_contexts", {}).values()])
+    for kind in ("secrets", "configs"):
+        paths += [project.model[kind][entry["source"]].get("file") for entry in service.get(kind, ())]
+    for path in filter(None, paths):
+        if path.endswith("docker.sock"):
+            yield "the Docker socket"
+        elif path not in TIME_ZONE_FILES and not Path(os.path.realpath(path)).is_relative_to(project.root):
+            yield f"a path outside the project ({path})"
+
+
+def _find_root(file: Path) -> Path:
+    """Returns the current folder if it is a repository that contains the file, and else the file's folder."""
+    folder, current = file.parent.resolve(), Path.cwd()
+    is_repository = (current / ".git").exists() and current != Path.home()
+    return current if is_repository and folder.is_relative_to(current) else folder
+
+
+def _find_compose(console: Console) -> list[str]:
+    """Returns the command that runs Compose: Docker's plugin, or else a program that is fetched once."""
+    plugin = ["docker", "compose"]
+    if shutil.which("docker") and subprocess.run([*plugin, "version"], capture_output=True).returncode == 0:
+        return plugin
+    name = "docker-compose"
+    try:
+        with open_resolver() as resolver, show_progress_bar(name, console) as progress:
+            from faultlab_embedded.images.catalog import Program
+
+            resolver.programs = (Program(images=(name,), command=(name,), name=name, package=name),)
+            return [str(resolver.resolve(f"{name}:5", progress).find_executable())]
+    except CliError as error:
+        raise CliError(f"install `docker compose`, which could not be fetched: {error}") from error
+
+
+def _run_compose(command: Sequence[str], file: Path) -> str:
+    """Returns the command's output. Raises CliError with Compose's own message."""
+    try:
+        process = subprocess.run(
+            command, capture_output=True, encoding="utf-8", errors="replace", timeout=CONFIG_TIMEOUT_S
+        )
+    except (OSError, subprocess.TimeoutExpired) as error:
+        raise CliError(f"Compose could not read {file}: {error}") from error
+    if process.returncode:
+        message = "\n".join(line for line in process.stderr.splitlines() if "level=warning" not in line)
+        # Compose quotes a malformed line of an env file, which may be a secret.
+        message = re.sub(r"(quoted value|in variable name|nvalid template).*", r"\1", message, flags=re.S)
+        raise CliError(f"Compose could not read {file}: {message[:2000]}")
+    return process.stdout

@@ -1,0 +1,57 @@
+"""`faultlab find compose.yaml`: starts a copy, and searches its namespace."""
+
+from dataclasses import replace
+from datetime import datetime
+
+from faultlab_cli.compose.copy import Copy
+from faultlab_cli.compose.files import MANIFESTS_FILE
+from faultlab_cli.compose.project import ComposeOptions
+from faultlab_cli.errors import CliError
+from faultlab_cli.find.command import FindCommand
+from faultlab_cli.find.continuation import read_results
+from faultlab_cli.find.results import RESULTS_FILE
+from faultlab_cli.outputs import check_folder
+from faultlab_cli.runs.artifacts import choose_default_folder
+from faultlab_cli.runs.ci import CiReports
+from faultlab_cli.terminal.documents import Output, print_document
+
+
+def search_copy(command: FindCommand, options: ComposeOptions, *, keep: bool) -> int:
+    """Runs the command on a copy of the project, and returns its exit code. Raises CliError."""
+    with CiReports(None if command.dry_run else command.junit).report_errors("find"):
+        # A build can take minutes, so mistakes in the options are reported before it.
+        getattr(command, "check_options", int)()
+        if command.request.only or command.request.client or command.logins:
+            raise CliError("--only, --client and --login do not apply to a Compose file")
+        copy = Copy(options, command.target, command.service, command.console)
+        copy.print_plan()
+        if command.dry_run:
+            command.console.print(
+                "Nothing was started. The load and the faults are planned once the copy runs."
+            )
+            if command.output is not Output.table:
+                print_document({"services": list(copy.translation.workloads)}, command.output)
+            return 0
+        folder = (
+            command.out or command.continued or choose_default_folder(f"find-{copy.name}", datetime.now())
+        )
+        check_folder(folder)
+        if command.continued:
+            read_results(command.continued)
+        if folder != command.continued and (folder / RESULTS_FILE).exists():
+            raise CliError(f"{folder} has the results of another search: change --out, or use --continue")
+        try:
+            with copy.start(keep=keep) as (namespace, service):
+                return replace(
+                    command,
+                    argument=namespace,
+                    service=service,
+                    out=folder,
+                    is_copy=True,
+                    repeat_options=options.arguments,
+                ).execute()
+        finally:
+            # `--continue` accepts only a folder that is empty or has results, and may have chosen another.
+            file = folder / MANIFESTS_FILE
+            if (folder / RESULTS_FILE).exists() and not file.exists():
+                file.write_text(copy.translation.format_manifests(), "utf-8")
