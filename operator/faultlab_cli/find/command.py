@@ -296,6 +296,10 @@ class FindCommand:
                     request = replace(request, locustfile=file, exclude=("*",))
                     subject = subject.apply_request(stack.enter_context(generator.supply_headers(request)))
                     results.notes += generator.notes
+                    if self.is_copy and subject.search:  # The first write may have created a database file.
+                        subject.search.expire()
+                        subject = subject.mark_as_copy()
+                    started = time.monotonic()
                 Search(
                     subject,
                     runner,

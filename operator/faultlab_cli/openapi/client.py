@@ -62,6 +62,10 @@ class Client:
         self.acknowledged: list[tuple[str, str, str]] = []  # The create's name, a path, and its text.
         self.password = f"Aa1!{uuid4().hex[:16]}"
 
+    def fork(self) -> "Client":
+        """Returns a client with the same credential, which knows no objects yet."""
+        return Client(self.request, self.calls, self.headers)
+
     def fill(self, value: Any, unique: str) -> Any:
         """Replaces the placeholders in a value. Raises LookupError if an id cannot be obtained."""
         if isinstance(value, Id):
@@ -82,7 +86,7 @@ class Client:
         method, route = call.name.split()
         unique = unique or f"fl{uuid4().hex[:10]}"
         # An update may rename its object, so it gets a new one that no other call and no audit uses.
-        owner = Client(self.request, self.calls, self.headers) if method in ("PUT", "PATCH") else self
+        owner = self.fork() if method in ("PUT", "PATCH") else self
         ids = owner.fill(list(call.ids), unique)
         options = owner.fill({"params": call.params, "json": call.json, "data": call.data}, unique)
         headers = self.fill(call.headers or {}, unique) | self.headers

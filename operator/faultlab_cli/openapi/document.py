@@ -78,12 +78,11 @@ class ApiDocument:
             ) from error
         if len(self.operations) > MAX_OPERATIONS:
             raise CliError(f"{source}: more than {MAX_OPERATIONS:,} operations; pass a part with --openapi")
-        self.items = {
-            operation.item: PARAMETER.findall(operation.path)
-            for operation in self.operations
-            if operation.item
-        }
-        """The names of the parameters of each route that identifies an object."""
+        self.items: dict[str, list[str]] = {}
+        """The names of the parameters of each route that identifies an object, as in its shortest path."""
+        for operation in sorted(self.operations, key=lambda operation: len(operation.route)):
+            if operation.item and is_local_path(operation.path):
+                self.items.setdefault(operation.item, PARAMETER.findall(operation.path))
         self.nouns = set(map(extract_noun, self.items))
         self.path_parameters = set().union(*self.items.values())
 

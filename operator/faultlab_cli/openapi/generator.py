@@ -57,7 +57,7 @@ def connect(kube: Kube, namespace: str, port: ServicePort) -> Iterator[httpx.Cli
             ) as local_port,
             httpx.Client(
                 base_url=f"http://127.0.0.1:{local_port}",
-                headers={"Host": f"{port.service}.{namespace}.svc:{port.port}"},
+                headers={"Host": f"{port.service}:{port.port}"},
                 event_hooks={"response": [responses.append]},
                 trust_env=False,
             ) as client,
@@ -112,7 +112,9 @@ class LoadGenerator:
         except InputError as error:
             raise CliError(escape_to_one_line(f"--openapi {error}")) from error
         if document is None:
-            return ["No OpenAPI document was found, so it only gets /, its links and the probes' paths."]
+            return [
+                "It found no usable OpenAPI document, so it only gets /, its links and the probes' paths."
+            ]
         self._trial = Trial(document, self._headers, allows_writes=allows_writes)
         writes = self._trial.list_writes()
         effect = "these writes, whose objects it leaves there:" if writes else "writes nothing itself."

@@ -17,7 +17,7 @@ _ACTION: Final = re.compile(
 _SIDE_EFFECT: Final = re.compile(
     "(reset|restart|restore|import|migration|backup|mirror|(web)?hook|e?mail|sms|invite|invitation|setting|"
     "preference|config|configuration|permission|password|token|login|session|oauth|command|action|bulk|"
-    "merge|dispatche?|maintenance)s?"
+    "key|credential|merge|dispatche?|maintenance)s?"
 )
 """Words for writes that reach beyond the new object: to other hosts, to access rights, or to all data."""
 _CHANGE: Final = re.compile("update|set|replace|edit|change|run|apply")
@@ -60,7 +60,7 @@ def find_objection(operation: Operation, document: ApiDocument, *, allows_writes
     if operation.method == "GET":
         return None
     if operation.method == "POST":
-        is_collection = route.endswith("s") or f"{route}/{{}}" in document.items
+        is_collection = bool(re.search("(?<![su])s$", route)) or f"{route}/{{}}" in document.items
         has_input = spec.get("requestBody") or spec.get("parameters")
         is_safe = (
             is_collection

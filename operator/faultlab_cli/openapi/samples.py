@@ -32,8 +32,8 @@ _FREE_TEXT: Final = re.compile(
     "(user_?)?name|title|slug|key|login|text|body|content|description|message", re.I
 )
 _FORMATS: Final = {
-    "date-time": "2040-01-01T00:00:00Z",
-    "date": "2040-01-01",
+    "date-time": "2040-01-0{day}T00:00:00Z",
+    "date": "2040-01-0{day}",
     "time": "12:00:00",
     "uuid": "<uuid>",
     "uuid4": "<uuid>",
@@ -196,7 +196,7 @@ class Sampler:
             self.has_password = True
             return "<password>"
         if "//" in example or words & {"url", "urls", "uri", "website", "link", "endpoint"}:
-            return f"https://faultlab.invalid/{UNIQUE}"
+            return f"https://{UNIQUE}.invalid"
         if "@" in example or words & {"email", "emails", "mail"}:
             return EMAIL
         if words & {"host", "hostname", "domain", "server", "addr", "ip", "ipv4", "ipv6"} or (
@@ -204,7 +204,7 @@ class Sampler:
         ):
             return f"{UNIQUE}.invalid"
         if schema.get("format") in _FORMATS and (self._is_write or not example):
-            return _FORMATS[schema["format"]]
+            return _FORMATS[schema["format"]].format(day=2 if words & {"end", "to", "until"} else 1)
         # A create with the example's name could replace an object that has this name.
         must_be_new = self._is_write and not is_fixed and _FREE_TEXT.fullmatch(name)
         if example and not must_be_new:

@@ -12,7 +12,7 @@ import httpx
 
 from faultlab.text import format_count, join_names
 from faultlab_cli.openapi.client import Call, Client, Id, build_path
-from faultlab_cli.openapi.document import ApiDocument, Operation, extract_noun
+from faultlab_cli.openapi.document import PARAMETER, ApiDocument, Operation, extract_noun
 from faultlab_cli.openapi.ids import guess_ids, is_declared_id
 from faultlab_cli.openapi.login import Login, list_logins
 from faultlab_cli.openapi.safety import LeftOut, Reason, find_objection
@@ -83,7 +83,8 @@ class Trial:
                 with self._note_failure(operation.name):
                     self._try_operation(operation)
         self._deadline = time.monotonic() + MAX_PASS_S
-        self._confirm()
+        self._confirm_calls()
+        self._confirm_audits()
 
     def _request(self, method: str, path: str, name: str, **options: Any) -> httpx.Response:
         """Sends a request, and notes whether it succeeded and was fast. Raises LeftOut after the deadline."""
@@ -97,10 +98,10 @@ class Trial:
                 self._fast.add(f"{method} {name}")
         return response
 
-    def _send(self, call: Call) -> httpx.Response:
+    def _send(self, call: Call, client: Client | None = None) -> httpx.Response:
         """Returns the call's response. Raises LeftOut unless it is a 2xx."""
         try:
-            response: httpx.Response = self._client.send(call)
+            response: httpx.Response = (client or self._client).send(call)
         except LookupError as error:
             raise LeftOut(Reason.NO_ID) from error
         if not response.is_success:
@@ -135,6 +136,11 @@ class Trial:
         ids = self._own.get(operation.item)
         if operation.method == "GET":
             ids = ids or self._listed.get(operation.item)
+        if ids and operation.method == "GET":
+            # Beside /files/{id}, /files/{key}/latest needs another field of the same object.
+            name, source = PARAMETER.findall(operation.path)[-1], ids[-1].source
+            if name != self.document.items[operation.item][-1] and name in self._client.objects[source]:
+                ids = (*ids[:-1], Id(source, name))
         if operation.item and not ids and operation.name not in self._sampled:
             raise LeftOut(Reason.NO_ID)
         own_ids = {extract_noun(item): own[0] for item, own in self._own.items() if len(own) == 1}
@@ -151,6 +157,7 @@ class Trial:
                 self._send(call)
                 if operation.method == "POST":
                     call = self._examine_create(operation, call)
+                    self._send(call)  # Its audit must still find this object at the end of the trial.
                 elif operation.method == "GET" and operation.route != operation.item:
                     self._examine_list(operation)
                 self.calls.append(call)
@@ -160,7 +167,8 @@ class Trial:
     def _list_guesses(self, source: Operation) -> Iterator[tuple[str, tuple[Id, ...]]]:
         """Yields each route that may identify the source's objects, with each guess at its ids."""
         for item, parameters in self.document.items.items():
-            if extract_noun(item) == extract_noun(source.route):
+            lookup = f"{source.route}/{parameters[-1]}/{{}}"  # Such as /notes/title/{title}.
+            if item == lookup or extract_noun(item) == extract_noun(source.route):
                 for ids in guess_ids(source, self._client.objects[source.name], item, parameters):
                     yield item, ids
 
@@ -168,7 +176,9 @@ class Trial:
         """Returns the text of an object, or None if it cannot be read within `wait_s`."""
         reader, deadline = self._reads.get(item), time.monotonic() + wait_s
         while reader:
-            path = build_path(Call(reader.name), self._client.fill(list(ids), ""))
+            path = build_path(
+                Call(reader.name), [self._client.objects[source][field] for source, field in ids]
+            )
             response = self._request("GET", path, reader.path, headers=self._client.headers)
             if response.is_success:
                 return response.text
@@ -185,55 +195,59 @@ class Trial:
 
     def _examine_create(self, operation: Operation, call: Call) -> Call:
         """Repeats a create, notes the routes of its objects, and returns it with its audit if it has one."""
-        first = self._client.objects[call.name]
-        is_queued = self._send(call).status_code == 202
-        second = self._client.objects[call.name]
+        objects = self._client.objects
+        first = objects[call.name]
+        status = self._send(call).status_code
+        # An id that both responses have belongs to an object that existed before.
+        changed = {field for field, value in objects[call.name].items() if first.get(field) != value}
+        # Under a new parent, an object's global id differs from its number within the parent.
+        newcomer = self._client.fork()
+        self._send(call, newcomer)
+        fields = objects[call.name] = newcomer.objects[call.name]
+        is_queued = status == 202
+        is_new = status == 201 or any(fields[UNIQUE] == fields[name] for name in fields.keys() - {UNIQUE})
         for item, ids in self._list_guesses(operation):
-            field = ids[-1].field
-            if first.get(field) == second[field] or (call.audit and item in self._own):
-                continue  # An id that both responses have belongs to an object that existed before.
-            is_declared = is_declared_id(operation, item, self.document.items[item][-1], field)
+            if ids[-1].field not in changed or (call.audit and item in self._own):
+                continue
+            is_declared = is_declared_id(operation, item, self.document.items[item][-1], ids[-1].field)
             text = self._read(item, ids)
             if text is None and is_declared:
                 text = self._read(item, ids, WORKER_WAIT_S)
                 is_queued |= text is not None
-            is_shown = text is not None and second[UNIQUE] in text
+            is_shown = text is not None and fields[UNIQUE] in text
             if text is not None and (is_shown or is_declared) and not call.audit:
                 call = call._replace(
                     audit=Call(self._reads[item].name, ids), shows=UNIQUE if is_shown else ""
                 )
             # While a worker is behind, a request for a queued object would rightly get a 404.
-            if is_shown and not is_queued:
-                self._own.setdefault(item, ids)
-            elif is_declared and not is_queued:
-                is_new = any(second[UNIQUE] in str(value) for name, value in second.items() if name != UNIQUE)
-                (self._own if is_new and text is None else self._listed).setdefault(item, ids)
+            if (is_shown or is_declared) and not is_queued:
+                (self._own if is_shown or is_new else self._listed).setdefault(item, ids)
         return call
 
-    def _confirm(self) -> None:
-        """Repeats the calls in reverse order on new objects, and drops the calls and audits that fail."""
-        client = self._client = Client(self._request, self.calls, self._client.headers)
-        audited = [call for call in self.calls if call.audit]
-        for call in [*audited, *reversed(self.calls)]:
+    def _confirm_calls(self) -> None:
+        """Repeats each call on the objects that were written to and on new ones, and drops it if it fails."""
+        newcomer = self._client.fork()
+        for call in list(self.calls):
             with self._note_failure(call.name):
                 self._send(call)
+                self._send(call, newcomer if call.name.startswith("GET") else self._client.fork())
                 if call.name not in self._fast:
                     raise LeftOut(Reason.SLOW)
+
+    def _confirm_audits(self) -> None:
+        """Drops the audit of each create whose objects are not all readable after the other calls."""
         deadline, unreliable = time.monotonic() + WORKER_WAIT_S, set()
-        for name, path, text in client.acknowledged * 2:  # Reading may consume an object.
+        for name, path, text in self._client.acknowledged * 2:  # Reading may consume an object.
             while name not in unreliable:
-                response = self._service.request("GET", path, headers=client.headers)
+                response = self._service.request("GET", path, headers=self._client.headers)
                 if response.is_success and text in response.text:
                     break
                 if time.monotonic() > deadline:
                     unreliable.add(name)
                 time.sleep(0.2)
-        for call in list(self.calls):
-            if any(isinstance(value, Id) and value.source in self.left_out for value in call.ids):
-                self.left_out[call.name] = Reason.NO_ID
-                self.calls.remove(call)
-            elif call.name in unreliable:
-                self.calls[self.calls.index(call)] = call._replace(audit=None, shows="")
+        for index, call in enumerate(self.calls):
+            if call.name in unreliable:
+                self.calls[index] = call._replace(audit=None, shows="")
 
     def describe(self) -> Iterator[str]:
         """Yields how many operations the load covers, why it lacks the others, and what it audits."""

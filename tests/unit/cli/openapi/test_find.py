@@ -1,0 +1,135 @@
+"""`faultlab find` generates a load only when it may, and gives it to the search."""
+
+import json
+from dataclasses import replace
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+import pytest
+from typer.testing import CliRunner
+
+from faultlab.contract.labels import CHAOS
+from faultlab_cli.cluster import contexts
+from faultlab_cli.errors import CliError
+from faultlab_cli.find import command
+from faultlab_cli.main import app
+from faultlab_cli.openapi import generator, trial
+
+from tests.support.sentences import assert_mentions
+from tests.unit.cli.discovery.objects import app as deployment
+from tests.unit.cli.find.test_command import serve as serve_namespace
+from tests.unit.cli.openapi.notes import TEXT, Notes, serve, taking
+
+
+@pytest.fixture
+def lab(cluster, monkeypatch, tmp_path):
+    """A namespace whose Service leads to the notes. The search is replaced with a mock."""
+    objects = deployment("web")
+    container = objects[0]["spec"]["template"]["spec"]["containers"][0]
+    container["readinessProbe"] = {"exec": {"command": ["curl", "http://localhost:8080/health"]}}
+    serve_namespace(cluster, "api", objects)
+    lab = SimpleNamespace(
+        api=Notes(), search=Mock(), labels={CHAOS: "enabled"}, file=tmp_path / "out/locustfile.py"
+    )
+    cluster.answers["/api/v1/namespaces/api"]["metadata"]["labels"] = lab.labels
+    monkeypatch.setattr(contexts, "connect_existing", lambda *_, **__: cluster.kube())
+    monkeypatch.setattr(generator, "connect", lambda *_: serve(lab.api))
+    monkeypatch.setattr(trial, "SLOW_S", 60)
+    monkeypatch.setattr(command, "connect_data_search", lambda *_: None)
+    monkeypatch.setattr(command, "ClusterRunner", Mock())
+    monkeypatch.setattr(command, "Search", lab.search)
+    monkeypatch.chdir(tmp_path)
+    return lab
+
+
+def find(*arguments):
+    result = CliRunner().invoke(app, ["find", "api", "--out", "out", *arguments])
+    assert isinstance(result.exception, SystemExit | CliError | None), result.exception
+    return f"{result.output}{result.exception}"
+
+
+def test_a_dry_run_lists_the_writes_and_tries_nothing(lab):
+    assert_mentions(find("--allow-writes", "--dry-run"), "POST /notes", "PUT /notes/{note_id}")
+    assert lab.api.requests == ["GET /openapi.json"]
+
+
+def test_a_namespace_that_allows_no_faults_gets_no_request(lab):
+    lab.labels.clear()
+    assert "does not allow faults" in find("--allow-writes")
+    assert lab.api.requests == []
+
+
+def test_without_an_option_the_default_load_stays(lab):
+    lab.api.answers["GET /"] = 200, ""
+    assert "--openapi" in find()
+    assert lab.api.requests == ["GET /"]
+    assert "locustfile" not in lab.search.call_args.args[0].load
+
+
+def test_a_root_that_answers_404_is_replaced_with_the_probes(lab):
+    assert "no probe has a path" in find()
+    lab.api.answers["GET /health"] = 200, ""
+    assert "GET / answers 404" in find()
+    assert "GET /health" in lab.search.call_args.args[0].load["locustfile"]["inline"]
+    assert set(lab.api.requests) == {"GET /", "GET /health"}
+
+
+def test_without_a_document_it_uses_own_links_and_follows_nothing_to_another_host(lab):
+    other = Notes()
+    with serve(other) as client:
+        lab.api.answers = {
+            "GET /openapi.json": (302, "", ("Location", f"{client.base_url}/openapi.json")),
+            "GET /": (302, "", ("Location", "/home")),
+            "GET /home": (200, f'<a href="notes"><a href="/logout"><a href="{client.base_url}/notes/1">'),
+        }
+        assert_mentions(find("--allow-writes"), "only gets /home and /notes.", "shows little")
+    assert other.requests == []
+    assert "GET /logout" not in lab.api.requests
+
+
+def test_a_header_reaches_the_load_through_a_secret_and_no_file(lab, cluster):
+    lab.api.needs_login, lab.api.accounts = True, [{"email": "canary"}]
+    cluster.answers["/api/v1/namespaces/api/secrets"] = {}
+    output = find("--openapi", "/openapi.json", "--header", "Authorization: Token canary")
+    load = lab.search.call_args.args[0].load
+    assert "canary" not in str([output, load, *(file.read_text() for file in lab.file.parent.iterdir())])
+    created, deleted = [
+        request for request in cluster.asked if request.method != "GET" and "/secrets" in request.url.path
+    ]
+    assert json.loads(created.content)["stringData"] == {"HEADER_1_TOKEN": "Token canary"}
+    assert deleted.url.path.endswith(load["locustfile"]["secrets"][0]["name"])
+
+
+def test_local_files_are_neither_overwritten_nor_sent(lab, tmp_path):
+    lab.file.parent.mkdir()
+    lab.file.write_text("edited")
+    (tmp_path / "salaries").write_text("private")
+    lab.api.paths["/notes"]["post"] = taking(**{"./salaries": TEXT})
+    find("--allow-writes")
+    assert lab.file.read_text() == "edited"
+    assert not lab.search.call_args.args[0].load["locustfile"].keys() & {"files", "packedFiles"}
+
+
+def test_in_a_copy_only_protected_workloads_are_not_the_labs_own(lab):
+    find("--allow-writes")
+    subject = lab.search.call_args.args[0]
+    assert subject.mark_as_copy().build_data_rule().created == list(subject.members)
+    assert replace(subject, protected=["web"]).mark_as_copy().build_data_rule().created == []
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        (["--openapi", "http://a.invalid/api.json"], "a path of the service"),
+        (["--openapi", "missing.json"], "No such file"),
+        (["--openapi", "/missing.json"], "answers 404"),
+        (["--openapi", "/deep"], "levels deep"),
+        (["--allow-writes", "--header", "canary"], "NAME: VALUE"),
+        (["--header", "Key: canary"], "add --openapi"),
+    ],
+)
+def test_bad_options_are_explained(lab, options, message):
+    lab.api.answers["GET /deep"] = 200, '{"a":' * 500 + "1" + "}" * 500
+    output = find(*options)
+    assert message in output
+    assert "canary" not in output
