@@ -88,14 +88,6 @@ Secrets = Annotated[
         "VARIABLE=SECRET/KEY gives one. It needs the label faultlab.dev/load=enabled. May be repeated.",
     ),
 ]
-Headers = Annotated[
-    list[str] | None,
-    typer.Option(
-        "--header",
-        metavar="'NAME: VALUE'",
-        help="A header for a load that `find` generates, such as a credential. May be repeated.",
-    ),
-]
 OpenPage = Annotated[
     bool | None,
     typer.Option(

@@ -6,7 +6,7 @@ from typing import Final
 
 from rich.console import Console
 
-from faultlab.contract.labels import CHAOS
+from faultlab.contract.labels import CHAOS, DIAGNOSTICS
 from faultlab.contract.replacement import CONSENT_LABEL
 from faultlab.text import join_names
 from faultlab_cli import lab
@@ -27,6 +27,7 @@ MAX_COPIES: Final = 20
 REMOVAL_WAIT_S: Final = 60
 _LABELS: Final = {
     CHAOS: "enabled",
+    DIAGNOSTICS: "enabled",
     CONSENT_LABEL: "enabled",
     "pod-security.kubernetes.io/enforce": "baseline",
 }
@@ -66,17 +67,20 @@ class Copy:
             lines += [f"  Needs --allow-outside: {phrase}." for phrase in self.translation.outside_references]
         self._print("\n".join(lines))
 
-    @contextmanager
-    def start(self, *, keep: bool) -> Iterator[tuple[str, str]]:
-        """Yields the namespace of the running copy, and the SERVICE:PORT for the load. Raises CliError."""
-        target, project, console = self._target, self._project, self._console
-        if (outside := self.translation.outside_references) and not (
-            target.is_embedded or self._options.allows_outside
-        ):
+    def check_outside(self) -> None:
+        """Raises CliError if the copy could reach outside systems without the user's permission."""
+        outside = self.translation.outside_references
+        if outside and not (self._target.is_embedded or self._options.allows_outside):
             raise CliError(
                 f"nothing was started, because {join_names(outside, limit=3)}. Change that, or add "
                 "--allow-outside if the load and the faults may reach those systems"
             )
+
+    @contextmanager
+    def start(self, *, keep: bool) -> Iterator[tuple[str, str]]:
+        """Yields the namespace of the running copy, and the SERVICE:PORT for the load. Raises CliError."""
+        target, project, console = self._target, self._project, self._console
+        self.check_outside()
         with (
             contexts.use_cluster(self._world, target.kubeconfig, target.context, console) as kube,
             ExitStack() as cleanup,

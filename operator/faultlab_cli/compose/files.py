@@ -2,6 +2,7 @@
 
 import io
 import os
+import re
 import tarfile
 from collections.abc import Collection, Iterator
 from pathlib import Path
@@ -18,6 +19,17 @@ MAX_FILES: Final = 20_000
 CONTENT: Final = "content"
 """The name of the mounted file or folder, in an archive and on a claim."""
 MANIFESTS_FILE: Final = "compose-manifests.yaml"
+DATABASE_FILE: Final = re.compile(r".*\.(db|sqlite3?|rdb|aof)(-wal|-shm|-journal)?")
+_DATA_FOLDER: Final = re.compile(r"(.*[-_]|pg|db)?data|uploads?|media|storage|logs?")
+_CODE_SUFFIXES: Final = (".js", ".php", ".py", ".rb", ".sh", ".sql", ".ts")
+_STORE_MARKS: Final = ("PG_VERSION", "ibdata1", "WiredTiger", "mnesia")
+
+
+def is_data_folder(folder: Path) -> bool:
+    """Returns whether a mounted folder is named like one for data, and has no code."""
+    if not _DATA_FOLDER.fullmatch(folder.name):
+        return False
+    return not any(path.suffix in _CODE_SUFFIXES for path in folder.glob("*"))
 
 
 class ProjectFiles:
@@ -34,7 +46,7 @@ class ProjectFiles:
     def read(self, path: Path, *, is_named: bool = False) -> bytes | None:
         """Returns a file's content, or None if it is withheld. `is_named` if it is mounted by itself."""
         name = os.path.relpath(path, self._root)
-        if self._withhold(path):
+        if self.withhold(path):
             return None
         if path not in self._sizes:
             self._sizes[path] = path.stat().st_size
@@ -78,12 +90,12 @@ class ProjectFiles:
         """Yields the source and what may be copied below it, without entering links."""
         paths = [source]
         for path in paths:
-            if not self._withhold(path):
+            if not self.withhold(path):
                 yield path
                 if path.is_dir() and not path.is_symlink():
                     paths += sorted(path.iterdir())
 
-    def _withhold(self, path: Path) -> bool:
+    def withhold(self, path: Path) -> bool:
         """Returns whether the path may not be copied, and if so adds it to `withheld`."""
         real = Path(os.path.realpath(path))
         is_withheld = path != self._root and bool(
@@ -92,6 +104,8 @@ class ProjectFiles:
             or not (os.path.isfile(real) or os.path.isdir(real))
             or find_reason_by_name(path, path.parent)
             or find_reason_by_name(real, path.parent)
+            or (DATABASE_FILE.fullmatch(real.name) and real.is_file())
+            or any(os.path.exists(path / mark) for mark in _STORE_MARKS)
             or os.path.exists(path / MANIFESTS_FILE)  # The results of an earlier search.
         )
         if is_withheld:

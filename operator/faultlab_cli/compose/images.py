@@ -156,12 +156,20 @@ def _build(name: str, build: Document, console: Console) -> str:
         elif os.path.isabs(build["context"]):  # Otherwise it is a URL.
             dockerfile = build["context"] / dockerfile
         command = ["docker", "build", "--force-rm", f"--iidfile={id_file}", f"--file={dockerfile}"]
-        command += [f"--build-arg={key}={value}" for key, value in arguments.items()]
+        environment = dict(os.environ)
+        for key, value in arguments.items():
+            if masker.mask_value(key, value) == value:
+                command.append(f"--build-arg={key}={value}")
+            else:  # Other users can read a command line.
+                command.append(f"--build-arg={key}")
+                environment[key] = value
         command += [
             f"--build-context={key}={path}" for key, path in build.get("additional_contexts", {}).items()
         ]
         command += [f"--target={build.get('target', '')}", "--", build["context"]]
-        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
+        with subprocess.Popen(
+            command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+        ) as process:
             for line in process.stdout or ():
                 text = masker.mask(line.decode(errors="replace").rstrip())
                 console.print(f"  {text}", style="dim", highlight=False, soft_wrap=True)

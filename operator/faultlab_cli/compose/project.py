@@ -118,6 +118,8 @@ def _list_host_access(project: Project, service: Document) -> Iterator[str]:
     build = service.get("build", {})
     paths = [mount["source"] for mount in service.get("volumes", ()) if mount["type"] in ("bind", "npipe")]
     paths += filter(os.path.isabs, [build.get("context", ""), *build.get("additional_contexts", {}).values()])
+    if os.path.isabs(build.get("context", "")):
+        paths.append(os.path.join(build["context"], build.get("dockerfile", "")))
     for kind in ("secrets", "configs"):
         paths += [project.model[kind][entry["source"]].get("file") for entry in service.get(kind, ())]
     for path in filter(None, paths):

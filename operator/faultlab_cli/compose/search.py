@@ -20,7 +20,7 @@ def search_copy(command: FindCommand, options: ComposeOptions, *, keep: bool) ->
     """Runs the command on a copy of the project, and returns its exit code. Raises CliError."""
     with CiReports(None if command.dry_run else command.junit).report_errors("find"):
         # A build can take minutes, so mistakes in the options are reported before it.
-        getattr(command, "check_options", int)()
+        command.check_options()
         if command.request.only or command.request.client or command.logins:
             raise CliError("--only, --client and --login do not apply to a Compose file")
         copy = Copy(options, command.target, command.service, command.console)
@@ -40,6 +40,7 @@ def search_copy(command: FindCommand, options: ComposeOptions, *, keep: bool) ->
             read_results(command.continued)
         if folder != command.continued and (folder / RESULTS_FILE).exists():
             raise CliError(f"{folder} has the results of another search: change --out, or use --continue")
+        copy.check_outside()
         try:
             with copy.start(keep=keep) as (namespace, service):
                 return replace(
@@ -53,5 +54,6 @@ def search_copy(command: FindCommand, options: ComposeOptions, *, keep: bool) ->
         finally:
             # `--continue` accepts only a folder that is empty or has results, and may have chosen another.
             file = folder / MANIFESTS_FILE
-            if (folder / RESULTS_FILE).exists() and not file.exists():
+            if not command.continued or ((folder / RESULTS_FILE).exists() and not file.exists()):
+                folder.mkdir(parents=True, exist_ok=True)
                 file.write_text(copy.translation.format_manifests(), "utf-8")

@@ -75,6 +75,9 @@ class Translation:
                 keys.remove("user")
             if ignored := sorted(keys - _TRANSLATED_KEYS):
                 yield f"Ignored in {name}: {', '.join(ignored)}."
+        for name, volume in self.project.model.get("volumes", {}).items():
+            if volume.get("external") or volume.get("driver_opts"):
+                yield f"Ignored: the content of the volume {name}. It starts empty."
         if len(self.project.model.get("networks", ())) > 1:
             yield "Ignored: the separation of networks. Every service can reach every other."
         if renamed := [
@@ -180,7 +183,8 @@ class Translation:
         check = service.get("healthcheck", {})
         form, *test = check.get("test") or ["NONE"]
         if form == "NONE" or not test or check.get("disable"):
-            ports = list_published_ports(service) or _list_known_ports(service)
+            # A worker often inherits `expose` from its web service, without listening there.
+            ports = _list_known_ports(service) if identify_server(service) else list_published_ports(service)
             return {"tcpSocket": {"port": ports[0]}, "periodSeconds": 1} if len(ports) == 1 else None
         words = list(self._classify_words(test))
         command = [word for word, _ in words]

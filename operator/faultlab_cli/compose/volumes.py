@@ -3,10 +3,11 @@
 import base64
 import os
 import posixpath
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from faultlab_cli.compose.files import CONTENT, ProjectFiles
+from faultlab_cli.compose.files import CONTENT, DATABASE_FILE, ProjectFiles, is_data_folder
 from faultlab_cli.compose.names import map_hosts, to_unique_label
 from faultlab_cli.compose.project import TIME_ZONE_FILES, Project
 from faultlab_cli.compose.stores import find_data_folder, holds_store_data
@@ -31,16 +32,11 @@ class Volumes:
     def __init__(self, project: Project, lab_image: str) -> None:
         self._project, self._lab_image = project, lab_image
         self._archives: dict[Path, list[Document]] = {}
-        self._store_data: set[Path] = set()
-        for service in project.services.values():
-            for mount in service.get("volumes", ()):
-                is_folder = mount["type"] == "bind" and os.path.isdir(mount["source"])
-                if is_folder and holds_store_data(service, posixpath.normpath(mount["target"])):
-                    self._store_data.add(Path(mount["source"]).resolve())
+        self._data_folders = set(_list_data_folders(project))
         sources = project.model.get("secrets", {}).values()
         secret_files = [Path(os.path.realpath(source["file"])) for source in sources if "file" in source]
         self.files = ProjectFiles(
-            project.root, map_hosts(project.services), {*self._store_data, *secret_files}
+            project.root, map_hosts(project.services), {*self._data_folders, *secret_files}
         )
         self.claims: dict[str, Document] = {}
         self.secrets: dict[str, Document] = {}
@@ -90,15 +86,19 @@ class Volumes:
     def _mount_copy(self, pod: Document, source: Path, place: Document) -> None:
         """Mounts a copy of a file or folder. A folder gets a claim, so that what is written there lasts."""
         name = to_unique_label(f"files:{source.relative_to(self._project.root)}")
+        if source.is_file() and DATABASE_FILE.fullmatch(source.name):
+            self._mount_claim(pod, name, place)
+            _fill_once(pod, name, self._lab_image, f"touch {CONTENT} && chmod 666 {CONTENT}")
+            return
         if source.is_file():
             content = self.files.read(source, is_named=True)
             if content is None:
                 return
-            if len(content) <= MAX_SECRET_BYTES and not source.suffix.startswith((".db", ".sqlite")):
+            if len(content) <= MAX_SECRET_BYTES:
                 self._mount_file(pod, name, content, 0o755 if source.stat().st_mode & 0o100 else 0o644, place)
                 return
         self._mount_claim(pod, name, place)
-        if source in self._store_data or not source.exists():
+        if not source.exists() or self.files.withhold(source):
             return
         if source not in self._archives:
             archive = self.files.pack(source)
@@ -119,6 +119,17 @@ class Volumes:
         # A claim's root may have lost+found, and stores refuse a folder that is not empty.
         path = posixpath.normpath(f"{CONTENT}/{below}")
         _mount(pod, name, {"persistentVolumeClaim": {"claimName": name}}, place | {"subPath": path})
+
+
+def _list_data_folders(project: Project) -> Iterator[Path]:
+    """Yields the bind-mounted folders that have data, rather than code or configuration."""
+    for service in project.services.values():
+        for mount in service.get("volumes", ()):
+            if mount["type"] == "bind" and os.path.isdir(mount["source"]) and not mount.get("read_only"):
+                folder = Path(mount["source"]).resolve()
+                is_store = holds_store_data(service, posixpath.normpath(mount["target"]))
+                if is_store or (folder != project.root and is_data_folder(folder)):
+                    yield folder
 
 
 def _mount(pod: Document, name: str, source: Document, place: Document) -> None:

@@ -20,7 +20,6 @@ MOVED_PAGES: Final = {
     "add-a-system": "contributing/add-a-system",
     "add-a-workload": "contributing/add-a-workload",
     "compatibility": "upgrading",
-    "compose": "your-own-service#start-from-a-compose-file",
     "decisions/0002-load-is-a-bare-pod": "load",
     "decisions/0003-term-in-replies": "reference/raft-commands",
     "decisions/0004-what-a-verdict-rests-on": "contributing/judge",

@@ -93,7 +93,6 @@ def test_a_topic_is_a_page_a_heading_an_anchor_or_a_word(topic: str, place: str)
         ("orders", "systems/shop"),
         ("systems/orders#moments", "systems/shop#moments"),
         ("docs/systems/multi-leader.md", "systems/multileader"),
-        ("compose", "your-own-service#start-from-a-compose-file"),
         ("docs/reference/doubts.md#machinebusy", "inconclusive#machinebusy"),
         ("docs/add-a-system.md", "contributing/add-a-system"),
     ],

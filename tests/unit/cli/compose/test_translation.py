@@ -1,0 +1,175 @@
+"""The translation of Compose projects. The models have the form that `docker compose config` prints."""
+
+import base64
+import io
+import json
+import os
+import subprocess
+import tarfile
+from pathlib import Path
+
+import pytest
+
+from faultlab_cli.compose import files
+from faultlab_cli.compose.names import rename_hosts
+from faultlab_cli.compose.project import Project, select_services
+from faultlab_cli.compose.translation import Translation
+from faultlab_cli.errors import CliError
+
+
+def translate(root: Path, text: str | None = None, without: tuple = (), **services: dict) -> Translation:
+    project = Project({"name": "shop", "services": services}, root, text or json.dumps(services))
+    select_services(project, without)
+    return Translation(project)
+
+
+def get_pod(translation: Translation, name: str = "web") -> dict:
+    return translation.workloads[name]["spec"]["template"]["spec"]
+
+
+def bind(source: Path | str, target: str = "/app") -> dict:
+    return {"volumes": [{"type": "bind", "source": str(source), "target": target}]}
+
+
+def list_copied(translation: Translation) -> list[str]:
+    content = b""
+    for secret in translation.volumes.secrets.values():
+        content += base64.b64decode(*secret["data"].values())
+    with tarfile.open(fileobj=io.BytesIO(content)) as archive:
+        return [entry.name.removeprefix("content/") for entry in archive if not entry.isdir()]
+
+
+def test_a_service_keeps_its_meaning(tmp_path: Path) -> None:
+    check = {"test": ["CMD-SHELL", "true"], "interval": "1m0s", "retries": 2}
+    web = {"command": ["echo", "$(HOME)"], "healthcheck": check, "restart": "on-failure", "cap_add": ["ALL"]}
+    translation = translate(tmp_path, web=web | {"container_name": "front"})
+    (container,) = get_pod(translation)["containers"]
+    assert translation.workloads["web"]["kind"] == "Deployment"
+    assert get_pod(translation)["enableServiceLinks"] is False
+    assert container["args"] == ["echo", "$$(HOME)"]
+    assert "livenessProbe" not in container
+    probe = container["readinessProbe"]
+    assert probe["periodSeconds"] * probe["failureThreshold"] == 120
+    addresses = {
+        service["metadata"]["name"]: service["spec"]["clusterIP"] for service in translation.services
+    }
+    assert addresses == {"web": "None", "front": "None"}
+    assert list(translation.list_notes()) == ["Ignored in web: cap_add."]
+
+
+@pytest.mark.parametrize(
+    ("command", "kind"), [("migrate --noinput", "Job"), ("migrate && work", "Deployment")]
+)
+def test_only_a_setup_step_runs_once(tmp_path: Path, command: str, kind: str) -> None:
+    assert translate(tmp_path, web={"command": ["sh", "-c", command]}).workloads["web"]["kind"] == kind
+
+
+def test_interpolated_values_reach_the_container_but_no_manifest(tmp_path: Path) -> None:
+    web = {
+        "environment": {"MODE": "fast", "COLOR": "canary", "DB_PASSWORD": "written"},
+        "command": ["serve", "--color=canary", "--password", "written"],
+        "healthcheck": {"test": ["CMD", "echo", "canary's $HOME"]},
+    }
+    translation = translate(tmp_path, json.dumps(web).replace("canary", "${COLOR}"), web=web)
+    printed = translation.format_manifests()
+    assert ("fast" in printed, "canary" in printed, "written" in printed) == (True, False, False)
+    stored = translation.volumes.secrets["compose-environment"]["data"]
+    variables = {key.removeprefix("web."): base64.b64decode(value).decode() for key, value in stored.items()}
+    (container,) = get_pod(translation)["containers"]
+    assert variables[container["args"][1].strip("$()")] == "--color=canary"
+    probe = container["readinessProbe"]["exec"]["command"]
+    assert subprocess.check_output(probe, env=variables, text=True) == "canary's $HOME\n"
+
+
+@pytest.mark.parametrize(
+    ("setting", "text", "expected"),
+    [
+        ("URL", "postgres://my_db:1234@my_db/my_db", "postgres://my_db:1234@my-db/my_db"),
+        ("DB_HOST", "my_db", "my-db"),
+        ("DB_NAME", "my_db", "my_db"),
+        ("", "wait-for my_db:5432 && psql -h my_db my_db", "wait-for my-db:5432 && psql -h my-db my_db"),
+    ],
+)
+def test_a_name_is_replaced_only_where_it_is_a_host(setting: str, text: str, expected: str) -> None:
+    assert rename_hosts(text, ["my_db"], setting) == expected
+
+
+@pytest.mark.parametrize(
+    "service",
+    [{"privileged": True}, {"pid": "host"}, {"devices": [{}]}, bind("/run/docker.sock"), bind("/opt")],
+)
+def test_access_to_the_host_is_refused_by_name(tmp_path: Path, service: dict) -> None:
+    web = bind("/etc/localtime") | {"depends_on": {"agent": {"condition": "service_started"}}}
+    with pytest.raises(CliError, match=r"Add --without agent$"):
+        translate(tmp_path, web=web, agent=service)
+    assert "volumes" not in get_pod(translate(tmp_path, without=("agent",), web=web, agent=service))
+
+
+def test_a_folder_is_copied_without_credentials_outside_files_and_a_stores_data(tmp_path: Path) -> None:
+    root = tmp_path / "project"
+    (root / "pg").mkdir(parents=True)
+    for name in ("main.py", ".env", "id_rsa", "app.db", "pg/PG_VERSION", "../private"):
+        (root / name).write_text("x")
+    (root / "tls.pem").write_text("-----BEGIN PRIVATE KEY-----")
+    for link, target in {"out": "../private", "up": "..", "alias": ".env", "loop": "loop"}.items():
+        (root / link).symlink_to(target)
+    os.mkfifo(root / "pipe")
+    database = {"image": "postgres:16"} | bind(root / "pg", "/var/lib/postgresql/data/")
+    translation = translate(root, web=bind(root), db=database)
+    assert list_copied(translation) == ["main.py"]
+    assert "initContainers" not in get_pod(translation, "db")
+    with pytest.raises(CliError, match="outside the project"):
+        translate(root, web=bind(root / "up"))
+
+
+def test_an_applications_data_folder_starts_empty(tmp_path: Path) -> None:
+    (tmp_path / "uploads").mkdir()
+    (tmp_path / "uploads/photo.png").touch()
+    volumes = translate(tmp_path, web=bind(tmp_path / "uploads")).volumes
+    assert (len(volumes.claims), volumes.secrets) == (1, {})
+
+
+def test_copies_have_a_size_limit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(files, "MAX_BYTES", 3)
+    (tmp_path / "large").write_text("1234")
+    with pytest.raises(CliError, match="at large, the bind mounts exceed"):
+        translate(tmp_path, web=bind(tmp_path))
+
+
+@pytest.mark.parametrize(
+    ("image", "folder"),
+    [("redis", "/data"), ("postgres", "/var/lib/postgresql"), ("pgvector:pg16", "/var/lib/postgresql/data")],
+)
+def test_a_store_without_a_volume_gets_a_claim(tmp_path: Path, image: str, folder: str) -> None:
+    pod = get_pod(translate(tmp_path, db={"image": image}), "db")
+    assert pod["containers"][0]["volumeMounts"][0]["mountPath"] == folder
+    assert "persistentVolumeClaim" in pod["volumes"][0]
+
+
+@pytest.mark.parametrize(
+    ("variable", "value", "is_outside"),
+    [
+        ("DATABASE_URL", "postgres://ann:pw@db.prod.invalid/shop", True),
+        ("SMTP_HOST", "mail.invalid", True),
+        ("DATABASE_URL", "postgres://ann:pw@elsewhere:5432/shop", True),
+        ("DSN", "ann:pw@tcp(db.invalid)/shop", True),
+        ("API_KEY", "sk_canary", True),
+        ("NODES", "db,other.invalid", True),
+        ("STRIPE_SECRET_KEY", "canary", True),
+        ("STRIPE_SECRET_KEY", "", False),
+        ("DATABASE_URL", "postgres://ann.lee:pw@db:5432/shop", False),
+        ("POSTGRES_PASSWORD", "canary", False),
+        ("BIND", "0.0.0.0:8000", False),
+        ("DJANGO_SETTINGS_MODULE", "config.settings.local", False),
+    ],
+)
+def test_outside_systems_are_noticed(tmp_path: Path, variable: str, value: str, is_outside: bool) -> None:
+    translation = translate(tmp_path, web={"environment": {variable: value}}, db={"image": "postgres"})
+    assert [phrase.split()[0] for phrase in translation.outside_references] == [variable] * is_outside
+
+
+def test_copied_configuration_is_searched_for_outside_hosts(tmp_path: Path) -> None:
+    (tmp_path / "app.yaml").write_text("mail:\n  host: mail.invalid\n")
+    (tmp_path / "nginx.conf").write_text("# https://docs.invalid\nproxy_pass http://web:80;\n")
+    references = translate(tmp_path, web=bind(tmp_path)).outside_references
+    assert references == ["the file app.yaml names an outside host"]
