@@ -23,9 +23,14 @@ from faultlab_cli.openapi.service import Service
 from faultlab_cli.openapi.trial import Trial
 
 REPORT = """
+@events.quitting.add_listener
+def report_audit(environment, **_):
+    acknowledged_creates_are_readable(environment)
     print(f"The audit passed on {len(ACKNOWLEDGED)} creates.")
+
+events.test_stop.remove_listener(acknowledged_creates_are_readable)
 """
-"""Becomes the last statement of the audit, which ends the generated file."""
+"""Is appended to the generated file, because Locust says nothing about a listener that succeeds."""
 
 
 def run_trial(port: int, path: str | None, headers: dict[str, str]) -> Trial:

@@ -43,7 +43,7 @@ from faultlab_cli.find.subject import (
 )
 from faultlab_cli.find.summary import format_clock
 from faultlab_cli.images import prefetch
-from faultlab_cli.openapi.generator import LoadGenerator, parse_headers
+from faultlab_cli.openapi.generator import LoadGenerator, parse_headers, supply_headers
 from faultlab_cli.options import World
 from faultlab_cli.outputs import check_folder
 from faultlab_cli.runs.artifacts import choose_default_folder
@@ -95,6 +95,7 @@ class FindCommand:
 
     def execute(self) -> int:
         """Prints the plan and searches. Returns the exit code, and raises CliError for invalid input."""
+        self.check_options()
         budget_s = self._parse_budget()
         earlier = read_results(self.continued) if self.continued else None
         ci_reports = CiReports() if self.dry_run else CiReports(self.junit)
@@ -143,6 +144,14 @@ class FindCommand:
                 )
             return 0 if self.dry_run else self._search(kube, subject, budget_s, earlier, generator)
 
+    def check_options(self) -> None:
+        """Raises CliError for the mistakes in the options that show without a cluster."""
+        self._parse_budget()
+        if self._list_load_options() and self.request.locustfile:
+            raise CliError(
+                "--openapi, --allow-writes and --header generate a load: leave them or --locustfile out"
+            )
+
     def _print(self, line: str) -> None:
         self.console.print(Text(line), soft_wrap=True)
 
@@ -161,7 +170,7 @@ class FindCommand:
             if self._list_load_options():
                 raise CliError(
                     "--openapi, --allow-writes and --header generate a load for an HTTP service in a "
-                    "namespace or a Compose file: leave them out with --locustfile, a Scenario or a store"
+                    "namespace or a Compose file: leave them out with a Locust file, a Scenario or a store"
                 )
             return None
         explores = self.is_copy or self.allows_writes or self.openapi is not None
@@ -294,7 +303,9 @@ class FindCommand:
                 if generator and (file := generator.generate(folder, self._print)):
                     # A word from the document may be the name of a local file, which must not be sent along.
                     request = replace(request, locustfile=file, exclude=("*",))
-                    subject = subject.apply_request(stack.enter_context(generator.supply_headers(request)))
+                    subject = subject.use_generated_load(
+                        stack.enter_context(supply_headers(kube, subject.namespace, self.headers, request))
+                    )
                     results.notes += generator.notes
                     if self.is_copy and subject.search:  # The first write may have created a database file.
                         subject.search.expire()

@@ -38,7 +38,11 @@ def compute_fingerprints(subject: Subject, generated_load: Sequence[str] = ()) -
         load[field] = {**(load[field] or {}), "leftBehind": None}
     if generated_load:
         load["generated"] = list(generated_load)
-    parts = {"images": images, "load": load, "scenario": [subject.namespace, spec]}
+    namespace = subject.namespace
+    if subject.is_copy:  # Each copy may get another namespace, and its system is named after that.
+        namespace, load["system"] = "", None
+        spec["systems"] = [system["spec"] for system in spec["systems"]]
+    parts = {"images": images, "load": load, "scenario": [namespace, spec]}
     return {
         name: hashlib.sha256(msgspec.json.encode(part, order="deterministic")).hexdigest()[:16]
         for name, part in parts.items()

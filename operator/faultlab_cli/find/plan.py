@@ -28,7 +28,7 @@ def describe_plan(
 
     `generated_load` has the lines that say what the load does, if the lab generates it.
     """
-    whose = "its own copy of the system" if subject.is_disposable or subject.copied else "the running system"
+    whose = "its own copy of the system" if subject.is_disposable or subject.is_copy else "the running system"
     yield f"Plan for {whose} in namespace {subject.namespace}, within {budget}:"
     yield f"  {_describe_load(subject, generated_load)}"
     yield from (f"    {line}" for line in generated_load[1:])

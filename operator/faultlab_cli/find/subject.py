@@ -101,6 +101,8 @@ class Subject:
     """The port that gets the load, if the lab has chosen it."""
     copied: Sequence[Workload] = ()
     """The workloads of a copy that the lab has started, whose data it may destroy."""
+    is_copy: bool = False
+    has_generated_load: bool = False
 
     def mark_as_copy(self) -> "Subject":
         """Returns the subject with its workloads as the lab's own, except those of `--protect`.
@@ -113,11 +115,12 @@ class Subject:
             files = [holding.lifetime for holding in rule.assess(member).holdings if holding.cause == "file"]
             if member.name not in self.protected and Lifetime.CONTAINER not in files:
                 copied.append(member)
-        return replace(self, copied=copied)
+        return replace(self, copied=copied, is_copy=True)
 
-    def apply_request(self, request: RunRequest) -> "Subject":
-        """Returns the subject with these options in place of the command's. Raises CliError."""
-        return replace(self, source=_apply_options(self.source.written, request, self.source.notes))
+    def use_generated_load(self, request: RunRequest) -> "Subject":
+        """Returns the subject with the request that names a generated Locust file. Raises CliError."""
+        source = _apply_options(self.source.written, request, self.source.notes)
+        return replace(self, source=source, has_generated_load=True)
 
     def build_data_rule(self, not_http: Collection[str] = (), *, allows_data_loss: bool = False) -> DataRule:
         """Returns the rule that decides what may be done. `not_http` were seen to use another protocol."""
@@ -170,7 +173,7 @@ class Subject:
             if member.kind == "Deployment"
             and member.rolls
             and member.is_running
-            and not (member.store or member.has_volume)
+            and not (member.store or (member.has_volume and not (self.is_copy and member.recreates)))
             and rule.permits(member, Harm.REPLACEMENT)
         ]
 

@@ -60,6 +60,7 @@ class Client:
         self.request, self.calls, self.headers = request, calls, headers
         self.objects: dict[str, dict[str, Any]] = {}
         self.acknowledged: list[tuple[str, str, str]] = []  # The create's name, a path, and its text.
+        self.name = f"fl{uuid4().hex[:10]}"
         self.password = f"Aa1!{uuid4().hex[:16]}"
 
     def fork(self) -> "Client":
@@ -100,15 +101,15 @@ class Client:
         return response
 
     def log_in(self, calls: Sequence[Call], header: str, prefix: str, *, basic: bool) -> bool:
-        """Signs up, logs in, and adds the credential to the headers. Returns whether it got one."""
-        name = f"fl{uuid4().hex[:10]}"
-        response = self.send(calls[0], name)
+        """Signs up once, logs in, and sets the headers to the credential. Returns whether it got one."""
+        self.headers = {}
+        if len(calls) == 1 or calls[0].name not in self.objects:
+            response = self.send(calls[0], self.name)
         if basic:
-            self.headers["Authorization"] = (
-                "Basic " + base64.b64encode(f"{name}:{self.password}".encode()).decode()
-            )
+            credential = base64.b64encode(f"{self.name}:{self.password}".encode()).decode()
+            self.headers["Authorization"] = f"Basic {credential}"
         for call in calls[1:]:
-            response = self.send(call, name)
+            response = self.send(call, self.name)
         if not 200 <= response.status_code < 300:
             return False
         for field, value in read_fields(response).items():

@@ -83,6 +83,7 @@ class ApiDocument:
         for operation in sorted(self.operations, key=lambda operation: len(operation.route)):
             if operation.item and is_local_path(operation.path):
                 self.items.setdefault(operation.item, PARAMETER.findall(operation.path))
+        self.readable = {operation.route for operation in self.operations if operation.method == "GET"}
         self.nouns = set(map(extract_noun, self.items))
         self.path_parameters = set().union(*self.items.values())
 

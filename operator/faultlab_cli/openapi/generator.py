@@ -69,6 +69,30 @@ def connect(kube: Kube, namespace: str, port: ServicePort) -> Iterator[httpx.Cli
         raise CliError(f"no port-forward to {port.service}: {failures[0]}. --locustfile needs none")
 
 
+@contextlib.contextmanager
+def supply_headers(
+    kube: Kube, namespace: str, options: Sequence[str], request: RunRequest
+) -> Iterator[RunRequest]:
+    """Yields the request with a Secret that has the headers' values, and then deletes the Secret."""
+    headers = parse_headers(options)
+    if not headers:
+        yield request
+        return
+    name, path = f"find-headers-{secrets.token_hex(4)}", f"/api/v1/namespaces/{namespace}/secrets"
+    secret = {
+        "apiVersion": "v1",
+        "kind": "Secret",
+        "metadata": {"name": name, "labels": {LOAD: "enabled"}},
+        "stringData": {variable: headers[header] for header, variable in name_variables(headers).items()},
+    }
+    kube.request("POST", path, json=secret)
+    try:
+        yield replace(request, secrets=(*request.secrets, name))
+    finally:
+        with contextlib.suppress(CliError):  # The summary is still due if the cluster has gone.
+            kube.delete(f"{path}/{name}")
+
+
 class LoadGenerator:
     """Generates the load for a port. Unless it `explores`, it only replaces a `GET /` that is 404."""
 
@@ -113,11 +137,12 @@ class LoadGenerator:
             raise CliError(escape_to_one_line(f"--openapi {error}")) from error
         if document is None:
             return [
-                "It found no usable OpenAPI document, so it only gets /, its links and the probes' paths."
+                "It has no OpenAPI document, so it only gets /, its links and the probes' paths.",
+                *map(escape_to_one_line, service.problems[:1]),
             ]
         self._trial = Trial(document, self._headers, allows_writes=allows_writes)
         writes = self._trial.list_writes()
-        effect = "these writes, whose objects it leaves there:" if writes else "writes nothing itself."
+        effect = "these writes, whose objects and accounts remain:" if writes else "writes nothing itself."
         return [f"It tries the GET operations of {document.source}, and {effect}", *writes]
 
     def generate(self, folder: Path, notify: Callable[[str], object]) -> Path | None:
@@ -156,26 +181,6 @@ class LoadGenerator:
         with contextlib.suppress(CliError), self._open_service() as service:
             return service.fetch("/")[1].status_code == 404
         return False
-
-    @contextlib.contextmanager
-    def supply_headers(self, request: RunRequest) -> Iterator[RunRequest]:
-        """Yields the request with a Secret that has the headers' values, and then deletes the Secret."""
-        if not self._headers:
-            yield request
-            return
-        name, path = f"find-headers-{secrets.token_hex(4)}", f"/api/v1/namespaces/{self._namespace}/secrets"
-        secret = {
-            "apiVersion": "v1",
-            "kind": "Secret",
-            "metadata": {"name": name, "labels": {LOAD: "enabled"}},
-            "stringData": {self._variables[header]: value for header, value in self._headers.items()},
-        }
-        self._kube.request("POST", path, json=secret)
-        try:
-            yield replace(request, secrets=(*request.secrets, name))
-        finally:
-            with contextlib.suppress(CliError):  # The summary is still due if the cluster has gone.
-                self._kube.delete(f"{path}/{name}")
 
     def list_run_options(self) -> list[str]:
         """Returns the options with which the user gives the headers' values to `faultlab run`."""

@@ -20,8 +20,13 @@ def name_variables(headers: Iterable[str]) -> dict[str, str]:
 def render_locustfile(calls: Sequence[Call], login: Login | None, headers: Iterable[str]) -> str:
     """Returns a Locust file that sends the calls, and audits the creates that have a reader."""
     template = files(__package__).joinpath("locustfile.py.j2").read_text("utf-8")
+    source = inspect.getsource(client).split('"""\n', 1)[1]
+    # The calls go between the types and the helpers, because they are what users edit.
+    first_helper = inspect.getsource(client.flatten)
+    types, other_helpers = source.split(first_helper)
     return jinja2.Template(template, trim_blocks=True).render(
-        client=inspect.getsource(client).split('"""\n', 1)[1],
+        types=types,
+        helpers=first_helper + other_helpers,
         calls=map(_format_call, calls),
         variables=ascii(name_variables(headers)),
         has_audit=any(call.audit for call in calls),

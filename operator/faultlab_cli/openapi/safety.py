@@ -11,11 +11,13 @@ _ACTION: Final = re.compile(
     "reset|migrate|restart|reboot|shutdown|quit|stop|start|kill|crash|purge|flush|clear|clean|cleanup|wipe|"
     "drop|truncate|prune|delete|remove|destroy|revoke|cancel|restore|rollback|seed|init|install|upgrade|"
     "reload|rebuild|reindex|refresh|rotate|sync|import|exec|execute|trigger|send|enable|disable|activate|"
-    "deactivate|approve|unsubscribe|logout|signout|recover|drain|pause|resume|pprof|heapdump"
+    "deactivate|approve|unsubscribe|logout|signout|recover|drain|pause|resume|pprof|heapdump|archive|toggle|"
+    "pop|dequeue|consume|increment|decrement|recalculate|"
+    "(reset|flush|purge|wipe|truncate|shutdown|rollback|destroy).+|(init|drop|delete|clear|seed)(db|all|data)"
 )
 """Words that mark an action even under GET."""
 _SIDE_EFFECT: Final = re.compile(
-    "(reset|restart|restore|import|migration|backup|mirror|(web)?hook|e?mail|sms|invite|invitation|setting|"
+    "(deletion|restart|restore|import|migration|backup|mirror|(web)?hook|e?mail|sms|invite|invitation|setting|"
     "preference|config|configuration|permission|password|token|login|session|oauth|command|action|bulk|"
     "key|credential|merge|dispatche?|maintenance)s?"
 )
@@ -55,17 +57,24 @@ def find_objection(operation: Operation, document: ApiDocument, *, allows_writes
         return Reason.UNSUPPORTED
     route, spec = operation.route, operation.spec
     verbs = split_words(str(spec.get("operationId")))[:1] + split_words(str(spec.get("summary")))[:1]
-    if is_action(route) or operation.method == "DELETE" or any(map(is_action, verbs)):
+    if (
+        is_action(route)
+        or route.endswith("/run")
+        or operation.method == "DELETE"
+        or any(map(is_action, verbs))
+    ):
         return Reason.UNSAFE
     if operation.method == "GET":
         return None
     if operation.method == "POST":
         is_collection = bool(re.search("(?<![su])s$", route)) or f"{route}/{{}}" in document.items
         has_input = spec.get("requestBody") or spec.get("parameters")
+        # As in /expire-orders, the first of several words may be a verb, unless the collection can be read.
+        is_noun = len(split_words(route.rpartition("/")[2])) == 1 or route in document.readable
         is_safe = (
             is_collection
             and route != operation.item
-            and bool(has_input or extract_noun(route) in document.nouns)
+            and bool((has_input and is_noun) or extract_noun(route) in document.nouns)
             and not any(map(_CHANGE.fullmatch, verbs + split_words(route)))
         )
     else:

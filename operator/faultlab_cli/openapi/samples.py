@@ -28,6 +28,7 @@ UNIQUE: Final = "<unique>"
 UNIQUE_LENGTH: Final = 12
 EMAIL: Final = f"{UNIQUE}@faultlab.invalid"
 _ID_WORDS: Final = ("id", "ids", "uid", "uuid", "guid", "pk")
+_REFERENCE: Final = re.compile("from|to|source|target|owner|parent|account|user|sku|ref|path|filename|phone")
 _FREE_TEXT: Final = re.compile(
     "(user_?)?name|title|slug|key|login|text|body|content|description|message", re.I
 )
@@ -148,7 +149,12 @@ class Sampler:
             return [] if item is None else [item]
         if kind == "boolean":
             return example is True
-        if self._is_write and self._is_id(name) and not choices:
+        if (
+            self._is_write
+            and self._is_id(name)
+            and not choices
+            and schema.get("format") not in ("date", "date-time", "email")
+        ):
             noun = extract_noun("".join(word for word in split_words(name) if word not in _ID_WORDS))
             if noun in self._own_ids:
                 return self._own_ids[noun]
@@ -169,6 +175,7 @@ class Sampler:
             return False
         return (
             words[-1] in _ID_WORDS
+            or bool(_REFERENCE.fullmatch(words[-1]) or words[0] == "phone")
             or name in document.path_parameters
             or extract_noun(words[-1]) in document.nouns
         )
@@ -208,6 +215,8 @@ class Sampler:
         # A create with the example's name could replace an object that has this name.
         must_be_new = self._is_write and not is_fixed and _FREE_TEXT.fullmatch(name)
         if example and not must_be_new:
+            if is_action(example):  # Such as a job of the type `purge_all`.
+                raise LeftOut(Reason.UNSAFE)
             return example
         length = min(int(schema.get("minLength", 1)), MAX_TEXT_LENGTH)
         if schema.get("maxLength", UNIQUE_LENGTH) < UNIQUE_LENGTH and not must_be_new:

@@ -21,6 +21,7 @@ MAX_REDIRECTS: Final = 3
 MAX_PAGES: Final = 20
 NO_RESPONSE: Final = 0
 """The status of a response that did not arrive or did not end, as in Locust."""
+_NOTHING: Final = f"nothing within {TIMEOUT_S} s and {parsing.MAX_BYTES >> 20} MiB"
 USUAL_PATHS: Final = (
     "/openapi.json",
     "/openapi.yaml",
@@ -49,6 +50,8 @@ class Service:
 
     def __init__(self, client: httpx.Client, headers: Mapping[str, str]) -> None:
         self._client, self.headers = client, headers
+        self.problems: list[str] = []
+        """Why `find_document` could not use what may be a document."""
 
     def request(self, method: str, path: str, **options: Any) -> httpx.Response:
         """Returns the response, without following redirects. Its status may be NO_RESPONSE."""
@@ -99,15 +102,21 @@ class Service:
         """Returns the document at a path. Raises CliError or InputError."""
         _, response = self.fetch(path)
         if not response.is_success:
-            answer = response.status_code or f"nothing within {TIMEOUT_S} s and {parsing.MAX_BYTES >> 20} MiB"
+            answer = response.status_code or _NOTHING
             raise CliError(f"--openapi {path}: there is no such file, and the service answers {answer}")
         return ApiDocument(parsing.parse_value(response.text, path), path)
 
     def find_document(self) -> ApiDocument | None:
         """Returns the first valid document at one of the usual paths, or None."""
         for path in USUAL_PATHS:
-            with contextlib.suppress(CliError, InputError):
-                return self.fetch_document(path)
+            _, response = self.fetch(path)
+            if response.status_code in (NO_RESPONSE, 401, 403):
+                self.problems.append(f"{path} answers {response.status_code or _NOTHING}.")
+            elif response.is_success and re.search(r"""(openapi|swagger)["']? ?:""", response.text):
+                try:
+                    return ApiDocument(parsing.parse_value(response.text, path), path)
+                except (CliError, InputError) as error:
+                    self.problems.insert(0, str(error))
         return None
 
     def find_pages(self, probes: Sequence[str]) -> list[str]:

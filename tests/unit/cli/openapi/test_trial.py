@@ -18,9 +18,11 @@ DRIVER = """
 import sys, locustfile, locust.env
 environment = locust.env.Environment(host=sys.argv[1])
 locustfile.Visitor.host = environment.host
-locustfile.sign_up(environment)
+locustfile.log_in(environment)
 user = locustfile.Visitor(environment)
 user.on_start()
+locustfile.HEADERS["Authorization"] = "expired"
+user.call()
 print([user.api.send(call).ok for call in reversed(locustfile.CALLS)])
 user.create()
 user.call()
@@ -79,6 +81,10 @@ def test_actions_are_never_called():
     actions = ["/reset", "/db/migrations", "/resetUsers", "/frobnicate", "/settings", "/webhooks", "/status"]
     api.paths.update({path: {"post": taking(name=TEXT)} for path in actions})
     api.paths["/log-out"] = api.paths["/cache/flush"] = {"get": {}}
+    api.paths["/resetdb"] = api.paths["/cron/run"] = {"get": {}}
+    api.paths["/expire-orders"] = {"post": taking(name=TEXT)}
+    api.paths["/jobs"] = {"post": taking(type={"example": "purge_all"})}
+    api.paths["/transfers"] = {"post": taking(to={"example": 42})}
     api.paths["/tables"] = {"post": {"summary": "Drop all tables", **taking(name=TEXT)}}
     run_trial(api)
     assert {request.split("/")[1] for request in api.requests} == {"openapi.json", "notes"}
@@ -121,4 +127,5 @@ def test_the_file_runs_on_an_empty_copy_and_its_audit_notices_a_loss(tmp_path, l
         assert "acknowledged creates are gone, such as /notes/1000" in result.stderr
     else:
         assert (result.returncode, result.stdout.strip()) == (0, str([True] * 5)), result.stderr
+        assert len(copy.accounts) == 1
         assert copy.notes["1000"][code] == code
