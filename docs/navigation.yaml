@@ -37,7 +37,9 @@
     - build-your-own.md
     - your-own-node.md
 - Test a service:
+    - compose.md
     - find.md
+    - openapi.md
     - your-own-service.md
     - load.md
     - load-files.md

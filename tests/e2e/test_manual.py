@@ -201,17 +201,18 @@ def test_auditing_a_service(reader: Reader) -> None:
     )
 
 
-def test_a_compose_file(reader: Reader) -> None:
-    """Few machines have kompose, so its output is stored."""
-    shutil.copytree(ROOT / "examples/bookshop/service", reader.folder / "web")
-    shutil.copy(Path(__file__).with_name("kompose_output.yaml"), reader.folder / "k8s.yaml")
-    reader.type("faultlab images add web ./web")
-    start_with_kubectl(reader)
-    reader.type("faultlab apply -f k8s.yaml")
-    reader.type("faultlab get pods -n myapp")
-    await_ready(reader, "myapp", 2)
-    reader.type("kubectl label namespace myapp faultlab.dev/chaos=enabled")
-    assert "kill-web" in reader.type("faultlab try myapp")
+def test_the_export_of_a_uv_workspace_can_be_installed(reader: Reader) -> None:
+    (export,) = re.findall(r"`(uv export .*?)`", (DOCS / "images.md").read_text())
+    member = reader.folder / "workspace" / "member"
+    member.mkdir(parents=True)
+    (member.parent / "pyproject.toml").write_text('[tool.uv.workspace]\nmembers = ["member"]\n')
+    (member / "pyproject.toml").write_text(
+        '[project]\nname = "member"\nversion = "1"\ndependencies = ["six"]\n'
+        '[build-system]\nrequires = ["setuptools"]\nbuild-backend = "setuptools.build_meta"\n'
+    )
+    reader.enter(member.parent)
+    reader.shell(export)
+    assert "with no packages" not in reader.shell("faultlab images add workspace .")
 
 
 def test_a_loads_secrets(reader: Reader) -> None:

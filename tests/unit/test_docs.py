@@ -62,8 +62,8 @@ def test_pages_that_a_members_help_names_exist(
 
 def test_each_command_of_the_tutorial_and_the_how_to_is_typed_by_a_test() -> None:
     typed = set()
-    for name in ("test_manual.py", "test_manual_on_kind.py", "test_installing.py", "test_shop.py"):
-        tree = ast.parse((ROOT / "tests" / "e2e" / name).read_text())
+    for name in ("manual", "manual_on_kind", "installing", "shop", "compose_example"):
+        tree = ast.parse((ROOT / "tests" / "e2e" / f"test_{name}.py").read_text())
         typed |= {node.value for node in ast.walk(tree) if isinstance(node, ast.Constant)}
     documented = {command for page in manual_pages.pages() for command in manual_pages.commands(page)}
     assert "make demo" in documented
