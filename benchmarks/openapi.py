@@ -36,7 +36,8 @@ events.test_stop.remove_listener(acknowledged_creates_are_readable)
 def run_trial(port: int, path: str | None, headers: dict[str, str]) -> Trial:
     """Tries the application's operations, and prints the coverage."""
     with httpx.Client(base_url=f"http://127.0.0.1:{port}", trust_env=False) as client:
-        service, started = Service(client, headers), time.monotonic()
+        service = Service(client, headers)
+        started = time.monotonic()
         document = service.fetch_document(path) if path else service.find_document()
         if document is None:
             sys.exit("found no document: name its path with --openapi")

@@ -110,7 +110,8 @@ class Subject:
         A workload with a database file outside its volumes stays protected too. Docker keeps such a file when
         it restarts a container and Kubernetes does not, so its loss would be no bug of the application.
         """
-        rule, copied = replace(self, copied=()).build_data_rule(), []
+        rule = replace(self, copied=()).build_data_rule()
+        copied = []
         for member in self.members:
             files = [holding.lifetime for holding in rule.assess(member).holdings if holding.cause == "file"]
             if member.name not in self.protected and Lifetime.CONTAINER not in files:

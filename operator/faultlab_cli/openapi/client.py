@@ -57,7 +57,9 @@ class Client:
     """One user of the API, who remembers the ids in its responses."""
 
     def __init__(self, request: Callable[..., Any], calls: Sequence[Call], headers: dict[str, str]) -> None:
-        self.request, self.calls, self.headers = request, calls, headers
+        self.request = request
+        self.calls = calls
+        self.headers = headers
         self.objects: dict[str, dict[str, Any]] = {}
         self.acknowledged: list[tuple[str, str, str]] = []  # The create's name, a path, and its text.
         self.name = f"fl{uuid4().hex[:10]}"

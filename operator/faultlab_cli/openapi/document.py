@@ -63,7 +63,8 @@ class ApiDocument:
     """A parsed document. `source` names it in messages. Raises CliError if it is not OpenAPI."""
 
     def __init__(self, root: Any, source: str) -> None:
-        self._root, self.source = root, source
+        self._root = root
+        self.source = source
         if not (isinstance(root, dict) and root.keys() & {"openapi", "swagger"}):
             raise CliError(f"{source}: expected an OpenAPI 3 or Swagger 2 document")
         self.unread_paths = 0

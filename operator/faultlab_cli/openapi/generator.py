@@ -78,7 +78,8 @@ def supply_headers(
     if not headers:
         yield request
         return
-    name, path = f"find-headers-{secrets.token_hex(4)}", f"/api/v1/namespaces/{namespace}/secrets"
+    name = f"find-headers-{secrets.token_hex(4)}"
+    path = f"/api/v1/namespaces/{namespace}/secrets"
     secret = {
         "apiVersion": "v1",
         "kind": "Secret",
@@ -99,7 +100,10 @@ class LoadGenerator:
     def __init__(
         self, kube: Kube, namespace: str, port: ServicePort, headers: Sequence[str], *, explores: bool
     ) -> None:
-        self._kube, self._namespace, self._port, self._explores = kube, namespace, port, explores
+        self._kube = kube
+        self._namespace = namespace
+        self._port = port
+        self._explores = explores
         self._headers = parse_headers(headers)
         self._variables = name_variables(self._headers)
         self._trial: Trial | None = None

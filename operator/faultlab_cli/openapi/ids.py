@@ -22,7 +22,7 @@ def guess_ids(
     for index, parameter in enumerate(parameters):
         is_last = index == len(parameters) - 1
         if not is_last and source.route.split("{}")[:-1][: index + 1] == item.split("{}")[: index + 1]:
-            choices.append([f"path:{index}"])
+            choices.append([Id(source.name, f"path:{index}")])
             continue
         words = split_words(parameter)
         names = [words, words[-1:], *([name] for name in _USUAL_FIELDS)]
@@ -33,14 +33,15 @@ def guess_ids(
             matches += [field for field in fields if split_words(field)[-len(name) :] == name]
         # An object's own `name` is likelier than its `owner.id` or `owner_id`.
         matches.sort(key=lambda field: 1 if split_words(field) == words else len(split_words(field)))
-        choices.append(list(dict.fromkeys(matches))[: MAX_GUESSES if is_last else 2])
-    guesses = itertools.islice(itertools.product(*choices), MAX_GUESSES * 3)
-    return [tuple(Id(source.name, field) for field in guess) for guess in guesses]
+        ids = [Id(source.name, field) for field in dict.fromkeys(matches)]
+        choices.append(ids[: MAX_GUESSES if is_last else 2])
+    return list(itertools.islice(itertools.product(*choices), MAX_GUESSES * 3))
 
 
 def is_declared_id(source: Operation, item: str, parameter: str, field: str) -> bool:
     """Returns whether the names leave no doubt, as with the `id` of POST /notes for /notes/{note_id}."""
-    words, field_words = split_words(parameter), split_words(field)
+    words = split_words(parameter)
+    field_words = split_words(field)
     if len(field_words) > 1 and extract_noun(field_words[0]) in ("data", extract_noun(item)):
         del field_words[0]
     return item == source.route + "/{}" and field_words in (words, words[-1:])

@@ -28,7 +28,8 @@ def render_locustfile(calls: Sequence[Call], login: Login | None, headers: Itera
         types=types,
         helpers=first_helper + other_helpers,
         calls=map(_format_call, calls),
-        variables=ascii(name_variables(headers)),
+        variables=name_variables(headers),
+        quote=ascii,
         has_audit=any(call.audit for call in calls),
         login=login and f"{login.header!a}, {login.prefix!a}, basic={login.is_basic}",
         login_calls=login and map(_format_call, login.calls),
@@ -49,7 +50,8 @@ def _format_call(call: Call) -> str:
 def save_locustfile(text: str, folder: Path) -> Path:
     """Writes locustfile.py and returns its path. If a different file has that name, a number is added."""
     folder.mkdir(parents=True, exist_ok=True)
-    file, number = folder / "locustfile.py", 1
+    file = folder / "locustfile.py"
+    number = 1
     while file.exists() and not (file.is_file() and file.read_bytes() == text.encode()):
         number += 1
         file = folder / f"locustfile_{number}.py"

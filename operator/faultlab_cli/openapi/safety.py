@@ -55,7 +55,8 @@ def find_objection(operation: Operation, document: ApiDocument, *, allows_writes
     """Returns why the operation may not be tried, or None. A write also needs ids of the load's own."""
     if not is_local_path(operation.path):
         return Reason.UNSUPPORTED
-    route, spec = operation.route, operation.spec
+    route = operation.route
+    spec = operation.spec
     verbs = split_words(str(spec.get("operationId")))[:1] + split_words(str(spec.get("summary")))[:1]
     if (
         is_action(route)

@@ -51,7 +51,10 @@ class Sampler:
     def __init__(
         self, document: ApiDocument, operation: Operation, own_ids: Mapping[str, Id], *, is_full: bool = False
     ) -> None:
-        self._document, self._operation, self._own_ids, self._is_full = document, operation, own_ids, is_full
+        self._document = document
+        self._operation = operation
+        self._own_ids = own_ids
+        self._is_full = is_full
         self._is_write = operation.method != "GET"
         self._visited = 0
         self.has_password = False
@@ -64,14 +67,16 @@ class Sampler:
             raise LeftOut(Reason.UNSUPPORTED) from error
 
     def _build_call(self) -> Call:
-        operation, resolve = self._operation, self._document.resolve
+        operation = self._operation
+        resolve = self._document.resolve
         values: dict[str, dict[str, Any]] = {"path": {}, "query": {}, "header": {}, "formData": {}}
         body = resolve(operation.spec.get("requestBody"))
         content = body.get("content") or {}
         for parameter in map(
             resolve, [*(operation.shared_parameters or ()), *(operation.spec.get("parameters") or ())]
         ):
-            name, place = str(parameter["name"]), parameter["in"]
+            name = str(parameter["name"])
+            place = parameter["in"]
             if place == "body":
                 content = {"application/json": parameter}
             elif place == "header":
@@ -134,7 +139,8 @@ class Sampler:
         """Returns a value for the field of this name, or None where a schema contains itself."""
         if len(parents) > MAX_DEPTH or (node and node in parents):
             return None
-        schema, parents = self._merge(node), (*parents, node)
+        schema = self._merge(node)
+        parents = (*parents, node)
         choices = [schema["const"]] if "const" in schema else schema.get("enum") or []
         examples = [example, self._get_example(schema), schema.get("default"), *choices]
         example = next((value for value in examples if value is not None), None)
@@ -170,7 +176,8 @@ class Sampler:
 
     def _is_id(self, name: str) -> bool:
         """Returns whether a field may identify an object, as `user_id` does, or `user` beside /users/{id}."""
-        words, document = split_words(name), self._document
+        words = split_words(name)
+        document = self._document
         if not words or _FREE_TEXT.fullmatch(name) or words[-1] in ("email", "url", "password"):
             return False
         return (
@@ -184,7 +191,8 @@ class Sampler:
         self, schema: Mapping[str, Any], example: Mapping[str, Any], parents: tuple[Any, ...]
     ) -> dict[str, Any]:
         """Returns an object without its read-only fields and its optional ids."""
-        fields, required = {}, schema.get("required") or ()
+        fields = {}
+        required = schema.get("required") or ()
         for name, node in (
             dict.fromkeys([*sorted(required), *example]) | (schema.get("properties") or {})
         ).items():

@@ -49,7 +49,8 @@ class Service:
     """The service at a client's base URL. `headers` are those that the user has supplied."""
 
     def __init__(self, client: httpx.Client, headers: Mapping[str, str]) -> None:
-        self._client, self.headers = client, headers
+        self._client = client
+        self.headers = headers
         self.problems: list[str] = []
         """Why `find_document` could not use what may be a document."""
 
@@ -57,7 +58,8 @@ class Service:
         """Returns the response, without following redirects. Its status may be NO_RESPONSE."""
         options.pop("name", None)  # Only Locust groups requests by name.
         self._client.cookies.clear()
-        deadline, content = time.monotonic() + TIMEOUT_S, bytearray()
+        deadline = time.monotonic() + TIMEOUT_S
+        content = bytearray()
         with (
             contextlib.suppress(httpx.HTTPError, httpx.InvalidURL, UnicodeError),
             self._client.stream(
@@ -86,7 +88,8 @@ class Service:
             if response.has_redirect_location and (
                 target := self._resolve_link(path, response.headers["Location"])
             ):
-                path, response = target, self.request("GET", target, headers=self.headers)
+                path = target
+                response = self.request("GET", target, headers=self.headers)
         return path, response
 
     def _resolve_link(self, page: str, link: str) -> str | None:

@@ -71,7 +71,8 @@ class Trial:
 
     def run(self, service: Service) -> None:
         """Tries the operations, and fills `calls`, `login`, `left_out` and `succeeded`."""
-        self._service, self._deadline = service, time.monotonic() + MAX_PASS_S
+        self._service = service
+        self._deadline = time.monotonic() + MAX_PASS_S
         with contextlib.suppress(LeftOut):
             self._log_in()
         for operation in self._reads.values():
@@ -129,7 +130,8 @@ class Trial:
             if client.log_in(login.calls, login.header, login.prefix, basic=login.is_basic) and (
                 not refused or any(client.send(call).is_success for call in refused)
             ):
-                self.login, self._client = login, client
+                self.login = login
+                self._client = client
                 return
 
     def _try_operation(self, operation: Operation) -> None:
@@ -139,7 +141,8 @@ class Trial:
             ids = ids or self._listed.get(operation.item)
         if ids and operation.method == "GET":
             # Beside /files/{id}, /files/{key}/latest needs another field of the same object.
-            name, source = PARAMETER.findall(operation.path)[-1], ids[-1].source
+            name = PARAMETER.findall(operation.path)[-1]
+            source = ids[-1].source
             if name != self.document.items[operation.item][-1] and name in self._client.objects[source]:
                 ids = (*ids[:-1], Id(source, name))
         if operation.item and not ids and operation.name not in self._sampled:
@@ -175,7 +178,8 @@ class Trial:
 
     def _read(self, item: str, ids: tuple[Id, ...], wait_s: float = 0) -> str | None:
         """Returns the text of an object, or None if it cannot be read within `wait_s`."""
-        reader, deadline = self._reads.get(item), time.monotonic() + wait_s
+        reader = self._reads.get(item)
+        deadline = time.monotonic() + wait_s
         while reader:
             path = build_path(
                 Call(reader.name), [self._client.objects[source][field] for source, field in ids]
@@ -238,7 +242,8 @@ class Trial:
 
     def _confirm_audits(self) -> None:
         """Drops the audit of each create whose objects are not all readable after the other calls."""
-        deadline, unreliable = time.monotonic() + WORKER_WAIT_S, set()
+        deadline = time.monotonic() + WORKER_WAIT_S
+        unreliable = set()
         for name, path, text in self._client.acknowledged * 2:  # Reading may consume an object.
             while name not in unreliable:
                 response = self._service.request("GET", path, headers=self._client.headers)

@@ -25,8 +25,12 @@ class Notes:
 
     def __init__(self, *, needs_login=False):
         self.notes = {"1": {"id": 1, "title": "somebody's"}}
-        self.accounts, self.requests, self.answers = [], [], {}
-        self.needs_login, self.next_id, self.loses_notes = needs_login, 2, False
+        self.accounts = []
+        self.requests = []
+        self.answers = {}
+        self.needs_login = needs_login
+        self.next_id = 2
+        self.loses_notes = False
         self.paths = {
             "/notes": {"get": {}, "post": taking(title=TEXT)},
             "/notes/{note_id}": {**ID, "get": {}, "put": taking(title=TEXT), "delete": {}},

@@ -88,11 +88,13 @@ def test_without_a_document_it_uses_own_links_and_follows_nothing_to_another_hos
 
 
 def test_a_header_reaches_the_load_through_a_secret_and_no_file(lab, cluster):
-    lab.api.needs_login, lab.api.accounts = True, [{"email": "canary"}]
+    lab.api.needs_login = True
+    lab.api.accounts = [{"email": "canary"}]
     cluster.answers["/api/v1/namespaces/api/secrets"] = {}
     output = find("--openapi", "/openapi.json", "--header", "Authorization: Token canary")
     load = lab.search.call_args.args[0].load
     assert "canary" not in str([output, load, *(file.read_text() for file in lab.file.parent.iterdir())])
+    assert "HEADERS['Authorization'] = os.environ['HEADER_1_TOKEN']" in lab.file.read_text()
     created, deleted = [
         request for request in cluster.asked if request.method != "GET" and "/secrets" in request.url.path
     ]

@@ -116,7 +116,9 @@ def test_the_file_runs_on_an_empty_copy_and_its_audit_notices_a_loss(tmp_path, l
     assert not any(value in text for value in api.accounts[-1].values())
     save_locustfile(text, tmp_path)
     copy = Notes(needs_login=True)
-    copy.notes, copy.next_id, copy.loses_notes = {}, 1000, loses_notes
+    copy.notes = {}
+    copy.next_id = 1000
+    copy.loses_notes = loses_notes
     with serve(copy) as client:
         command = [sys.executable, "-c", DRIVER, str(client.base_url)]
         variables = os.environ | {"FAULTLAB_AUDIT_TIMEOUT": "0", "no_proxy": "*"}
