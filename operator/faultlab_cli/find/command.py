@@ -333,20 +333,18 @@ class FindCommand:
         results.elapsed_s = round(time.monotonic() - started, 1)
         output.save()
         output.write_report()
-        output.print_summary(self._list_run_options(subject, request, generator))
+        output.print_summary(self._list_run_options(subject, request))
         if self.output is not Format.table:
             print_document(results, self.output)
         if is_interrupted and not results.findings:
             raise KeyboardInterrupt
         return results.exit_code
 
-    def _list_run_options(
-        self, subject: Subject, request: RunRequest, generator: LoadGenerator | None
-    ) -> list[str]:
+    def _list_run_options(self, subject: Subject, request: RunRequest) -> list[str]:
         """Returns the options with which `faultlab run` repeats a reproducer."""
         options = replace(request, only=None).source[1:]
-        if generator:
-            options += generator.list_run_options()
+        for name in parse_headers(self.headers):
+            options += ["--header", f"{name}: VALUE"]
         for setting in select_repeated_settings(self.request.settings, subject.source.applied):
             options += ["--set", setting]
         return [*options, *self.repeat_options, *self.target.arguments]

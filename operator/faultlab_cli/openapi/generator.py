@@ -105,7 +105,6 @@ class LoadGenerator:
         self._port = port
         self._explores = explores
         self._headers = parse_headers(headers)
-        self._variables = name_variables(self._headers)
         self._trial: Trial | None = None
         self.notes: list[str] = []
         """What the load covers, for the summary."""
@@ -185,7 +184,3 @@ class LoadGenerator:
         with contextlib.suppress(CliError), self._open_service() as service:
             return service.fetch("/")[1].status_code == 404
         return False
-
-    def list_run_options(self) -> list[str]:
-        """Returns the options with which the user gives the headers' values to `faultlab run`."""
-        return [f"--set=load.locustfile.env.{variable}=VALUE" for variable in self._variables.values()]
