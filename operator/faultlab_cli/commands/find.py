@@ -6,7 +6,17 @@ from typing import Annotated
 import typer
 
 from faultlab_cli.commands.discovery import Login, Service
-from faultlab_cli.commands.runs import Client, Exclude, Include, Locustfile, Only, OpenPage, Secrets, Settings
+from faultlab_cli.commands.runs import (
+    Client,
+    Exclude,
+    Headers,
+    Include,
+    Locustfile,
+    Only,
+    OpenPage,
+    Secrets,
+    Settings,
+)
 from faultlab_cli.errors import CliError
 from faultlab_cli.options import (
     DEFAULT_LAB_NAMESPACE,
@@ -94,14 +104,7 @@ def find(
         bool,
         typer.Option("--allow-writes", help="Let the generated load create objects, and audit them."),
     ] = False,
-    headers: Annotated[
-        list[str] | None,
-        typer.Option(
-            "--header",
-            metavar="'NAME: VALUE'",
-            help="A header for the generated load, such as a credential. May be repeated.",
-        ),
-    ] = None,
+    headers: Headers = None,
     locustfile: Locustfile = None,
     client: Client = None,
     include: Include = None,

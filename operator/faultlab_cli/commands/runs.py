@@ -88,6 +88,14 @@ Secrets = Annotated[
         "VARIABLE=SECRET/KEY gives one. It needs the label faultlab.dev/load=enabled. May be repeated.",
     ),
 ]
+Headers = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--header",
+        metavar="'NAME: VALUE'",
+        help="A header for a load from OpenAPI, such as a credential. May be repeated.",
+    ),
+]
 OpenPage = Annotated[
     bool | None,
     typer.Option(
@@ -133,6 +141,7 @@ def run(
     include: Include = None,
     exclude: Exclude = None,
     secrets: Secrets = None,
+    headers: Headers = None,
     compose: Annotated[
         Path | None,
         typer.Option(
@@ -195,6 +204,7 @@ def run(
     )
     command = RunCommand(
         compose=compose_options,
+        headers=headers or (),
         request=request,
         target=target,
         ci_reports=CiReports(junit, summary, output),

@@ -39,7 +39,9 @@ class Copy:
     def __init__(
         self, options: ComposeOptions, target: RunTarget, service: str | None, console: Console
     ) -> None:
-        self._options, self._target, self._console = options, target, console
+        self._options = options
+        self._target = target
+        self._console = console
         self._project = read_project(options, console)
         self._candidates = list_candidates(self._project, service)
         self._kind_cluster = None
@@ -79,7 +81,9 @@ class Copy:
     @contextmanager
     def start(self, *, keep: bool) -> Iterator[tuple[str, str]]:
         """Yields the namespace of the running copy, and the SERVICE:PORT for the load. Raises CliError."""
-        target, project, console = self._target, self._project, self._console
+        target = self._target
+        project = self._project
+        console = self._console
         self.check_outside()
         with (
             contexts.use_cluster(self._world, target.kubeconfig, target.context, console) as kube,

@@ -36,7 +36,9 @@ class ProjectFiles:
     """Reads files below `root`, up to `MAX_BYTES` and `MAX_FILES` in all. Raises CliError and OSError."""
 
     def __init__(self, root: Path, hosts: Collection[str], excluded: Collection[Path]) -> None:
-        self._root, self._hosts, self._excluded = root, hosts, excluded
+        self._root = root
+        self._hosts = hosts
+        self._excluded = excluded
         self._sizes: dict[Path, int] = {}
         self._total_bytes = 0
         self.withheld: set[str] = set()
@@ -76,7 +78,8 @@ class ProjectFiles:
                 entry.mode = path.stat().st_mode & 0o111 | (0o644 if path.suffix == ".cnf" else 0o666)
                 entry.mtime = int(path.stat().st_mtime)
                 if path.is_dir():
-                    entry.type, entry.mode = tarfile.DIRTYPE, 0o777
+                    entry.type = tarfile.DIRTYPE
+                    entry.mode = 0o777
                     if path.is_symlink():
                         entry.type = tarfile.SYMTYPE
                         entry.linkname = os.path.relpath(path.resolve(), path.parent)

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from rich.console import Console
+from rich.text import Text
 
 from faultlab.text import join_names
 from faultlab_cli.cluster.kube import Document, Kube
@@ -37,7 +38,8 @@ REPOSITORY: Final = "localhost/faultlab-compose"
 
 def find_folders(project: Project) -> dict[str, "Folder"]:
     """Returns what the embedded world has to build, by service. Raises CliError for images that need kind."""
-    folders, problems = {}, []
+    folders = {}
+    problems = []
     with open_resolver() as resolver:
         from faultlab_embedded.images.folders import indexes, recipe
         from faultlab_embedded.images.folders.registry import Folder
@@ -75,7 +77,8 @@ def provide_embedded(
     project: Project, namespace: str, cleanup: ExitStack, console: Console
 ) -> dict[str, str]:
     """Builds and fetches the images, and returns the built ones by service. `cleanup` unregisters them."""
-    images, folders = {}, find_folders(project)
+    images = {}
+    folders = find_folders(project)
     with open_resolver() as resolver:
 
         def unregister(image: str) -> None:
@@ -149,7 +152,8 @@ def _build(name: str, build: Document, console: Console) -> str:
     arguments = _get_arguments(build)
     masker = build_masker(arguments)
     with tempfile.TemporaryDirectory() as folder:
-        id_file, dockerfile = Path(folder, "id"), Path(build.get("dockerfile", "Dockerfile"))
+        id_file = Path(folder, "id")
+        dockerfile = Path(build.get("dockerfile", "Dockerfile"))
         if "dockerfile_inline" in build:
             dockerfile = Path(folder, "Dockerfile")
             dockerfile.write_text(build["dockerfile_inline"], "utf-8")
@@ -171,7 +175,7 @@ def _build(name: str, build: Document, console: Console) -> str:
             command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
         ) as process:
             for line in process.stdout or ():
-                text = masker.mask(line.decode(errors="replace").rstrip())
+                text = masker.mask(Text.from_ansi(line.decode(errors="replace")).plain.rstrip())
                 console.print(f"  {text}", style="dim", highlight=False, soft_wrap=True)
         if process.returncode:
             raise CliError(f"`docker build` failed for {name}: its output is above")

@@ -131,7 +131,8 @@ def _list_host_access(project: Project, service: Document) -> Iterator[str]:
 
 def _find_root(file: Path) -> Path:
     """Returns the current folder if it is a repository that contains the file, and else the file's folder."""
-    folder, current = file.parent.resolve(), Path.cwd()
+    folder = file.parent.resolve()
+    current = Path.cwd()
     is_repository = (current / ".git").exists() and current != Path.home()
     return current if is_repository and folder.is_relative_to(current) else folder
 
@@ -146,7 +147,7 @@ def _find_compose(console: Console) -> list[str]:
         with open_resolver() as resolver, show_progress_bar(name, console) as progress:
             from faultlab_embedded.images.catalog import Program
 
-            resolver.programs = (Program(images=(name,), command=(name,), name=name, package=name),)
+            resolver.programs = [Program(images=(name,), command=(name,), name=name, package=name)]
             return [str(resolver.resolve(f"{name}:5", progress).find_executable())]
     except CliError as error:
         raise CliError(f"install `docker compose`, which could not be fetched: {error}") from error

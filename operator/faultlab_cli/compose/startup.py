@@ -1,22 +1,28 @@
 """Starts a copy's services in the order of `depends_on`. As in Compose, a later restart waits for nothing."""
 
+import json
 import time
 from contextlib import suppress
 from typing import Final
 
 from rich.console import Console
 
-from faultlab.masking import Masker, SecretFinder
+from faultlab.contract.labels import LOAD
+from faultlab.masking import Masker
 from faultlab_cli.cluster.kube import ApiError, Document, Kube
 from faultlab_cli.compose.names import to_label
 from faultlab_cli.compose.translation import SERVICE_LABEL, Translation, may_exit
+from faultlab_cli.compose.volumes import build_manifest
 from faultlab_cli.errors import CliError
+from faultlab_cli.runs.secrets import COPY_SECRET
 from faultlab_operator.common.readiness import is_pod_ready
 
 START_TIMEOUT_S: Final = 600
 POLL_INTERVAL_S: Final = 0.5
 MAX_RESTARTS: Final = 4
 """A service may exit a few times until its dependencies are ready."""
+MAX_MASKED_BYTES: Final = 60_000
+"""The list of secrets must fit into one environment variable."""
 _PERMANENT_REASONS: Final = ("ImagePullBackOff", "InvalidImageName")
 
 
@@ -24,7 +30,9 @@ class Startup:
     """Creates the objects of a translation in a namespace. Its methods raise CliError."""
 
     def __init__(self, kube: Kube, namespace: str, translation: Translation, console: Console) -> None:
-        self.kube, self.namespace, self.translation = kube, namespace, translation
+        self.kube = kube
+        self.namespace = namespace
+        self.translation = translation
         self._console = console
         self._pods_path = f"/api/v1/namespaces/{namespace}/pods"
         self._started: set[str] = set()
@@ -33,9 +41,11 @@ class Startup:
 
     def run(self) -> None:
         """Returns when every service is ready, or has ended successfully."""
-        translation, volumes = self.translation, self.translation.volumes
+        translation = self.translation
+        volumes = self.translation.volumes
         for manifest in (*volumes.secrets.values(), *volumes.claims.values(), *translation.services):
             self.kube.apply(manifest, self.namespace)
+        self._store_masked_values()
         created: list[str] = []
         deadline = time.monotonic() + START_TIMEOUT_S
         while waiting := [name for name in translation.workloads if name not in self._ready]:
@@ -48,6 +58,15 @@ class Startup:
                     created.append(name)
             time.sleep(POLL_INTERVAL_S)
             self.observe()
+
+    def _store_masked_values(self) -> None:
+        """Creates `COPY_SECRET`. If not all values fit, the longest are left out."""
+        values = sorted(self.translation.secret_finder.values, key=len)
+        while len(json.dumps(values)) > MAX_MASKED_BYTES:
+            values.pop()
+        secret = build_manifest("Secret", COPY_SECRET, stringData={"COMPOSE_SECRETS": json.dumps(values)})
+        secret["metadata"]["labels"] = {LOAD: "enabled"}
+        self.kube.apply(secret, self.namespace)
 
     def list_pods(self, name: str) -> list[Document]:
         """Returns the pods of a service."""
@@ -105,13 +124,7 @@ class Startup:
                 lines += [event.get("message", "") for event in events[-3:]]
                 path = f"{self._pods_path}/{pod['metadata']['name']}/log"
                 lines += self.kube.request("GET", path, params={"tailLines": 15}).text.splitlines()
-        finder = SecretFinder()
-        for value in (
-            *self.translation.private_values,
-            *self.translation.volumes.files.configuration.values(),
-        ):
-            finder.hide(value)
-        masker = Masker(finder.values)
+        masker = Masker(self.translation.secret_finder.values)
         details = "".join(f"\n  {masker.mask(line)[:500]}" for line in lines)
         return CliError(
             f"{name} {problem}. --keep lets you look inside, and --without leaves it out.{details}"

@@ -29,7 +29,8 @@ def identify_server(service: Document) -> Server | None:
 
 def find_data_folder(service: Document) -> str | None:
     """Returns the folder in which a store keeps its data; None for another service, or if it is unknown."""
-    server, image = identify_server(service), service.get("image", "")
+    server = identify_server(service)
+    image = service.get("image", "")
     if server is None:
         return None
     if "bitnami" in image:

@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from faultlab.masking import Masker
+from faultlab.masking import Masker, SecretFinder
 from faultlab.text import join_names
 from faultlab_cli.compose.names import map_hosts, rename_hosts, to_label
 from faultlab_cli.compose.outside import list_outside_references
@@ -34,6 +34,8 @@ _TRANSLATED_KEYS: Final = frozenset({
     "build.dockerfile", "build.dockerfile_inline", "build.args", "build.target", "build.additional_contexts",
 })  # fmt: skip
 _ONE_OFF: Final = re.compile(r"\b(migrat(e|ions?|or)|seed(er)?|init|setup|prestart|upgrade head)( --\S+)*$")
+_OPAQUE: Final = re.compile(r"(?![a-z/._-]{1,15}$|[\d.:]+$)\S{8,}")
+"""A value that may be a secret whatever its name: neither a short word nor a number."""
 _UNITS_S: Final = {"h": 3600, "m": 60, "s": 1, "ms": 0.001}
 
 
@@ -47,8 +49,8 @@ class Translation:
         self.project = project
         self._hosts = map_hosts(project.services)
         self._written = " ".join(project.text.split())
-        self.volumes = Volumes(project, lab_image)
-        self.private_values: list[str] = []
+        self.secret_finder = SecretFinder()
+        self.volumes = Volumes(project, lab_image, self.secret_finder)
         self.workloads: dict[str, Document] = {}
         """The Deployment or Job of each service, after those that it depends on."""
         dependencies = {name: service.get("depends_on", ()) for name, service in project.services.items()}
@@ -57,6 +59,8 @@ class Translation:
                 self.workloads[name] = self._build_workload(
                     name, images.get(name) or get_image(project, name)
                 )
+        for text in self.volumes.files.configuration.values():
+            self.secret_finder.for_a_file().mask(text, "config")
         self.services = list(self._build_services())
         self.outside_references = list(list_outside_references(project, self.volumes.files.configuration))
 
@@ -88,7 +92,8 @@ class Translation:
             yield f"Not copied: {join_names(sorted(withheld), limit=20)}."
 
     def _build_workload(self, name: str, image: str) -> Document:
-        service, label = self.project.services[name], to_label(name)
+        service = self.project.services[name]
+        label = to_label(name)
         pod = {
             "containers": [self._build_container(label, service, image)],
             "enableServiceLinks": False,
@@ -161,6 +166,7 @@ class Translation:
 
     def _classify_words(self, words: list[str]) -> Iterator[tuple[str, bool]]:
         """Yields each word of a command with its hosts renamed, and whether a manifest may show it."""
+        self.secret_finder.mask(" ".join(words), "script")
         masked = mask_manifest({"command": words})["command"]
         for previous, word, masked_word in zip(["", *words], words, masked, strict=False):
             is_public = word == masked_word and " ".join(word.split()) in self._written
@@ -173,7 +179,9 @@ class Translation:
             r"[^-\w.]", lambda match: f"-{ord(match[0])}-", f"{container['name']}.{name}", flags=re.A
         )
         self.volumes.add_secret(ENVIRONMENT_SECRET, key, value.encode())
-        self.private_values.append(value)
+        self.secret_finder.mask_value(name, value)
+        if _OPAQUE.fullmatch(value) and value not in self._written:
+            self.secret_finder.hide(value)
         reference = {"secretKeyRef": {"name": ENVIRONMENT_SECRET, "key": key}}
         container["env"].append({"name": name, "valueFrom": reference})
         return name

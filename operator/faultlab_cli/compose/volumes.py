@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+from faultlab.masking import SecretFinder
 from faultlab_cli.compose.files import CONTENT, DATABASE_FILE, ProjectFiles, is_data_folder
 from faultlab_cli.compose.names import map_hosts, to_unique_label
 from faultlab_cli.compose.project import TIME_ZONE_FILES, Project
@@ -29,8 +30,10 @@ def build_manifest(kind: str, name: str, **fields: object) -> Document:
 class Volumes:
     """Adds volumes to pods, and collects the claims and Secrets behind them."""
 
-    def __init__(self, project: Project, lab_image: str) -> None:
-        self._project, self._lab_image = project, lab_image
+    def __init__(self, project: Project, lab_image: str, secret_finder: SecretFinder) -> None:
+        self._secret_finder = secret_finder
+        self._project = project
+        self._lab_image = lab_image
         self._archives: dict[Path, list[Document]] = {}
         self._data_folders = set(_list_data_folders(project))
         sources = project.model.get("secrets", {}).values()
@@ -81,6 +84,8 @@ class Volumes:
             raise CliError(f"{kind}.{name}: expected a variable, or a file of at most 1 MB")
         content: bytes = source["content"].encode() if "content" in source else file.read_bytes()
         self.files.configuration[f"of {kind}.{name}"] = content.decode(errors="replace")
+        if kind == "secrets":
+            self._secret_finder.hide(content.decode(errors="replace"))
         return content
 
     def _mount_copy(self, pod: Document, source: Path, place: Document) -> None:

@@ -17,6 +17,7 @@ from faultlab_cli.find.lease import SearchLease
 from faultlab_cli.find.observations import Observation, observe
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.runs.run import SCENARIOS_PATH, RunningScenario, was_refused_in_dry_run
+from faultlab_cli.runs.secrets import with_copy_secret
 from faultlab_operator.common.readiness import is_pod_ready
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.faults.pod.workloads import RESTARTED_AT
@@ -98,7 +99,7 @@ class ClusterRunner:
         running = RunningScenario(
             self._kube,
             self._operator,
-            scenario,
+            with_copy_secret(scenario) if self._subject.is_copy else scenario,
             self._subject.namespace,
             self._console if is_first else Console(quiet=True),
             open_page=self._open_page if is_first else False,

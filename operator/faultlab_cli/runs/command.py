@@ -4,7 +4,7 @@
 
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -14,7 +14,7 @@ from rich.console import Console
 from faultlab_cli.alternatives.variants import RunRequest, Variant
 from faultlab_cli.cluster import contexts
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import Manifest
+from faultlab_cli.manifest_files import Document, Manifest
 from faultlab_cli.runs.artifacts import choose_default_folder
 from faultlab_cli.runs.ci import CiReports, SeriesCiReports
 from faultlab_cli.runs.outcome import NextStep, Outcome
@@ -45,6 +45,8 @@ class RunCommand:
     """Advice to add to the last screen of each run."""
     compose: "ComposeOptions | None" = None
     """The Compose project on whose copy the scenarios run."""
+    headers: Sequence[str] = ()
+    """The headers of a load that `find` has generated, each as `NAME: VALUE`."""
 
     def execute(self) -> int:
         """Validates and runs one scenario, its alternatives too if asked, or all scenarios of a file.
@@ -58,6 +60,8 @@ class RunCommand:
                     "--include and --exclude choose the files of a Locust file: add --locustfile FILE, or "
                     "--client FILE for those of a client"
                 )
+            if self.headers and (request.locustfile is None or self.target.is_simulation):
+                raise CliError("--header needs the --locustfile that `find` has generated, and no simulation")
             destination = self._choose_destination()
             checked = check_scenarios(request, destination)
         if len(checked) > 1:
@@ -185,12 +189,31 @@ class RunCommand:
             if self.compose:
                 from faultlab_cli.compose.copy import Copy
                 from faultlab_cli.compose.front import find_loaded_port
+                from faultlab_cli.runs.secrets import with_copy_secret
 
                 copy = Copy(self.compose, self.target, find_loaded_port(scenarios[0]), self.console)
                 copy.print_plan()
                 namespace, _ = stack.enter_context(copy.start(keep=self.keep))
                 for scenario in scenarios:
                     scenario["metadata"]["namespace"] = namespace
-            yield stack.enter_context(
+                    scenario.update(with_copy_secret(scenario))
+            run = stack.enter_context(
                 open_world(scenarios, self.target, self.console, open_page=self.open_page, keep=self.keep)
             )
+            for scenario in scenarios if self.headers else ():
+                self._supply_headers(scenario, stack)
+            yield run
+
+    def _supply_headers(self, scenario: Document, stack: ExitStack) -> None:
+        """Gives the scenario's load a Secret with the headers' values, which `stack` deletes."""
+        from faultlab_cli.openapi.generator import supply_headers
+        from faultlab_cli.runs.run import choose_namespace
+        from faultlab_cli.runs.secrets import with_secrets
+
+        target = self.target
+        world = contexts.to_cluster_world(target.world)
+        kube = contexts.connect_existing(world, target.kubeconfig, target.context)
+        namespace = choose_namespace(scenario, target.namespace, kube.namespace)
+        request = replace(self.request, secrets=())
+        request = stack.enter_context(supply_headers(kube, namespace, self.headers, request))
+        scenario.update(with_secrets(scenario, request.secrets, gets_locustfile=True))

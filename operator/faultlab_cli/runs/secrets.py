@@ -2,12 +2,26 @@
 
 import copy
 from collections.abc import Sequence
+from typing import Final
 
 from pydantic import ValidationError
 
 from faultlab_cli.errors import CliError
 from faultlab_cli.manifest_files import Document
 from faultlab_operator.loads.locustfile import SecretSource
+
+COPY_SECRET: Final = "compose-masked-values"
+"""The Secret that lists the secret values of a Compose file's copy."""
+
+
+def with_copy_secret(scenario: Document) -> Document:
+    """Gives `COPY_SECRET` to the scenario's Locust file, if it has one.
+
+    A run masks its load's secrets in logs and responses, and reads no other Secret.
+    """
+    if not (scenario["spec"].get("load") or {}).get("locustfile"):
+        return scenario
+    return with_secrets(scenario, [COPY_SECRET], gets_locustfile=False)
 
 
 def with_secrets(scenario: Document, options: Sequence[str], *, gets_locustfile: bool) -> Document:

@@ -12,6 +12,7 @@ from faultlab_cli.cluster.operator_pod import SELECTOR, OperatorPod
 from faultlab_cli.compose import front, project, startup
 from faultlab_cli.find.command import FindCommand
 from faultlab_cli.main import app
+from faultlab_cli.runs.secrets import with_copy_secret
 
 WEB = {"image": "web", "ports": [{"target": 5678}]}
 
@@ -26,9 +27,12 @@ class Cluster(kube.Kube):
         self.namespaces = {"compose-shop"}
         self.kinds: dict[str, str] = {}
         self.events: list[str] = []
+        self.secrets: dict[str, dict] = {}
         self.searches: list[FindCommand] = []
 
     def apply(self, document: dict, _namespace: str) -> None:
+        if document["kind"] == "Secret":
+            self.secrets[document["metadata"]["name"]] = document
         if document["kind"] in ("Deployment", "Job"):
             self.kinds[document["metadata"]["name"]] = document["kind"]
             self.events.append(f"create {document['metadata']['name']}")
@@ -131,3 +135,10 @@ def test_several_http_services_need_a_choice(cluster: Cluster) -> None:
 def test_a_failed_start_shows_the_masked_log_and_leaves_nothing(cluster: Cluster) -> None:
     assert "cannot use __MASKED__" in find(broken=WEB | {"environment": {"DB_PASSWORD": "canary123"}})
     assert cluster.namespaces == {"compose-shop"}
+
+
+def test_a_run_gets_the_values_that_it_must_mask(cluster: Cluster) -> None:
+    find(web=WEB | {"environment": {"URL": "redis://:canary123@web", "MODE": "production"}})
+    scenario = with_copy_secret({"spec": {"load": {"locustfile": {"inline": "pass"}}}})
+    (source,) = scenario["spec"]["load"]["locustfile"]["secrets"]
+    assert cluster.secrets[source["name"]]["stringData"] == {"COMPOSE_SECRETS": '["canary123"]'}
