@@ -95,7 +95,9 @@ class ProjectFiles:
         for path in paths:
             if not self.withhold(path):
                 yield path
-                if path.is_dir() and not path.is_symlink():
+                if path != source and path.name == "uploads" and is_data_folder(path):
+                    self.withheld.add(os.path.relpath(path / "*", self._root))
+                elif path.is_dir() and not path.is_symlink():
                     paths += sorted(path.iterdir())
 
     def withhold(self, path: Path) -> bool:

@@ -89,7 +89,8 @@ class Startup:
         for container in (*status.get("initContainerStatuses", ()), *status.get("containerStatuses", ())):
             if container.get("state", {}).get("waiting", {}).get("reason") in _PERMANENT_REASONS:
                 raise self.build_error(name, "cannot get its image")
-            if container.get("restartCount", 0) >= MAX_RESTARTS and not container.get("ready"):
+            # While a container waits for its restart, its log is that of the run that failed.
+            if container.get("restartCount", 0) >= MAX_RESTARTS and "waiting" in container.get("state", {}):
                 raise self.build_error(name, "keeps exiting")
         for container in status.get("containerStatuses", ()):
             state = container.get("lastState", {}) | container.get("state", {})

@@ -3,6 +3,7 @@
 import base64
 import os
 import posixpath
+import re
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
@@ -38,6 +39,9 @@ class Volumes:
         self._data_folders = set(_list_data_folders(project))
         sources = project.model.get("secrets", {}).values()
         secret_files = [Path(os.path.realpath(source["file"])) for source in sources if "file" in source]
+        # Compose's output no longer names the env files.
+        for entry in re.findall(r"env_file:(.*(?:\n\s*(?:-|required:|format:).*)*)", project.text):
+            secret_files += [project.root / word for word in re.findall(r"[\w./-]+", entry)]
         self.files = ProjectFiles(
             project.root, map_hosts(project.services), {*self._data_folders, *secret_files}
         )

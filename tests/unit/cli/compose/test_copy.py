@@ -47,6 +47,8 @@ class Cluster(kube.Kube):
         is_ready = f"run {name}" in self.events and name != "broken"
         self.events.append(f"ready {name}" if is_ready else f"run {name}")
         state = {"terminated": {"exitCode": 0}} if is_ready and self.kinds[name] == "Job" else {"running": {}}
+        if name == "broken":
+            state = {"waiting": {"reason": "CrashLoopBackOff"}}
         status = {
             "conditions": [{"type": "Ready", "status": str(is_ready)}],
             "containerStatuses": [{"state": state, "restartCount": 9 if name == "broken" else 0}],

@@ -108,14 +108,15 @@ def test_access_to_the_host_is_refused_by_name(tmp_path: Path, service: dict) ->
 def test_a_folder_is_copied_without_credentials_outside_files_and_a_stores_data(tmp_path: Path) -> None:
     root = tmp_path / "project"
     (root / "pg").mkdir(parents=True)
-    for name in ("main.py", ".env", "id_rsa", "app.db", "pg/PG_VERSION", "../private"):
+    (root / "uploads").mkdir()
+    for name in ("main.py", ".env", "id_rsa", "app.db", "vars", "uploads/a", "pg/PG_VERSION", "../private"):
         (root / name).write_text("x")
     (root / "tls.pem").write_text("-----BEGIN PRIVATE KEY-----")
     for link, target in {"out": "../private", "up": "..", "alias": ".env", "loop": "loop"}.items():
         (root / link).symlink_to(target)
     os.mkfifo(root / "pipe")
     database = {"image": "postgres:16"} | bind(root / "pg", "/var/lib/postgresql/data/")
-    translation = translate(root, web=bind(root), db=database)
+    translation = translate(root, "env_file:\n  - ./vars", web=bind(root), db=database)
     assert list_copied(translation) == ["main.py"]
     assert "initContainers" not in get_pod(translation, "db")
     with pytest.raises(CliError, match="outside the project"):
