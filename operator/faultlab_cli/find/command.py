@@ -329,7 +329,12 @@ class FindCommand:
                     raise
                 results.stop(str(error))
             finally:
-                runner.close()
+                try:
+                    runner.close()
+                except KeyboardInterrupt:
+                    if is_interrupted:
+                        raise
+                    runner.close()  # The search is over, so a first Ctrl-C must not cost its summary.
         results.elapsed_s = round(time.monotonic() - started, 1)
         output.save()
         output.write_report()

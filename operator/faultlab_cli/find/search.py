@@ -94,8 +94,10 @@ class Search:
         self._session.control = control
         if control.verdict == "Pass":
             return control
-        # Requests that always fail are more often a mistake in the load than a finding.
-        if violation := next((found for found in control.violations if found.check != "errorRate"), None):
+        # Requests that always fail are more often a mistake in the load than a finding. So is a derived
+        # audit that fails without faults: the service may remove its objects by design.
+        mistakes = ("errorRate", "audit") if self._subject.has_generated_load else ("errorRate",)
+        if violation := next((found for found in control.violations if found.check not in mistakes), None):
             experiment = Experiment("control", "", trial.title, [])
             failure = Run(experiment, experiment.to_result(), trial, control)
             if not any(found.check == violation.check for found in self._results.findings):

@@ -43,7 +43,8 @@ def list_advice(subject: Subject) -> Iterator[str]:
     members = subject.members if subject.is_service else ()
     if single := [member.name for member in members if member.replicas == 1]:
         yield f"With one replica of {join_names(single)}, each restart is an outage. Run two where you can."
-    if recreated := [member.name for member in members if member.recreates]:
+    recreated = [member.name for member in members if member.recreates]
+    if recreated and not subject.is_copy:  # Compose has no other strategy.
         yield (
             f"With the strategy Recreate, each rollout of {join_names(recreated)} is an outage. Use "
             "RollingUpdate if two pods can run at once."
@@ -216,7 +217,7 @@ class ServicePlanner:
         aim, phrase = self._aim_at_one_pod(workload, self._fault_s)
         is_front, start_s = workload is self._subject.front, _get_start_s(workload)
         if workload.restarts_containers:
-            kill = self._build_on(workload, "kill", aim, phrase)
+            kill = replace(self._build_on(workload, "kill", aim, phrase), refusal=self._spare_files(workload))
             if is_front and workload.replicas > 1:
                 # The errors of the first moment would be a larger share of a shorter fault.
                 bound = {"check": "errorRate", "during": "fault", "atMost": OUTAGE}
@@ -257,7 +258,20 @@ class ServicePlanner:
             build_shorter=None,
             refusal=self._subject.missing_consent_to_replace
             or experiment.refusal
-            or self._spare_audit(workload),
+            or self._spare_audit(workload)
+            or self._spare_files(workload),
+        )
+
+    def _spare_files(self, workload: Workload) -> str:
+        """Returns why a Compose service is not restarted; empty if it may be.
+
+        Without a volume or a dependency, it can only keep audited data in its container.
+        """
+        is_audited = self._subject.is_copy and self._has_audit and workload is self._subject.front
+        if not is_audited or workload.has_volume or any(link.caller == workload.name for link in self._links):
+            return ""
+        return (
+            "Docker keeps a restarted container's files, and Kubernetes does not: add a volume for its data"
         )
 
     def _spare_audit(self, workload: Workload) -> str:

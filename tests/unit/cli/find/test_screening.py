@@ -266,3 +266,17 @@ def test_lost_data_stays_a_finding_if_its_full_run_fails_another_check(tmp_path)
 
     findings = Lab(tmp_path, behave).search(make_shop(), 150).findings
     assert [finding.check for finding in findings] == ["restarts", "audit"]
+
+
+@pytest.mark.parametrize(("is_generated", "findings"), [(False, 1), (True, 0)])
+def test_only_the_users_own_audit_is_a_finding_without_faults(tmp_path, is_generated, findings):
+    subject = replace(make_shop(), has_generated_load=is_generated)
+    results = Lab(tmp_path, lambda _: fail("audit")).search(subject, 100)
+    assert (len(results.findings), results.exit_code) == (findings, 2 - findings)
+
+
+@pytest.mark.parametrize(("traffic", "spared"), [([], {"kill", "rollout"}), (SHOP_TRAFFIC, set())])
+def test_a_compose_service_is_not_restarted_if_only_its_container_can_have_the_audited_data(traffic, spared):
+    control = replace(PASS, traffic=traffic, has_audit=True)
+    experiments = list_experiments(replace(make_shop(), is_copy=True), control, allows_data_loss=True)
+    assert {experiment.shape for experiment in experiments if experiment.refusal} == spared

@@ -135,3 +135,11 @@ def test_bad_options_are_explained(lab, options, message):
     output = find(*options)
     assert message in output
     assert "canary" not in output
+
+
+def test_ctrl_c_during_the_cleanup_still_cleans_up_and_prints_the_summary(lab):
+    lab.api.answers["GET /"] = 200, ""
+    close = command.ClusterRunner.return_value.close
+    close.side_effect = [KeyboardInterrupt, None]
+    assert "Report of the search" in find()
+    assert close.call_count == 2
