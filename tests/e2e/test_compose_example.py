@@ -6,6 +6,7 @@
 import json
 import os
 import shutil
+import signal
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +14,7 @@ import pytest
 
 from tests.e2e.lab import ROOT, Lab
 from tests.e2e.reader import Reader
+from tests.support.kernel import skip_without_shaping
 from tests.support.polling import wait_until
 
 MINUTES = int(os.environ.get("FAULTLAB_FIND_MINUTES", "10"))
@@ -25,6 +27,30 @@ def search(reader: Reader, folder: Path, minutes: int, *, exits: int) -> tuple[s
     print(output)
     wait_until(lambda: not reader.lab.object("namespaces", "compose-orders"), "the copy is removed", 60)
     return output, json.loads((folder / "find.json").read_text())
+
+
+@pytest.mark.e2e
+@pytest.mark.extended
+@pytest.mark.timeout(900)
+def test_an_interrupted_search_keeps_its_finding_and_removes_the_copy(world_lab: Lab, tmp_path: Path) -> None:
+    skip_without_shaping()
+    file = ROOT / "examples" / "compose" / "compose.yaml"
+    options = ("--allow-writes", "-n", "t-compose", "--budget", "30m", "--out", str(tmp_path))
+
+    def has_finding() -> bool:
+        assert process.poll() is None, process.communicate()[0]
+        return (tmp_path / "found-1.yaml").exists()
+
+    with world_lab.begin("find", str(file), *options) as process:
+        try:
+            wait_until(has_finding, "a failure is found", 700)
+        finally:
+            process.send_signal(signal.SIGTERM)
+        output = process.communicate(timeout=120)[0]
+    assert process.returncode == 1, output
+    assert json.loads((tmp_path / "find.json").read_text())["findings"][0]["check"] == "audit"
+    assert "example-password" not in (tmp_path / "compose-manifests.yaml").read_text()
+    wait_until(lambda: not world_lab.object("namespaces", "t-compose"), "the copy is removed", 60)
 
 
 @pytest.mark.e2e

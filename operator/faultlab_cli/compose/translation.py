@@ -24,7 +24,7 @@ SERVICE_LABEL: Final = "com.docker.compose.service"
 PUBLISHED_SUFFIX: Final = "-published"
 ENVIRONMENT_SECRET: Final = "compose-environment"
 MAX_PROBE_PERIOD_S: Final = 3
-"""With Compose's usual 30 s, every restart would look like a slow recovery."""
+"""The longest period of a probe. With the usual 30 s, every restart would look like a slow recovery."""
 MAX_PORTS: Final = 20
 _TRANSLATED_KEYS: Final = frozenset({
     "build", "command", "configs", "container_name", "cpus", "depends_on", "deploy", "entrypoint", "env_file",

@@ -98,7 +98,7 @@ def serve(api):
             body = json.loads(self.rfile.read(int(self.headers.get("Content-Length", 0))) or "{}")
             with lock:
                 status, content, *headers = api.answer(
-                    self.command, self.path, body, self.headers["Authorization"]
+                    self.command, self.path, body, self.headers["Authorization"] or self.headers["Cookie"]
                 )
             self.send_response_only(status)
             for header in headers:

@@ -3,6 +3,7 @@
 import os
 import subprocess
 import sys
+from base64 import b64encode
 
 import pytest
 
@@ -131,3 +132,23 @@ def test_the_file_runs_on_an_empty_copy_and_its_audit_notices_a_loss(tmp_path, l
         assert (result.returncode, result.stdout.strip()) == (0, str([True] * 5)), result.stderr
         assert len(copy.accounts) == 1
         assert copy.notes["1000"][code] == code
+
+
+@pytest.mark.parametrize("scheme", [{"type": "http", "scheme": "basic"}, {"type": "apiKey", "in": "cookie"}])
+def test_it_logs_in_with_basic_authentication_or_a_cookie(scheme):
+    class GuardedNotes(Notes):
+        def answer(self, method, path, body, credential):
+            for account in self.accounts:
+                pair = f"{account['username']}:{account['password']}".encode()
+                cookie = f"session={account['username']}"
+                if path == "/login" and body == account:
+                    return 200, {}, ("Set-Cookie", cookie)
+                if credential == (cookie if "in" in scheme else f"Basic {b64encode(pair).decode()}"):
+                    return super().answer(method, path, body, f"Token {account['email']}")
+            return super().answer(method, path, body, None)
+
+    api = GuardedNotes(needs_login=True)
+    api.document["components"]["securitySchemes"] = {"key": scheme}
+    for path in ("/signup", "/login"):
+        api.paths[path] = {"post": taking(username=TEXT, email=TEXT, password=TEXT)}
+    assert "POST /notes" in [call.name for call in run_trial(api).calls if call.audit]
