@@ -6,6 +6,7 @@ reproducers, to the survived faults at full length, and to pairs.
 """
 
 import contextlib
+import math
 import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
@@ -124,7 +125,7 @@ class Search:
         earlier = {
             (cell.target, cell.title if cell.shape == PAIR else cell.shape): cell
             for cell in results.experiments
-            if cell.outcome != "notTried"
+            if cell.outcome != "notTried" or (cell.suspicion and cell.shape != PAIR)
         }
         for experiment in list_experiments(subject, control, allows_data_loss=self._allows_data_loss):
             cell = earlier.pop((experiment.target, experiment.shape), experiment.to_result())
@@ -133,6 +134,18 @@ class Search:
         results.experiments = [*self._cells.values(), *earlier.values()]
         left = [experiment for experiment, cell in self._cells.items() if not cell.is_decided]
         self._recorder.show(describe_size(subject, left, control))
+        if left:
+            self._check_budget(left[0])
+
+    def _check_budget(self, experiment: Experiment) -> None:
+        """Adds a note if the budget could not both screen and confirm a failure of the experiment."""
+        session = self._session
+        run_s = session.estimate_s(self._builder.build(experiment, 0)) + session.repair_s
+        needed_s = session.get_elapsed_s() + 2 * run_s
+        if needed_s > self._results.budget_s:
+            self._results.add_note(
+                f"To find and confirm one failure here can take --budget {math.ceil(needed_s / 60)}m."
+            )
 
     def _try_faults(self) -> None:
         """Tries single faults and then pairs while there is time, and leaves the subject healthy."""

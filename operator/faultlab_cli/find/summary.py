@@ -87,7 +87,7 @@ def _describe_outcome(results: Results) -> str:
     if results.findings:
         return f"Found {format_count(len(results.findings), 'failure')}"
     survived = sum(experiment.outcome == "survived" for experiment in results.experiments)
-    if not survived:
+    if not survived and results.doubt != "suspicion":
         return "No fault was validly tested"
     untested = len(results.experiments) - survived
     outcome = "Found nothing" if results.doubt is None else f"Undecided, because {DOUBTS[results.doubt]}"

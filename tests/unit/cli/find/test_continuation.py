@@ -95,3 +95,14 @@ def test_only_the_files_that_are_sent_belong_to_the_load(find, tmp_path):
     assert "not continued" not in find(*options)[1].output
     file.write_text(file.read_text().replace("/orders", "/carts"))
     assert "the load changed" in find(*options)[1].output
+
+
+def test_a_fault_that_was_abandoned_under_suspicion_gets_a_full_run_first(find, tmp_path):
+    find("--budget", "2m")
+    file = tmp_path / "nightly/find.json"
+    stored = json.loads(file.read_text())
+    (cell,) = (cell for cell in stored["experiments"] if (cell["shape"], cell["target"]) == ("pause", "web"))
+    cell.update(outcome="notTried", suspicion="the system was damaged afterwards")
+    file.write_text(json.dumps(stored))
+    second, _ = find("--budget", "5m")
+    assert not is_short(second.scenarios[second.labels.index("pause")]["spec"])
