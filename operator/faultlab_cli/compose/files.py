@@ -20,6 +20,7 @@ CONTENT: Final = "content"
 """The name of the mounted file or folder, in an archive and on a claim."""
 MANIFESTS_FILE: Final = "compose-manifests.yaml"
 DATABASE_FILE: Final = re.compile(r".*\.(db|sqlite3?|rdb|aof)(-wal|-shm|-journal)?")
+_ENV_FILE: Final = re.compile(r"env[-.](local|dev(elopment)?|staging|prod(uction)?|test|list)")
 _DATA_FOLDER: Final = re.compile(r"(.*[-_]|pg|db)?data|uploads?|media|storage|logs?")
 _CODE_SUFFIXES: Final = (".js", ".php", ".py", ".rb", ".sh", ".sql", ".ts")
 _STORE_MARKS: Final = ("PG_VERSION", "ibdata1", "WiredTiger", "mnesia")
@@ -109,6 +110,7 @@ class ProjectFiles:
             or not (os.path.isfile(real) or os.path.isdir(real))
             or find_reason_by_name(path, path.parent)
             or find_reason_by_name(real, path.parent)
+            or _ENV_FILE.fullmatch(real.name)
             or (DATABASE_FILE.fullmatch(real.name) and real.is_file())
             or any(os.path.exists(path / mark) for mark in _STORE_MARKS)
             or os.path.exists(path / MANIFESTS_FILE)  # The results of an earlier search.

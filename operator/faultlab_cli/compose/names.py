@@ -55,11 +55,13 @@ def rename_hosts(text: str, hosts: Iterable[str], setting: str = "") -> str:
         label = to_label(host)
         if label == host.lower() or host not in text:
             continue
-        if text == host and re.search(rf"({HOST_SETTING}|^-h)$", setting):
+        if text == host and re.search(rf"({HOST_SETTING}|_SERVICE|^-h)$", setting):
             return label
         name = rf"(?<![\w.-]){re.escape(host)}(?![\w.-])(?!(:[^\s/@]*)?@)"
         text = re.sub(
-            rf"(://(?:[^\s/]*@)?|\s-h ?|--host |\b(?:[hH]ost|Server)=){name}", rf"\g<1>{label}", text
+            rf"""(://(?:[^\s/]*@)?|\s-h ?|--host |\b(?:[hH]ost|Server)"? ?[=:] ?["']?){name}""",
+            rf"\g<1>{label}",
+            text,
         )
         text = re.sub(rf"{name}(?=[: ]\d{{2,5}}\b)", label, text)
     return text

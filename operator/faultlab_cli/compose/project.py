@@ -71,11 +71,16 @@ def read_project(options: ComposeOptions, console: Console) -> Project:
     except InputError as error:
         raise CliError(str(error)) from error
     command = [*_find_compose(console), *(f"--file={path}" for path in files), "config"]
+    process = _run_compose([*command, "--format", "json"], file)
+    # Compose's own warnings may quote a part of a secret, so only names from the Compose files are shown.
+    for name in dict.fromkeys(re.findall(r"\$\{?(\w+)", text)):
+        if re.search(rf'"{name}\\?" variable', process.stderr):
+            console.print(f"Warning: the variable {name} is not set, so it is empty.", highlight=False)
     # Compose doubles each dollar sign, so that its output is a Compose file again.
-    model = json.loads(_run_compose([*command, "--format", "json"], file).replace("$$", "$"))
+    model = json.loads(process.stdout.replace("$$", "$"))
     for source in (*model.get("secrets", {}).values(), *model.get("configs", {}).values()):
         if variable := source.get("environment"):
-            listing = _run_compose([*command, "--environment"], file)
+            listing = _run_compose([*command, "--environment"], file).stdout
             match = re.search(rf"^{re.escape(variable)}=(.*?)\n(?=[\w.]+=(?!=)|\Z)", listing, re.M | re.S)
             source["content"] = os.environ.get(variable, match[1] if match else "")
     project = Project(model, _find_root(file), text.replace("$$", "$"))
@@ -153,8 +158,8 @@ def _find_compose(console: Console) -> list[str]:
         raise CliError(f"install `docker compose`, which could not be fetched: {error}") from error
 
 
-def _run_compose(command: Sequence[str], file: Path) -> str:
-    """Returns the command's output. Raises CliError with Compose's own message."""
+def _run_compose(command: Sequence[str], file: Path) -> subprocess.CompletedProcess[str]:
+    """Runs the command, and returns its outputs. Raises CliError with Compose's own message."""
     try:
         process = subprocess.run(
             command, capture_output=True, encoding="utf-8", errors="replace", timeout=CONFIG_TIMEOUT_S
@@ -166,4 +171,4 @@ def _run_compose(command: Sequence[str], file: Path) -> str:
         # Compose quotes a malformed line of an env file, which may be a secret.
         message = re.sub(r"(quoted value|in variable name|nvalid template).*", r"\1", message, flags=re.S)
         raise CliError(f"Compose could not read {file}: {message[:2000]}")
-    return process.stdout
+    return process

@@ -1,10 +1,12 @@
 """`faultlab find compose.yaml`: starts a copy, and searches its namespace."""
 
+from collections.abc import Sequence
 from dataclasses import replace
 from datetime import datetime
 
 from faultlab_cli.compose.copy import Copy
 from faultlab_cli.compose.files import MANIFESTS_FILE
+from faultlab_cli.compose.names import to_label
 from faultlab_cli.compose.project import ComposeOptions
 from faultlab_cli.errors import CliError
 from faultlab_cli.find.command import FindCommand
@@ -24,6 +26,11 @@ def search_copy(command: FindCommand, options: ComposeOptions, *, keep: bool) ->
         if command.request.only or command.request.client or command.logins:
             raise CliError("--only, --client and --login do not apply to a Compose file")
         copy = Copy(options, command.target, command.service, command.console)
+        command = replace(
+            command,
+            protected=_name_workloads(copy, "--protect", command.protected),
+            disposable=_name_workloads(copy, "--disposable", command.disposable),
+        )
         copy.print_plan()
         if command.dry_run:
             command.console.print(
@@ -57,3 +64,12 @@ def search_copy(command: FindCommand, options: ComposeOptions, *, keep: bool) ->
             if not command.continued or ((folder / RESULTS_FILE).exists() and not file.exists()):
                 folder.mkdir(parents=True, exist_ok=True)
                 file.write_text(copy.translation.format_manifests(), "utf-8")
+
+
+def _name_workloads(copy: Copy, option: str, names: Sequence[str]) -> list[str]:
+    """Returns the workloads of the services that an option names. Raises CliError for an unknown service."""
+    services = copy.translation.workloads
+    for name in names:
+        if to_label(name) not in map(to_label, services):
+            raise CliError(f"{option} {name[:100]}: expected a service ({', '.join(services)})")
+    return list(map(to_label, names))

@@ -33,7 +33,7 @@ _TRANSLATED_KEYS: Final = frozenset({
     "tmpfs", "tty", "volumes", "working_dir", "deploy.replicas", "deploy.resources", "build.context",
     "build.dockerfile", "build.dockerfile_inline", "build.args", "build.target", "build.additional_contexts",
 })  # fmt: skip
-_ONE_OFF: Final = re.compile(r"\b(migrat(e|ions?|or)|seed(er)?|init|setup|prestart|upgrade head)( --\S+)*$")
+_ONE_OFF: Final = re.compile(r"\b(migrat(e|ions?|or)|seed(er)?|init|setup|prestart|upgrade head)$")
 _OPAQUE: Final = re.compile(r"(?![a-z/._-]{1,15}$|[\d.:]+$)\S{8,}")
 """A value that may be a secret whatever its name: neither a short word nor a number."""
 _UNITS_S: Final = {"h": 3600, "m": 60, "s": 1, "ms": 0.001}
@@ -126,9 +126,9 @@ class Translation:
         service = self.project.services[name]
         if not may_exit(service) or service.keys() & {"ports", "expose"}:
             return False
-        return bool(
-            _ONE_OFF.search(to_label(name)) or _ONE_OFF.search(" ".join(service.get("command") or ()))
-        )
+        # An option or its value, as in `--auto-migrate` or `-Q seed`, does not say what the command does.
+        command = re.sub(r" -(?![cm] )\S+( [^-\s]\S*)?", "", " ".join(service.get("command") or ()))
+        return bool(_ONE_OFF.search(to_label(name)) or _ONE_OFF.search(command))
 
     def _build_container(self, label: str, service: Document, image: str) -> Document:
         container: Document = {"name": label, "image": image, "imagePullPolicy": "IfNotPresent", "env": []}

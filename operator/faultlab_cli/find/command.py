@@ -1,6 +1,7 @@
 """One call of `faultlab find`: checks its options, opens the world, and runs the search."""
 
 import contextlib
+import os
 import random
 import time
 from collections.abc import Iterator, Sequence
@@ -147,6 +148,10 @@ class FindCommand:
     def check_options(self) -> None:
         """Raises CliError for the mistakes in the options that show without a cluster."""
         self._parse_budget()
+        if self.openapi and not (self.openapi.startswith("/") or os.path.isfile(self.openapi)):
+            raise CliError(
+                "--openapi: expected an existing file, or a path of the service such as /openapi.json"
+            )
         if self._list_load_options() and self.request.locustfile:
             raise CliError(
                 "--openapi, --allow-writes and --header generate a load: leave them or --locustfile out"

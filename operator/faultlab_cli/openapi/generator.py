@@ -124,10 +124,6 @@ class LoadGenerator:
         document: ApiDocument | None
         try:
             if location is not None and (os.path.isfile(location) or not is_local_path(location)):
-                if "://" in location:
-                    raise CliError(
-                        "--openapi: expected a file, or a path of the service such as /openapi.json"
-                    )
                 document = ApiDocument(
                     parsing.parse_value(parsing.read_text(Path(location)), location), location
                 )

@@ -118,6 +118,8 @@ def test_services_wait_for_their_dependencies(cluster: Cluster) -> None:
         ("-n compose-shop", {}, "exists"),
         ("--dry-run", {}, "can reach the outside"),
         ("--budget 1s", {}, "--budget"),
+        ("--protect wbe", {}, "expected a service"),
+        ("--openapi missing.yaml", {}, "an existing file"),
         ("--service nobody", {}, "--service NAME:PORT"),
         ("", {"environment": {"SMTP_HOST": "mail.invalid"}}, "SMTP_HOST of web"),
         ("", {"build": {"context": "."}}, "never pushes"),
@@ -144,3 +146,13 @@ def test_a_run_gets_the_values_that_it_must_mask(cluster: Cluster) -> None:
     scenario = with_copy_secret({"spec": {"load": {"locustfile": {"inline": "pass"}}}})
     (source,) = scenario["spec"]["load"]["locustfile"]["secrets"]
     assert cluster.secrets[source["name"]]["stringData"] == {"COMPOSE_SECRETS": '["canary123"]'}
+
+
+@pytest.mark.usefixtures("cluster")
+def test_only_the_unset_variables_of_the_compose_file_are_named(monkeypatch) -> None:
+    Path("warnings").write_text(r"The \"TYPO\" variable is not set. The \"canary\" variable is not set.")
+    monkeypatch.setattr(
+        project, "_find_compose", lambda _: ["sh", "-c", "cat compose.yaml; cat warnings >&2"]
+    )
+    output = find("--dry-run", web=WEB | {"environment": {"FIRST": "${TYPO}", "SECOND": "$PRESENT"}})
+    assert [name for name in ("TYPO", "PRESENT", "canary") if name in output] == ["TYPO"]

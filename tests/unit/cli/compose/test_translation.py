@@ -174,3 +174,29 @@ def test_copied_configuration_is_searched_for_outside_hosts(tmp_path: Path) -> N
     (tmp_path / "nginx.conf").write_text("# https://docs.invalid\nproxy_pass http://web:80;\n")
     references = translate(tmp_path, web=bind(tmp_path)).outside_references
     assert references == ["the file app.yaml names an outside host"]
+
+
+@pytest.mark.parametrize(
+    ("command", "kind"),
+    [
+        ("python server.py --auto-migrate", "Deployment"),
+        ("celery -A app worker -Q seed", "Deployment"),
+        ("alembic --config app.ini upgrade head", "Job"),
+        ("sh -c ./manage.py migrate --noinput", "Job"),
+    ],
+)
+def test_an_option_does_not_make_a_service_one_off(tmp_path: Path, command: str, kind: str) -> None:
+    translation = translate(tmp_path, web={"image": "web", "command": command.split()})
+    assert translation.workloads["web"]["kind"] == kind
+
+
+def test_a_host_is_renamed_in_json_but_a_database_is_not() -> None:
+    assert (
+        rename_hosts('{"host": "my_db", "name": "my_db"}', ["my_db"]) == '{"host": "my-db", "name": "my_db"}'
+    )
+
+
+def test_an_env_file_without_a_dot_is_not_copied(tmp_path: Path) -> None:
+    for name in ("env.local", "env.py"):
+        (tmp_path / name).write_text("MODE=1")
+    assert list_copied(translate(tmp_path, web={"image": "web", **bind(tmp_path)})) == ["env.py"]

@@ -123,7 +123,7 @@ def test_in_a_copy_only_protected_workloads_are_not_the_labs_own(lab):
     ("options", "message"),
     [
         (["--openapi", "http://a.invalid/api.json"], "a path of the service"),
-        (["--openapi", "missing.json"], "No such file"),
+        (["--openapi", "missing.json"], "an existing file"),
         (["--openapi", "/missing.json"], "answers 404"),
         (["--openapi", "/deep"], "levels deep"),
         (["--allow-writes", "--header", "canary"], "NAME: VALUE"),
