@@ -2,7 +2,9 @@
 
 `subject` decides what is tested. `planner` lists its `experiments`, with the help of `services` and `locks`,
 and `trials` turns them into Scenarios. `search` is the loop, `session` keeps its budget and the system's
-health, and `findings` shrinks and repeats failures. `runner` runs a Scenario, which `observations` reads.
+health, `suspects` confirms failures, and `findings` shrinks and repeats them. `runner` runs a Scenario, which
+`observations` reads.
+
 `output` and `report` show the `results`, in the words of `summary` and `explanations`. `lease` keeps other
 searches away from the same pods, and `continuation` picks up an earlier search.
 """
