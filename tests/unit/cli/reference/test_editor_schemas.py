@@ -9,6 +9,7 @@ from faultlab_cli.reference.fields import load_kinds, parse_documents
 from faultlab_cli.reference.schemas import build_json_schema
 
 from tests.support import ROOT
+from tests.support.examples import EXAMPLE_MANIFESTS
 
 jsonschema = pytest.importorskip("jsonschema", reason="`make install` brings it")
 
@@ -42,7 +43,7 @@ def test_the_schema_of_one_kind_is_valid_and_complete_in_itself() -> None:
 
 @pytest.mark.slow
 def test_every_manifest_of_the_library_and_the_examples_is_valid(validator: Any) -> None:
-    files = [file for folder in ("chaos", "examples") for file in (ROOT / folder).rglob("*.yaml")]
+    files = [*(ROOT / "chaos").rglob("*.yaml"), *EXAMPLE_MANIFESTS]
     assert len(files) > 100
     errors = [
         f"{file.name}: {error.json_path}: {error.message}"

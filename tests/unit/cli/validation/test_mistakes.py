@@ -23,6 +23,7 @@ from faultlab_cli.validation.mistakes import MAX_MISTAKES
 from faultlab_embedded.kinds.catalog import build_builtin_catalog
 
 from tests.support import ROOT
+from tests.support.examples import EXAMPLE_MANIFESTS
 from tests.support.sentences import Fact, Mentioning, assert_mentions
 from tests.unit.cli.cli_cluster import Cluster, refusal
 
@@ -334,7 +335,7 @@ def test_a_malformed_scenario_never_ends_in_a_traceback() -> None:
 @pytest.mark.slow
 def test_valid_manifests_of_every_kind_have_no_mistakes() -> None:
     destination = Destination(starts_empty=False)
-    files = [*(ROOT / "chaos").glob("*/*.yaml"), *(ROOT / "examples").rglob("*.yaml")]
+    files = [*(ROOT / "chaos").glob("*/*.yaml"), *EXAMPLE_MANIFESTS]
     documents = [(file, document) for file in files for document in read_documents(file)]
     covered: set[str] = set()
     for file, document in documents:

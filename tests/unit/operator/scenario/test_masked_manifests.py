@@ -19,6 +19,7 @@ from faultlab_operator.common.pod_problems import find_pod_problem
 from faultlab_operator.report.side_by_side import build_setting_rows
 
 from tests.support import ROOT
+from tests.support.examples import EXAMPLE_MANIFESTS
 from tests.support.markers import markers_in
 from tests.support.sentences import assert_mentions
 from tests.unit.operator.judge.service_run import OK, service_run
@@ -126,7 +127,7 @@ def test_a_password_that_is_also_a_name_spoils_nothing_else() -> None:
 
 
 def test_the_labs_own_scenarios_and_examples_have_nothing_to_mask() -> None:
-    files = [*(ROOT / "chaos" / "scenarios").glob("*.yaml"), *(ROOT / "examples").rglob("*.yaml")]
+    files = [*(ROOT / "chaos" / "scenarios").glob("*.yaml"), *EXAMPLE_MANIFESTS]
     assert len(files) > 50
     for file in files:
         documents = list(yaml.load_all(file.read_text(), Loader=yaml.CSafeLoader))
