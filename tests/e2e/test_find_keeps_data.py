@@ -1,6 +1,6 @@
 """A search with default permissions loses none of a namespace's data, and still restarts what is stateless.
 
-`FAULTLAB_FIND_MINUTES` sets the budget. The test needs 20 minutes, which do not reach all single faults.
+`FAULTLAB_FIND_MINUTES` sets the budget. The test needs the first 46 of 138 faults, or about 25 minutes.
 """
 
 import json
