@@ -85,14 +85,7 @@ class DeploymentReconciler:
             adoption.adopt_and_release(self._registry, REPLICA_SETS, obj)
             digest = pods.hash_template(obj["spec"]["template"])
             sets = self._list_replica_sets(obj)
-            new = next(
-                (
-                    replica_set
-                    for replica_set in sets
-                    if replica_set["metadata"]["labels"].get(HASH_LABEL) == digest
-                ),
-                None,
-            )
+            new = next((replica_set for replica_set in sets if _is_current(replica_set, obj)), None)
             if new is None and not obj["spec"].get("paused"):
                 new = self._create_set(obj, digest, sets)
             min_ready_s = obj["spec"].get("minReadySeconds") or None
@@ -254,10 +247,7 @@ class DeploymentReconciler:
             return None
         obj = found.decode()
         sets = self._list_replica_sets(obj)
-        digest = pods.hash_template(obj["spec"]["template"])
-        new = [
-            replica_set for replica_set in sets if replica_set["metadata"]["labels"].get(HASH_LABEL) == digest
-        ]
+        new = [replica_set for replica_set in sets if _is_current(replica_set, obj)]
         counts: dict[str, int] = {}
         for field in ("replicas", "readyReplicas", "availableReplicas"):
             counts[field] = _sum_status_field(sets, field)
@@ -269,6 +259,17 @@ class DeploymentReconciler:
         status["conditions"] = _build_conditions(obj, counts, new)
         pods.set_status(self._registry, RESOURCE, obj, status)
         return _seconds_to_progress_deadline(obj, status["conditions"][-1])
+
+
+def _is_current(replica_set: Object, deployment: Object) -> bool:
+    """Returns whether the ReplicaSet has the Deployment's template. An adopted set may have any hash."""
+    wanted = deployment["spec"]["template"]
+    if replica_set["metadata"]["labels"].get(HASH_LABEL) == pods.hash_template(wanted):
+        return True
+    template = replica_set["spec"]["template"]
+    metadata = template.get("metadata", {})
+    labels = {key: value for key, value in metadata.get("labels", {}).items() if key != HASH_LABEL}
+    return bool(wanted == template | {"metadata": metadata | {"labels": labels}})
 
 
 def _sum_status_field(sets: Sequence[Object], field: str) -> int:
