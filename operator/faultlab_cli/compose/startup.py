@@ -11,7 +11,7 @@ from faultlab.contract.labels import LOAD
 from faultlab.masking import Masker
 from faultlab_cli.cluster.kube import ApiError, Document, Kube
 from faultlab_cli.compose.names import to_label
-from faultlab_cli.compose.translation import SERVICE_LABEL, Translation, may_exit
+from faultlab_cli.compose.translation import SERVICE_LABEL, Translation, list_published_ports, may_exit
 from faultlab_cli.compose.volumes import build_manifest
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.secrets import COPY_SECRET
@@ -23,6 +23,9 @@ MAX_RESTARTS: Final = 4
 """A service may exit a few times until its dependencies are ready."""
 MAX_MASKED_BYTES: Final = 60_000
 """The list of secrets must fit into one environment variable."""
+ONE_OFF_S: Final = 30
+"""A service without a readiness probe counts as long-running once it has run for this long."""
+_FIRST_REVISION: Final = "first"
 _PERMANENT_REASONS: Final = ("ImagePullBackOff", "InvalidImageName")
 
 
@@ -35,9 +38,11 @@ class Startup:
         self.translation = translation
         self._console = console
         self._pods_path = f"/api/v1/namespaces/{namespace}/pods"
-        self._started: set[str] = set()
+        self._started_at: dict[str, float] = {}
         self._ready: set[str] = set()
         self._ended: set[str] = set()
+        self._unmanaged: set[str] = set()
+        """The services that may turn out to be one-off, and whose pods have no Deployment yet."""
 
     def run(self) -> None:
         """Returns when every service is ready, or has ended successfully."""
@@ -48,16 +53,60 @@ class Startup:
         self._store_masked_values()
         created: list[str] = []
         deadline = time.monotonic() + START_TIMEOUT_S
-        while waiting := [name for name in translation.workloads if name not in self._ready]:
+        while waiting := [name for name in translation.workloads if not self._is_settled(name)]:
             if time.monotonic() > deadline:
                 raise self.build_error(waiting[0], f"is not ready after {START_TIMEOUT_S // 60} minutes")
             for name in waiting:
                 if name not in created and self._can_start(name):
                     self._console.print(f"Starting {name}", highlight=False)
-                    self.kube.apply(translation.workloads[name], self.namespace)
+                    self._create(name)
                     created.append(name)
             time.sleep(POLL_INTERVAL_S)
             self.observe()
+        for name in sorted(self._unmanaged - self._ended):
+            self._adopt(name)
+
+    def _is_settled(self, name: str) -> bool:
+        """Returns whether the service has ended, or is ready and not expected to end."""
+        if name in self._ready and name in self._unmanaged - self._ended:
+            (container,) = self.translation.workloads[name]["spec"]["template"]["spec"]["containers"]
+            return "readinessProbe" in container or time.monotonic() - self._started_at[name] >= ONE_OFF_S
+        return name in self._ready
+
+    def _create(self, name: str) -> None:
+        """Starts a service. One that may end gets only a pod, because a Deployment would run it again."""
+        workload = self.translation.workloads[name]
+        service = self.translation.project.services[name]
+        if workload["spec"].get("replicas") != 1 or list_published_ports(service) or not may_exit(service):
+            self.kube.apply(workload, self.namespace)
+            return
+        spec = workload["spec"]["template"]["spec"] | {"restartPolicy": "OnFailure"}
+        pod = build_manifest("Pod", f"{to_label(name)}-{_FIRST_REVISION}-0", spec=spec)
+        pod["metadata"]["labels"] = _build_revision_labels(name)
+        self.kube.apply(pod, self.namespace)
+        self._unmanaged.add(name)
+
+    def _adopt(self, name: str) -> None:
+        """Creates a ReplicaSet that adopts the running pod, and the Deployment that adopts the ReplicaSet."""
+        deployment = self.translation.workloads[name]
+        labels = _build_revision_labels(name)
+        template = deployment["spec"]["template"] | {"metadata": {"labels": labels}}
+        replica_set = deployment | {
+            "kind": "ReplicaSet",
+            "metadata": {"name": f"{to_label(name)}-{_FIRST_REVISION}", "labels": labels},
+            "spec": {"replicas": 1, "selector": {"matchLabels": labels}, "template": template},
+        }
+        # A Deployment whose controller has not seen the ReplicaSet yet would create another.
+        deadline = time.monotonic() + START_TIMEOUT_S
+        for manifest in (replica_set, deployment):
+            self.kube.apply(manifest, self.namespace)
+            collection = f"/apis/apps/v1/namespaces/{self.namespace}/{manifest['kind'].lower()}s"
+            path = f"{collection}/{manifest['metadata']['name']}"
+            while not self.kube.get(path).get("status", {}).get("replicas"):
+                if time.monotonic() > deadline:
+                    raise self.build_error(name, f"was not adopted by its {manifest['kind']}")
+                time.sleep(POLL_INTERVAL_S)
+        self._unmanaged.remove(name)
 
     def _store_masked_values(self) -> None:
         """Creates `COPY_SECRET`. If not all values fit, the longest are left out."""
@@ -81,7 +130,7 @@ class Startup:
                 self._observe_pod(name, workload, pod.get("status", {}))
             if name in self._ended or sum(map(is_pod_ready, pods)) == workload["spec"].get("replicas"):
                 self._ready.add(name)
-                self._started.add(name)
+                self._started_at.setdefault(name, time.monotonic())
             else:
                 self._ready.discard(name)
 
@@ -95,10 +144,10 @@ class Startup:
         for container in status.get("containerStatuses", ()):
             state = container.get("lastState", {}) | container.get("state", {})
             if "running" in state:
-                self._started.add(name)
+                self._started_at.setdefault(name, time.monotonic())
             if state.get("terminated", {}).get("exitCode") != 0:
                 continue
-            if workload["kind"] == "Job":
+            if workload["kind"] == "Job" or name in self._unmanaged:
                 self._ended.add(name)
             elif may_exit(self.translation.project.services[name]):
                 self._console.print(f"{name} has ended, and stays stopped.", highlight=False)
@@ -108,7 +157,7 @@ class Startup:
     def _can_start(self, name: str) -> bool:
         services = self.translation.project.services
         for other, dependency in services[name].get("depends_on", {}).items():
-            satisfied = self._started if dependency["condition"] == "service_started" else self._ready
+            satisfied = self._started_at if dependency["condition"] == "service_started" else self._ready
             if other in services and other not in satisfied:
                 return False
         return True
@@ -130,3 +179,8 @@ class Startup:
         return CliError(
             f"{name} {problem}. --keep lets you look inside, and --without leaves it out.{details}"
         )
+
+
+def _build_revision_labels(name: str) -> dict[str, str]:
+    """Returns the labels of a service's first pod and of its ReplicaSet."""
+    return {SERVICE_LABEL: to_label(name), "pod-template-hash": _FIRST_REVISION}

@@ -139,8 +139,12 @@ class Translation:
             literal = rf"""\b{re.escape(variable)}["']?(=|: )["']?{re.escape(value)}(["' ,\]}}]|$)"""
             if re.search(literal, self._written) and Masker().mask_value(variable, value) == value:
                 container["env"].append({"name": variable, "value": _escape(renamed)})
-            else:
+            elif variable in self._written or not re.fullmatch(r"\w[-\w.]{0,252}", variable, re.A):
                 self._add_private_variable(container, renamed, variable)
+            else:
+                # In an env file, the second line of a wrapped secret is read as a variable's name.
+                self._store_private_value(f"{label}-env-file", variable, variable, renamed)
+                container["envFrom"] = [{"secretRef": {"name": f"{label}-env-file"}}]
         entrypoint = service.get("entrypoint")
         words = []
         for word, is_public in self._classify_words([*(entrypoint or ()), *(service.get("command") or ())]):
@@ -178,13 +182,17 @@ class Translation:
         key = re.sub(
             r"[^-\w.]", lambda match: f"-{ord(match[0])}-", f"{container['name']}.{name}", flags=re.A
         )
-        self.volumes.add_secret(ENVIRONMENT_SECRET, key, value.encode())
-        self.secret_finder.mask_value(name, value)
-        if _OPAQUE.fullmatch(value) and value not in self._written:
-            self.secret_finder.hide(value)
+        self._store_private_value(ENVIRONMENT_SECRET, key, name, value)
         reference = {"secretKeyRef": {"name": ENVIRONMENT_SECRET, "key": key}}
         container["env"].append({"name": name, "valueFrom": reference})
         return name
+
+    def _store_private_value(self, secret: str, key: str, name: str, value: str) -> None:
+        """Stores the value of the variable `name` under a Secret's key, and has it masked."""
+        self.volumes.add_secret(secret, key, value.encode())
+        self.secret_finder.mask_value(name, value)
+        if _OPAQUE.fullmatch(value) and value not in self._written:
+            self.secret_finder.hide(value)
 
     def _build_probe(self, container: Document, service: Document) -> Document | None:
         """Returns the readiness probe: the health check, or else a connection to the only evident port."""

@@ -33,9 +33,10 @@ class Cluster(kube.Kube):
     def apply(self, document: dict, _namespace: str) -> None:
         if document["kind"] == "Secret":
             self.secrets[document["metadata"]["name"]] = document
-        if document["kind"] in ("Deployment", "Job"):
-            self.kinds[document["metadata"]["name"]] = document["kind"]
-            self.events.append(f"create {document['metadata']['name']}")
+        if document["kind"] in ("Deployment", "Job", "Pod"):
+            name = document["metadata"]["name"].removesuffix("-first-0")
+            self.kinds[name] = document["kind"]
+            self.events.append(f"create {name}")
 
     def list_objects(self, _path: str, params: dict) -> list[dict]:
         selector = params.get("labelSelector", "")
@@ -46,7 +47,8 @@ class Cluster(kube.Kube):
             return []
         is_ready = f"run {name}" in self.events and name != "broken"
         self.events.append(f"ready {name}" if is_ready else f"run {name}")
-        state = {"terminated": {"exitCode": 0}} if is_ready and self.kinds[name] == "Job" else {"running": {}}
+        ends = self.kinds[name] == "Job" or name == "fixtures"
+        state = {"terminated": {"exitCode": 0}} if is_ready and ends else {"running": {}}
         if name == "broken":
             state = {"waiting": {"reason": "CrashLoopBackOff"}}
         status = {
@@ -57,6 +59,8 @@ class Cluster(kube.Kube):
 
     def answer(self, request: httpx.Request) -> httpx.Response:
         name = request.url.path.rpartition("/")[2]
+        if request.url.path.startswith("/apis/apps"):
+            return httpx.Response(200, json={"status": {"replicas": 1}})
         if name == "log":
             return httpx.Response(200, text="cannot use canary123")
         if request.method == "POST":
@@ -110,6 +114,12 @@ def test_services_wait_for_their_dependencies(cluster: Cluster) -> None:
     )
     events = [event for event in dict.fromkeys(cluster.events) if not event.startswith("run")]
     assert events == ["create db", "ready db", "create schema", "ready schema", "create web", "ready web"]
+
+
+def test_a_service_that_may_end_gets_a_deployment_only_if_it_keeps_running(cluster, monkeypatch) -> None:
+    monkeypatch.setattr(startup, "ONE_OFF_S", 0)
+    find(web=WEB, fixtures={"image": "web"}, worker={"image": "web"})
+    assert cluster.kinds == {"web": "Deployment", "fixtures": "Pod", "worker": "Deployment"}
 
 
 @pytest.mark.parametrize(

@@ -200,3 +200,10 @@ def test_an_env_file_without_a_dot_is_not_copied(tmp_path: Path) -> None:
     for name in ("env.local", "env.py"):
         (tmp_path / name).write_text("MODE=1")
     assert list_copied(translate(tmp_path, web={"image": "web", **bind(tmp_path)})) == ["env.py"]
+
+
+def test_a_name_from_an_env_file_is_not_printed_because_it_may_be_a_wrapped_secret(tmp_path: Path) -> None:
+    translation = translate(tmp_path, "env_file: .env", web={"environment": {"c2Vjb25kbGluZQ": "="}})
+    (source,) = get_pod(translation)["containers"][0]["envFrom"]
+    assert translation.volumes.secrets[source["secretRef"]["name"]]["data"] == {"c2Vjb25kbGluZQ": "PQ=="}
+    assert "c2Vjb25kbGluZQ" not in translation.format_manifests()
