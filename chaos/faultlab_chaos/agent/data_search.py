@@ -16,6 +16,7 @@ from typing import Final
 from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.contract.data_search import (
     DURABILITY_OFF,
+    PLAIN,
     REDIS_LOG,
     SEARCH_TIMEOUT_S,
     ContainerData,
@@ -56,6 +57,10 @@ _SIGNATURES: Final = {
 }
 """How the files of each format begin. The format of a store that the lab knows has that store's name."""
 _FORMATS: Final = {name: re.compile(pattern, re.DOTALL) for name, pattern in _SIGNATURES.items()}
+_TRANSIENT_PATH: Final = re.compile(
+    r"^/(dev|etc|run)/|/(_?logs?|([^/]*[._-])?cache|__pycache__|hsperfdata_[^/]*)/|\.(lock|log|pid|pyc)$"
+)
+"""The files that a program does not miss after a restart."""
 _REDIS_PROGRAMS: Final = ("redis-server", "valkey-server")
 _KERNEL_FILE_SYSTEMS: Final = ("proc", "sysfs", "cgroup", "cgroup2", "devpts", "mqueue", "devtmpfs")
 
@@ -76,16 +81,19 @@ def search_process(pid: int, written_since_s: float) -> ContainerData:
     """Searches the file systems that a process sees. Raises OSError if it ends, or may not be inspected."""
     mounts, deadline = _read_mounts(pid), time.monotonic() + SEARCH_TIMEOUT_S
     files: dict[tuple[str, str], DataFile] = {}
+    plain_files: dict[str, DataFile] = {}
     unfinished, has_durability_off = [], False
     for mount in sorted(point for point, is_writable in mounts.items() if is_writable):
         since_s = written_since_s if mount == "/" else 0
         walk = _Walk(mounts, since_s, min(deadline, time.monotonic() + MAX_MOUNT_S))
         try:
-            for path, head in walk.read_heads(f"/proc/{pid}/root{mount}", mount):
+            for path, modified_s, head in walk.read_heads(f"/proc/{pid}/root{mount}", mount):
                 if name := next((name for name, pattern in _FORMATS.items() if pattern.match(head)), None):
                     files.setdefault((name, mount), DataFile(name, _make_printable(path), mount))
                 elif path.endswith((".conf", ".cnf")):
                     has_durability_off |= bool(DURABILITY_OFF.search(head.decode(errors="replace")))
+                elif modified_s >= written_since_s and not _TRANSIENT_PATH.search(path):
+                    plain_files.setdefault(mount, DataFile(PLAIN, _make_printable(path), mount))
         except OSError:
             unfinished.append(mount)
     programs, has_unlogged_redis = set(), False
@@ -102,7 +110,11 @@ def search_process(pid: int, written_since_s: float) -> ContainerData:
         files = {key: file for key, file in files.items() if file.format != REDIS_LOG}
     os.stat(f"/proc/{pid}/root")  # The files of a process that has ended meanwhile only seemed to be absent.
     return ContainerData(
-        tuple(files.values()), tuple(sorted(programs)), has_durability_off, tuple(unfinished)
+        tuple(files.values()),
+        tuple(sorted(programs)),
+        has_durability_off,
+        tuple(unfinished),
+        plain_files=tuple(plain_files.values()),
     )
 
 
@@ -150,8 +162,10 @@ class _Walk:
     def __init__(self, mounts: Collection[str], since_s: float, deadline: float) -> None:
         self._mounts, self._since_s, self._deadline = mounts, since_s, deadline
 
-    def read_heads(self, name: str, path: str, parent: int | None = None) -> Iterator[tuple[str, bytes]]:
-        """Yields the path and the first bytes of a file, or of each file below a directory.
+    def read_heads(
+        self, name: str, path: str, parent: int | None = None
+    ) -> Iterator[tuple[str, float, bytes]]:
+        """Yields the path, modification time and first bytes of a file, or of each file below a directory.
 
         `name` is relative to the descriptor `parent`, and `path` is the container's name for it. Raises
         OSError if something cannot be read, and at the deadline.
@@ -169,4 +183,4 @@ class _Walk:
             elif stat.S_ISREG(status.st_mode) and status.st_size and status.st_ctime >= self._since_s:
                 size = _MAX_CONFIGURATION_BYTES if path.endswith((".conf", ".cnf")) else _HEAD_BYTES
                 with _open(reopened, os.O_RDONLY | os.O_NONBLOCK) as file:
-                    yield path, os.read(file, size)
+                    yield path, status.st_mtime, os.read(file, size)

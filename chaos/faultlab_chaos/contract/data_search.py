@@ -9,6 +9,8 @@ SEARCH_TIMEOUT_S: Final = 20
 """After this time the agent gives up, and reports the mounts that it has not finished."""
 REDIS_LOG: Final = "open Redis log"
 """The `format` of an append-only file that a process holds open. A new one has no content to go by."""
+PLAIN: Final = "plain"
+"""The `format` of a file that is no database."""
 DURABILITY_OFF: Final = re.compile(
     r"^[^#\n]*?(?:(?:(?<![\w-])fsync|synchronous.commit(?:_mode)?)\W{1,4}(?:off|false|no|0)\b"
     r"|unsafe.no.fsync(?!\W{1,4}false)|innodb.flush.log.at.trx.commit\W{1,4}[02]|nojournal)",
@@ -24,7 +26,7 @@ class SearchContainer(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class DataFile(msgspec.Struct, frozen=True):
-    """A file with the content of a database. It stands for all of its format on its mount."""
+    """A file that may have data. It stands for all files of its format on its mount."""
 
     format: str
     path: str
@@ -42,6 +44,8 @@ class ContainerData(msgspec.Struct, frozen=True, rename="camel"):
     """The writable mounts that were too large, or had something unreadable."""
     error: str | None = None
     """Why the container could not be searched at all."""
+    plain_files: tuple[DataFile, ...] = ()
+    """The other files that have been written since the container's start, except logs and caches."""
 
 
 class SearchedContainer(msgspec.Struct, frozen=True):

@@ -6,6 +6,7 @@ which there is evidence. Whatever is unknown counts as data that ends with its c
 workload decides anything.
 """
 
+import posixpath
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -27,7 +28,7 @@ from faultlab_cli.discovery.storage import (
 )
 from faultlab_cli.discovery.stores import Store, identify_container
 from faultlab_cli.discovery.workloads import Workload
-from faultlab_operator.common.containers import list_containers
+from faultlab_operator.common.containers import get_container_spec, list_containers
 from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
 
 Object = Mapping[str, Any]
@@ -76,6 +77,8 @@ class Refusal(NamedTuple):
     harm: Harm
     is_protected: bool = False
     """Whether `--protect` names the workload."""
+    container_file: str | None = None
+    """The file that a copy's workload has written outside its volumes."""
 
     def describe(self) -> str:
         """Returns the reason and the remedy, as a clause that follows "because"."""
@@ -84,6 +87,11 @@ class Refusal(NamedTuple):
         name = self.workload.name
         if self.is_protected:
             return f"it can destroy data of {name}, which --protect names"
+        if self.container_file:
+            return (
+                f"{name} writes files that only Docker keeps in a restart: add a volume for "
+                f"{posixpath.dirname(self.container_file)}, or --disposable {name}"
+            )
         return f"it can destroy data of {name}: add --disposable {name} or --allow-data-loss"
 
 
@@ -105,6 +113,8 @@ class DataRule:
     created: Collection[Workload] = ()
     creates_system: bool = False
     """Whether the lab creates all of the system's pods, including those that `members` does not list."""
+    is_copy: bool = False
+    """Whether the `created` workloads stand in for Docker's containers."""
     protected: Collection[str] = ()
     disposable: Collection[str] = ()
     allows_data_loss: bool = False
@@ -132,8 +142,11 @@ class DataRule:
             if workload and is_restart and self._get_permission(workload) not in ("created", "granted"):
                 harms += [(member, harm) for member in self.members]
         for workload, harm in harms:
-            if not (self.permits(workload, harm) if workload else self.allows_data_loss):
-                return Refusal(workload, harm, workload is not None and workload.name in self.protected)
+            if workload is None and not self.allows_data_loss:
+                return Refusal(None, harm)
+            if workload and not self.permits(workload, harm):
+                is_protected = workload.name in self.protected
+                return Refusal(workload, harm, is_protected, self.find_container_file(workload))
         return None
 
     def _find_scope(self, selector: Object) -> Sequence[Workload] | None:
@@ -158,13 +171,32 @@ class DataRule:
         return self.assess(workload).permits(harm)
 
     def assess(self, workload: Workload) -> Assessment:
-        """Returns what the workload may hold. Its containers are searched only if permission is missing."""
+        """Returns what the workload may hold. The list is complete only if permission is missing."""
         permission = self._get_permission(workload)
         holdings = list(self._list_holdings(workload, self.search if permission == "missing" else None))
+        if permission == "missing" and (path := self.find_container_file(workload)):
+            description = f"it wrote {path} outside its volumes, which only Docker keeps in a restart"
+            holdings.insert(0, Holding("file", Lifetime.CONTAINER, description))
         return Assessment(sorted(dict.fromkeys(holdings), key=lambda holding: holding.lifetime), permission)
 
+    def find_container_file(self, workload: Workload) -> str | None:
+        """Returns the path of a file that a copy's workload has written outside its volumes, if any.
+
+        Docker keeps such a file when it restarts a container and Kubernetes does not, so its loss would be no
+        bug of the application.
+        """
+        for searched in self.search.search(workload) if self.is_copy and self.search else ():
+            data = searched.data or ContainerData()
+            pod = workload.pods[-1]
+            container = get_container_spec(pod, searched.name)
+            # A known store has its data in database files.
+            for file in data.files if workload.store else (*data.files, *data.plain_files):
+                if find_mount(pod, container, file.path, file.mount).lifetime is Lifetime.CONTAINER:
+                    return file.path
+        return None
+
     def _get_permission(self, workload: Workload) -> Permission:
-        if workload in self.created:
+        if workload in self.created and self.find_container_file(workload) is None:
             return "created"
         if workload.name in self.protected:
             return "withheld"

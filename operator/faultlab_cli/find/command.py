@@ -101,13 +101,11 @@ class FindCommand:
         earlier = read_results(self.continued) if self.continued else None
         ci_reports = CiReports() if self.dry_run else CiReports(self.junit)
         with ci_reports.report_errors("find"), self._open_subject() as (kube, found):
-            subject = self._name_workloads(found)
+            subject = replace(self._name_workloads(found), is_copy=self.is_copy)
             allows_faults = subject.inventory is None or subject.inventory.allows_faults
             if allows_faults:
                 operator = OperatorPod(kube, self.target.lab_namespace)
                 subject = replace(subject, search=connect_data_search(operator, subject.namespace))
-            if self.is_copy:
-                subject = subject.mark_as_copy()
             load_plan = []
             if generator := self._create_generator(kube, subject):
                 load_plan = generator.plan(
@@ -312,9 +310,6 @@ class FindCommand:
                         stack.enter_context(supply_headers(kube, subject.namespace, self.headers, request))
                     )
                     results.notes += generator.notes
-                    if self.is_copy and subject.search:  # The first write may have created a database file.
-                        subject.search.expire()
-                        subject = subject.mark_as_copy()
                     started = time.monotonic()
                 Search(
                     subject,

@@ -35,6 +35,8 @@ LONG_OUTAGE_S: Final = 40
 """Many clients give up reconnecting after 30 s."""
 VANISH_S: Final = 6
 """Long enough for a deleted pod to be gone before its packets can pass again."""
+MIN_CUT_OFF_S: Final = 24
+"""A deleted caller leaves a partition, and its shutdown of up to 6 s must be a small part of the outage."""
 _NO_ERRORS: Final = {"check": "errorRate", "during": "fault", "atMost": "0", "ignoreKeepAliveRaces": True}
 
 
@@ -187,6 +189,8 @@ class ServicePlanner:
         kills = dependency.restarts_containers and self._rule.permits(dependency, Harm.KILL)
         all_pods = {**aim.target, "mode": "all"}
         aim = replace(aim, target=all_pods, container=choose_container([dependency]), keeps_running=not kills)
+        if not kills:
+            aim = replace(aim, duration_s=max(aim.duration_s, MIN_CUT_OFF_S))
         return replace(
             self._build_on(dependency, shape, aim),
             killed=(dependency.name,) if kills else (),
@@ -217,7 +221,7 @@ class ServicePlanner:
         aim, phrase = self._aim_at_one_pod(workload, self._fault_s)
         is_front, start_s = workload is self._subject.front, _get_start_s(workload)
         if workload.restarts_containers:
-            kill = replace(self._build_on(workload, "kill", aim, phrase), refusal=self._spare_files(workload))
+            kill = self._build_on(workload, "kill", aim, phrase)
             if is_front and workload.replicas > 1:
                 # The errors of the first moment would be a larger share of a shorter fault.
                 bound = {"check": "errorRate", "during": "fault", "atMost": OUTAGE}
@@ -258,20 +262,7 @@ class ServicePlanner:
             build_shorter=None,
             refusal=self._subject.missing_consent_to_replace
             or experiment.refusal
-            or self._spare_audit(workload)
-            or self._spare_files(workload),
-        )
-
-    def _spare_files(self, workload: Workload) -> str:
-        """Returns why a Compose service is not restarted; empty if it may be.
-
-        Without a volume or a dependency, it can only keep audited data in its container.
-        """
-        is_audited = self._subject.is_copy and self._has_audit and workload is self._subject.front
-        if not is_audited or workload.has_volume or any(link.caller == workload.name for link in self._links):
-            return ""
-        return (
-            "Docker keeps a restarted container's files, and Kubernetes does not: add a volume for its data"
+            or self._spare_audit(workload),
         )
 
     def _spare_audit(self, workload: Workload) -> str:

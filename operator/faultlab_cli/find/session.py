@@ -16,7 +16,7 @@ from faultlab_cli.find.results import Finding, Results
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.timelines import START_S, get_length_s
 from faultlab_cli.find.trials import RECOVERY_S, ShortPeriods, Trial, TrialBuilder
-from faultlab_operator.judge.steady.catalog import RECOVERED
+from faultlab_operator.judge.steady.catalog import RECOVERED, RESTARTS
 
 MAX_RUNS: Final = 2000
 MAX_HEALTH_CHECKS: Final = 3
@@ -159,6 +159,19 @@ class Session:
         self._results.exception = self._results.exception or observation.exception
         self.save()
         self._recorder.show_run(purpose or trial.title, observation)
+        return self._omit_lost_container_files(observation)
+
+    def _omit_lost_container_files(self, observation: Observation) -> Observation:
+        """Returns the observation without its lost data, if a crash took files that Docker would keep."""
+        has_crashed = any(violation.check == RESTARTS for violation in observation.violations)
+        for member in self._subject.members if has_crashed and observation.proofs else ():
+            if self.data_rule.find_container_file(member):
+                self._results.add_note(
+                    f"Data that was lost in a crash is no finding, because {member.name} writes files that "
+                    "only Docker keeps in a restart."
+                )
+                others = [violation for violation in observation.violations if not violation.is_proof]
+                return replace(observation, violations=others)
         return observation
 
     def doubt_health(self) -> None:

@@ -22,7 +22,6 @@ from faultlab_cli.discovery.harms import Harm, select_by_labels
 from faultlab_cli.discovery.inventory import Inventory, build_inventory, read_inventory
 from faultlab_cli.discovery.proposals import build_plan
 from faultlab_cli.discovery.service_ports import ServicePort
-from faultlab_cli.discovery.storage import Lifetime
 from faultlab_cli.discovery.workloads import Workload, select_workloads
 from faultlab_cli.errors import CliError
 from faultlab_cli.library import SCENARIOS, SUFFIXES
@@ -99,24 +98,9 @@ class Subject:
     """Whether the lab has written the Scenario, from what runs in the namespace."""
     port: ServicePort | None = None
     """The port that gets the load, if the lab has chosen it."""
-    copied: Sequence[Workload] = ()
-    """The workloads of a copy that the lab has started, whose data it may destroy."""
     is_copy: bool = False
+    """Whether the lab has started the workloads from a Compose file, and so may destroy their data."""
     has_generated_load: bool = False
-
-    def mark_as_copy(self) -> "Subject":
-        """Returns the subject with its workloads as the lab's own, except those of `--protect`.
-
-        A workload with a database file outside its volumes stays protected too. Docker keeps such a file when
-        it restarts a container and Kubernetes does not, so its loss would be no bug of the application.
-        """
-        rule = replace(self, copied=()).build_data_rule()
-        copied = []
-        for member in self.members:
-            files = [holding.lifetime for holding in rule.assess(member).holdings if holding.cause == "file"]
-            if member.name not in self.protected and Lifetime.CONTAINER not in files:
-                copied.append(member)
-        return replace(self, copied=copied, is_copy=True)
 
     def use_generated_load(self, request: RunRequest) -> "Subject":
         """Returns the subject with the request that names a generated Locust file. Raises CliError."""
@@ -154,10 +138,11 @@ class Subject:
                 member
                 for member in members
                 if self.is_disposable
-                or member in self.copied
+                or (self.is_copy and member.name not in self.protected)
                 or ((member.kind, member.name) in own and not member.is_running)
             ],
             creates_system=self.is_disposable,
+            is_copy=self.is_copy,
             protected=self.protected,
             disposable=self.disposable,
             allows_data_loss=allows_data_loss,

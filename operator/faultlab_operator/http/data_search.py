@@ -82,5 +82,8 @@ class DataSearch:
         return replace(
             data,
             files=tuple(file if has_token else replace(file, path=file.mount) for file in data.files),
+            plain_files=tuple(
+                file if has_token else replace(file, path=file.mount) for file in data.plain_files
+            ),
             programs=tuple(filter(SERVER_PROGRAMS.fullmatch, data.programs)),
         )

@@ -118,3 +118,13 @@ def test_the_kernels_file_systems_are_not_searched():
 
 def test_a_container_that_is_gone_gives_an_error_and_not_an_empty_result(tmp_path):
     assert search_container(ContainerFinder([tmp_path]), SearchContainer("containerd://gone", 0)).error
+
+
+def test_a_plain_file_counts_if_it_is_new_and_no_log_or_cache(volume):
+    for name in ("logs/today", "a/__pycache__/b", ".cache/c", "d/server.pid", "e/old.txt"):
+        (volume / name).parent.mkdir(parents=True)
+        (volume / name).write_text("text")
+    os.utime(volume / "e/old.txt", (1, 1))
+    assert search_process(os.getpid(), 2).plain_files == ()
+    (volume / "catalog").write_text("text")
+    assert [Path(file.path).name for file in search_process(os.getpid(), 2).plain_files] == ["catalog"]

@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from faultlab.contract.labels import CHAOS, SYSTEM_KIND, SYSTEM_NAME
-from faultlab_chaos.contract.data_search import REDIS_LOG, ContainerData, DataFile, SearchedContainer
+from faultlab_chaos.contract.data_search import PLAIN, REDIS_LOG, ContainerData, DataFile, SearchedContainer
 from faultlab_cli.cluster import contexts
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.discovery.data_search import DataSearch
@@ -415,3 +415,34 @@ def test_an_outage_is_refused_if_a_liveness_probe_could_restart_a_caller_that_ha
     assert_mentions(refusals["replace"], "data of it")
     assert_mentions(refusals["longOutage"], "data of it")
     assert_mentions(refusals["coldStart"], "data of it")
+
+
+def wrote(mount):
+    return found(plain_files=(DataFile(PLAIN, f"{mount.rstrip('/')}/notes/1.txt", mount),))
+
+
+@pytest.mark.parametrize(
+    ("objects", "later", "permitted"),
+    [
+        (deploy(WEB, {"/files": CLAIM}), wrote("/files"), ALL),
+        (deploy(WEB, {"/files": CLAIM}), wrote("/"), NOTHING),
+        (deploy(WEB), wrote("/volume-of-the-image"), NOTHING),
+        (deploy(AOF, {"/data": CLAIM}), found("Redis:/"), NOTHING),
+        (deploy(AOF, {"/data": CLAIM}), wrote("/"), ALL),
+    ],
+)
+def test_a_copy_is_not_restarted_once_it_has_files_that_only_docker_would_keep(objects, later, permitted):
+    results = {}
+    subject = build_subject(objects, results, is_copy=True)
+    assert list_permitted(subject) == ALL
+    results["it"] = later
+    subject.search.expire()
+    assert list_permitted(subject) == permitted
+    assert list_permitted(replace(subject, disposable=["it"])) == ALL
+
+
+@pytest.mark.parametrize(("data", "check"), [(wrote("/"), "restarts"), (found(), "audit")])
+def test_a_crash_in_a_copy_is_not_blamed_for_files_that_docker_would_keep(tmp_path, data, check):
+    subject = build_subject(deploy(WEB), {"it": data}, is_copy=True)
+    lab = Lab(tmp_path, lambda spec: fail("audit", "restarts") if has_fault(spec, "reset") else CONTROL)
+    assert lab.search(subject, 300).findings[0].checks == [check]

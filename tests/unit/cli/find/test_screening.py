@@ -275,13 +275,6 @@ def test_only_the_users_own_audit_is_a_finding_without_faults(tmp_path, is_gener
     assert (len(results.findings), results.exit_code) == (findings, 2 - findings)
 
 
-@pytest.mark.parametrize(("traffic", "spared"), [([], {"kill", "rollout"}), (SHOP_TRAFFIC, set())])
-def test_a_compose_service_is_not_restarted_if_only_its_container_can_have_the_audited_data(traffic, spared):
-    control = replace(PASS, traffic=traffic, has_audit=True)
-    experiments = list_experiments(replace(make_shop(), is_copy=True), control, allows_data_loss=True)
-    assert {experiment.shape for experiment in experiments if experiment.refusal} == spared
-
-
 @pytest.mark.parametrize(("budget_s", "is_noted"), [(40, True), (600, False)])
 def test_a_budget_that_is_too_small_for_one_finding_says_what_it_takes(tmp_path, budget_s, is_noted):
     notes = Lab(tmp_path).search(make_shop(), budget_s).notes

@@ -41,9 +41,10 @@ async def search(pods, post, *, label="enabled", token=""):
 
 @pytest.mark.parametrize(("token", "path"), [("", "/tmp"), (derive_page_token("key"), "/tmp/ann.db")])
 async def test_only_the_workloads_pods_are_searched_and_paths_need_the_token(token, path):
-    post = AsyncMock(return_value=FOUND)
+    post = AsyncMock(return_value=msgspec.structs.replace(FOUND, plain_files=FOUND.files))
     (data,) = await search([build_pod(), build_pod("other")], post, token=token)
-    assert data == ContainerData((DataFile("SQLite", path, "/tmp"),), ("redis-server",))
+    files = (DataFile("SQLite", path, "/tmp"),)
+    assert data == ContainerData(files, ("redis-server",), plain_files=files)
     assert post.call_args.args[2] == SearchContainer("x://1", 60)
 
 
