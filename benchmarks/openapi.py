@@ -26,7 +26,7 @@ REPORT = """
 @events.quitting.add_listener
 def report_audit(environment, **_):
     acknowledged_creates_are_readable(environment)
-    print(f"The audit passed on {len(ACKNOWLEDGED)} creates.")
+    print(f"The audit passed on {len(API.acknowledged)} creates.")
 
 events.test_stop.remove_listener(acknowledged_creates_are_readable)
 """

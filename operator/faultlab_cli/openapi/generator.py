@@ -11,13 +11,13 @@ from pathlib import Path
 import httpx
 
 from faultlab.contract.labels import LOAD
+from faultlab.load.api_calls import Call
 from faultlab.text import join_names
 from faultlab_cli.alternatives.variants import RunRequest
 from faultlab_cli.cluster.kube import Kube
 from faultlab_cli.cluster.remote import Forwarder, build_api_server
 from faultlab_cli.discovery.service_ports import ServicePort, list_probe_paths
 from faultlab_cli.errors import CliError
-from faultlab_cli.openapi.client import Call
 from faultlab_cli.openapi.document import ApiDocument, is_local_path
 from faultlab_cli.openapi.locustfile import name_variables, render_locustfile, save_locustfile
 from faultlab_cli.openapi.service import Service

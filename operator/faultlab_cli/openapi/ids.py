@@ -4,7 +4,7 @@ import itertools
 from collections.abc import Collection, Sequence
 from typing import Final
 
-from faultlab_cli.openapi.client import Id
+from faultlab.load.api_calls import Id
 from faultlab_cli.openapi.document import Operation, extract_noun, split_words
 
 MAX_GUESSES: Final = 6

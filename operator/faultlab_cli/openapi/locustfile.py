@@ -1,15 +1,12 @@
 """Writes the Locust file. Text from a document or a service enters it only as Python literals."""
 
-import inspect
 from collections.abc import Iterable, Sequence
 from importlib.resources import files
 from pathlib import Path
 
 import jinja2
 
-from faultlab_cli.openapi import client
-from faultlab_cli.openapi.client import Call
-from faultlab_cli.openapi.login import Login
+from faultlab.load.api_calls import Call, Login
 
 
 def name_variables(headers: Iterable[str]) -> dict[str, str]:
@@ -20,19 +17,13 @@ def name_variables(headers: Iterable[str]) -> dict[str, str]:
 def render_locustfile(calls: Sequence[Call], login: Login | None, headers: Iterable[str]) -> str:
     """Returns a Locust file that sends the calls, and audits the creates that have a reader."""
     template = files(__package__).joinpath("locustfile.py.j2").read_text("utf-8")
-    source = inspect.getsource(client).split('"""\n', 1)[1]
-    # The calls go between the types and the helpers, because they are what users edit.
-    first_helper = inspect.getsource(client.flatten)
-    types, other_helpers = source.split(first_helper)
     return jinja2.Template(template, trim_blocks=True).render(
-        types=types,
-        helpers=first_helper + other_helpers,
-        calls=map(_format_call, calls),
+        calls=calls,
+        login=login,
+        format_call=_format_call,
         variables=name_variables(headers),
         quote=ascii,
         has_audit=any(call.audit for call in calls),
-        login=login and f"{login.header!a}, {login.prefix!a}, basic={login.is_basic}",
-        login_calls=login and map(_format_call, login.calls),
     )
 
 

@@ -3,13 +3,13 @@
 import contextlib
 import itertools
 import re
-from collections.abc import Iterator, Sequence
-from typing import Final, NamedTuple
+from collections.abc import Iterator
+from typing import Final
 
-from faultlab_cli.openapi.client import Call
+from faultlab.load.api_calls import Call, Login
 from faultlab_cli.openapi.document import ApiDocument, is_local_path
 from faultlab_cli.openapi.safety import LeftOut, is_action
-from faultlab_cli.openapi.samples import EMAIL, Sampler
+from faultlab_cli.openapi.samples import EMAIL, Fields, Sampler
 
 MAX_LOGINS: Final = 12
 """Each attempt creates an account."""
@@ -17,15 +17,6 @@ _SIGN_UP: Final = re.compile("/(sign[-_]?up|register|registration|users?|account
 _LOG_IN: Final = re.compile(
     "/(log[-_]?in|sign[-_]?in|(access[-_])?tokens?|sessions?|auth|authenticate)$", re.I
 )
-
-
-class Login(NamedTuple):
-    """A sign-up and usually a login, and the header that carries the token after its prefix."""
-
-    calls: Sequence[Call]
-    header: str
-    prefix: str
-    is_basic: bool
 
 
 def list_logins(document: ApiDocument) -> list[Login]:
@@ -59,9 +50,9 @@ def _list_calls(document: ApiDocument, pattern: re.Pattern[str]) -> Iterator[Cal
     for operation in document.operations:
         is_plain = is_local_path(operation.path) and not (operation.item or is_action(operation.path))
         if operation.method == "POST" and is_plain and pattern.search(operation.route):
-            for is_full in (False, True):
+            for fields in Fields:
                 with contextlib.suppress(LeftOut):
-                    sampler = Sampler(document, operation, {}, is_full=is_full)
+                    sampler = Sampler(document, operation, {}, fields)
                     call = sampler.build_call()
                     if sampler.has_password or (pattern is _LOG_IN and call == Call(call.name)):
                         yield call

@@ -7,9 +7,10 @@ in each request, addresses that lead nowhere, and no id that could belong to som
 import math
 import re
 from collections.abc import Mapping
+from enum import Enum, auto
 from typing import Any, Final
 
-from faultlab_cli.openapi.client import Call, Id
+from faultlab.load.api_calls import Call, Id
 from faultlab_cli.openapi.document import (
     MALFORMED,
     PARAMETER,
@@ -24,11 +25,13 @@ MAX_DEPTH: Final = 8
 MAX_SCHEMAS: Final = 1000
 """The most schemas that are visited for one request."""
 MAX_TEXT_LENGTH: Final = 500
-UNIQUE: Final = "<unique>"
+UNIQUE: Final = "{unique}"
 UNIQUE_LENGTH: Final = 12
 EMAIL: Final = f"{UNIQUE}@faultlab.invalid"
 _ID_WORDS: Final = ("id", "ids", "uid", "uuid", "guid", "pk")
 _REFERENCE: Final = re.compile("from|to|source|target|owner|parent|account|user|sku|ref|path|filename|phone")
+_KEY_SUFFIX: Final = re.compile(r"(?<!\.)(ids?|number|code|key|slug|name)$", re.I)
+"""The example of a field such as `userid` or `account_number` may identify somebody's object."""
 _FREE_TEXT: Final = re.compile(
     "(user_?)?name|title|slug|key|login|text|body|content|description|message", re.I
 )
@@ -36,25 +39,34 @@ _FORMATS: Final = {
     "date-time": "2040-01-0{day}T00:00:00Z",
     "date": "2040-01-0{day}",
     "time": "12:00:00",
-    "uuid": "<uuid>",
-    "uuid4": "<uuid>",
+    "uuid": "{uuid}",
+    "uuid4": "{uuid}",
 }
 _TYPES: Final = {dict: "object", list: "array", bool: "boolean", int: "integer", float: "number"}
 
 
-class Sampler:
-    """Builds one call. `own_ids` has the ids of the load's own objects, by the noun of their collection.
+class Fields(Enum):
+    """Which fields a body has, in the order of the attempts. Services often need more than they declare."""
 
-    A body has the required fields, those with an example, and free text. With `is_full`, it has all fields.
-    """
+    FEW = auto()  # The required ones, those with an example, and free text.
+    ALL = auto()
+    ALL_IF_NONE_REQUIRED = auto()  # Object by object, because optional parts may exclude each other.
+
+
+class Sampler:
+    """Builds one call. `own_ids` has the ids of the load's own objects, by the noun of their collection."""
 
     def __init__(
-        self, document: ApiDocument, operation: Operation, own_ids: Mapping[str, Id], *, is_full: bool = False
+        self,
+        document: ApiDocument,
+        operation: Operation,
+        own_ids: Mapping[str, Id],
+        fields: Fields = Fields.FEW,
     ) -> None:
         self._document = document
         self._operation = operation
         self._own_ids = own_ids
-        self._is_full = is_full
+        self._fields = fields
         self._is_write = operation.method != "GET"
         self._visited = 0
         self.has_password = False
@@ -82,7 +94,7 @@ class Sampler:
             elif place == "header":
                 # Other headers can choose the host, the method or the user.
                 if re.fullmatch("(?ai)(x-)?(idempotency-key|request-id)", name):
-                    values[place][name] = "<uuid>"
+                    values[place][name] = "{uuid}"
             elif place in values and parameter.get("required") and not (place == "path" and self._is_write):
                 value = self._sample(parameter.get("schema", parameter), name, self._get_example(parameter))
                 if is_action(str(value)) or value in (".", ".."):
@@ -101,7 +113,10 @@ class Sampler:
             return call
         for media_type, media in content.items():
             if re.search(r"json|urlencoded|\*/\*", media_type):
-                value = self._sample(media.get("schema") or {"type": "object"}, "", self._get_example(media))
+                example = self._get_example(media)
+                value = self._sample(
+                    media.get("schema") or ({} if example else {"type": "object"}), "", example
+                )
                 return (
                     call._replace(data=dict(value))
                     if "urlencoded" in media_type
@@ -151,13 +166,16 @@ class Sampler:
             return self._sample_object(schema, example if isinstance(example, dict) else {}, parents)
         if kind == "array":
             first = example[0] if isinstance(example, list) and example else None
-            item = self._sample(schema.get("items"), name, first, parents)
+            item = self._sample(
+                schema.get("items"), name or "ids", first, parents
+            )  # A bare list may hold ids.
             return [] if item is None else [item]
         if kind == "boolean":
             return example is True
+        is_example_key = example and not _FREE_TEXT.fullmatch(name) and self._is_id(_KEY_SUFFIX.sub("", name))
         if (
             self._is_write
-            and self._is_id(name)
+            and (self._is_id(name) or is_example_key)
             and not choices
             and schema.get("format") not in ("date", "date-time", "email")
         ):
@@ -166,7 +184,7 @@ class Sampler:
                 return self._own_ids[noun]
             if kind in ("integer", "number"):
                 raise LeftOut(Reason.NO_ID)
-            return "<uuid>" if "uuid" in schema.get("format", "") else UNIQUE
+            return "{uuid}" if "uuid" in schema.get("format", "") else UNIQUE
         if kind in ("integer", "number"):
             if isinstance(example, int | float) and math.isfinite(example):
                 return example
@@ -193,13 +211,12 @@ class Sampler:
         """Returns an object without its read-only fields and its optional ids."""
         fields = {}
         required = schema.get("required") or ()
+        is_full = self._fields is Fields.ALL or (self._fields is Fields.ALL_IF_NONE_REQUIRED and not required)
         for name, node in (
             dict.fromkeys([*sorted(required), *example]) | (schema.get("properties") or {})
         ).items():
             field = self._document.resolve(node)
-            is_wanted = (
-                self._is_full or name in example or _FREE_TEXT.fullmatch(name) or self._get_example(field)
-            )
+            is_wanted = is_full or name in example or _FREE_TEXT.fullmatch(name) or self._get_example(field)
             if not field.get("readOnly") and (name in required or (is_wanted and not self._is_id(name))):
                 fields[name] = self._sample(node, name, example.get(name), parents)
         return {name: value for name, value in fields.items() if value is not None}
@@ -209,7 +226,7 @@ class Sampler:
         words = set() if is_fixed else {*split_words(name), schema.get("format")}
         if "password" in words:
             self.has_password = True
-            return "<password>"
+            return "{password}"
         if "//" in example or words & {"url", "urls", "uri", "website", "link", "endpoint"}:
             return f"https://{UNIQUE}.invalid"
         if "@" in example or words & {"email", "emails", "mail"}:
@@ -219,7 +236,9 @@ class Sampler:
         ):
             return f"{UNIQUE}.invalid"
         if schema.get("format") in _FORMATS and (self._is_write or not example):
-            return _FORMATS[schema["format"]].format(day=2 if words & {"end", "to", "until"} else 1)
+            return _FORMATS[schema["format"]].replace("{day}", "2" if words & {"end", "to", "until"} else "1")
+        if self._is_write and not is_fixed and re.fullmatch(r"\w{8}(-\w{4}){3}-\w{12}", example):
+            return "{uuid}"
         # A create with the example's name could replace an object that has this name.
         must_be_new = self._is_write and not is_fixed and _FREE_TEXT.fullmatch(name)
         if example and not must_be_new:

@@ -66,6 +66,9 @@ class Service:
                 method, path, timeout=TIMEOUT_S, follow_redirects=False, **options
             ) as response,
         ):
+            if response.is_server_error:
+                # Uvicorn hangs up after a crash. An unread body keeps the connection from being reused.
+                return httpx.Response(response.status_code)
             if "event-stream" in response.headers.get("Content-Type", ""):
                 return httpx.Response(NO_RESPONSE)
             for chunk in response.iter_bytes():

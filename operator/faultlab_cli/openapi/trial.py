@@ -11,13 +11,13 @@ from typing import Any, Final
 
 import httpx
 
+from faultlab.load.api_calls import Call, Client, Id, Login, build_path
 from faultlab.text import format_count, join_names
-from faultlab_cli.openapi.client import Call, Client, Id, build_path
 from faultlab_cli.openapi.document import PARAMETER, ApiDocument, Operation, extract_noun
 from faultlab_cli.openapi.ids import guess_ids, is_declared_id
-from faultlab_cli.openapi.login import Login, list_logins
+from faultlab_cli.openapi.login import list_logins
 from faultlab_cli.openapi.safety import LeftOut, Reason, find_objection
-from faultlab_cli.openapi.samples import UNIQUE, Sampler
+from faultlab_cli.openapi.samples import UNIQUE, Fields, Sampler
 from faultlab_cli.openapi.service import Service
 
 MAX_PASS_S: Final = 90
@@ -127,7 +127,7 @@ class Trial:
         refused = [call for call in reads if self._client.send(call).status_code in (401, 403)]
         for login in self._logins:
             client = Client(self._request, self.calls, {})
-            if client.log_in(login.calls, login.header, login.prefix, basic=login.is_basic) and (
+            if client.log_in(login) and (
                 not refused or any(client.send(call).is_success for call in refused)
             ):
                 self.login = login
@@ -135,7 +135,7 @@ class Trial:
                 return
 
     def _try_operation(self, operation: Operation) -> None:
-        """Adds the operation to the load if it succeeds with a small or a full body. Raises LeftOut."""
+        """Adds the operation to the load if it succeeds with one of its sample bodies. Raises LeftOut."""
         ids = self._own.get(operation.item)
         if operation.method == "GET":
             ids = ids or self._listed.get(operation.item)
@@ -148,9 +148,14 @@ class Trial:
         if operation.item and not ids and operation.name not in self._sampled:
             raise LeftOut(Reason.NO_ID)
         own_ids = {extract_noun(item): own[0] for item, own in self._own.items() if len(own) == 1}
-        for is_full in (False, True):
-            sampler = Sampler(self.document, operation, own_ids, is_full=is_full)
-            call = sampler.build_call()
+        for fields in Fields:
+            sampler = Sampler(self.document, operation, own_ids, fields)
+            try:
+                call = sampler.build_call()
+            except LeftOut:
+                if fields is Fields.FEW:
+                    raise
+                continue  # The status of the smaller body remains the reason.
             call = call._replace(ids=ids or call.ids)
             if sampler.has_password:  # Hashing would take all of the service's CPU.
                 raise LeftOut(Reason.ACCOUNT)

@@ -25,12 +25,25 @@ def test_examples_are_used_except_for_ids_names_and_addresses():
         "photo": "http://b.invalid",
     }
     assert build_call({"requestBody": {"content": {"application/json": {"example": example}}}}).json == {
-        "name": "<unique>",
+        "name": "{unique}",
         "age": 3,
         "color": "red",
-        "vet": "<unique>@faultlab.invalid",
-        "photo": "https://<unique>.invalid",
+        "vet": "{unique}@faultlab.invalid",
+        "photo": "https://{unique}.invalid",
     }
+
+
+@pytest.mark.parametrize(
+    ("example", "body"),
+    [
+        (["ann"], ["{unique}"]),
+        ({"userid": "ann"}, {"userid": "{unique}"}),
+        ({"accountNumber": "A7", "zip_code": "123"}, {"accountNumber": "{unique}", "zip_code": "123"}),
+        ({"vet": "3fa85f64-5717-4562-b3fc-2c963f66afa6"}, {"vet": "{uuid}"}),
+    ],
+)
+def test_an_id_under_another_name_is_not_taken_from_an_example(example, body):
+    assert build_call({"requestBody": {"content": {"application/json": {"example": example}}}}).json == body
 
 
 def test_swagger_2_with_a_circular_schema_is_ordinary():
@@ -39,7 +52,7 @@ def test_swagger_2_with_a_circular_schema_is_ordinary():
     definitions = {"Pet": {"allOf": [young, {"properties": {"name": TEXT}}]}}
     operation = {"parameters": [{"in": "body", "name": "pet", "schema": pet}]}
     call = build_call(operation, definitions=definitions, host="other.invalid", basePath="/v2")
-    assert (call.name, call.json) == ("POST /v2/pets", {"name": "<unique>", "young": []})
+    assert (call.name, call.json) == ("POST /v2/pets", {"name": "{unique}", "young": []})
 
 
 @pytest.mark.parametrize("url", ["https://other.invalid/v1/", "//other.invalid/{version}", "v1"])

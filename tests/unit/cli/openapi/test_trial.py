@@ -5,12 +5,16 @@ import subprocess
 import sys
 from base64 import b64encode
 
+import httpx
 import pytest
 
+from faultlab.contract.locustfile.masking import mask_source
+from faultlab.load.api_calls import Id
+from faultlab.masking import Masker
 from faultlab_cli.openapi import trial as trial_module
-from faultlab_cli.openapi.client import Id
 from faultlab_cli.openapi.locustfile import render_locustfile, save_locustfile
 from faultlab_cli.openapi.safety import Reason
+from faultlab_cli.openapi.service import Service
 
 from tests.support.sentences import assert_mentions
 from tests.unit.cli.openapi.notes import TEXT, Notes, run_trial, serve, taking
@@ -75,6 +79,31 @@ def test_a_body_gets_the_id_of_a_create_that_is_later_in_the_document():
     api.document["paths"] = {"/likes": {"post": taking(noteId={"type": "integer"})}, **api.paths}
     api.answers["POST /likes"] = 201, {}
     assert run_trial(api).calls[-1].json == {"noteId": Id("POST /notes", "id")}
+
+
+def test_a_required_object_is_filled_without_the_optional_fields_beside_it():
+    api = Notes()
+    operation = api.paths["/notes"]["post"] = taking(period={"properties": {"days": {"type": "integer"}}})
+    operation["requestBody"]["content"]["application/json"]["schema"]["properties"]["color"] = TEXT
+    api.create = lambda body: (201 if body == {"period": {"days": 1}} else 500, {})
+    assert "POST /notes" not in run_trial(api).left_out
+
+
+def test_an_unusable_optional_field_does_not_hide_the_status():
+    api = Notes()
+    api.paths["/notes"]["post"] = taking(style={"properties": {"mode": {"enum": ["reset"]}}})
+    api.answers["POST /notes"] = 403, {}
+    assert run_trial(api).left_out["POST /notes"] == 403
+
+
+def test_the_file_is_short_and_masking_leaves_it_unchanged():
+    api = Notes(needs_login=True)
+    api.paths["/notes"]["post"] = taking(title=TEXT, api_key=TEXT, token={"format": "uuid"})
+    trial = run_trial(api)
+    text = render_locustfile(trial.calls, trial.login, ["Authorization"])
+    assert_mentions(text, "api_key", "password", "assert not lost")
+    assert mask_source(Masker(), text) == text
+    assert len(text.splitlines()) < 65
 
 
 def test_actions_are_never_called():
@@ -152,3 +181,12 @@ def test_it_logs_in_with_basic_authentication_or_a_cookie(scheme):
     for path in ("/signup", "/login"):
         api.paths[path] = {"post": taking(username=TEXT, email=TEXT, password=TEXT)}
     assert "POST /notes" in [call.name for call in run_trial(api).calls if call.audit]
+
+
+def test_a_server_error_stays_unread_so_that_its_connection_is_not_reused():
+    response = httpx.Response(500, content=iter([b"crashed"]))
+    with httpx.Client(
+        base_url="http://api.invalid", transport=httpx.MockTransport(lambda _: response)
+    ) as client:
+        assert Service(client, {}).request("GET", "/").status_code == 500
+    assert not response.is_stream_consumed

@@ -1,0 +1,35 @@
+"""The lab's real load process runs a generated file, and tells a loss from a service that is down."""
+
+from unittest.mock import Mock
+
+import pytest
+
+from faultlab.load.api_calls import Call, Id
+from faultlab_cli.openapi.locustfile import render_locustfile
+
+from tests.unit.cli.openapi.notes import Notes, serve
+from tests.unit.workloads.load.program import running, wait_for_status
+from tests.unit.workloads.load.service.test_audits import _report
+from tests.unit.workloads.load.service.test_own_locustfile import _config
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("read", "outcome"),
+    [
+        (lambda _: (200, {}), "passed"),
+        (lambda _: (404, {}), "failed"),
+        (lambda _: (503, {}), "unanswered"),
+        (Mock(side_effect=ConnectionResetError), "unanswered"),
+    ],
+)
+def test_only_an_object_that_is_gone_fails_the_audit(tmp_path, unused_tcp_port, read, outcome):
+    api = Notes()
+    api.read = read
+    create = Call("POST /notes", audit=Call("GET /notes/{id}", [Id("POST /notes", "id")]))
+    code = render_locustfile([create], None, [])
+    with serve(api) as client:
+        config = _config(tmp_path, client.base_url.port, code, {"env": {"FAULTLAB_AUDIT_TIMEOUT": "1"}})
+        with running(config, unused_tcp_port) as base:
+            assert wait_for_status(base, lambda status: status["ok"] >= 4)["mayAudit"]
+            assert [audit.outcome for audit in _report(base).audits] == [outcome]
