@@ -115,8 +115,8 @@ def test_local_files_are_neither_overwritten_nor_sent(lab, tmp_path):
 def test_in_a_copy_only_protected_workloads_are_not_the_labs_own(lab):
     find("--allow-writes")
     subject = lab.search.call_args.args[0]
-    assert subject.mark_as_copy().build_data_rule().created == list(subject.members)
-    assert replace(subject, protected=["web"]).mark_as_copy().build_data_rule().created == []
+    assert replace(subject, is_copy=True).build_data_rule().created == list(subject.members)
+    assert replace(subject, protected=["web"], is_copy=True).build_data_rule().created == []
 
 
 @pytest.mark.parametrize(
