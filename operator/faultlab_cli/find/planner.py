@@ -110,6 +110,7 @@ def _order(experiments: Sequence[Experiment]) -> list[Experiment]:
 
     Two rules take precedence. Every dependency gets a fault before any gets its third. And a link fails fast
     before it falls silent or slows down, because a fast failure shows which endpoints need the link.
+    A dependency that is still untouched once the new shapes run out gets such a failure first.
     """
     remaining, ordered = list(experiments), []
     untouched = {experiment.component for experiment in experiments if experiment.is_on_link}
@@ -117,10 +118,12 @@ def _order(experiments: Sequence[Experiment]) -> list[Experiment]:
     by_shape: Counter[str] = Counter()
     by_component: Counter[str] = Counter()
 
-    def rank(experiment: Experiment) -> tuple[bool, bool, int]:
+    def rank(experiment: Experiment) -> tuple[bool, bool, bool, bool, int]:
         is_too_early = experiment.shape in (*SILENCES, *SLOWDOWNS) and experiment.target in unprobed
         has_had_its_turn = bool(untouched) and by_component[experiment.component] >= 2
-        return is_too_early, has_had_its_turn, by_shape[experiment.shape]
+        uses = by_shape[experiment.shape]
+        is_first_probe = experiment.component in untouched and experiment.shape in FAST_FAILURES
+        return is_too_early, has_had_its_turn, uses > 0, uses > 0 and not is_first_probe, uses
 
     while remaining:
         chosen = min(remaining, key=rank)

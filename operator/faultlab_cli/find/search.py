@@ -242,7 +242,9 @@ class Search:
         cell, session, full = self._cells[experiment], self._session, self._build_trial(experiment)
         trial = full if in_full else self._builder.shorten(full, experiment, session.control)
         session.restore()
-        if not session.fits(trial, self._suspects.estimate_reserve_s()):
+        # A shape that has not been tried at all is likelier to fail than a growth is to be a leak.
+        tried = {other.shape for other in self._cells.values() if other.outcome != "notTried"}
+        if not session.fits(trial, self._suspects.estimate_reserve_s(with_leaks=experiment.shape in tried)):
             return
         # An earlier run may have left new data.
         refusal = experiment.refusal or experiment.find_refusal(session.data_rule)

@@ -72,9 +72,9 @@ class Suspects:
                 if suspect.predecessor is not None and is_damaged and suspect is self._suspects[-1]:
                     suspect_damage(self._cells[suspect.predecessor])
 
-    def estimate_reserve_s(self, start: int = 0) -> float:
+    def estimate_reserve_s(self, start: int = 0, *, with_leaks: bool = True) -> float:
         """Returns the time that the suspects from index `start` need, with one run for each cause."""
-        suspects = self._suspects[start:]
+        suspects = [suspect for suspect in self._suspects[start:] if with_leaks or suspect.label != "leak"]
         reserve_s = 0.0
         for index, suspect in enumerate(suspects):
             if not any(would_explain(earlier.sign, suspect.sign) for earlier in suspects[:index]):

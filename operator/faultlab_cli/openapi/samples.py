@@ -166,9 +166,8 @@ class Sampler:
             return self._sample_object(schema, example if isinstance(example, dict) else {}, parents)
         if kind == "array":
             first = example[0] if isinstance(example, list) and example else None
-            item = self._sample(
-                schema.get("items"), name or "ids", first, parents
-            )  # A bare list may hold ids.
+            # A bare list may hold ids.
+            item = self._sample(schema.get("items"), name or "ids", first, parents)
             return [] if item is None else [item]
         if kind == "boolean":
             return example is True

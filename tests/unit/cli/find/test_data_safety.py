@@ -446,3 +446,14 @@ def test_a_crash_in_a_copy_is_not_blamed_for_files_that_docker_would_keep(tmp_pa
     subject = build_subject(deploy(WEB), {"it": data}, is_copy=True)
     lab = Lab(tmp_path, lambda spec: fail("audit", "restarts") if has_fault(spec, "reset") else CONTROL)
     assert lab.search(subject, 300).findings[0].checks == [check]
+
+
+def test_many_protected_dependencies_all_get_a_fault_before_a_long_outage_is_repeated():
+    names = [f"store{index}" for index in range(12)]
+    objects = []
+    for name in names:
+        objects += deploy(AOF, name=name)
+    control = replace(PASS, traffic=[Traffic("front", name, 6379, 1) for name in names])
+    experiments = list_experiments(build_subject(objects), control, allows_data_loss=False)
+    _, second, *_ = (index for index, planned in enumerate(experiments) if planned.shape == "longOutage")
+    assert {planned.component for planned in experiments[:second]} >= set(names)

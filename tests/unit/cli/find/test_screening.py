@@ -4,9 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-from faultlab_cli.find.observations import Traffic
+from faultlab_cli.find.observations import Growth, Traffic
 from faultlab_cli.find.planner import SERVICE_SHAPES, list_experiments
 from faultlab_cli.find.timelines import get_length_s
+from faultlab_operator.runs.resource_usage import Resource
 
 from tests.support.sentences import assert_mentions, find_mention
 from tests.unit.cli.find.fakes import (
@@ -279,3 +280,12 @@ def test_only_the_users_own_audit_is_a_finding_without_faults(tmp_path, is_gener
 def test_a_budget_that_is_too_small_for_one_finding_says_what_it_takes(tmp_path, budget_s, is_noted):
     notes = Lab(tmp_path).search(make_shop(), budget_s).notes
     assert any("--budget" in note for note in notes) == is_noted
+
+
+def test_a_suspected_leak_takes_no_time_from_a_shape_that_is_still_untried(tmp_path):
+    def list_shapes(answer):
+        lab = Lab(tmp_path, lambda spec: answer if resets_database(spec) else PASS)
+        lab.search(make_shop(), 150)
+        return set(lab.labels).intersection(SERVICE_SHAPES)
+
+    assert list_shapes(replace(PASS, growths=[Growth("web", Resource.THREADS, 40)])) == list_shapes(PASS)
