@@ -167,10 +167,12 @@ class DeploymentReconciler:
             self._roll(obj, new, old, desired, strategy.get("rollingUpdate") or {})
 
     def _recreate(self, obj: Object, new: Object, old: Sequence[Object], desired: int) -> None:
-        """Scales the old ReplicaSets to zero, and scales the new one up once their pods are gone."""
+        """Scales the old ReplicaSets to zero, and scales the new one up once their pods have ended."""
+        old_pods: list[Object] = []
         for outdated in old:
             self._set_replicas(obj, outdated, 0)
-        if not any(pods.list_owned_pods(self._registry, outdated) for outdated in old):
+            old_pods += pods.list_owned_pods(self._registry, outdated)
+        if all(map(pods.is_finished, old_pods)):
             self._set_replicas(obj, new, desired)
 
     def _roll(

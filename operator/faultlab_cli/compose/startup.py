@@ -147,7 +147,7 @@ class Startup:
                 self._started_at.setdefault(name, time.monotonic())
             if state.get("terminated", {}).get("exitCode") != 0:
                 continue
-            if workload["kind"] == "Job" or name in self._unmanaged:
+            if workload["kind"] == "Job":
                 self._ended.add(name)
             elif may_exit(self.translation.project.services[name]):
                 self._console.print(f"{name} has ended, and stays stopped.", highlight=False)

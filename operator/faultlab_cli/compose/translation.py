@@ -36,6 +36,8 @@ _TRANSLATED_KEYS: Final = frozenset({
 _ONE_OFF: Final = re.compile(r"\b(migrat(e|ions?|or)|seed(er)?|init|setup|prestart|upgrade head)$")
 _OPAQUE: Final = re.compile(r"(?![a-z/._-]{1,15}$|[\d.:]+$)\S{8,}")
 """A value that may be a secret whatever its name: neither a short word nor a number."""
+_UNUSUAL_NAME: Final = re.compile(r"(?![A-Z]+(_[A-Z\d]+)+$)\w[-\w.]{0,252}", re.ASCII)
+"""A variable's name that can be a Secret's key, and is not of the form DATABASE_URL."""
 _UNITS_S: Final = {"h": 3600, "m": 60, "s": 1, "ms": 0.001}
 
 
@@ -139,7 +141,7 @@ class Translation:
             literal = rf"""\b{re.escape(variable)}["']?(=|: )["']?{re.escape(value)}(["' ,\]}}]|$)"""
             if re.search(literal, self._written) and Masker().mask_value(variable, value) == value:
                 container["env"].append({"name": variable, "value": _escape(renamed)})
-            elif variable in self._written or not re.fullmatch(r"\w[-\w.]{0,252}", variable, re.A):
+            elif variable in self._written or not _UNUSUAL_NAME.fullmatch(variable):
                 self._add_private_variable(container, renamed, variable)
             else:
                 # In an env file, the second line of a wrapped secret is read as a variable's name.

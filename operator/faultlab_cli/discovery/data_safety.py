@@ -6,7 +6,6 @@ which there is evidence. Whatever is unknown counts as data that ends with its c
 workload decides anything.
 """
 
-import posixpath
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -89,8 +88,8 @@ class Refusal(NamedTuple):
             return f"it can destroy data of {name}, which --protect names"
         if self.container_file:
             return (
-                f"{name} writes files that only Docker keeps in a restart: add a volume for "
-                f"{posixpath.dirname(self.container_file)}, or --disposable {name}"
+                f"{name} writes files that only Docker keeps in a restart: keep {self.container_file} on "
+                f"a volume, or add --disposable {name}"
             )
         return f"it can destroy data of {name}: add --disposable {name} or --allow-data-loss"
 
@@ -180,12 +179,12 @@ class DataRule:
         return Assessment(sorted(dict.fromkeys(holdings), key=lambda holding: holding.lifetime), permission)
 
     def find_container_file(self, workload: Workload) -> str | None:
-        """Returns the path of a file that a copy's workload has written outside its volumes, if any.
+        """Returns the path of a file that a copy's workload has ever had outside its volumes, if any.
 
         Docker keeps such a file when it restarts a container and Kubernetes does not, so its loss would be no
         bug of the application.
         """
-        for searched in self.search.search(workload) if self.is_copy and self.search else ():
+        for searched in self.search.list_history(workload) if self.is_copy and self.search else ():
             data = searched.data or ContainerData()
             pod = workload.pods[-1]
             container = get_container_spec(pod, searched.name)
@@ -195,8 +194,15 @@ class DataRule:
                     return file.path
         return None
 
+    def _may_have_container_file(self, workload: Workload) -> bool:
+        """Returns whether a copy's workload has a file outside its volumes, or could not be searched."""
+        for searched in self.search.search(workload) if self.is_copy and self.search else ():
+            if searched.data and (searched.data.error is not None or "/" in searched.data.unfinished_mounts):
+                return True
+        return self.find_container_file(workload) is not None
+
     def _get_permission(self, workload: Workload) -> Permission:
-        if workload in self.created and self.find_container_file(workload) is None:
+        if workload in self.created and not self._may_have_container_file(workload):
             return "created"
         if workload.name in self.protected:
             return "withheld"

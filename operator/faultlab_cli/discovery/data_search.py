@@ -21,6 +21,7 @@ class DataSearch:
         self._fetch = fetch
         self._results: dict[Workload, Sequence[SearchedContainer]] = {}
         self._current: set[Workload] = set()
+        self._history: dict[Workload, dict[SearchedContainer, None]] = {}
 
     def search(self, workload: Workload) -> Sequence[SearchedContainer]:
         """Returns what is in the containers of the workload's pods."""
@@ -30,8 +31,14 @@ class DataSearch:
                 # A container that a fault has left crashing has what it had when it last ran.
                 found = [*self._results[workload], *(container for container in found if container.data)]
             self._results[workload] = list(dict.fromkeys(found))
+            self._history.setdefault(workload, {}).update(dict.fromkeys(found))
             self._current.add(workload)
         return self._results[workload]
+
+    def list_history(self, workload: Workload) -> list[SearchedContainer]:
+        """Returns what is in the workload's containers, after what all earlier searches found there."""
+        self.search(workload)
+        return list(self._history[workload])
 
     def expire(self) -> None:
         """Notes that the containers may have written new files."""

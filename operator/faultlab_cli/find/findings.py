@@ -163,7 +163,7 @@ class Findings:
             if finding.runs == CONFIRMATIONS:
                 break
             self._session.restore()
-            if not self._session.fits(trial):
+            if not self._session.can_repeat(experiment, trial):
                 break
             repeated = self._session.run(trial, f"confirm-{number}", experiment, f"Repeat finding {number}")
             has_failed = _find_again(violation, repeated) is not None
@@ -186,7 +186,7 @@ class Findings:
                 return False
             smaller = trial.select_faults(kept)
             self._session.restore()
-            if not self._session.fits(smaller):
+            if not self._session.can_repeat(experiment, smaller):
                 is_decided = False
                 return False
             purpose = f"Shrink finding {finding.number}: {smaller.title}"

@@ -63,7 +63,8 @@ def describe_plan(
         yield from (f"  {member.name} {_describe_data(member, rule)}." for member in rule.members)
         if rule.search is None:
             yield "  That is by the manifests. Once faults are allowed, the containers are searched too."
-        yield "  Data in an HTTP service's memory, or in plain files in /tmp or outside a volume,"
+        files = "in logs and caches" if subject.is_copy else "in plain files in /tmp or outside a volume"
+        yield f"  Data in an HTTP service's memory, or {files},"
         yield "  cannot be seen. If a workload has such data, name it with --protect."
     refused = [(experiment, experiment.refusal) for experiment in experiments if experiment.refusal]
     yield from describe_skipped("Not planned", refused)
@@ -136,6 +137,8 @@ def _describe_data(workload: Workload, rule: DataRule) -> str:
         return f"may be restarted, because all its data is on claims: {seen}"
     if rule.permits(workload, Harm.KILL):
         return f"may be killed, which its data outlasts, but its pods are not replaced: {seen}"
+    if rule.is_copy:
+        return f"is restarted by no fault: {seen}"
     if holdings[0].cause == "unsearched":
         return f"is not restarted, unless a later search shows that it is safe: {seen}"
     return f"is not restarted, because it may lose data: {seen}"

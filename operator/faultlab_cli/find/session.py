@@ -153,19 +153,22 @@ class Session:
         if observation is None:
             self._recorder.show(f"Abandoned at the end of the budget: {purpose or trial.title}")
             raise OutOfTime(experiment)
+        earlier_restarts = self._restarts
         if is_lasting and experiment is not None:
             self._restarts = self._runner.count_recent_restarts()
             self._health = _assess_health(experiment, trial, observation)
         self._results.exception = self._results.exception or observation.exception
         self.save()
         self._recorder.show_run(purpose or trial.title, observation)
-        return self._omit_lost_container_files(observation)
+        restarted = [name for name, count in self._restarts.items() if count > earlier_restarts.get(name, 0)]
+        return self._omit_lost_container_files(observation, restarted)
 
-    def _omit_lost_container_files(self, observation: Observation) -> Observation:
+    def _omit_lost_container_files(self, observation: Observation, restarted: Collection[str]) -> Observation:
         """Returns the observation without its lost data, if a crash took files that Docker would keep."""
         has_crashed = any(violation.check == RESTARTS for violation in observation.violations)
         for member in self._subject.members if has_crashed and observation.proofs else ():
-            if self.data_rule.find_container_file(member):
+            is_disposable = self._allows_data_loss or member.name in self._subject.disposable
+            if member.name in restarted and not is_disposable and self.data_rule.find_container_file(member):
                 self._results.add_note(
                     f"Data that was lost in a crash is no finding, because {member.name} writes files that "
                     "only Docker keeps in a restart."
@@ -297,6 +300,12 @@ class Session:
     def fits(self, trial: Trial, reserved_s: float = 0.0) -> bool:
         """Returns whether the trial is likely to end within the budget, and to leave `reserved_s` of it."""
         return self.estimate_s(trial) + reserved_s <= self._get_time_left_s()
+
+    def can_repeat(self, experiment: Experiment, trial: Trial, reserved_s: float = 0.0) -> bool:
+        """Returns whether the trial fits, and a copy has not since written a file that forbids it."""
+        if not self.fits(trial, reserved_s):
+            return False
+        return not (self._subject.is_copy and experiment.find_refusal(self.data_rule, trial.timeline))
 
     @property
     def repair_s(self) -> float:

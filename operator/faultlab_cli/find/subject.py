@@ -153,6 +153,8 @@ class Subject:
 
         A restart is no remedy for a store, and a second pod may wait in vain for a volume.
         """
+        # A copy is repaired between runs, when no audit misses its files.
+        rule = replace(rule, is_copy=False)
         return [
             member.name
             for member in self.members

@@ -122,12 +122,12 @@ class Suspects:
             self._findings.follow_up(suspect.sign)
 
     def _confirm(self, experiment: Experiment, trial: Trial, label: str) -> Observation | None:
-        """Runs a trial with full periods, and makes findings of a failure. Returns None without the time."""
+        """Runs a trial with full periods, and makes findings of a failure. Returns None if it cannot run."""
         self._session.restore()
         # Only a suspect's first run may use the time that the other suspects need.
         is_further_run = label == "trace" or experiment in self.examined
         reserved_s = self.estimate_reserve_s(start=1) if is_further_run else 0.0
-        if not self._session.fits(trial, reserved_s):
+        if not self._session.can_repeat(experiment, trial, reserved_s):
             return None
         if label != "leak":
             self.examined.add(experiment)

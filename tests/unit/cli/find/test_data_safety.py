@@ -426,6 +426,7 @@ def wrote(mount):
     [
         (deploy(WEB, {"/files": CLAIM}), wrote("/files"), ALL),
         (deploy(WEB, {"/files": CLAIM}), wrote("/"), NOTHING),
+        (deploy(WEB), found(unfinished_mounts=("/",)), NOTHING),
         (deploy(WEB), wrote("/volume-of-the-image"), NOTHING),
         (deploy(AOF, {"/data": CLAIM}), found("Redis:/"), NOTHING),
         (deploy(AOF, {"/data": CLAIM}), wrote("/"), ALL),
@@ -441,11 +442,40 @@ def test_a_copy_is_not_restarted_once_it_has_files_that_only_docker_would_keep(o
     assert list_permitted(replace(subject, disposable=["it"])) == ALL
 
 
-@pytest.mark.parametrize(("data", "check"), [(wrote("/"), "restarts"), (found(), "audit")])
-def test_a_crash_in_a_copy_is_not_blamed_for_files_that_docker_would_keep(tmp_path, data, check):
-    subject = build_subject(deploy(WEB), {"it": data}, is_copy=True)
-    lab = Lab(tmp_path, lambda spec: fail("audit", "restarts") if has_fault(spec, "reset") else CONTROL)
+@pytest.mark.parametrize(
+    ("writer", "disposable", "check"),
+    [("it", [], "restarts"), ("it", ["it"], "audit"), ("front", [], "audit")],
+)
+def test_a_crash_in_a_copy_is_not_blamed_for_files_that_docker_would_keep(
+    tmp_path, writer, disposable, check
+):
+    results = {writer: wrote("/")}
+
+    def behave(spec):
+        if not has_fault(spec, "reset"):
+            return CONTROL
+        lab.restarts["it"] += 1
+        results.pop("it", None)
+        return fail("audit", "restarts")
+
+    lab = Lab(tmp_path, behave)
+    subject = build_subject(deploy(WEB), results, is_copy=True, disposable=disposable)
     assert lab.search(subject, 300).findings[0].checks == [check]
+
+
+def test_a_new_file_in_a_copy_neither_stops_the_search_nor_prevents_a_repair(tmp_path):
+    results = {}
+
+    def behave(spec):
+        if spec["title"] != "Kill front":
+            return CONTROL
+        results["front"] = wrote("/")
+        return fail("recovered", ends_failing=True)
+
+    subject = build_subject(deploy(WEB), results, is_copy=True)
+    search = Lab(tmp_path, behave).search(subject, 600)
+    assert (search.state, search.findings, search.doubt) == ("finished", [], "suspicion")
+    assert "front" in subject.list_restartable(subject.build_data_rule())
 
 
 def test_many_protected_dependencies_all_get_a_fault_before_a_long_outage_is_repeated():

@@ -138,6 +138,18 @@ async def test_recreate_waits_until_all_old_pods_are_gone(cluster: Any, template
     await cluster.until(lambda: cluster.status(DEPLOYMENTS, "web").get("updatedReplicas") == 4)
 
 
+async def test_recreate_does_not_wait_for_a_pod_that_has_ended(cluster: Any, template: Any) -> None:
+    deploy(cluster, template, replicas=1, strategy={"type": "Recreate"})
+    await cluster.until(lambda: cluster.status(DEPLOYMENTS, "web").get("availableReplicas") == 1)
+    (ended,) = cluster.names()
+    cluster.set_phase(cluster.get("pods", ended), "Succeeded")
+    await cluster.until(lambda: len(cluster.names()) == 2)
+    old = set(cluster.names())
+    change_image(cluster, DEPLOYMENTS)
+    await cluster.until(lambda: set(cluster.names()) - old)
+    assert old & set(cluster.names()) == {ended}
+
+
 @pytest.mark.parametrize(
     ("value", "up", "expected"), [(3, True, 3), ("25%", True, 2), ("25%", False, 1), (None, False, 1)]
 )
