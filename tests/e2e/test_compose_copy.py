@@ -49,6 +49,7 @@ def test_each_service_starts_once_and_keeps_its_own_files(world_lab: Lab, tmp_pa
             "find", str(tmp_path / "compose.yaml"), "-n", NAMESPACE, *options, timeout_s=300
         )
         assert "it wrote /tmp/notes/first outside its volumes" in search.stdout, search.stdout + search.stderr
+        assert "worker may be restarted: find creates it" in search.stdout
         assert json.loads((tmp_path / "found" / "find.json").read_text())["findings"] == []
 
         deployments = lab.objects("deployments", NAMESPACE)

@@ -59,6 +59,7 @@ _SIGNATURES: Final = {
 _FORMATS: Final = {name: re.compile(pattern, re.DOTALL) for name, pattern in _SIGNATURES.items()}
 _TRANSIENT_PATH: Final = re.compile(
     r"^/(dev|etc|run)/|/(_?logs?|([^/]*[._-])?cache|__pycache__|hsperfdata_[^/]*)/|\.(lock|log|pid|pyc)$"
+    r"|^/product_(name|uuid)$"  # kind copies these into every container.
 )
 """The files that a program does not miss after a restart."""
 _REDIS_PROGRAMS: Final = ("redis-server", "valkey-server")
