@@ -1,5 +1,6 @@
 """The trial keeps what succeeds, writes only to its own objects, and derives audits that hold."""
 
+import ast
 import os
 import subprocess
 import sys
@@ -96,14 +97,15 @@ def test_an_unusable_optional_field_does_not_hide_the_status():
     assert run_trial(api).left_out["POST /notes"] == 403
 
 
-def test_the_file_is_short_and_masking_leaves_it_unchanged():
+def test_the_file_defines_only_the_load_and_masking_leaves_it_unchanged():
     api = Notes(needs_login=True)
     api.paths["/notes"]["post"] = taking(title=TEXT, api_key=TEXT, token={"format": "uuid"})
     trial = run_trial(api)
     text = render_locustfile(trial.calls, trial.login, ["Authorization"])
     assert_mentions(text, "api_key", "password", "assert not lost")
     assert mask_source(Masker(), text) == text
-    assert len(text.splitlines()) < 65
+    defined = [node.name for node in ast.parse(text).body if isinstance(node, ast.ClassDef | ast.FunctionDef)]
+    assert defined == ["log_in", "Visitor", "acknowledged_creates_are_readable"]
 
 
 def test_actions_are_never_called():
