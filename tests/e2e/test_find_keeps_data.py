@@ -1,12 +1,10 @@
 """A search with default permissions loses none of a namespace's data, and still restarts what is stateless.
 
-`FAULTLAB_FIND_MINUTES` sets the budget. If that ends before the stateless workloads have had their turn, the
-search is continued until they have.
+`FAULTLAB_FIND_MINUTES` sets the budget. The test needs the first 33 of 138 faults, or about 15 minutes.
 """
 
 import json
 import os
-import signal
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -20,7 +18,6 @@ NAMESPACE = "t-find-keeps-data"
 MINUTES = int(os.environ.get("FAULTLAB_FIND_MINUTES", "60"))
 MARKER = "do-not-lose-me"
 RESTARTS = {"kill", "rollout", "replace"}
-STATELESS_RESTARTS = {(shape, name) for shape in ("kill", "rollout") for name in ("front", "scratch")}
 
 
 def build_container(image: str, port: int, *command: str, **fields: Any) -> Document:
@@ -170,27 +167,9 @@ def ask(lab: Lab, name: str, marker: str = "") -> str:
     return result.stdout
 
 
-def list_tried(folder: Path) -> set[tuple[str, str]]:
-    cells = json.loads((folder / "find.json").read_text())["experiments"]
-    return {(cell["shape"], cell["target"]) for cell in cells if cell["outcome"] != "notTried"}
-
-
-def continue_until_restarts(lab: Lab, folder: Path) -> None:
-    with lab.begin("find", NAMESPACE, "--continue", str(folder), "--budget", "40m") as search:
-        try:
-            wait_until(
-                lambda: search.poll() is not None or list_tried(folder) >= STATELESS_RESTARTS,
-                "the stateless workloads are restarted",
-                2400,
-            )
-        finally:
-            search.send_signal(signal.SIGTERM)
-        print(search.communicate(timeout=180)[0])
-
-
 @pytest.mark.soak
 @pytest.mark.also_on_kind
-@pytest.mark.timeout(60 * MINUTES + 3600)
+@pytest.mark.timeout(60 * MINUTES + 900)
 def test_a_search_keeps_every_marker_and_restarts_what_is_stateless(world_lab: Lab, tmp_path: Path) -> None:
     lab, holders = world_lab, [name for name, way in WAYS.items() if way.protocol]
     lab.make_namespace(NAMESPACE, {"faultlab.dev/chaos": "enabled", "faultlab.dev/pod-faults": "enabled"})
@@ -205,8 +184,6 @@ def test_a_search_keeps_every_marker_and_restarts_what_is_stateless(world_lab: L
         options = ("--budget", f"{MINUTES}m", "--out", str(tmp_path / "found"))
         search = lab.faultlab("find", NAMESPACE, *options, timeout_s=60 * MINUTES + 600)
         print(search.stdout, search.stderr)
-        if STATELESS_RESTARTS - list_tried(tmp_path / "found"):
-            continue_until_restarts(lab, tmp_path / "found")
 
         wait_until(lambda: all(is_ready(lab, name) for name in (*WAYS, "front")), "all pods are ready", 180)
         assert [name for name in holders if MARKER not in ask(lab, name)] == []
@@ -216,7 +193,8 @@ def test_a_search_keeps_every_marker_and_restarts_what_is_stateless(world_lab: L
             assert own, f"{name} got no work, so its marker was never at risk"
             assert {cell["shape"] for cell in own if cell["permitted"]} == way.restarts, name
             assert any(cell["target"] == f"front → {name}" and cell["permitted"] for cell in cells), name
-        assert list_tried(tmp_path / "found") >= STATELESS_RESTARTS
+        tried = {(cell["shape"], cell["target"]) for cell in cells if cell["outcome"] != "notTried"}
+        assert tried >= {(shape, name) for shape in ("kill", "rollout") for name in ("front", "scratch")}
         new_pods = {pod["metadata"]["uid"] for name in ("front", "scratch") for pod in list_pods(lab, name)}
         assert old_pods.isdisjoint(new_pods)
     finally:
