@@ -189,7 +189,7 @@ $(SITE_VENV)/.installed: tools/site/requirements.lock tools/site/wheels.lock too
 	@touch $@
 
 docs: $(SITE_VENV)/.installed ## Build the manual's site, for `faultlab docs` and the lab's page; broken links fail (needs npm)
-	@PYTHONPATH=operator:workloads:chaos:tools/site/browser $(SITE_VENV)/bin/python tools/site/build.py
+	@PYTHONPATH=cli:operator:workloads:chaos:tools/site/browser $(SITE_VENV)/bin/python tools/site/build.py
 
 pictures: install docs ## Make the manual's pictures anew from real runs, or ONLY=sandbox or ONLY=examples (needs Chromium, and a quiet machine)
 	@$(BIN)/pip install --quiet --disable-pip-version-check 'pillow>=11,<13'

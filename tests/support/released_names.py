@@ -20,7 +20,7 @@ import msgspec
 import pydantic
 
 ROOT = Path.cwd()
-SOURCE_FOLDERS = ("workloads", "operator", "chaos", "embedded")
+SOURCE_FOLDERS = ("workloads", "operator", "chaos", "embedded", "cli")
 PUBLIC_PACKAGES = (
     "faultlab.checker",
     "faultlab.client",

@@ -116,7 +116,8 @@ def test_shared_code_names_no_systems_checks() -> None:
     named = re.compile(rf"\b({'|'.join(names)})\b")
     found = {
         str(path.relative_to(ROOT))
-        for path in (ROOT / "operator").rglob("*.py")
+        for top in ("operator", "cli")
+        for path in (ROOT / top).rglob("*.py")
         if OPERATOR / "systems" not in path.parents
         and named.search(path.read_text())
         and named.search(ast.unparse(_without_docstrings(path)))
@@ -135,7 +136,7 @@ def test_a_system_without_children_of_its_own_is_two_folders_and_three_lines() -
     homes += [ROOT / "workloads" / "faultlab" / folder for folder in ("load", "course")]
     lines = [
         line
-        for top in ("operator", "workloads", "chaos", "embedded")
+        for top in ("operator", "workloads", "chaos", "embedded", "cli")
         for path in (ROOT / top).rglob("*.py")
         if not {*homes} & {*path.parents} and path != EARLIER_PATHS and "paxos" in path.read_text().lower()
         for line in ast.unparse(_without_docstrings(path)).splitlines()
@@ -257,6 +258,11 @@ def test_shared_code_names_no_systems_types_of_event() -> None:
         rf'"(?:{"|".join(own)})"|\bfacts(?:\.| import .*\b)(?:{"|".join(modules)})\b'
         rf"|faultlab\.contract\S* import .*\b(?:{'|'.join(constants)})\b"
     )
-    shared = [path for path in (ROOT / "operator").rglob("*.py") if OPERATOR / "systems" not in path.parents]
+    shared = [
+        path
+        for top in ("operator", "cli")
+        for path in (ROOT / top).rglob("*.py")
+        if OPERATOR / "systems" not in path.parents
+    ]
     found = {str(path.relative_to(ROOT)): named.findall(path.read_text()) for path in shared}
     assert {path: words for path, words in found.items() if words} == {}

@@ -85,7 +85,7 @@ def test_a_wheel_has_the_manifests_where_they_are_searched_for(
 def test_every_scenario_has_a_chapter() -> None:
     assert find_chapter("raft-something-new") == OTHER
     missing = [name for name in SCENARIOS.list_names() if find_chapter(name) == OTHER]
-    assert not missing, "add these to operator/faultlab_cli/chapters.py"
+    assert not missing, "add these to cli/faultlab_cli/chapters.py"
 
 
 def test_scenarios_are_listed_under_their_chapters() -> None:

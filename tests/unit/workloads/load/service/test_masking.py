@@ -238,7 +238,9 @@ def test_no_pattern_repeats_a_group_possessively() -> None:
     """Before Python 3.11.5, such a repetition keeps what its last, failed attempt had consumed."""
     possessive = re.compile(r"(?<![\\(])\)(?:[*+?]|\{[\d,]+\})\+")
     files = [
-        file for folder in ("workloads", "operator", "embedded") for file in (ROOT / folder).rglob("*.py")
+        file
+        for folder in ("workloads", "operator", "cli", "embedded")
+        for file in (ROOT / folder).rglob("*.py")
     ]
     assert len(files) > 100
     assert [
