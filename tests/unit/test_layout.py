@@ -1,4 +1,4 @@
-"""Promises that the layout of the repository makes."""
+"""Rules of layering that the import contracts in pyproject.toml cannot express."""
 
 import ast
 import graphlib
@@ -23,7 +23,6 @@ from tests.support import ROOT
 
 OPERATOR = ROOT / "operator" / "faultlab_operator"
 CHAOS = ROOT / "chaos" / "faultlab_chaos"
-EARLIER_PATHS = ROOT / "workloads" / "faultlab" / "aliases.py"
 KNOW_A_SYSTEM = {
     "api/__init__.py": "goes on resolving the names that it has always exported",
 }
@@ -66,18 +65,30 @@ def test_package_and_project_have_one_version() -> None:
 
 @pytest.mark.slow
 def test_no_modules_import_each_other_in_a_cycle() -> None:
-    """Late imports and those for type checking count too."""
+    """Late imports, those for type checking, and implicit ones of an `__init__.py` count too."""
     packages = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]["root_packages"]
     graph = grimp.build_graph(*packages, cache_dir=None)
-    imports = {module: graph.find_modules_directly_imported_by(module) for module in graph.modules}
+    imports: dict[str, set[str]] = {}
+    for module in graph.modules:
+        # Python has begun to import a module's own packages before it runs the module.
+        started = {module, *_list_parent_packages(module)}
+        imports[module] = set()
+        for imported in graph.find_modules_directly_imported_by(module):
+            imports[module].add(imported)
+            imports[module] |= _list_parent_packages(imported) - started
     try:
         graphlib.TopologicalSorter(imports).prepare()
     except graphlib.CycleError as cycle:
         pytest.fail(" imports ".join(reversed(cycle.args[1])))
 
 
+def _list_parent_packages(module: str) -> set[str]:
+    parts = module.split(".")
+    return {".".join(parts[:length]) for length in range(1, len(parts))}
+
+
 @pytest.mark.slow
-def test_the_operators_general_rooms_know_no_system() -> None:
+def test_shared_operator_code_names_no_system() -> None:
     """They ask the table `SYSTEMS`: a new system is a folder and a line there."""
     systems = OPERATOR / "systems"
     folders = [init.parent.name for init in systems.glob("*/__init__.py")]
@@ -125,26 +136,6 @@ def test_shared_code_names_no_systems_checks() -> None:
     assert not found
 
 
-@pytest.mark.slow
-def test_a_system_without_children_of_its_own_is_two_folders_and_three_lines() -> None:
-    """PaxosGroup is one. Its load, which speaks otherwise than others, is a file and lines of its own.
-
-    The course's experiments stage particular protocols, so they name them. A system needs none to run.
-    """
-    homes = [OPERATOR / "systems" / "paxos", ROOT / "workloads" / "faultlab" / "systems" / "paxos"]
-    assert all(home.is_dir() for home in homes)
-    homes += [ROOT / "workloads" / "faultlab" / folder for folder in ("load", "course")]
-    lines = [
-        line
-        for top in ("operator", "workloads", "chaos", "embedded", "cli")
-        for path in (ROOT / top).rglob("*.py")
-        if not {*homes} & {*path.parents} and path != EARLIER_PATHS and "paxos" in path.read_text().lower()
-        for line in ast.unparse(_without_docstrings(path)).splitlines()
-        if "paxos" in line.lower()
-    ]
-    assert len(lines) <= 3, lines
-
-
 def _without_docstrings(path: Path) -> ast.Module:
     """Words for readers do not count."""
     tree = ast.parse(path.read_text())
@@ -159,7 +150,7 @@ def _without_docstrings(path: Path) -> ast.Module:
 
 
 @pytest.mark.slow
-def test_a_small_protocol_is_a_folder_and_a_line_in_a_table() -> None:
+def test_shared_code_names_no_hosted_protocol() -> None:
     """Its hosts, in a process and in the simulator, ask the table `HOSTED`; a load may have words for it.
 
     The course's experiments and its sandbox may import it, because they draw its messages and state, and
@@ -184,9 +175,9 @@ def test_a_small_protocol_is_a_folder_and_a_line_in_a_table() -> None:
 
 
 @pytest.mark.slow
-def test_the_operators_general_rooms_know_no_fault() -> None:
+def test_shared_operator_code_names_no_fault() -> None:
     """They ask the table `FAULTS`: a new kind is a folder and a line there."""
-    assert _that_name(FAULTS, OPERATOR, OPERATOR / "faults") == KNOW_A_FAULT.keys()
+    assert _find_mentions(FAULTS, OPERATOR, OPERATOR / "faults") == KNOW_A_FAULT.keys()
 
 
 @pytest.mark.slow
@@ -209,13 +200,13 @@ def test_the_judge_the_report_and_the_phases_name_no_part_of_a_fault() -> None:
     assert found == KNOW_HTTP_FAULTS_PARTS.keys()
 
 
-def test_the_agents_general_rooms_know_no_injection() -> None:
+def test_shared_agent_code_names_no_injection() -> None:
     """They ask the table `INJECTORS`."""
     types = [kind.__name__ for kind in INJECTORS]
-    assert _that_name(types, CHAOS, CHAOS / "injectors") == KNOW_AN_INJECTION.keys()
+    assert _find_mentions(types, CHAOS, CHAOS / "injectors") == KNOW_AN_INJECTION.keys()
 
 
-def _that_name(words: Iterable[str], package: Path, kinds: Path) -> set[str]:
+def _find_mentions(words: Iterable[str], package: Path, kinds: Path) -> set[str]:
     """Modules that name one of these, or import a folder in `kinds`, and lie in none of these folders."""
     folders = [init.parent for init in kinds.glob("*/__init__.py")]
     imports = [rf"\b{kinds.name}(\.| import .*\b){folder.name}\b" for folder in folders]

@@ -10,8 +10,11 @@ from faultlab_operator.judge.decision import decide
 from faultlab_operator.judge.description import describe
 from faultlab_operator.judge.linearizability import Checker
 from faultlab_operator.judge.loaded_run import RecordedRun
-from faultlab_operator.judge.measurements import measure
-from faultlab_operator.judge.subjects import create_subject
+from faultlab_operator.judge.measurements import Measurements, measure
+from faultlab_operator.judge.subjects.contract import Subject
+from faultlab_operator.judge.subjects.own_clients import OwnClientsSubject
+from faultlab_operator.judge.subjects.service import ServiceSubject
+from faultlab_operator.judge.subjects.store import StoreSubject
 
 
 def judge(run: RecordedRun, checker: Checker, deadline: float) -> VerdictDocument:
@@ -21,6 +24,13 @@ def judge(run: RecordedRun, checker: Checker, deadline: float) -> VerdictDocumen
     unknown expectation.
     """
     measured = measure(run)
-    subject = create_subject(measured)
+    subject = _create_subject(measured)
     decision = decide(measured, subject, checker, deadline)
     return describe(measured, subject, decision)
+
+
+def _create_subject(measured: Measurements) -> Subject:
+    """Returns the subject of a run, chosen by who wrote the run's history."""
+    if not measured.record.has_load:
+        return OwnClientsSubject(measured)
+    return ServiceSubject(measured) if measured.record.is_request_load else StoreSubject(measured)
