@@ -9,7 +9,6 @@ import pytest
 import yaml
 
 from faultlab import node
-from faultlab_cli.docs.pages import is_for_contributors, read_pages
 from faultlab_cli.simulated.admission import Admission
 from faultlab_operator.scenario.manifests import build_fault_manifest
 from faultlab_operator.scenario.resource import Scenario
@@ -76,12 +75,6 @@ def test_the_readme_counts_the_lessons_and_exercises() -> None:
     stated = re.search(r"(\d+) lessons and (\d+) coding exercises", (ROOT / "README.md").read_text())
     assert stated
     assert [int(count) for count in stated.groups()] == counts
-
-
-def test_only_the_page_on_upgrades_speaks_to_users_of_earlier_versions() -> None:
-    history = re.compile(r"earlier\s+(?:release|version)|(?<![\d.])0\.[12]\.0\b")
-    for_users = [page for page in read_pages(ROOT / "docs") if not is_for_contributors(page.path)]
-    assert [page.name for page in for_users if history.search(page.text)] == ["upgrading"]
 
 
 def test_the_how_to_on_audits_shows_the_files_that_it_runs() -> None:

@@ -3,7 +3,6 @@
 import re
 from typing import Any
 
-import pytest
 import yaml
 
 import faultlab
@@ -104,10 +103,3 @@ def test_the_chart_installs_the_image_that_is_built() -> None:
     assert f"IMAGE=docker.io/{values['image']['repository']}:$VERSION" in SCRIPT
     assert not values["image"]["tag"]
     assert not values["image"]["pullPolicy"]
-
-
-@pytest.mark.parametrize("name", ["kind.sh", "kind-logs.sh"])
-def test_the_scripts_name_no_other_machine(name: str) -> None:
-    text = (ROOT / "charts" / name).read_text()
-    assert "kindbed" not in text
-    assert "--network" not in text

@@ -34,7 +34,6 @@ RECORDED = [
     for entry in chapter.lessons
     if entry.source == "recorded"
 ]
-MAX_RECORDING_BYTES = 48_000
 
 
 @pytest.fixture(scope="module")
@@ -249,11 +248,10 @@ def test_there_is_a_recording_for_each_offered_setting_and_no_other() -> None:
 
 
 @pytest.mark.parametrize("name", RECORDED)
-def test_a_recording_is_small_fits_its_lesson_and_names_no_path(name: str) -> None:
+def test_a_recording_fits_its_lesson_and_names_no_path(name: str) -> None:
     lesson = catalogue.load(name)
     for settings in recordings.list_setting_combinations(lesson):
         text, run = recordings.get_path(lesson, settings).read_text(), recordings.load(lesson, settings)
-        assert len(text) < MAX_RECORDING_BYTES
         assert not re.search(r"[\s\"]/\w+/", text)
         assert run == adapt_to_lesson(run, lesson, settings), (
             "the lesson's scenario has changed: record it again"

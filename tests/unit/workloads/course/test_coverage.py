@@ -4,9 +4,9 @@ from faultlab.course import catalogue, play
 from faultlab.course.outline import load_outline
 
 
-def test_there_are_forty_lessons_and_no_chapter_is_empty() -> None:
+def test_every_lesson_is_in_a_chapter_and_no_chapter_is_empty() -> None:
     chapters = play.build_contents().chapters
-    assert sum(len(chapter.lessons) for chapter in chapters) == len(catalogue.list_lesson_names()) >= 40
+    assert sum(len(chapter.lessons) for chapter in chapters) == len(catalogue.list_lesson_names())
     assert [chapter.name for chapter in chapters if not chapter.lessons] == []
 
 

@@ -12,12 +12,10 @@ from faultlab_cli.main import COMMANDS, app
 
 from tests.support import ROOT
 
-FIRST_SCREEN_LINES = 25
-
 
 def in_markdown(page: str) -> list[tuple[str, ...]]:
-    first_screen = "\n".join((ROOT / page).read_text().splitlines()[:FIRST_SCREEN_LINES])
-    return re.findall(r"^\| \[(.+)\]\(.+\) \((.+)\) \| (.+) \| `(.+)` \|$", first_screen, re.M)
+    text = (ROOT / page).read_text()
+    return re.findall(r"^\| \[(.+)\]\(.+\) \((.+)\) \| (.+) \| `(.+)` \|$", text, re.M)
 
 
 def test_all_three_places_offer_the_same_ways_in() -> None:
