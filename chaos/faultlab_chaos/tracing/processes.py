@@ -55,12 +55,26 @@ def read_process_tree(process: int) -> dict[int, list[int]]:
             continue
         found[pid] = threads
         for thread in threads:
-            try:
-                with open(f"/proc/{pid}/task/{thread}/children", encoding="ascii") as children:
-                    processes += [int(child) for child in children.read().split()]
-            except OSError:
-                continue
+            processes += _list_children(thread)
     return found
+
+
+def _list_children(thread: int) -> list[int]:
+    """Returns the processes that the thread has started, oldest first. Empty if the thread is gone."""
+    try:
+        with open(f"/proc/{thread}/task/{thread}/children", encoding="ascii") as children:
+            return [int(child) for child in children.read().split()]
+    except OSError:
+        return []
+
+
+def find_vfork_child(thread: int) -> int | None:
+    """Returns the child for whose exec the thread seems to wait, as the caller of vfork does."""
+    with suppress(OSError):
+        children = _list_children(thread)
+        if children and read_stat(thread)[STAT_STATE] == "D" and awaits_exec(children[-1]):
+            return children[-1]
+    return None
 
 
 def read_status(thread: int) -> dict[str, str]:

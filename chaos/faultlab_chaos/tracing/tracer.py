@@ -14,6 +14,7 @@ from faultlab_chaos.tracing import failpoints, tracee
 from faultlab_chaos.tracing.effects.base import Effect, EffectRefused
 from faultlab_chaos.tracing.processes import (
     find_ancestors,
+    find_vfork_child,
     list_threads,
     read_process_tree,
     read_start_ticks,
@@ -25,6 +26,8 @@ from faultlab_chaos.tracing.tracee import ALL_THREADS, EVENT_STOP, SYSCALL_STOP,
 _OPTIONS = tracee.TRACE_SYSGOOD | 0x02 | 0x04 | 0x08 | 0x10  # and follow fork, vfork, clone and exec
 _EVENT_EXEC = 4
 _MAX_ROUNDS = 100
+_VFORK_CHECK_S = 0.05
+"""How long threads get to stop before the tracer looks for one that waits for a held child."""
 _PEEK = os.WSTOPPED | os.WNOHANG | os.WNOWAIT | ALL_THREADS
 _HARDWARE_FAULTS = (signal.SIGSEGV, signal.SIGBUS, signal.SIGILL, signal.SIGFPE)
 
@@ -48,7 +51,7 @@ class Tracer:
         The parent learns of the exit only once the tracer is gone.
         """
         self.wake_at = math.inf
-        """When the next delayed call is due."""
+        """When `step` is due even if no thread stops, as for a delayed call."""
         self._on_failpoint = on_failpoint
         self._effects: list[Effect] = []
         self._holding = False
@@ -58,6 +61,9 @@ class Tracer:
         """The wait status of each stopped thread."""
         self._entering: dict[int, tuple[Call, list[Effect]]] = {}
         self._executing: dict[int, tuple[Call, list[Effect]]] = {}
+        self._vfork_check_at = math.inf
+        self._vfork_children: set[int] = set()
+        """The processes that run although the container is held, so that their parents can stop."""
         self._attach()
 
     @property
@@ -84,14 +90,39 @@ class Tracer:
         delays their call. Sets `wake_at` to the end of the earliest delay. Does not block.
         """
         self._collect()
-        self.wake_at = math.inf
+        self._release_vfork_children()
+        self.wake_at = self._vfork_check_at
         for thread in list(self._stopped):
-            if (thread in self._entering and self._is_delayed(thread)) or self._holding:
+            is_held = self._holding and thread not in self._vfork_children
+            if (thread in self._entering and self._is_delayed(thread)) or is_held:
                 continue
             try:
                 self._resume(thread, self._stopped.pop(thread))
             except ProcessLookupError:
                 continue  # Killed meanwhile; its exit is reported next.
+
+    def _release_vfork_children(self) -> None:
+        """Exempts from a hold the children that a thread waits for, and holds the others again.
+
+        A thread in vfork cannot stop before its child has called exec, so holding the child would deadlock.
+        """
+        now = time.monotonic()
+        if not self._holding or self.all_stopped:
+            self._vfork_check_at = math.inf
+            self._vfork_children.clear()
+        elif now < self._vfork_check_at and not self._vfork_children:
+            self._vfork_check_at = min(self._vfork_check_at, now + _VFORK_CHECK_S)
+        else:
+            running = self._threads - self._stopped.keys()
+            awaited = set(filter(None, map(find_vfork_child, running)))
+            for child in (self._vfork_children - awaited) & running:
+                with suppress(ProcessLookupError):
+                    ptrace(tracee.INTERRUPT, child)
+            # A child at its failpoint is past any vfork, and must stay exactly there.
+            self._vfork_children = {
+                child for child in awaited if self._stopped.get(child, 0) >> 8 != signal.SIGWINCH
+            }
+            self._vfork_check_at = now + _VFORK_CHECK_S
 
     def edit(self, request: dict[str, Any]) -> None:
         """Maps pages and writes memory in a stopped process, as the request says, through one of its threads.

@@ -6,6 +6,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Collection, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
@@ -19,7 +20,7 @@ from faultlab_chaos.errors import ContainerNotFound
 from faultlab_chaos.injectors.process.injector import ProcessInjector
 from faultlab_chaos.injectors.subject import TIMEOUT_S
 from faultlab_chaos.tracing.attachments import read_process_state
-from faultlab_chaos.tracing.processes import list_threads, read_start_ticks
+from faultlab_chaos.tracing.processes import list_threads, read_start_ticks, read_status
 
 from tests.support.concurrently import concurrently
 from tests.support.deadlines import assert_in_time, retry_if_late
@@ -147,6 +148,27 @@ time.sleep(60)
         assert read_process_state(process) == "t"
         killed.kill()
     wait_until(lambda: read_process_state(process) != "t", "let go by the kernel")
+
+
+def test_a_process_is_paused_while_it_waits_for_the_child_of_a_vfork(pods: Pods, tmp_path: Path) -> None:
+    fifo = tmp_path / "fifo"
+    os.mkfifo(fifo)
+    process = pods.start(f"""
+import os
+opening = (os.POSIX_SPAWN_OPEN, 3, {str(fifo)!r}, os.O_RDONLY, 0)
+os.posix_spawnp("sleep", ["sleep", "60"], os.environ, file_actions=[opening])
+os.wait()
+""")
+    wait_until(lambda: len(list_threads(process)) == 2, "began to start its child")
+    (child,) = list_threads(process) - {process}
+    wait_until(lambda: read_process_state(child) == "S", "the child waits for the FIFO")
+    switches = read_status(child)["voluntary_ctxt_switches"]
+    with injector(pods) as agent, ThreadPoolExecutor() as pool:
+        pausing = pool.submit(agent.apply, "lab", [ProcessInjection("f", 60_000, held=(POD,))])
+        wait_until(lambda: read_status(child)["voluntary_ctxt_switches"] != switches, "the child was stopped")
+        with fifo.open("r+b", buffering=0):
+            assert one(pausing.result()).applied
+        assert {read_process_state(thread) for thread in list_threads(process)} == {"t"}
 
 
 def test_a_process_is_held_exactly_at_its_mark(pods: Pods, tmp_path: Path) -> None:
