@@ -35,8 +35,6 @@ LONG_OUTAGE_S: Final = 40
 """Many clients give up reconnecting after 30 s."""
 VANISH_S: Final = 6
 """Long enough for a deleted pod to be gone before its packets can pass again."""
-MIN_CUT_OFF_S: Final = 24
-"""A deleted caller leaves a partition, and its shutdown of up to 6 s must be a small part of the outage."""
 _NO_ERRORS: Final = {"check": "errorRate", "during": "fault", "atMost": "0", "ignoreKeepAliveRaces": True}
 
 
@@ -189,8 +187,6 @@ class ServicePlanner:
         kills = dependency.restarts_containers and self._rule.permits(dependency, Harm.KILL)
         all_pods = {**aim.target, "mode": "all"}
         aim = replace(aim, target=all_pods, container=choose_container([dependency]), keeps_running=not kills)
-        if not kills:
-            aim = replace(aim, duration_s=max(aim.duration_s, MIN_CUT_OFF_S))
         return replace(
             self._build_on(dependency, shape, aim),
             killed=(dependency.name,) if kills else (),

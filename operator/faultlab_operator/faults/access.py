@@ -2,7 +2,7 @@
 
 The operator does not know who wrote a fault. The chart's admission policies do, and they consult the
 cluster's authorizer. A fault that they have not checked needs the consent of each namespace that it names.
-See docs/decisions/0025 and 0040.
+See docs/decisions/permissions.md.
 """
 
 from datetime import datetime, timedelta

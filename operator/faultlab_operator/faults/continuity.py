@@ -18,6 +18,7 @@ from faultlab_operator.faults.impact import (
     find_replaced_pods,
     match_successors,
     record_onsets,
+    record_successors,
 )
 from faultlab_operator.faults.leases import Leases, NodeLease
 from faultlab_operator.faults.pods import PodLocation
@@ -94,6 +95,8 @@ class ContinuityTracker:
             return
         kind, before = FAULTS[fault.kind_name], FAULTS[fault.kind_name].touches(fault)
         fault.status = moved[0]
+        if kind.covers_predecessors:
+            record_successors(fault.status, successor_of)
         if new := sorted(kind.touches(fault) - before):
             record_onsets(fault.status, dict.fromkeys(new, format_time(services.clock.now())))
             write.condition("Selected", True, "Followed", kind.describe(fault))

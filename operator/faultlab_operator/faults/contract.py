@@ -350,6 +350,8 @@ class FaultKind(NamedTuple, Generic[FaultT]):
     variants: tuple[Variant[FaultT], ...] = ()
     probes_links: bool = False
     """Whether the fault's proof sends datagrams between pods. If so, `preflight` checks that they arrive."""
+    covers_predecessors: bool = False
+    """Whether `injections` treats a terminating pod like the successor to which the fault has moved."""
     run_hook: Callable[[RunContext], RunHook] | None = None
     """Creates the kind's hook for a run. Every run gets one, whatever its faults."""
     verdict_hooks: VerdictHooks = VerdictHooks()

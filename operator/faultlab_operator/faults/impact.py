@@ -85,7 +85,7 @@ def find_escaped_pods(
     """
     found: set[str] = set()
     for _, replacement in _iter_replacements(fault, faults):
-        touched = FAULTS[fault.kind_name].touches(fault)
+        touched = FAULTS[fault.kind_name].touches(fault).union(fault.status.successor_of)
         formerly_touched = {onset.name for onset in fault.status.onsets} - touched
         old = [pod.name for pod in replacement.removed if parse_time(pod.removed_at) < since]
         new = [
@@ -140,6 +140,15 @@ def record_onsets(status: FaultStatus, times: Mapping[str, str]) -> None:
     ]
     status.onsets = [*status.onsets, *new][:MAX_TRACKED]
     status.began_at = min((onset.began_at for onset in status.onsets), key=parse_time, default=None)
+
+
+def record_successors(status: FaultStatus, successor_of: Mapping[str, str]) -> None:
+    """Records the latest successor of each pod on which the fault has begun."""
+    onsets = []
+    for onset in status.onsets:
+        successor = successor_of.get(onset.successor or onset.name)
+        onsets.append(onset.model_copy(update={"successor": successor}) if successor else onset)
+    status.onsets = onsets
 
 
 def record_restarts(fault: FaultResource, faults: Iterable[FaultResource], cache: Cache) -> bool:

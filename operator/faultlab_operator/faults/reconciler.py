@@ -233,7 +233,12 @@ class FaultReconciler:
     def _compute_wanted(self) -> InjectionsByNode:
         """Returns the injections that each node should have now, leaving out unauthorized faults."""
         permitted = [fault for fault in self._faults.all() if self._access.find_refusal(fault) is None]
-        return compute_wanted(permitted, self._locate_pods, self._services.clock.now())
+        return compute_wanted(permitted, self._locate_with_predecessors, self._services.clock.now())
+
+    def _locate_with_predecessors(self, fault: FaultResource) -> dict[str, PodLocation]:
+        """Returns the locations of the fault's pods, and of the terminating pods that it still covers."""
+        names = FAULTS[fault.kind_name].touches(fault).union(fault.status.successor_of)
+        return locate_pods(fault, names, fault.target_namespace, self._services.cache)
 
     def _locate_pods(self, fault: FaultResource) -> dict[str, PodLocation]:
         """Returns the current locations of the fault's pods."""

@@ -233,6 +233,9 @@ class Onset(Model):
 
     name: StatusName = Field(description="The pod's name.")
     began_at: Time = Field(description="The earliest moment at which the fault can have acted on this pod.")
+    successor: StatusName | None = Field(
+        None, description="The pod that replaces this pod, if the fault affects both until this pod is gone."
+    )
 
 
 class Restarts(Model):
@@ -387,6 +390,11 @@ class FaultStatus(_OrderedModel, Status):
     def separated(self) -> tuple[str, ...]:
         """The members that `severed` cuts off from the rest. The base class has none."""
         return ()
+
+    @property
+    def successor_of(self) -> dict[str, str]:
+        """The successor of each replaced pod that stays affected until it is gone."""
+        return {onset.name: onset.successor for onset in self.onsets if onset.successor}
 
     @property
     def container_names(self) -> dict[str, str]:

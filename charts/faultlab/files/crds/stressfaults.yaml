@@ -557,6 +557,11 @@ spec:
                       description: The earliest moment at which the fault can have acted on this pod.
                       maxLength: 40
                       type: string
+                    successor:
+                      maxLength: 63
+                      type: string
+                      description: The pod that replaces this pod, if the fault affects both until this
+                        pod is gone.
                   required:
                   - name
                   - beganAt

@@ -19,6 +19,7 @@ FAULT: Final = FaultKind(
     injections=injections,
     prove=prove,
     probes_links=True,
+    covers_predecessors=True,
     obstacles=OBSTACLES,
     gestures=(
         UiAction(

@@ -22,7 +22,16 @@ def injections(partition: NetworkPartition, pods: Mapping[str, PodLocation]) -> 
     Pods that are not running get no rule: they cannot receive anything, and are added when they run again.
     """
     status = partition.status
-    unheard = status.unheard
+    unheard = dict(status.unheard)
+    # Otherwise a deleted pod could serve, and close its connections, in the middle of the partition.
+    for predecessor, successor in status.successor_of.items():
+        if predecessor not in pods:
+            continue
+        for name, sources in unheard.items():
+            if successor in sources:
+                unheard[name] = sources | {predecessor}
+        if successor in unheard:
+            unheard[predecessor] = unheard[successor]
     # The pods of one side share their sources.
     addresses = {sources: _split_addresses(sources, pods) for sources in set(unheard.values())}
     by_node: dict[str, list[DropRule]] = {}

@@ -10,6 +10,7 @@ from faultlab.contract.replacement import CONSENT_LABEL, POLICY_NAME, UnreadyWor
 from faultlab_chaos.contract import traffic
 from faultlab_operator.core import Key
 from faultlab_operator.errors import Refused, Unavailable
+from faultlab_operator.faults import FAULTS, continuity
 from faultlab_operator.faults.pod.workloads import RESTARTED_AT
 from faultlab_operator.faults.scope import find_scope
 from faultlab_operator.faults.state import HEAL_NOW
@@ -397,10 +398,26 @@ async def test_a_rollouts_extra_pod_may_not_serve_for_long_beside_a_fault_on_its
     assert mentions(await step_and_get_interruption(lab, cut, 1), "web-c", "unaffected", "2 s") is escapes
 
 
+async def test_a_partition_covers_both_a_terminating_pod_and_its_successor(lab: WorkloadLab) -> None:
+    cut = await partition(lab, WEB, duration="8s")
+    key = await lab.begin("delete", "web-a")
+    lab.run("web-c")
+    await lab.step(key)
+    assert not await step_and_get_interruption(lab, cut, 1.5)
+    for pod in ("web-a", "web-c"):
+        assert lab.agents.is_cut(pod, "db-0")
+        assert lab.agents.is_cut("db-0", pod)
+    assert not lab.agents.is_cut("web-a", "web-b")
+    assert not await step_and_get_interruption(lab, cut, 1)
+
+
 @pytest.mark.parametrize("exits", [True, False])
-async def test_a_terminating_pod_may_not_run_for_long_after_the_fault_has_left_it(
-    lab: WorkloadLab, exits: bool
+async def test_a_terminating_pod_may_not_run_for_long_after_a_fault_has_left_it(
+    lab: WorkloadLab, monkeypatch: pytest.MonkeyPatch, exits: bool
 ) -> None:
+    # Like a NetworkFault, whose proof the fake agents cannot give.
+    kind = FAULTS["NetworkPartition"]._replace(covers_predecessors=False)
+    monkeypatch.setattr(continuity, "FAULTS", {**FAULTS, "NetworkPartition": kind})
     cut = await partition(lab, WEB, duration="8s")
     key = await lab.begin("delete", "web-a")
     lab.run("web-c")
