@@ -111,6 +111,7 @@ def _order(experiments: Sequence[Experiment]) -> list[Experiment]:
     Two rules take precedence. Every dependency gets a fault before any gets its third. And a link fails fast
     before it falls silent or slows down, because a fast failure shows which endpoints need the link.
     A dependency that is still untouched once the new shapes run out gets such a failure first.
+    Later rounds begin with a rollout and a kill, because the first round spends both on the front.
     """
     remaining, ordered = list(experiments), []
     untouched = {experiment.component for experiment in experiments if experiment.is_on_link}
@@ -118,12 +119,14 @@ def _order(experiments: Sequence[Experiment]) -> list[Experiment]:
     by_shape: Counter[str] = Counter()
     by_component: Counter[str] = Counter()
 
-    def rank(experiment: Experiment) -> tuple[bool, bool, bool, bool, int]:
+    def rank(experiment: Experiment) -> tuple[bool, bool, bool, bool, int, bool]:
         is_too_early = experiment.shape in (*SILENCES, *SLOWDOWNS) and experiment.target in unprobed
         has_had_its_turn = bool(untouched) and by_component[experiment.component] >= 2
         uses = by_shape[experiment.shape]
         is_first_probe = experiment.component in untouched and experiment.shape in FAST_FAILURES
-        return is_too_early, has_had_its_turn, uses > 0, uses > 0 and not is_first_probe, uses
+        is_repeat = uses > 0
+        can_wait = is_repeat and experiment.shape not in ("kill", "rollout")
+        return is_too_early, has_had_its_turn, is_repeat, is_repeat and not is_first_probe, uses, can_wait
 
     while remaining:
         chosen = min(remaining, key=rank)

@@ -16,7 +16,7 @@ from faultlab_cli.find.results import Finding, Results
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.timelines import START_S, get_length_s
 from faultlab_cli.find.trials import RECOVERY_S, ShortPeriods, Trial, TrialBuilder
-from faultlab_operator.judge.steady.catalog import RECOVERED, RESTARTS
+from faultlab_operator.judge.steady.catalog import OBSERVATION_S, RECOVERED, RESTARTS
 
 MAX_RUNS: Final = 2000
 MAX_HEALTH_CHECKS: Final = 3
@@ -104,6 +104,7 @@ class Session:
         """What the latest run has shown of the subject's health."""
         self.data_loss: Observation | None = None
         """The health check of the latest `restore` that proved lost or wrong data, if any."""
+        self._has_needed_restart = False
         self._last_target = ""
         """The workload whose pods the latest fault hit; empty if it hit a link."""
 
@@ -215,6 +216,7 @@ class Session:
             self._results.stopped = f"the system stays damaged ({reason}), and {remedy}"
             raise Damaged(self._results.stopped)
         self._health, self._restarts = "healthy", self._runner.count_recent_restarts()
+        self._has_needed_restart = True
         self._results.add_note(_RESTART_NOTE)
         return True
 
@@ -299,6 +301,9 @@ class Session:
 
     def fits(self, trial: Trial, reserved_s: float = 0.0) -> bool:
         """Returns whether the trial is likely to end within the budget, and to leave `reserved_s` of it."""
+        if trial.short_periods and self._has_needed_restart:
+            # After an abandoned run, the repair would first need further runs to prove the damage.
+            reserved_s = max(reserved_s, (trial.recovery_s or 0) + OBSERVATION_S)
         return self.estimate_s(trial) + reserved_s <= self._get_time_left_s()
 
     def can_repeat(self, experiment: Experiment, trial: Trial, reserved_s: float = 0.0) -> bool:
@@ -313,8 +318,12 @@ class Session:
         return 0.0 if self._subject.is_disposable else 1.5 * (self.control_s or USUAL_CONTROL_S)
 
     def _get_time_left_s(self) -> float:
-        """Returns the time that is left for faults. The budget's end is kept for a last repair."""
-        return self._results.budget_s - self.get_elapsed_s() - self.repair_s
+        """Returns the time that is left for faults.
+
+        The budget's end is kept for a last repair, or else for judging the last run and removing its copy.
+        """
+        closing_s = self.repair_s or (self.control_s or USUAL_CONTROL_S)
+        return self._results.budget_s - self.get_elapsed_s() - closing_s
 
     def get_elapsed_s(self) -> float:
         return round(self._clock() - self._started, 1)

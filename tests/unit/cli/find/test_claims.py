@@ -101,7 +101,7 @@ def test_a_few_survivors_and_their_pairs_do_not_make_up_for_inconclusive_faults(
 )
 def test_a_suspected_failure_that_no_time_was_left_for_gives_2(tmp_path, suspect, fact):
     lab = Lab(tmp_path, lambda _: suspect if len(lab.labels) == 3 else PASS)
-    results = lab.search(make_shop(is_disposable=True), 45)
+    results = lab.search(make_shop(is_disposable=True), 55)
     assert (results.findings, results.doubt, results.exit_code) == ([], "suspicion", 2)
     for text in summarize(lab):
         assert_mentions(text, fact)

@@ -54,8 +54,8 @@ def test_a_dry_run_prints_the_plan_and_only_reads(shop):
     assert_mentions(
         result.output,
         "each link",
-        "database: longOutage, kill",
         "mailer: ",
+        "database: longOutage, kill",
         "replace only if another workload calls it",
         "--allow-data-loss",
         "faultlab.dev/chaos=enabled",

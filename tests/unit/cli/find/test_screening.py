@@ -289,3 +289,23 @@ def test_a_suspected_leak_takes_no_time_from_a_shape_that_is_still_untried(tmp_p
         return set(lab.labels).intersection(SERVICE_SHAPES)
 
     assert list_shapes(replace(PASS, growths=[Growth("web", Resource.THREADS, 40)])) == list_shapes(PASS)
+
+
+def test_kills_and_rollouts_reach_a_second_workload_before_a_second_link_is_cut_off():
+    shapes = [experiment.shape for experiment in list_experiments(make_shop(), CHAIN, allows_data_loss=True)]
+    second_partition = shapes.index("partition", shapes.index("partition") + 1)
+    assert [shapes[:second_partition].count(shape) for shape in ("kill", "rollout")] == [2, 2]
+
+
+@pytest.mark.parametrize("budget_s", range(200, 260, 10))
+def test_a_system_that_needed_a_restart_gets_no_fault_without_the_time_to_recover(tmp_path, budget_s):
+    def needs_long_to_recover(spec):
+        return bool(spec["timeline"]) and is_short(spec)
+
+    lab = Lab(
+        tmp_path,
+        lambda spec: STUCK if resets_database(spec) else PASS,
+        delay_s=lambda spec: 30 * needs_long_to_recover(spec),
+    )
+    lab.search(make_shop(), budget_s)
+    assert "Abandoned" not in lab.console.export_text()

@@ -446,8 +446,7 @@ def test_the_kubelets_backoff_is_not_held_against_a_running_system(tmp_path):
         if any("kill" in fault and "database" in fault for fault in list_faults(spec)):
             allowed.append(int(get_bounds(spec, "recovered")[0]["atMost"][:-1]))
     assert len(allowed) == 4
-    # The third is a plain kill. The longer outages before and after it outlast their back-off.
-    assert allowed[2] - RECOVERY_S >= 20 > allowed[3] - RECOVERY_S
+    assert not allowed
 
 
 def test_an_interruption_keeps_what_was_found(tmp_path):
@@ -481,7 +480,7 @@ def test_the_summary_and_junit_show_what_was_survived_failed_and_not_tested(tmp_
         return fail(LOST) if has_fault(spec, "isolate", "leader") else PASS
 
     lab = Lab(tmp_path, behave)
-    lab.search(make_store(), 170)
+    lab.search(make_store(), 180)
     lab.output.print_summary(["--client", "client.py"])
     lab.output.write_junit()
     text = lab.console.export_text()
