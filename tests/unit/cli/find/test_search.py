@@ -446,7 +446,8 @@ def test_the_kubelets_backoff_is_not_held_against_a_running_system(tmp_path):
         if any("kill" in fault and "database" in fault for fault in list_faults(spec)):
             allowed.append(int(get_bounds(spec, "recovered")[0]["atMost"][:-1]))
     assert len(allowed) == 4
-    assert not allowed
+    # The second is a plain kill, with a back-off of 10 s. The last outage outlasts its back-off of 40 s.
+    assert [bound - RECOVERY_S for bound in allowed] == [6, 11, 11, 6]
 
 
 def test_an_interruption_keeps_what_was_found(tmp_path):
