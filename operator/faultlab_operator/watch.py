@@ -15,7 +15,7 @@ Two functions at the end support the watches: `relist` corrects the cache from a
 `register_login` gives kopf its credentials.
 
 The only resource handlers are `on.event` handlers. They write nothing, so kopf puts no finalizer and no
-annotation on any object. The decision "kopf only watches and logs in", in docs/decisions, gives the reasons.
+annotation on any object. docs/decisions/operator.md gives the reasons.
 """
 
 import asyncio

@@ -304,7 +304,7 @@ def test_a_lock(reader: Reader) -> None:
 def test_witnessing_two_pods(reader: Reader) -> None:
     skip_without_shaping()
     reader.type("faultlab up")
-    (reader.folder / "demo.yaml").write_text(blocks("witness.md", "yaml")[0])
+    (reader.folder / "demo.yaml").write_text(blocks("chaos-mesh.md", "yaml")[0])
     reader.type("faultlab apply -f demo.yaml")
     reader.type("faultlab get networkfault demo")
     wait_until(lambda: reader.lab.status_of("NetworkFault", "demo").get("observedAt"), "it acts", 120)

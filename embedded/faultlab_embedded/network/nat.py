@@ -8,8 +8,8 @@
         }
     }
 
-The table is in the client's own network namespace (docs/decisions/0037), so packets cross the bridge with the
-addresses of both pods.
+The table is in the client's own network namespace (docs/decisions/embedded.md), so packets cross the
+bridge with the addresses of both pods.
 """
 
 from __future__ import annotations

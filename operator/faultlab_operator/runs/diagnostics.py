@@ -1,8 +1,8 @@
 """The files of a run that help to explain a failure: logs, error responses, and how containers ended.
 
 Logs and response bodies are users' data. They appear only in the files that need the page's token
-(docs/decisions/0081). Their text is masked but not escaped, so it may contain markup and control characters.
-Times are wall times in nanoseconds.
+(docs/decisions/permissions.md). Their text is masked but not escaped, so it may contain markup and control
+characters. Times are wall times in nanoseconds.
 """
 
 from pathlib import Path

@@ -1,1 +1,1 @@
-"""Collects the logs and terminations of a run's containers (docs/decisions/0081)."""
+"""Collects the logs and terminations of a run's containers (docs/decisions/permissions.md)."""

@@ -2,7 +2,7 @@
 
 The operator creates them with its own rights, which a Scenario's author may not have. So the list says what
 is allowed, and a field that Kubernetes adds later is refused until somebody has reviewed it
-(docs/decisions/0020). `manifests.py` fills in what the Pod Security level `restricted` requires.
+(docs/decisions/permissions.md). `manifests.py` fills in what the Pod Security level `restricted` requires.
 """
 
 from collections.abc import Callable, Iterator, Mapping

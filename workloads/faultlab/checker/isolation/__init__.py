@@ -1,4 +1,4 @@
-"""Isolation levels of transactions over lists and registers, after Adya and Elle (docs/check-isolation.md).
+"""Isolation levels of transactions over lists and registers, after Adya and Elle (docs/histories.md).
 
 `transactions` indexes the steps by key. `lists` and `registers` infer what they can of each key's order of
 versions, `graph` turns that into dependencies, and `cycles` finds the shortest proofs. Where the order of
