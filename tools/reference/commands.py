@@ -11,7 +11,9 @@ from typer.utils import get_params_from_function
 from faultlab.systems.raft.simulation.rule_table import GUARDS, load_counterexamples
 from faultlab_cli.main import COMMANDS, app
 from reference.markdown import anchor, blocks, code, prose, slug, table, text
+from reference.shared import list_shared
 
+Row = tuple[str, str, str]
 Command = Any
 Parameter = Any
 """click's classes, of which newer versions of typer have private copies."""
@@ -21,13 +23,15 @@ _BOUNDS: Final = (("at least", "min"), ("at most", "max"))
 def page() -> str:
     top = typer.main.get_command(app).commands
     overview, sections = [], []
+    owners: dict[Row, str] = {}
     for heading, names in COMMANDS.items():
         for name in names:
             link = f"[{code(name)}](#{slug('faultlab', name)})"
             overview.append((link, text(_paragraphs(top[name])[0])))
         sections.append(f"## {heading}")
         for name in names:
-            sections += [_section(path, command) for path, command in walk(f"faultlab {name}", top[name])]
+            for path, command in walk(f"faultlab {name}", top[name]):
+                sections.append(_section(path, command, owners))
     return blocks(prose("commands"), table(("command", "what it does"), overview), *sections)
 
 
@@ -58,22 +62,33 @@ def _paragraphs(command: Command) -> list[str]:
     return inspect.cleandoc(command.help or "").split("\n\n")
 
 
-def _section(name: str, command: Command) -> str:
-    """The heading's own anchor is the command's."""
+def _section(name: str, command: Command, owners: dict[Row, str]) -> str:
+    """The heading's own anchor is the command's. `owners` collects the first command with each option."""
     shown = parameters(command)
     usage = [name, "[OPTIONS]"] if any(map(_is_option, shown)) else [name]
     usage += [_argument(parameter) for parameter in shown if not _is_option(parameter)]
     if hasattr(command, "commands"):
         usage.append("[COMMAND]" if command.invoke_without_command else "COMMAND")
-    rows = [
-        (_format_names(name, parameter), _default(parameter), _describe_parameter(command, parameter))
-        for parameter in shown
-    ]
+    rows, shared = [], []
+    for parameter in shown:
+        row = (_format_names(parameter), _default(parameter), _describe_parameter(command, parameter))
+        if not _is_option(parameter):
+            rows.append(row)
+            continue
+        option = max(parameter.opts, key=len)
+        own_anchor = anchor(name, "option", option)
+        owner = owners.setdefault(row, name)
+        if owner == name:
+            rows.append((own_anchor + row[0], *row[1:]))
+        else:
+            link = f"{own_anchor}[{code(option)}](#{slug(owner, 'option', option)})"
+            shared.append((owner, link + (" (**required**)" if parameter.required else "")))
     return blocks(
         f"### {name}",
         f"```text\n{' '.join(usage)}\n```",
         *map(_paragraph, _paragraphs(command)),
         table(("argument or option", "default", "description"), rows) if rows else "",
+        list_shared(shared),
         *map(_paragraph, inspect.cleandoc(command.epilog or "").split("\n\n")),
         _raft_rules() if name == "faultlab sim raft" else "",
     )
@@ -105,13 +120,13 @@ def _argument(parameter: Parameter) -> str:
     return word if parameter.required else f"[{word}]"
 
 
-def _format_names(command: str, parameter: Parameter) -> str:
+def _format_names(parameter: Parameter) -> str:
     if not _is_option(parameter):
         return code(_argument(parameter))
     names = sorted(parameter.opts, key=len, reverse=True)
     value = "" if parameter.is_flag or parameter.count else f" {parameter.metavar or _placeholder(parameter)}"
     spellings = [names[0] + value, *names[1:], *parameter.secondary_opts]
-    return anchor(command, "option", names[0]) + ", ".join(map(code, spellings))
+    return ", ".join(map(code, spellings))
 
 
 def _placeholder(parameter: Parameter) -> str:
@@ -140,10 +155,15 @@ def _describe_parameter(command: Command, parameter: Parameter) -> str:
     if choices := getattr(parameter.type, "choices", None):
         lines.append(f"One of {', '.join(code(getattr(choice, 'value', choice)) for choice in choices)}.")
     limits = {label: getattr(parameter.type, bound, None) for label, bound in _BOUNDS}
-    if stated := [f"{label} {limit:,.15g}" for label, limit in limits.items() if limit is not None]:
+    if stated := [f"{label} {limit:,.15g}" for label, limit in limits.items() if _is_notable(limit)]:
         lines.append(f"*Limits:* {', '.join(stated)}.")
     if parameter.multiple and "repeat" not in lines[0].lower():
         lines.append("Can be repeated.")
     if parameter.envvar:
         lines.append(f"*Environment:* {code(parameter.envvar)}.")
     return "<br>".join(lines)
+
+
+def _is_notable(limit: float | None) -> bool:
+    """Returns whether there is a limit, other than the largest integer that JSON can carry."""
+    return limit is not None and limit < 2**53 - 1

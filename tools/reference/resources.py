@@ -1,6 +1,6 @@
 """A page for each kind, with an example from the library and a table for each object of its schema."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Hashable, Iterator
 from functools import cache
 from typing import Any, Final
 
@@ -18,9 +18,12 @@ from faultlab_cli.reference.fields import (
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.systems import SYSTEMS
 from reference.markdown import anchor, blocks, code, prose, slug, table, text, yaml_block
+from reference.shared import list_shared
 
 Document = dict[str, Any]
 _LOAD: Final = "LoadTest"
+MAX_REPEATED: Final = 30
+"""A description of up to this many characters is repeated, because a link to it would be no shorter."""
 
 
 def pages() -> dict[str, str]:
@@ -75,14 +78,14 @@ def _own_checks(kind: Kind) -> str:
 
 def _sections(field: Field) -> Iterator[str]:
     """An object's anchor is at its own section; any other field's is in its parent's table."""
-    if not field.children:
+    if not _has_section(field):
         return
     is_top = len(field.path) == 1
     yield f"## {field.name}" if is_top else f"{anchor(*field.path)}\n\n### {'.'.join(field.path)}"
     yield text(field.description)
     if field.type != "object":
-        own = " ".join(field.layers[-1].get("description", "").split())
-        yield "Each entry" + (f": {text(own)}" if own and own != field.description else " has these fields:")
+        entry = _describe_entry(field)
+        yield f"Each entry: {entry}" if entry else "Each entry has these fields:"
     if field.layers[-1].get(PRESERVE_UNKNOWN_FIELDS):
         yield (
             f"**The fields depend on the kind:** {_link_kinds(field)}. The table has only those that the "
@@ -108,19 +111,81 @@ def _link_kinds(field: Field) -> str:
 
 
 def _fields(parent: Field) -> str:
-    children = parent.children.values()
+    """Returns a table of the object's own fields, and links to those that are described elsewhere."""
+    rows, shared = [], []
+    for field in parent.children.values():
+        first = _find_first(field, _identify_field)
+        is_brief = not field.children and len(_describe_field(field)) <= MAX_REPEATED
+        if is_brief or _is_same(first, field):
+            rows.append((_name(field), field.type, _default(field), _describe_field(field)))
+        else:
+            is_required = field.required and field.path[0] != "status"
+            link = _link_shared(field, first) + (" (**required**)" if is_required else "")
+            shared.append((first.full_name.rpartition(".")[0], link))
+    if not rows:
+        return list_shared(shared)
     if parent.path[:1] == ("status",):
-        return table(
-            ("field", "type", "description"), [(_name(f), f.type, _describe_field(f)) for f in children]
-        )
-    rows = [(_name(field), field.type, _default(field), _describe_field(field)) for field in children]
-    return table(("field", "type", "default", "description"), rows)
+        own = table(("field", "type", "description"), [(*row[:2], row[3]) for row in rows])
+    else:
+        own = table(("field", "type", "default", "description"), rows)
+    return blocks(own, list_shared(shared))
 
 
 def _name(field: Field) -> str:
-    if field.children:
+    if not field.children:
+        return anchor(*field.path) + code(field.name)
+    if _has_section(field):
         return f"[{code(field.name)}](#{slug(*field.path)})"
-    return anchor(*field.path) + code(field.name)
+    return _link_shared(field, _find_first(field, _identify_type))
+
+
+def _link_shared(field: Field, first: Field) -> str:
+    """Returns the anchors of the field and of all fields in it, and the link to their description."""
+    anchors = "".join(anchor(*inner.path) for inner in (field, *field.walk()))
+    return f"{anchors}[{code(field.name)}]({_file(first.kind)}#{slug(*first.path)})"
+
+
+def _has_section(field: Field) -> bool:
+    return bool(field.children) and _is_same(field, _find_first(field, _identify_type))
+
+
+def _is_same(field: Field, other: Field) -> bool:
+    return field.full_name == other.full_name
+
+
+def _identify_field(field: Field) -> Hashable:
+    """Returns all that the reference says about a field and its contents."""
+    return field.name, field.type, _default(field), _describe_field(field), _identify_type(field)
+
+
+def _identify_type(field: Field) -> Hashable:
+    """Returns all that the reference says about an object's contents, whatever the object is called."""
+    if field.children and (len(field.path) == 1 or field.layers[-1].get(PRESERVE_UNKNOWN_FIELDS)):
+        return field.full_name
+    children = tuple(map(_identify_field, field.children.values()))
+    return field.path[0], _describe_entry(field), tuple(field.rules), children
+
+
+def _find_first(field: Field, identify: Callable[[Field], Hashable]) -> Field:
+    """Returns the least nested of the fields for which `identify` returns the same as for this one."""
+    return _index_fields(identify)[identify(field)]
+
+
+@cache
+def _index_fields(identify: Callable[[Field], Hashable]) -> dict[Hashable, Field]:
+    first: dict[Hashable, Field] = {}
+    # A Scenario consists of the other kinds, so it links to them.
+    kinds = [load_kinds()[name] for name in (*SYSTEMS, *FAULTS, _LOAD, SCENARIO)]
+    fields = [field for kind in kinds for field in kind.root.walk()]
+    for field in sorted(fields, key=lambda field: len(field.path)):
+        first.setdefault(identify(field), field)
+    return first
+
+
+def _describe_entry(field: Field) -> str:
+    """Returns the description of a list's or map's entries, if they have one of their own."""
+    own = " ".join(field.layers[-1].get("description", "").split())
+    return text(own) if own != field.description else ""
 
 
 def _default(field: Field) -> str:
@@ -156,7 +221,7 @@ def _check_names() -> list[str]:
 
 def _rules(field: Field) -> str:
     items = "\n".join(f"- {text(rule)}" for rule in field.rules)
-    return f"**Rules.** A manifest that breaks one is refused with its message:\n\n{items}" if items else ""
+    return f"**Rules:**\n\n{items}" if items else ""
 
 
 def _example(kind: Kind) -> str:

@@ -9,7 +9,7 @@ from typing import Final
 
 from faultlab_cli.concepts import PAGE as CONCEPTS
 from faultlab_cli.concepts import normalize_term, split_words
-from faultlab_cli.docs.pages import INDEX, MOVED_PAGES, Mark, Page, is_for_contributors
+from faultlab_cli.docs.pages import EXPLICIT_ANCHOR, INDEX, MOVED_PAGES, Mark, Page, is_for_contributors
 
 MAX_TOPIC_LENGTH: Final = 200
 """The length limit of a topic, in characters."""
@@ -34,6 +34,8 @@ SYNONYMS: Final = {
     "partition": "network partition",
 }
 """Maps common words to the topics under which the manual covers them."""
+_SHARED_LINK: Final = re.compile(r'((?:<a id="[^"]+"></a>)+)\[`[^`]+`\]\(([\w.]*)#([\w-]+)\)')
+"""In the reference: the anchors of a shared field and of the fields in it, and where it is described."""
 _FILLER_WORDS: Final = frozenset({"a", "an", "the", "how", "to", "do", "i", "what", "is", "my", "your", "on"})
 
 
@@ -101,7 +103,25 @@ def find(topic: str, pages: Sequence[Page]) -> list[Anchor]:
         *_find_pages_by_name(topic, for_contributors),
         *(_find_sections_by_identifier(topic, for_contributors) if "#" in topic else ()),
     ]
-    return _keep_first_per_page(ranked) or _find_mentions(topic, pages)
+    described = [find_description(anchor, pages) for anchor in _keep_first_per_page(ranked)]
+    return _keep_first_per_page(described) or _find_mentions(topic, pages)
+
+
+def find_description(anchor: Anchor, pages: Sequence[Page]) -> Anchor:
+    """Returns where the reference describes a shared field or option. Returns any other anchor as it is."""
+    if anchor.mark is None or not anchor.page.name.startswith(REFERENCE):
+        return anchor
+    line = anchor.page.text.splitlines()[anchor.mark.line]
+    for tags, file, fragment in _SHARED_LINK.findall(line):
+        names = EXPLICIT_ANCHOR.findall(tags)
+        # A table's row describes its own field, and shares only the fields in it.
+        if anchor.mark.anchor in (names[1:] if line.startswith("|") else names):
+            path = anchor.page.path.with_name(file or anchor.page.path.name)
+            page = next(page for page in pages if page.path == path)
+            wanted = fragment + anchor.mark.anchor.removeprefix(names[0])
+            mark = next((mark for mark in page.get_marks() if mark.anchor == wanted), None)
+            return find_description(Anchor(page, mark), pages)
+    return anchor
 
 
 def suggest_topics(topic: str, pages: Sequence[Page]) -> list[str]:

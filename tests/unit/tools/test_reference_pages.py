@@ -4,12 +4,15 @@ import importlib
 import re
 from collections import Counter
 from collections.abc import Iterator
+from pathlib import PurePosixPath
 from typing import Any
 
 import pytest
 import typer
 import yaml
 
+from faultlab_cli.docs.pages import EXPLICIT_ANCHOR, Page
+from faultlab_cli.docs.topics import Anchor, find_description
 from faultlab_cli.errors import CliError
 from faultlab_cli.library import SCENARIOS
 from faultlab_cli.main import app
@@ -66,6 +69,61 @@ def test_every_field_has_a_description_and_an_anchor(pages: dict[str, str]) -> N
         assert [field.full_name for field in (kind.root, *fields) if not field.description] == []
         assert {"-".join(field.path).lower() for field in fields} <= {*found}
         assert f"[{kind.name}]({kind.name.lower()}.md)" in pages["resources/README.md"]
+
+
+@pytest.fixture(scope="module")
+def manual(pages: dict[str, str]) -> dict[str, Page]:
+    return {name: Page(PurePosixPath("reference", name), text) for name, text in pages.items()}
+
+
+def read_description(manual: dict[str, Page], name: str, anchor: str) -> str:
+    """Returns what a reader finds at an anchor, or behind its link."""
+    (mark,) = [mark for mark in manual[name].get_marks() if mark.anchor == anchor]
+    found = find_description(Anchor(manual[name], mark), list(manual.values()))
+    assert found.mark, anchor
+    return found.extract_markdown()
+
+
+@pytest.mark.slow
+def test_every_field_leads_to_its_own_description(tool: Any, manual: dict[str, Page]) -> None:
+    text, code = tool.resources.text, tool.resources.code
+    for kind in load_kinds().values():
+        for field in kind.root.walk():
+            found = read_description(
+                manual, f"resources/{kind.name.lower()}.md", "-".join(field.path).lower()
+            )
+            facts = [text(field.description)]
+            if not field.children:
+                facts += [f"`{field.name}` | {field.type} |"]
+            if not field.children and field.path[0] == "spec":
+                default = "**required**" if field.required else field.default and code(field.default)
+                facts += [f"| {default} |", *field.limits, *map(text, field.rules)]
+            assert [fact for fact in facts if fact not in found] == [], field.full_name
+            if field.children and found.startswith("|"):
+                file, anchor = re.findall(r"\]\((.+?)#(.+?)\)", found)[0]
+                found = read_description(manual, f"resources/{file}", anchor)
+            if field.children:
+                assert [rule for rule in field.rules if text(rule) not in found] == [], field.full_name
+
+
+@pytest.mark.slow
+def test_every_option_leads_to_its_own_description(tool: Any, manual: dict[str, Page]) -> None:
+    commands = tool.commands
+    for top, group in typer.main.get_command(app).commands.items():
+        for name, command in commands.walk(f"faultlab {top}", group):
+            for parameter in commands.parameters(command):
+                if parameter.param_type_name == "option":
+                    anchor = commands.slug(name, "option", max(parameter.opts, key=len))
+                    found = read_description(manual, "commands.md", anchor)
+                    assert commands.text(commands.help_of(command, parameter)) in found, anchor
+
+
+def test_no_field_of_a_spec_and_no_option_is_described_twice(tool: Any, pages: dict[str, str]) -> None:
+    rows = re.findall(r'^\| <a id="(?:spec|faultlab)-.*', "\n".join(pages.values()), re.MULTILINE)
+    counts = Counter(EXPLICIT_ANCHOR.sub("", row) for row in rows)
+    repeated = [row.split("|")[-2].strip() for row, count in counts.items() if count > 1]
+    assert rows
+    assert [text for text in repeated if len(text) > tool.resources.MAX_REPEATED] == []
 
 
 def test_every_check_anomaly_and_scenario_has_an_anchor(pages: dict[str, str]) -> None:
