@@ -16,20 +16,19 @@ from pathlib import Path, PurePosixPath
 from typing import Any
 from urllib.parse import quote, unquote, urlsplit
 
-import yaml
-from markdown_it import MarkdownIt
 from markdown_it.token import Token
 
-from faultlab_cli.docs.pages import (
-    EXPLICIT_ANCHOR,
-    INDEX,
-    MOVED_PAGES,
-    AnchorGenerator,
-    is_for_contributors,
-    to_html_path,
+from faultlab_cli.docs.markup import (
+    NAVIGATION,
+    PARSER,
+    extract_text,
+    format_fence,
+    parse_page,
+    read_navigation,
+    render_redirect,
 )
+from faultlab_cli.docs.pages import EXPLICIT_ANCHOR, INDEX, MOVED_PAGES, is_for_contributors, to_html_path
 
-NAVIGATION = "navigation.yaml"
 MERMAID = PurePosixPath("assets/mermaid.js")
 PLAYER = PurePosixPath("learn/index.html")
 LESSONS_BUTTON, SANDBOX_BUTTON = (
@@ -51,8 +50,6 @@ MAX_SHOWN_BYTES = 200_000
 LANGUAGES = {".py": "python", ".yaml": "yaml", ".ts": "typescript", ".json": "json", ".sh": "bash"}
 NOT_SEARCHED = "---\nsearch:\n  exclude: true\n---\n"
 
-_PARSER = MarkdownIt("commonmark").enable(["table", "strikethrough"])
-
 
 @dataclass
 class Staging:
@@ -72,7 +69,9 @@ class Staging:
 
     def run(self) -> list[Any]:
         """Returns the navigation as the generator takes it. The result is usable only without `problems`."""
-        navigation = self._entries(yaml.safe_load((self.docs / NAVIGATION).read_text(encoding="utf-8")))
+        navigation, unmatched = read_navigation(self.docs, self._navigate)
+        for pattern in unmatched:
+            self._report_problem(self.docs / NAVIGATION, f"names {pattern}, which does not exist")
         for page in sorted(set(self.docs.rglob("*.md")) - self._navigated):
             if not is_for_contributors(PurePosixPath(page.relative_to(self.docs).as_posix())):
                 self._report_problem(page, f"is not in docs/{NAVIGATION}")
@@ -89,28 +88,9 @@ class Staging:
                 self._report_problem(page, f"links to #{anchor}, which {self._name(target)} does not have")
         return navigation
 
-    def _entries(self, entries: list[Any]) -> list[Any]:
-        found: list[Any] = []
-        for entry in entries:
-            if isinstance(entry, str):
-                found += self._navigate(entry)
-                continue
-            ((title, below),) = entry.items()
-            if isinstance(below, list):
-                found.append({title: self._entries(below)})
-            else:
-                found += [{title: page} for page in self._navigate(below)]
-        return found
-
-    def _navigate(self, pattern: str) -> list[str]:
-        """Returns the pages that match and are not listed yet, a folder's index first."""
-        matches = [Path(os.path.normpath(match)) for match in self.docs.glob(pattern)]
-        if not matches:
-            self._report_problem(self.docs / NAVIGATION, f"names {pattern}, which does not exist")
-        matches.sort(key=lambda match: (match.name != INDEX, match))
-        new = [match for match in matches if match not in self._navigated]
-        self._navigated.update(new)
-        return [str(self._enqueue(page)) for page in new]
+    def _navigate(self, page: Path) -> str:
+        self._navigated.add(page)
+        return str(self._enqueue(page))
 
     def _enqueue(self, source: Path) -> PurePosixPath:
         if source not in self._wanted:
@@ -143,7 +123,7 @@ class Staging:
             text = self._page(source, source.read_text(encoding="utf-8"))
         else:
             code = source.read_text(encoding="utf-8", errors="replace")
-            text = f"# `{self._name(source)}`\n\n{_fence(code, LANGUAGES.get(source.suffix, 'text'))}"
+            text = f"# `{self._name(source)}`\n\n{format_fence(code, LANGUAGES.get(source.suffix, 'text'))}"
         searched = source in self._navigated
         target.write_text(text if searched else NOT_SEARCHED + text, encoding="utf-8")
 
@@ -164,14 +144,13 @@ class Staging:
     def _page(self, file: Path, text: str, source: Path | None = None) -> str:
         """`file` is what the links are relative to; `source` is the folder, if the page is its index."""
         source = source or file
-        tokens = _PARSER.parse(text)
-        ids, anchors = self._anchors.setdefault(source, set()), AnchorGenerator()
-        for before, token in zip([None, *tokens], tokens, strict=False):
+        tokens = parse_page(text)
+        ids = self._anchors.setdefault(source, set())
+        for token in tokens:
             if token.type in ("inline", "html_block"):
                 ids.update(EXPLICIT_ANCHOR.findall(token.content))
-            if before and before.type == "heading_open":
-                before.attrs["id"] = anchor = anchors.allocate_anchor(_plain_text(token))
-                ids.add(anchor)
+            if token.type == "heading_open":
+                ids.add(str(token.attrs["id"]))
             for child in token.children or ():
                 for attribute in {"href", "src"} & child.attrs.keys():
                     child.attrs[attribute] = self._link(source, file.parent, child, attribute)
@@ -220,20 +199,10 @@ class Staging:
 
 def write_redirects(site: Path) -> None:
     """Leads the earlier address of each moved page in the built site to its new one."""
-    for earlier, address in MOVED_PAGES.items():
-        name, _, section = address.partition("#")
-        page = f"{'../' * earlier.count('/')}{name}.html"
-        fragment = f"#{section}" if section else ""
+    for earlier in MOVED_PAGES:
         file = site / f"{earlier}.html"
         file.parent.mkdir(parents=True, exist_ok=True)
-        # Only a script can pass on the fragment of the earlier address.
-        file.write_text(
-            "<!doctype html><title>Moved</title>"
-            f'<script>location.replace("{page}" + (location.hash || "{fragment}"))</script>'
-            f'<meta http-equiv="refresh" content="1; url={page}{fragment}">'
-            f'<a href="{page}{fragment}">This page has moved.</a>\n',
-            encoding="utf-8",
-        )
+        file.write_text(render_redirect(earlier), encoding="utf-8")
 
 
 def _top_level(tokens: list[Token]) -> list[list[Token]]:
@@ -248,19 +217,9 @@ def _top_level(tokens: list[Token]) -> list[list[Token]]:
 def _block(tokens: list[Token]) -> str:
     first = tokens[0]
     if first.type in ("fence", "code_block"):
-        return _fence(first.content, first.info or "text")
+        return format_fence(first.content, first.info or "text")
     if first.type == "heading_open":
         explicit = "".join(f'<a id="{anchor}"></a>' for anchor in EXPLICIT_ANCHOR.findall(tokens[1].content))
-        title = re.sub(r"[\\`*_\[\]{}#]", r"\\\g<0>", html.escape(_plain_text(tokens[1]), quote=False))
+        title = re.sub(r"[\\`*_\[\]{}#]", r"\\\g<0>", html.escape(extract_text(tokens[1]), quote=False))
         return f"{'#' * int(first.tag[1])} {explicit}{title} {{#{first.attrs['id']}}}\n"
-    return _PARSER.renderer.render(tokens, _PARSER.options, {})
-
-
-def _plain_text(inline: Token) -> str:
-    words = [child.content for child in inline.children or () if child.type in ("text", "code_inline")]
-    return "".join(words).strip()
-
-
-def _fence(code: str, language: str) -> str:
-    fence = "`" * (1 + max(map(len, ["``", *re.findall("`+", code)])))
-    return f"{fence}{language}\n{code.rstrip()}\n{fence}\n"
+    return PARSER.renderer.render(tokens, PARSER.options, {})

@@ -26,20 +26,24 @@ def docs(
             autocompletion=_complete,
         ),
     ] = None,
-    text: Annotated[bool, typer.Option("--text", help="Show it here instead of in a browser.")] = False,
+    text: Annotated[
+        bool, typer.Option("--text", help="Show the page in the terminal instead of a browser.")
+    ] = False,
     serve: Annotated[
         bool,
         typer.Option(
             "--serve",
-            help="Serve the site on localhost, for a browser that cannot read this machine's files.",
+            help="Serve the manual on localhost, for a browser that cannot read this machine's files.",
         ),
     ] = False,
-    port: Annotated[int, typer.Option(min=0, max=65535, help="For --serve; 0 takes any free one.")] = 0,
+    port: Annotated[
+        int, typer.Option(min=0, max=65535, help="The port for --serve; 0 picks a free one.")
+    ] = 0,
 ) -> None:
     """Open the manual, at a topic if one is given.
 
-    The home page and `course` are served until Ctrl-C, as lessons need a server. Prints Markdown into a pipe,
-    where there is no browser, and where the installation has no site. Exits 1 if the manual does not mention
+    The manual is served on localhost until Ctrl-C, unless the installation has the page as an HTML file.
+    Prints Markdown if the output is a pipe or there is no browser. Exits 1 if the manual does not mention
     the topic.
     """
     if text and serve:
@@ -49,11 +53,9 @@ def docs(
     anchor, *others = _find_anchors(" ".join(topic or ()))
     has_site = display.has_site(anchor)
     if serve:
-        if not has_site:
-            raise CliError(display.NOT_BUILT_MESSAGE)
         display.serve(anchor, port, browser.can_open_browser())
         return
-    in_browser = has_site and not text and browser.can_open_browser()
+    in_browser = not text and browser.can_open_browser()
     if in_browser and display.needs_server(anchor):
         display.serve(anchor, 0, open_browser=True)
     elif in_browser:

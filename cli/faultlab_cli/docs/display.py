@@ -1,13 +1,10 @@
-"""Shows a page or section of the manual: in a browser if the site is built, otherwise as Markdown."""
+"""Shows a page or section of the manual, in a browser or in the terminal."""
 
-import contextlib
-import functools
 import html
 import os
 import sys
-from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 from urllib.parse import quote
 
 import typer
@@ -15,14 +12,10 @@ import typer
 import faultlab_operator
 from faultlab_cli.docs.pages import EXPLICIT_ANCHOR, to_html_path
 from faultlab_cli.docs.topics import Anchor
-from faultlab_cli.errors import CliError
 from faultlab_cli.terminal import browser
 
 SITE: Final = Path(faultlab_operator.__file__).parent / "http" / "site"
 """The folder of the built site. `make docs` writes it, and the operator serves it."""
-NOT_BUILT_MESSAGE: Final = "this installation has no site: a released wheel has it, and `make docs` builds it"
-PREFERRED_PORT: Final = 8087
-"""A browser keeps a student's progress for each port separately, so this one is taken if it is free."""
 PAGES_WITH_LESSONS: Final = ("README.md", "course.md")
 
 
@@ -32,8 +25,8 @@ def has_site(anchor: Anchor) -> bool:
 
 
 def needs_server(anchor: Anchor) -> bool:
-    """Returns whether the page leads to lessons, whose simulator a browser cannot run from local files."""
-    return str(anchor.page.path) in PAGES_WITH_LESSONS
+    """Returns whether the page must be rendered, or leads to lessons, which cannot run from local files."""
+    return not has_site(anchor) or str(anchor.page.path) in PAGES_WITH_LESSONS
 
 
 def build_url(anchor: Anchor, base: str | None = None) -> str:
@@ -61,43 +54,23 @@ def open_site(anchor: Anchor) -> None:
     browser.open_address(target)
 
 
-class _QuietHandler(SimpleHTTPRequestHandler):
-    extensions_map = SimpleHTTPRequestHandler.extensions_map | {
-        ".js": "text/javascript", ".mjs": "text/javascript", ".wasm": "application/wasm",
-    }  # fmt: skip
-
-    def log_message(self, *_: Any, **__: Any) -> None:
-        """Discards the message, so that requests are not logged to the terminal."""
-        pass
-
-
-def _listen(port: int) -> ThreadingHTTPServer:
-    """Creates the site's server on a loopback port.
-
-    Port 0 means the preferred port, or else any free one. Raises CliError if the port cannot be bound.
-    """
-    handler = functools.partial(_QuietHandler, directory=str(SITE))
-    if not port:
-        with contextlib.suppress(OSError):
-            return ThreadingHTTPServer(("127.0.0.1", PREFERRED_PORT), handler)
-    try:
-        return ThreadingHTTPServer(("127.0.0.1", port), handler)
-    except OSError as error:
-        raise CliError(f"cannot listen on port {port}: {error.strerror}; choose another by --port") from None
-
-
 def serve(anchor: Anchor, port: int, open_browser: bool) -> None:
-    """Serves the site on localhost until it is interrupted.
+    """Serves the manual on localhost until it is interrupted.
 
     First prints the anchor's URL, and opens it if `open_browser` is set.
     """
-    with _listen(port) as server:
-        target = build_url(anchor, f"http://127.0.0.1:{server.server_port}")
+    import asyncio
+
+    from faultlab_cli.learn import web_launcher, web_server
+
+    app = web_server.build_manual_application(SITE if has_site(anchor) else None)
+    with web_launcher.listen(port) as listener:
+        target = build_url(anchor, f"http://{web_launcher.LOOPBACK}:{listener.getsockname()[1]}")
         typer.echo(target)
         typer.echo("Ctrl-C stops it.", err=True)
         if open_browser:
             browser.open_address(target)
-        server.serve_forever()
+        asyncio.run(web_launcher.run_application(app, listener))
 
 
 def print_markdown(anchor: Anchor) -> None:

@@ -15,12 +15,13 @@ from typing import Final
 import typer
 from aiohttp import web
 
-from faultlab_cli.docs.display import PREFERRED_PORT
 from faultlab_cli.errors import CliError
 from faultlab_cli.learn.web_server import build_application
 from faultlab_cli.terminal import browser
 
 LOOPBACK: Final = "127.0.0.1"
+PREFERRED_PORT: Final = 8087
+"""A browser keeps a student's progress for each port separately, so this one is taken if it is free."""
 _SHUTDOWN_TIMEOUT_S: Final = 0.1
 """How long Ctrl-C waits for a call that is still running."""
 
@@ -42,7 +43,7 @@ def serve(fragment: str, port: int, *, open_browser: bool) -> None:
         typer.echo(f"{advice} Its token is for you alone. Ctrl-C stops the server.", err=True)
         if opens:
             browser.open_address(stack.enter_context(_write_redirect(link)).as_uri())
-        asyncio.run(_run(build_application(token), listener))
+        asyncio.run(run_application(build_application(token), listener))
 
 
 def listen(port: int) -> socket.socket:
@@ -74,7 +75,7 @@ def _write_redirect(link: str) -> Iterator[Path]:
         yield page
 
 
-async def _run(app: web.Application, listener: socket.socket) -> None:
+async def run_application(app: web.Application, listener: socket.socket) -> None:
     """Serves the application until the task is cancelled."""
     # The Stop button of an exercise closes its connection, which must end the student's code.
     runner = web.AppRunner(

@@ -1,4 +1,4 @@
-"""The local server of `faultlab sandbox` and `faultlab learn --web`.
+"""The local server of `faultlab sandbox`, `faultlab learn --web` and `faultlab docs`.
 
 An exercise runs posted code as the user, so no other web page and no other user may make a call:
 
@@ -11,7 +11,7 @@ An exercise runs posted code as the user, so no other web page and no other user
 import asyncio
 import hmac
 import re
-from pathlib import PurePosixPath
+from pathlib import Path
 from typing import Final
 
 import msgspec
@@ -19,9 +19,9 @@ from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
 from faultlab.course.calls import CALLS, CHECK_CALL
-from faultlab_cli.docs import pages
+from faultlab_cli.docs.rendering import serve_page
 from faultlab_operator.http import course_engine, manual
-from faultlab_operator.http.guard import SAFE_METHODS, add_headers
+from faultlab_operator.http.guard import SAFE_METHODS, add_headers, make_guard_middleware
 from faultlab_operator.http.player import Player, bind_calls
 
 TOKEN_HEADER: Final = "X-Faultlab-Token"
@@ -47,7 +47,15 @@ def build_application(token: str) -> web.Application:
     calls = bind_calls(app, CALLS) | {CHECK_CALL: _check_exercise}
     has_site = (manual.FOLDER / "index.html").is_file()
     app.add_routes(Player("local", calls).routes())
-    app.router.add_get("/{path:.*}", manual.Manual().serve_file if has_site else _serve_markdown)
+    app.router.add_get("/{path:.*}", manual.Manual().serve_file if has_site else serve_page)
+    return app
+
+
+def build_manual_application(site: Path | None) -> web.Application:
+    """Returns an application with only the manual: the built site, or pages rendered on request."""
+    # Rendered pages show a checkout's current files, so they need the guard against DNS rebinding.
+    app = web.Application(middlewares=[] if site else [make_guard_middleware(())])
+    app.router.add_get("/{path:.*}", manual.Manual(site).serve_file if site else serve_page)
     return app
 
 
@@ -90,13 +98,3 @@ async def _check_exercise(arguments: str) -> bytes:
     finally:
         await course_engine.kill(process)
     return msgspec.json.encode({"result": result})
-
-
-async def _serve_markdown(request: web.Request) -> web.Response:
-    """Serves a page of the manual as plain text, for an installation without the built site."""
-    wanted = PurePosixPath(request.match_info["path"] or "index.html")
-    folder = pages.find_manual_folder()
-    for file in folder.rglob("*.md"):
-        if pages.to_html_path(PurePosixPath(file.relative_to(folder).as_posix())) == wanted:
-            return web.Response(text=file.read_text(encoding="utf-8"))
-    raise web.HTTPNotFound(text=f"the manual has no page {str(wanted)[:100]!r}\n")

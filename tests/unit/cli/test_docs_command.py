@@ -2,6 +2,7 @@
 
 import socket
 from pathlib import Path
+from unittest.mock import AsyncMock
 from urllib.parse import urlsplit
 
 import pytest
@@ -9,6 +10,7 @@ from typer.testing import CliRunner, Result
 
 from faultlab_cli.docs import display, pages, topics
 from faultlab_cli.errors import CliError
+from faultlab_cli.learn import web_launcher
 from faultlab_cli.main import app
 from faultlab_cli.terminal import browser
 
@@ -117,6 +119,7 @@ def test_a_newcomers_words_lead_to_the_guides_and_a_manifests_names_to_the_refer
         "kind": "kubernetes#on-kind",
         "run": "reference/commands#faultlab-run",
         "NetworkPartition": "reference/resources/networkpartition",
+        "Scenario.spec.load.shape": "reference/resources/loadtest#spec-shape",
         "Scenario.spec.timeline": "reference/resources/scenario#spec-timeline",
     }
     manual = pages.read_pages(ROOT / "docs")
@@ -156,10 +159,10 @@ def test_a_browser_gets_the_site_and_keeps_the_anchor(site: Path, opened: list[s
 def test_the_home_page_is_served_for_the_lessons_even_if_the_usual_port_is_taken(
     opened: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(display.ThreadingHTTPServer, "serve_forever", lambda _: None)
+    monkeypatch.setattr(web_launcher, "run_application", AsyncMock())
     with socket.create_server(("127.0.0.1", 0)) as taken:
         usual = taken.getsockname()[1]
-        monkeypatch.setattr(display, "PREFERRED_PORT", usual)
+        monkeypatch.setattr(web_launcher, "PREFERRED_PORT", usual)
         docs()
     (address,) = map(urlsplit, opened)
     assert (address.scheme, address.hostname, address.path) == ("http", "127.0.0.1", "/index.html")
@@ -174,11 +177,14 @@ def test_a_pipe_gets_the_home_page_and_no_server_even_on_a_desktop(monkeypatch: 
     assert docs().stdout == "# Home\n"
 
 
-def test_without_a_site_there_is_the_markdown(opened: list[str]) -> None:
-    assert docs("raft").stdout == RAFT
-    assert not opened
-    with pytest.raises(CliError, match="make docs"):
-        docs("--serve")
+def test_without_a_site_every_page_is_served(opened: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(web_launcher, "run_application", AsyncMock())
+    monkeypatch.setattr(web_launcher, "PREFERRED_PORT", 0)
+    docs("leases")
+    docs("leases", "--serve")
+    addresses = [(url.scheme, url.path, url.fragment) for url in map(urlsplit, opened)]
+    assert addresses == [("http", "/systems/raft.html", "leases")] * 2
+    assert docs("raft", "--text").stdout == RAFT
 
 
 @pytest.mark.usefixtures("site")

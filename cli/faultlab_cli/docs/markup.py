@@ -1,0 +1,86 @@
+"""What the built site and the pages rendered on request have in common: parsing, navigation and redirects.
+
+The site's build uses this module without the lab's other dependencies.
+"""
+
+import os
+import re
+from collections.abc import Callable
+from itertools import pairwise
+from pathlib import Path
+from typing import Any, Final
+
+import yaml
+from markdown_it import MarkdownIt
+from markdown_it.token import Token
+
+from faultlab_cli.docs.pages import INDEX, MOVED_PAGES, AnchorGenerator, find_manual_folder
+
+NAVIGATION: Final = "navigation.yaml"
+PARSER: Final = MarkdownIt("commonmark").enable(["table", "strikethrough"])
+
+
+def parse_page(text: str) -> list[Token]:
+    """Parses Markdown as GitHub does, and gives each heading its anchor as the attribute `id`."""
+    tokens = PARSER.parse(text)
+    anchors = AnchorGenerator()
+    for token, inline in pairwise(tokens):
+        if token.type == "heading_open":
+            token.attrs["id"] = anchors.allocate_anchor(extract_text(inline))
+    return tokens
+
+
+def extract_text(inline: Token) -> str:
+    """Returns the text of an inline token without its markup."""
+    words = [child.content for child in inline.children or () if child.type in ("text", "code_inline")]
+    return "".join(words).strip()
+
+
+def read_navigation(manual: Path, locate: Callable[[Path], object]) -> tuple[list[Any], list[str]]:
+    """Returns the navigation with its patterns expanded, and the patterns that match nothing.
+
+    An entry is a page, `{title: page}` or `{title: entries}`. A page is what `locate` returns for its file.
+    """
+    listed: set[Path] = set()
+    unmatched: list[str] = []
+
+    def expand(entries: list[Any]) -> list[Any]:
+        expanded: list[Any] = []
+        for entry in entries:
+            if isinstance(entry, dict):
+                ((title, below),) = entry.items()
+                if isinstance(below, list):
+                    expanded.append({title: expand(below)})
+                else:
+                    expanded += [{title: page} for page in expand([below])]
+                continue
+            files = {Path(os.path.normpath(file)) for file in manual.glob(entry)}
+            if not files:
+                unmatched.append(entry)
+            expanded += map(locate, sorted(files - listed, key=lambda file: (file.name != INDEX, file)))
+            listed.update(files)
+        return expanded
+
+    return expand(yaml.safe_load((manual / NAVIGATION).read_text(encoding="utf-8"))), unmatched
+
+
+def render_redirect(earlier: str) -> str:
+    """Returns the HTML that leads from one of `MOVED_PAGES` to its new address."""
+    name, _, section = MOVED_PAGES[earlier].partition("#")
+    if (find_manual_folder() / name / INDEX).is_file():
+        name += "/index"
+    page = f"{'../' * earlier.count('/')}{name}.html"
+    fragment = f"#{section}" if section else ""
+    # Only a script can pass on the fragment of the earlier address.
+    return (
+        "<!doctype html><title>Moved</title>"
+        f'<script>location.replace("{page}" + (location.hash || "{fragment}"))</script>'
+        f'<meta http-equiv="refresh" content="1; url={page}{fragment}">'
+        f'<a href="{page}{fragment}">This page has moved.</a>\n'
+    )
+
+
+def format_fence(code: str, language: str) -> str:
+    """Returns a fenced code block that no backticks in the code can end."""
+    fence = "`" * (1 + max(map(len, ["``", *re.findall("`+", code)])))
+    return f"{fence}{language}\n{code.rstrip()}\n{fence}\n"

@@ -1,0 +1,182 @@
+"""Renders the manual's pages on request, for an installation without the built site.
+
+Pages have the same addresses as in the site, and source files are shown below `/repository/`. A `source` is
+a path in the repository, such as `docs/faults.md`, wherever the installation keeps that file.
+"""
+
+import os
+import posixpath
+import re
+from functools import cache
+from html import escape
+from pathlib import Path, PurePosixPath
+from string import Template
+from typing import Any, Final
+from urllib.parse import unquote, urlsplit
+
+from aiohttp import web
+from markdown_it.token import Token
+
+from faultlab_cli.docs import markup, pages
+from faultlab_cli.docs.diagrams import render_diagram
+from faultlab_operator.http.manual import POLICY
+
+_PICTURES: Final = (".png", ".gif", ".svg", ".jpg")
+_WHEEL_FOLDERS: Final = {
+    "docs": "faultlab_cli/manual",
+    "examples": "faultlab_cli/example_files",
+    "chaos/scenarios": "faultlab_cli/manifests/scenarios",
+    "chaos/faults": "faultlab_cli/manifests/faults",
+}
+"""Where a wheel has the repository's folders that are not Python packages."""
+_SOURCE: Final = re.compile(
+    r"[A-Z]+\.md|(benchmarks|chaos|charts|cli|docs|embedded|examples|operator|tests|tools|web|workloads)"
+    r"(/(?!(__pycache__|node_modules|results)(/|$))\w[\w.-]*)*",
+    re.ASCII,
+)
+"""The paths that may be shown. No segment begins with a dot, which excludes `..` and hidden files."""
+
+
+async def serve_page(request: web.Request) -> web.StreamResponse:
+    """Serves the page, source file or picture at the route's `path`, or a page with status 404."""
+    address = request.match_info["path"]
+    if not address or address.endswith("/"):
+        address += "index.html"
+    name = address.removesuffix(".html")
+    if name.startswith("repository/"):
+        candidates = [name.removeprefix("repository/").removesuffix("/index")]
+    else:
+        candidates = [f"docs/{name}.md", f"docs/{name}".removesuffix("/index")]
+    for source in map(_resolve_index, candidates):
+        if file := _find_file(source):
+            if file.suffix in _PICTURES:
+                return web.FileResponse(file)
+            return _respond(_render_page(source, _read_as_markdown(source, file)))
+    if name in pages.MOVED_PAGES:
+        return _respond(markup.render_redirect(name))
+    if name.removesuffix("/index") in pages.MOVED_PAGES:
+        raise web.HTTPFound(f"/{name.removesuffix('/index')}.html")
+    text = "# Page not found\n\nThe manual has no such page. Start at [its home page](README.md)."
+    return _respond(_render_page("docs/404.md", text), status=404)
+
+
+def _respond(page: str, status: int = 200) -> web.Response:
+    headers = {"Content-Security-Policy": POLICY}
+    return web.Response(text=page, status=status, content_type="text/html", headers=headers)
+
+
+def _find_file(source: str) -> Path | None:
+    """Returns this installation's file or folder, or None if it has none or must not show it."""
+    if not _SOURCE.fullmatch(source):
+        return None
+    file = pages.PACKAGE.parents[1] / source
+    if pages.find_manual_folder().parent == pages.PACKAGE:
+        installed = source.partition("/")[2]
+        for folder, in_wheel in _WHEEL_FOLDERS.items():
+            if PurePosixPath(source).is_relative_to(folder):
+                installed = in_wheel + source.removeprefix(folder)
+        if not re.match(r"faultlab\w*(/|$)", installed):
+            return None
+        file = pages.PACKAGE.parent / installed
+    return file if os.path.exists(file) else None  # Path.exists raises if the name is too long.
+
+
+def _resolve_index(source: str) -> str:
+    """Returns the index page for a folder of the manual that has one, and otherwise the source itself."""
+    index = f"{source}/{pages.INDEX}"
+    return index if index.startswith("docs/") and _find_file(index) else source
+
+
+def _find_address(source: str) -> str | None:
+    """Returns the URL path at which a source is served, or None if it is not."""
+    source = _resolve_index(source)
+    file = _find_file(source)
+    if file is None:
+        return None
+    in_manual = source.startswith("docs/")
+    address = source.removeprefix("docs") if in_manual else f"/repository/{source}"
+    if file.is_dir():
+        return f"{address}/index.html"
+    if in_manual and file.suffix == ".md":
+        return str(pages.to_html_path(PurePosixPath(address)))
+    return address if file.suffix in _PICTURES else f"{address}.html"
+
+
+def _read_as_markdown(source: str, file: Path) -> str:
+    """Returns a page's text, a folder's list of files, or any other file as a code block."""
+    if file.is_dir():
+        names = [name for name in sorted(os.listdir(file)) if _find_file(f"{source}/{name}")]
+        folder = posixpath.basename(source)
+        return f"# `{source}/`\n\n" + "".join(f"- [`{name}`]({folder}/{name})\n" for name in names)
+    text = file.read_text(encoding="utf-8", errors="replace")
+    return text if file.suffix == ".md" else f"# `{source}`\n\n{markup.format_fence(text, 'text')}"
+
+
+def _render_page(source: str, text: str) -> str:
+    """Returns a whole HTML page, with the navigation and the page's table of contents."""
+    tokens = markup.parse_page(text)
+    title = source
+    contents = ""
+    for index, token in enumerate(tokens):
+        _rewrite_links(source, token.children or [])
+        if token.info == "mermaid" and (diagram := render_diagram(token.content)):
+            tokens[index] = Token("html_block", "", 0, content=diagram)
+        elif token.type == "heading_open":
+            heading = escape(markup.extract_text(tokens[index + 1]))
+            if token.tag == "h1":
+                title = heading
+            else:
+                contents += f'<a class="{token.tag}" href="#{token.attrs["id"]}">{heading}</a>'
+    return Template(Path(__file__).with_name("page.html").read_text(encoding="utf-8")).substitute(
+        title=title,
+        navigation=_render_navigation(_load_navigation(pages.find_manual_folder()), _find_address(source)),
+        contents=contents,
+        body=markup.PARSER.renderer.render(tokens, markup.PARSER.options, {}),
+    )
+
+
+def _rewrite_links(source: str, tokens: list[Token]) -> None:
+    """Points links and images at this server. A link to a file that is not installed becomes text."""
+    missing = None
+    for index, token in enumerate(tokens):
+        attribute = "src" if token.type == "image" else "href"
+        link = urlsplit(str(token.attrs.get(attribute, "")))
+        if link.path and not link.scheme and not link.netloc:
+            target = posixpath.normpath(posixpath.join(posixpath.dirname(source), unquote(link.path)))
+            if address := _find_address(target):
+                token.attrs[attribute] = link._replace(path=address).geturl()
+            elif token.type == "link_open":
+                token.hidden = True
+                missing = target
+        elif token.type == "link_close" and missing:
+            note = f" <small>(in the repository: {escape(missing)})</small>"
+            tokens[index] = Token("html_inline", "", 0, content=note)
+            missing = None
+
+
+@cache
+def _load_navigation(manual: Path) -> list[Any]:
+    """Returns the navigation's entries, in which a page is a pair of its address and its title."""
+
+    def describe_page(file: Path) -> tuple[str | None, str]:
+        source = posixpath.normpath(f"docs/{Path(os.path.relpath(file, manual)).as_posix()}")
+        heading = re.search("^# (.+)", _read_as_markdown(source, file), re.MULTILINE)
+        return _find_address(source), heading[1].replace("`", "") if heading else source
+
+    return markup.read_navigation(manual, describe_page)[0]
+
+
+def _render_navigation(entries: list[Any], current: str | None) -> str:
+    """Returns nested lists of links, in which only the sections around the current page are open."""
+    rendered = ""
+    for entry in entries:
+        title, below = next(iter(entry.items())) if isinstance(entry, dict) else (None, entry)
+        if isinstance(below, list):
+            links = _render_navigation(below, current)
+            state = " open" if "aria-current" in links else ""
+            rendered += f"<details{state}><summary>{escape(str(title))}</summary>{links}</details>"
+        else:
+            address, heading = below
+            state = ' aria-current="page"' if address == current else ""
+            rendered += f'<a href="{address}"{state}>{escape(title or heading)}</a>'
+    return rendered
