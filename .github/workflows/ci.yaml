@@ -15,6 +15,11 @@ concurrency:
 
 jobs:
   check:
+    name: ${{ matrix.stage }}
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [lint, pages, arm64, tests, newest-python, no-namespaces, kind]
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     steps:
@@ -41,15 +46,20 @@ jobs:
           sudo sysctl fs.inotify.max_user_instances=512 fs.inotify.max_user_watches=524288
       # The runner brings Docker, kubectl and Helm.
       - name: Install kind and redis-cli
+        if: matrix.stage == 'tests' || matrix.stage == 'kind'
         run: |
           go install "sigs.k8s.io/kind@$(sed -n 's/^KIND_VERSION=//p' charts/kind.sh)"
           sudo apt-get update -qq
           sudo apt-get install -y -qq --no-install-recommends redis-tools
-      - run: .ci/run
+      - if: matrix.stage != 'arm64'
+        run: .ci/run ${{ matrix.stage }}
+      # The emulated machine is made of Debian's packages.
+      - if: matrix.stage == 'arm64'
+        run: docker run --rm --volume "$PWD:/faultlab" python:3.11-bookworm /faultlab/.ci/run arm64
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
-          name: results
+          name: results-${{ matrix.stage }}
           path: results
           if-no-files-found: ignore
           retention-days: 7
