@@ -1,5 +1,6 @@
 """A starved service that is sound never fails, and one that is broken still does."""
 
+import tarfile
 import time
 from pathlib import Path
 
@@ -14,7 +15,6 @@ from faultlab_operator.runs.pod_records import EndpointsChange, EndpointsRecord,
 from faultlab_operator.runs.record import CpuReading, MachineCpu
 from faultlab_operator.scenario.steady.starved_start import measure_starved_start_s
 
-from tests.support import ROOT
 from tests.unit.operator.judge.sample import MS, START, S, Sample
 from tests.unit.operator.judge.service_run import (
     BEGINS,
@@ -30,7 +30,7 @@ from tests.unit.operator.judge.service_run import (
 )
 from tests.unit.operator.judge.short_run import judged
 
-REPORTED = ROOT.parent / "shared" / "reported" / "services"
+RECORDED_RUNS = Path(__file__).with_name("starved_runs.tar.xz")
 RECOVERED = "{check: recovered, atMost: 3s}"
 NO_ERRORS = "{check: errorRate, during: after, atMost: '0'}"
 TIMED_OUT = Answer(2 * S, "info", None, "timeout: read timed out")
@@ -64,10 +64,11 @@ def answer_briefly(answer: Answer) -> Service:
         "busy-machine-called-long-poll",
     ],
 )
-def test_recorded_runs_of_sound_services_name_the_machine(name: str) -> None:
-    if not (REPORTED / name).is_dir():
-        pytest.skip("the recorded run is not beside this checkout")
-    document = judge(load_run(REPORTED / name / "run"), run_faultlab_checker, time.monotonic() + 60)
+def test_recorded_runs_of_sound_services_name_the_machine(name: str, tmp_path: Path) -> None:
+    with tarfile.open(RECORDED_RUNS) as archive:
+        for file in ("run.json", "history.ndjson", "events.ndjson"):
+            (tmp_path / file).write_bytes(archive.extractfile(f"{name}/run/{file}").read())
+    document = judge(load_run(tmp_path), run_faultlab_checker, time.monotonic() + 60)
     assert (document.verdict, document.doubts) == ("Inconclusive", ("machineBusy",))
     (reason,) = document.reasons
     assert "kept the machine busy" in reason
