@@ -16,6 +16,7 @@ SHOP_SEEDS ?= 60
 KIND_CLUSTER ?= faultlab
 KIND_TESTS ?= e2e or kind or parity
 ARM64 ?=
+TESTS ?= tests/unit
 TEST_REPORTS := build/tests
 UNIT_TESTS := not soak and not e2e and not extended
 E2E_TESTS := e2e and not soak and not extended
@@ -28,7 +29,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .PHONY: help install images servers demo quick test sim-sample essential test-all test-rest unit sim parity e2e extended \
-  test-root test-arm64 soak soak-table lint format types generate lock \
+  coverage test-root test-arm64 soak soak-table lint format types generate lock \
   benchmarks clean docs pictures dist recordings page page-check parity-record parity-record-kubelet golden golden-chart kind-up kind-load test-kind \
   kind-down kind-logs
 
@@ -91,6 +92,12 @@ test-rest: install ## What CI runs after `make test`: the remainder of `make tes
 unit: servers ## Only the tests that need no world, three at a time, as many of them wait
 	$(BIN)/pytest -n 3 --dist worksteal -m "$(UNIT_TESTS)" tests/unit \
 	  --junitxml $(TEST_REPORTS)/unit.xml $(PYTEST_SUMMARY)
+
+# Measuring slows the code, which can fail a test. The report is still written.
+coverage: servers ## Branch coverage of the unit tests (or TESTS=PATH) and their subprocesses, in build/coverage/html
+	rm -rf build/coverage
+	$(BIN)/coverage run -m pytest -q -n 2 --dist worksteal -m "$(UNIT_TESTS)" $(TESTS); outcome=$$?; \
+	  $(BIN)/coverage combine -q && $(BIN)/coverage html -q && $(BIN)/coverage report && exit $$outcome
 
 sim: install ## Simulated disasters, SEEDS=300 of them: invariants, and the situations that must have come up
 	$(BIN)/faultlab sim raft --seeds $(SEEDS) --all-marks
