@@ -9,9 +9,11 @@ import os
 import signal
 import sys
 from itertools import chain
+from typing import Annotated
 
 import typer
 
+from faultlab import __version__
 from faultlab_cli import lazy_commands
 from faultlab_cli.errors import CliError
 from faultlab_cli.terminal.broken_pipe import EXIT_CLOSED, OutputClosed
@@ -89,8 +91,14 @@ app = typer.Typer(
 
 
 @app.callback(invoke_without_command=True)
-def _faultlab(ctx: typer.Context) -> None:
+def _faultlab(
+    ctx: typer.Context,
+    version: Annotated[bool, typer.Option("--version", help="Print the version and exit.")] = False,
+) -> None:
     """A chaos lab for distributed systems on Kubernetes: apply a manifest, watch, read the verdict."""
+    if version:
+        typer.echo(f"faultlab {__version__}")
+        raise typer.Exit
     if ctx.invoked_subcommand is None:
         from faultlab_cli.learn.welcome import print_welcome
 

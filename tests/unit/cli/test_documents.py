@@ -51,7 +51,7 @@ def test_each_command_that_prints_data_has_the_option_and_says_what_it_prints(co
 def test_json_and_yaml_are_the_same_document() -> None:
     assert json.loads(run("version", "-o", "json")) == {"version": __version__}
     assert yaml.safe_load(run("version", "--output", "yaml")) == {"version": __version__}
-    assert run("version") == f"faultlab {__version__}\n"
+    assert run("version") == run("--version") == f"faultlab {__version__}\n"
 
 
 def test_the_library_is_a_list_of_names_and_what_they_are_about() -> None:

@@ -34,7 +34,8 @@ finally:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "arguments", [["--help"], ["get", "--help"], ["version"], ["status"], ["scenarios"], ["get", "pods"]]
+    "arguments",
+    [["--help"], ["get", "--help"], ["version"], ["--version"], ["status"], ["scenarios"], ["get", "pods"]],
 )
 def test_what_a_small_command_does_not_use_is_not_imported(
     arguments: list[str], tmp_path_factory: pytest.TempPathFactory
