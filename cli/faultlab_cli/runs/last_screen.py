@@ -2,6 +2,9 @@
 
 It has at most `MAX_LINES` lines, and the verdict is on the last. Callers must print nothing after it. To add
 advice, pass `next_steps` to `print_last_screen`.
+
+What does not fit whole is left out and counted. Only quotes from logs, responses and exceptions may be cut,
+and a verdict's main reason if it would fill the screen.
 """
 
 import shlex
@@ -40,9 +43,9 @@ from faultlab_operator.runs.lead import Quote, read_quotes
 MAX_LINES: Final = 20
 MAX_COLUMNS: Final = 100
 MAX_LEADING_CHECKS: Final = 3
-"""How many failed or undecided checks, or anomalies, get room for a long message before anything else."""
-MAX_REASON_LINES: Final = 5
-"""A reason of up to this many lines is never cut."""
+"""How many failed or undecided checks, or anomalies, get room before the story does."""
+MAX_REASON_LINES: Final = 8
+"""The verdict's main reason is never left out, so it may be cut if it has more lines than this."""
 LABEL_WIDTH: Final = 10
 CHECK_KINDS: Final[dict[CheckState, str]] = {
     "fail": "failed check",
@@ -63,8 +66,8 @@ class _Priority(IntEnum):
     FIRST_STEP = auto()
     LEAD = auto()
     LEADING_CHECK = auto()
-    FURTHER_LEAD = auto()
     CAUSE = auto()
+    FURTHER_LEAD = auto()
     WARNING = auto()
     FURTHER_PROBLEM = auto()
     FURTHER_STEP = auto()
@@ -144,7 +147,7 @@ def _describe_left_out(kinds: Counter[str], width: int) -> Text:
 def _iter_story_paragraphs(verdict: VerdictDocument, summary: Summary) -> Iterator[Paragraph]:
     """Yields the summary's title, cause and remarks, and then the verdict's warnings."""
     indent = Text("  ")
-    yield Paragraph(Text(), summary.title, _Priority.TITLE, first_share=0, style="bold")
+    yield Paragraph(Text(), summary.title, _Priority.TITLE, style="bold")
     if summary.cause:
         yield Paragraph(indent, summary.cause, _Priority.CAUSE, "remark")
     for remark in summary.remarks:
@@ -174,18 +177,18 @@ def _check_paragraphs(verdict: VerdictDocument, width: int) -> Iterator[Paragrap
     ]
     check_names = [_shorten(check.name, width * 9 // 20) for check in checks]
     name_width = max((name.cell_len for name in check_names), default=0)
+    has_other_reason = verdict.verdict == "Inconclusive" and bool(_list_reasons_beyond_checks(verdict))
     for position, (check, name) in enumerate(zip(checks, check_names, strict=True)):
         state = get_check_state(check)
         name.align("left", name_width)
         label = Text.assemble("  ", MARKS[state], " ", name, "  ")
         priority = _check_priority(check, position)
-        share = 2 if priority is _Priority.LEADING_CHECK else 1
-        if position == 0 and state in ("fail", "unknown"):  # Its message is the reason for the verdict.
-            share = MAX_REASON_LINES
-            if table:  # The rows must not crowd it out.
-                priority = _Priority.FIRST_REASON
+        excerpt_lines = None
+        if position == 0 and state in ("fail", "unknown") and not has_other_reason:
+            priority = _Priority.FIRST_REASON
+            excerpt_lines = MAX_REASON_LINES
         message = check.message.removeprefix(ANOMALY_OCCURRED)  # The check's name and mark say that.
-        yield Paragraph(label, message, priority, CHECK_KINDS[state], share)
+        yield Paragraph(label, message, priority, CHECK_KINDS[state], excerpt_lines)
 
 
 def _shorten(check_name: str, width: int) -> Text:
@@ -206,13 +209,17 @@ def _check_priority(check: CheckRecord, position: int) -> _Priority:
 
 
 def _format_lead(quotes: Sequence[Quote]) -> Iterator[Paragraph]:
-    """Yields a paragraph for each quote and each detail. The first quote has the priority of a lead."""
+    """Yields the first quote with each detail below it, and then one paragraph for each further quote."""
     for position, quote in enumerate(quotes):
-        # With one line each, the details of a further quote cannot appear without the quote itself.
-        priority, share = (_Priority.FURTHER_LEAD, 1) if position else (_Priority.LEAD, 2)
-        yield Paragraph(_label(quote.label), quote.text, priority, "lead", share)
-        for detail in quote.details:
-            yield Paragraph(_label(""), detail, priority, first_share=1)
+        label = _label(quote.label)
+        if position == 0:
+            yield Paragraph(label, quote.text, _Priority.LEAD, "lead", excerpt_lines=2)
+            for detail in quote.details:
+                yield Paragraph(_label(""), detail, _Priority.LEAD)
+        elif quote.label == "Body":  # It may be a whole error page.
+            yield Paragraph(label, quote.text, _Priority.FURTHER_LEAD, "lead", excerpt_lines=1)
+        else:
+            yield Paragraph(label, "; ".join([quote.text, *quote.details]), _Priority.FURTHER_LEAD, "lead")
 
 
 def _build_closing_paragraphs(
@@ -242,7 +249,7 @@ def _iter_reason_paragraphs(verdict: VerdictDocument) -> Iterator[Paragraph]:
         elif position == 0:
             yield Paragraph(_label("Reason"), reason, _Priority.FIRST_REASON, "reason", MAX_REASON_LINES)
         else:
-            yield Paragraph(_label("Reason"), reason, _Priority.FURTHER_PROBLEM, "reason", MAX_REASON_LINES)
+            yield Paragraph(_label("Reason"), reason, _Priority.FURTHER_PROBLEM, "reason")
 
 
 def _list_reasons_beyond_checks(verdict: VerdictDocument) -> list[str]:
@@ -262,7 +269,7 @@ def _iter_remedy_paragraphs(verdict: VerdictDocument, width: int) -> Iterator[Pa
     doubts = [DOUBTS[name] for name in verdict.doubts if name in DOUBTS]
     if (timed_out := verdict.timed_out_before_faults) is not UNSET:
         remedy = format_retry_remedy(timed_out=timed_out)
-        yield Paragraph(_label("Remedy"), remedy, _Priority.FIRST_REASON, "suggestion", first_share=3)
+        yield Paragraph(_label("Remedy"), remedy, _Priority.FIRST_REASON, "suggestion")
         doubts = [doubt for doubt in doubts if doubt not in (NOT_STARTED, INTERRUPTED)]
         if not doubts:
             return
@@ -287,7 +294,7 @@ def _iter_remedy_paragraphs(verdict: VerdictDocument, width: int) -> Iterator[Pa
         if any(remedy in reason for reason in uncut_reasons):
             continue
         priority = _Priority.FURTHER_STEP if position else _Priority.FIRST_REASON
-        yield Paragraph(_label("Remedy"), remedy, priority, "suggestion", first_share=3)
+        yield Paragraph(_label("Remedy"), remedy, priority, "suggestion")
 
 
 def _suggest_next_steps(outcome: Outcome, summary: Summary) -> Iterator[NextStep]:
@@ -316,7 +323,7 @@ def _step_paragraphs(caller_steps: Sequence[NextStep], advice: Sequence[NextStep
     paragraphs = []
     for position, step in enumerate((*caller_steps, *advice)):
         priority = _Priority.FIRST_STEP if position <= len(caller_steps) else _Priority.FURTHER_STEP
-        paragraphs.append(Paragraph(_label("Next"), step.text, priority, "suggestion", 3, step.command))
+        paragraphs.append(Paragraph(_label("Next"), step.text, priority, "suggestion", verbatim=step.command))
     return paragraphs
 
 

@@ -26,10 +26,10 @@ class Paragraph:
     """Paragraphs with a lower number get their lines first."""
     kind: str = ""
     """A noun to count the paragraph by if it is left out, such as `passed check`."""
-    first_share: int = 2
-    """The most lines that the paragraph gets before less important ones get theirs.
+    excerpt_lines: int | None = None
+    """The number of lines to which the text may be cut if room is short, as for a quote from a log.
 
-    With 0, it only gets the lines that they leave.
+    By default, a paragraph is shown whole or not at all.
     """
     verbatim: str = ""
     """A path or a command that follows the text. It is never broken or cut, so that it can be copied."""
@@ -39,7 +39,7 @@ class Paragraph:
 def fit_paragraphs(
     paragraphs: Sequence[Paragraph], console: Console, width: int, height: int
 ) -> dict[Paragraph, list[Text]]:
-    """Returns the lines of each paragraph that fits. A paragraph that fits in part ends with an ellipsis.
+    """Returns the lines of each paragraph that fits. An excerpt ends with an ellipsis.
 
     Print the lines with `soft_wrap`. Only verbatim text can be wider than `width`; it counts as the number
     of lines into which a terminal folds it.
@@ -53,7 +53,7 @@ def fit_paragraphs(
             share = len(lines)
             cost = sum(ceil(line.cell_len / width) for line in lines)
         else:
-            share = cost = min(len(lines), paragraph.first_share)
+            share = cost = min(len(lines), paragraph.excerpt_lines or len(lines))
         if cost <= free:
             shares[paragraph] = share
             free -= cost
@@ -62,15 +62,21 @@ def fit_paragraphs(
     for paragraph, share in shares.items():
         lines = wrapped[paragraph]
         extra = min(len(lines) - share, free)
-        if share + extra == 0:
-            continue
         free -= extra
         fitted[paragraph] = lines[: share + extra]
         if share + extra < len(lines):
-            last_line = fitted[paragraph][-1]
-            last_line.truncate(width - 2)
-            last_line.append(" …")
+            _add_ellipsis(fitted[paragraph][-1], paragraph.label.cell_len, width)
     return fitted
+
+
+def _add_ellipsis(line: Text, indent: int, width: int) -> None:
+    """Ends the line with an ellipsis. In a full line, the ellipsis replaces the last word."""
+    if line.cell_len > width - 2:
+        last_space = line.plain.rfind(" ", indent)
+        if last_space > 0:
+            line.right_crop(len(line) - last_space)
+        line.truncate(width - 2)
+    line.append(" …")
 
 
 def _wrap_paragraph(paragraph: Paragraph, console: Console, width: int) -> list[Text]:

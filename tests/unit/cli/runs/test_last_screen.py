@@ -99,6 +99,27 @@ def test_a_crowded_verdict_fits_and_says_what_was_left_out(
         assert {"  Reason  ", "  Remedy  "} <= {line[:10] for line in lines}
 
 
+@pytest.mark.parametrize("columns", [60, 80, 100])
+def test_a_remark_or_a_check_is_shown_whole_or_counted_as_left_out(columns: int) -> None:
+    texts = [f"Text{number} {'goes on and ' * 18}ends." for number in range(8)]
+    checks = [check("staleRead", message=texts[0], anomaly="staleRead"), check("eventual", message=texts[1])]
+    verdict = verdict_of("Pass", checks, {"cause": texts[2], "remarks": tuple(texts[3:])})
+    printed = " ".join(" ".join(screen(verdict, columns=columns)).split())
+    shown = [text for text in texts if text in printed]
+    assert texts[0] in shown
+    assert printed.count("Text") == len(shown)
+    left_out = re.findall(r"(\d+) (?:remark|passed check)", printed)
+    assert sum(map(int, left_out)) == len(texts) - len(shown) > 0
+
+
+@pytest.mark.parametrize("columns", range(80, 85))
+def test_a_reason_longer_than_the_screen_is_cut_between_words(columns: int) -> None:
+    lines = screen(verdict_of("Fail", [check("audit", "fail", "word " * 500)]), columns=columns)
+    [cut] = [line for line in lines if "…" in line]
+    assert cut.endswith(" word …")
+    assert len(cut) <= columns
+
+
 def test_a_fail_counts_the_doubts_that_it_leaves_out_as_remarks() -> None:
     verdict = verdict_of("Fail", [check("recovered", "fail")], reasons=tuple(map(str, range(30))))
     [left_out] = [line for line in screen(verdict) if "Not shown" in line]
