@@ -75,7 +75,7 @@ Summary = Annotated[
         help="Also write a short Markdown summary ($GITHUB_STEP_SUMMARY is appended to).",
     ),
 ]
-Out = Annotated[Path | None, typer.Option("--out", help="Where the files go (default: results/NAME-TIME).")]
+Out = Annotated[Path | None, typer.Option("--out", help="Output folder (default: results/NAME-TIME).")]
 Overrides = Annotated[
     list[Path] | None,
     typer.Option(

@@ -53,14 +53,16 @@ def simulate(
         str | None,
         typer.Option(
             "--break-rule",
-            help="Disable one safety rule to see which invariant breaks. Small protocols also take "
+            help="Disable one safety rule to see which invariant breaks. Except for raft and shards, write "
             "RULE@MEMBER,... to disable it in some members only.",
         ),
     ] = None,
     settings: Annotated[
         list[str] | None,
         typer.Option(
-            "--set", metavar="NAME=VALUE", help="Fix a small protocol's setting in all seeds; repeatable."
+            "--set",
+            metavar="NAME=VALUE",
+            help="Use this setting for every seed (not for raft or shards). May be repeated.",
         ),
     ] = None,
     replay: Annotated[
@@ -70,16 +72,16 @@ def simulate(
         Path | None, typer.Option("--case", help="Replay the case.json of an earlier run.")
     ] = None,
     shrunk: Annotated[
-        bool, typer.Option("--shrink/--no-shrink", help="Make a failing run smaller before it is written.")
+        bool, typer.Option("--shrink/--no-shrink", help="Minimize a failing run before saving it.")
     ] = True,
     go_on: Annotated[
         bool, typer.Option("--keep-going", help="Run all seeds, even after one has failed.")
     ] = False,
     all_marks: Annotated[
-        bool, typer.Option("--all-marks", help="Also fail if a situation was never reached.")
+        bool, typer.Option("--all-marks", help="Also fail if a coverage point is never hit.")
     ] = False,
     out: Annotated[
-        Path | None, typer.Option("--out", help="Where files go (default: results/sim-TIME).")
+        Path | None, typer.Option("--out", help="Output folder (default: results/sim-TIME).")
     ] = None,
     json_file: Annotated[
         Path | None, typer.Option("--json", help="Write the statistics to this file.")

@@ -40,7 +40,7 @@ def _assert_a_leader_fell(verdict: dict[str, Any], out: Path) -> None:
     if verdict["failoverMs"] is None:
         # The bound is proven at any rate, but an exact figure takes 200 writes a second.
         assert "below 200 writes/s" in verdict["notStated"]["failover"]
-        assert any(note.startswith("This machine managed") for note in verdict["notes"])
+        assert any(note.startswith("The load was reduced") for note in verdict["notes"])
     else:
         assert 0 < verdict["failoverMs"] <= 2500
         assert verdict["unavailabilityMs"] >= 0

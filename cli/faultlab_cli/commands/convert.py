@@ -61,7 +61,7 @@ def chaos_mesh(
         str | None,
         typer.Option(
             metavar="KIND/NAME",
-            help="The system that has the pods (default: the one that their labels find).",
+            help="The system that owns the pods (default: inferred from their labels).",
         ),
     ] = None,
 ) -> None:

@@ -12,7 +12,7 @@ Service = Annotated[
     typer.Option(
         "--service",
         metavar="NAME[:PORT]",
-        help="The Service that gets the load (default: the one at which users arrive).",
+        help="The Service that gets the load (default: the application's entry point).",
     ),
 ]
 Login = Annotated[
@@ -41,7 +41,7 @@ def try_namespace(
     kubeconfig: Kubeconfig = None,
     lab_namespace: LabNamespace = DEFAULT_LAB_NAMESPACE,
 ) -> None:
-    """Look at a namespace, say what is worth testing there, and write the scenarios to a file.
+    """Inspect a namespace, suggest what to test there, and write the scenarios to a file.
 
     It only reads from the cluster: the namespace's workloads, pods, Services, ConfigMaps,
     PodDisruptionBudgets, Ingresses, Gateway routes and CloudNativePG Clusters, and the nodes for their

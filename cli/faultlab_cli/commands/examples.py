@@ -9,13 +9,13 @@ from faultlab_cli.examples import FOLDER_NAME, copy_missing, list_files
 
 
 def examples(
-    folder: Annotated[Path, typer.Argument(metavar="[FOLDER]", help="Where to put them.")] = Path(
+    folder: Annotated[Path, typer.Argument(metavar="[FOLDER]", help="The destination folder.")] = Path(
         FOLDER_NAME
     ),
 ) -> None:
-    """Copy the examples that the manual's commands name into the folder `examples`.
+    """Copy the manual's examples into the folder `examples`.
 
-    A file that is already there stays as it is.
+    Existing files are not overwritten.
     """
     copied = copy_missing(folder)
     kept = len(list_files()) - len(copied)

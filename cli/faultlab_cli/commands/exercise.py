@@ -34,7 +34,7 @@ def exercise(
     ] = None,
     solution: Annotated[bool, typer.Option("--solution", help="Print the solution, and exit.")] = False,
 ) -> None:
-    """Write the missing lines of a real protocol, and see the smallest disaster that your code allows.
+    """Write the missing lines of a real protocol, and get a minimal failing run if they are wrong.
 
     Checks your file again whenever you save it. Without an exercise, lists them.
     """

@@ -51,13 +51,13 @@ def find(
         typer.Option(
             "--continue",
             metavar="FOLDER",
-            help="Go on with the faults that the search in this folder has left. Repeat its other options.",
+            help="Resume the search in this folder. Pass the same options as before.",
         ),
     ] = None,
     seed: Annotated[
         int | None,
         typer.Option(
-            "--seed", min=0, max=2**53 - 1, help="Decides the pairs and each run's seed (default: random)."
+            "--seed", min=0, max=2**53 - 1, help="Seed for the fault pairs and the runs (default: random)."
         ),
     ] = None,
     require_complete: Annotated[
@@ -116,7 +116,7 @@ def find(
     login: Login = None,
     namespace: Namespace = None,
     out: Annotated[
-        Path | None, typer.Option("--out", help="Where the files go (default: results/find-NAME-TIME).")
+        Path | None, typer.Option("--out", help="Output folder (default: results/find-NAME-TIME).")
     ] = None,
     open_page: OpenPage = None,
     junit: Annotated[
@@ -135,7 +135,7 @@ def find(
 
     It watches one run without faults, screens each fault in a short run, and then tries pairs. A failure is
     confirmed by a full run, and shrunk to the faults that it needs. It exits with 1 if it found something.
-    Otherwise it exits with 2 if it broke off, left a suspected failure undecided, or most faults were
+    Otherwise it exits with 2 if it was aborted, left a suspected failure undecided, or most faults were
     Inconclusive, and else with 0.
     """
     from faultlab_cli.alternatives.variants import build_request

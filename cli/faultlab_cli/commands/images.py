@@ -30,7 +30,7 @@ def add(
     name: Annotated[
         str,
         typer.Argument(
-            metavar="IMAGE", help="As in your manifest, such as myshop:1.0. The tag * stands for every tag."
+            metavar="IMAGE", help="The image's name, such as myshop:1.0. The tag * matches every tag."
         ),
     ],
     path: Annotated[
@@ -45,10 +45,10 @@ def add(
     file: Annotated[
         Path | None,
         typer.Option(
-            "--file", "-f", exists=True, dir_okay=False, help="Another Dockerfile than the folder's."
+            "--file", "-f", exists=True, dir_okay=False, help="The Dockerfile (default: the one in FOLDER)."
         ),
     ] = None,
-    target: Annotated[str, typer.Option(metavar="STAGE", help="Another stage than the last.")] = "",
+    target: Annotated[str, typer.Option(metavar="STAGE", help="The build stage (default: the last).")] = "",
     build_args: Annotated[
         list[str] | None, typer.Option("--build-arg", metavar="NAME=VALUE", help="A value for an ARG.")
     ] = None,
@@ -155,7 +155,8 @@ def pull(
         bool, typer.Option("--no-build", help="Build nothing: take the nearest version that can be fetched.")
     ] = False,
     everything: Annotated[
-        bool, typer.Option("--all", "-a", help="Without IMAGE: also those of the published findings.")
+        bool,
+        typer.Option("--all", "-a", help="Without IMAGE, also fetch the images of the published findings."),
     ] = False,
 ) -> None:
     """Fetch images from conda-forge or Maven Central. Build missing versions of etcd and NATS with Go."""
@@ -191,7 +192,7 @@ def prune(
         ),
     ] = False,
 ) -> None:
-    """Remove from the cache what no running pod, none of the lab's scenarios and no added folder uses."""
+    """Remove cached images that are not used by a running pod, a built-in scenario or an added folder."""
     from faultlab_cli.images import MIB, list_library_images, open_resolver
     from faultlab_embedded.images.cache import measure_size_bytes
     from faultlab_embedded.images.versions import format_version

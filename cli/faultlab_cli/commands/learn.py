@@ -40,14 +40,17 @@ def learn(
         typer.Option("--set", metavar="NAME=VALUE", help="Change a setting of the lesson. May be repeated."),
     ] = None,
     seed: Annotated[
-        int | None, typer.Option(min=0, max=MAX_SEED, help="Another run of a simulated lesson.")
+        int | None, typer.Option(min=0, max=MAX_SEED, help="Seed for a simulated lesson.")
     ] = None,
     live: Annotated[bool, typer.Option("--live", help="Run it on real processes. Needs Linux.")] = False,
     web: Annotated[
         bool, typer.Option("--web", help="Open the course in a browser, and serve it until Ctrl-C.")
     ] = False,
     port: Annotated[
-        int, typer.Option(min=0, max=65535, help="For --web: the port; 0 takes 8087, or any free one.")
+        int,
+        typer.Option(
+            min=0, max=65535, help="For --web: the port; 0 means 8087, or a free port if that is taken."
+        ),
     ] = 0,
     no_open: Annotated[bool, typer.Option("--no-open", help="For --web: only print the link.")] = False,
     reset: Annotated[

@@ -150,7 +150,7 @@ def _build_app(
         ],
         output: Annotated[Output | None, _OUTPUT] = None,
     ) -> None:
-        """List those that mention every word (the default command)."""
+        """List the entries that contain every word (the default command)."""
         print_matches(words, output or context.obj)
 
     @app.command()
@@ -179,7 +179,7 @@ scenarios = _build_app(
 
 @scenarios.command("simulated")
 def list_simulated(context: typer.Context, output: Annotated[Output | None, _OUTPUT] = None) -> None:
-    """List those that also run with `--world simulation`, which needs no Linux."""
+    """List the scenarios that also run with `--world simulation`, which needs no Linux."""
     # Imported here, because the simulator takes far longer to load than the plain list takes to print.
     from faultlab_cli.runs.scenario_file import load_series
     from faultlab_cli.simulated.run import can_simulate

@@ -37,7 +37,10 @@ def lock(
         typer.Option("--at-most", help="Stop the command after it has held the lock this long."),
     ] = None,
     conflict_exit_code: Annotated[
-        int, typer.Option("--conflict-exit-code", "-E", min=0, max=255, help="For -n and -w.")
+        int,
+        typer.Option(
+            "--conflict-exit-code", "-E", min=0, max=255, help="Exit code if the lock is busy, with -n or -w."
+        ),
     ] = DEFAULT_CONFLICT_EXIT_CODE,
 ) -> None:
     """Run a command while holding a distributed lock, and stop it if the lock is lost.

@@ -24,18 +24,19 @@ def nodes_under_test(
     arguments: Annotated[
         list[str] | None,
         typer.Argument(
-            metavar="[ARGUMENT]...", help="For the node. Put -- before any that begin with a dash."
+            metavar="[ARGUMENT]...", help="Arguments for the node. Put -- before any that begin with a dash."
         ),
     ] = None,
     program: Annotated[str | None, _make_option("--bin", "FILE", "The node's executable.")] = None,
     challenge: Annotated[
         str | None,
         _make_option(
-            "--challenge", "NAME", "A challenge of Gossip Glomers, from 1 to 6c: its options and bounds."
+            "--challenge", "NAME", "Use the options and bounds of a Gossip Glomers challenge, from 1 to 6c."
         ),
     ] = None,
     init: Annotated[
-        Language | None, typer.Option("--init", help="Write a first node into the current folder, and exit.")
+        Language | None,
+        typer.Option("--init", help="Write a starter node into the current folder, and exit."),
     ] = None,
     list_tests: Annotated[
         bool,
@@ -66,10 +67,11 @@ def nodes_under_test(
         float | None, _make_option("--time-limit", "SECONDS", "How long the load runs (default: 60).")
     ] = None,
     rate: Annotated[
-        float | None, _make_option("--rate", "N", "Operations per second, of all clients (default: 5).")
+        float | None, _make_option("--rate", "N", "Total operations per second (default: 5).")
     ] = None,
     concurrency: Annotated[
-        str | None, _make_option("--concurrency", "N", "Clients; 2n is two for each node (default: 1n).")
+        str | None,
+        _make_option("--concurrency", "N", "Number of clients; 2n means two per node (default: 1n)."),
     ] = None,
     latency: Annotated[
         float | None, _make_option("--latency", "MS", "The mean delay between servers (default: 0).")
@@ -104,18 +106,26 @@ def nodes_under_test(
     consistency_models: Annotated[
         str | None,
         _make_option(
-            "--consistency-models", "A,B", "For transactions: their levels (default: strict-serializable)."
+            "--consistency-models",
+            "A,B",
+            "Isolation levels to check transactions against (default: strict-serializable).",
         ),
     ] = None,
     key_count: Annotated[
-        int | None, _make_option("--key-count", "N", "For transactions and kafka: live keys (default: 10).")
+        int | None,
+        _make_option("--key-count", "N", "Keys in use at once, for transactions and kafka (default: 10)."),
     ] = None,
     max_txn_length: Annotated[
         int | None,
-        _make_option("--max-txn-length", "N", "Steps of a transaction, or keys of a poll (default: 4)."),
+        _make_option(
+            "--max-txn-length", "N", "Maximum steps per transaction, or keys per poll (default: 4)."
+        ),
     ] = None,
     max_writes_per_key: Annotated[
-        int | None, _make_option("--max-writes-per-key", "N", "Until a new key replaces it (default: 16).")
+        int | None,
+        _make_option(
+            "--max-writes-per-key", "N", "Writes to a key before a new key replaces it (default: 16)."
+        ),
     ] = None,
     test_count: Annotated[
         int,
@@ -124,15 +134,16 @@ def nodes_under_test(
     seed: Annotated[
         int | None,
         typer.Option(
-            "--seed", min=0, max=2**53, help="Fixes the load and the faults, but not the nodes' own timing."
+            "--seed",
+            min=0,
+            max=2**53,
+            help="Seed for the load and the faults. The nodes' timing still varies.",
         ),
     ] = None,
     shrink: Annotated[
         bool, typer.Option("--shrink/--no-shrink", help="Try a failing run again with fewer faults.")
     ] = True,
-    log_stderr: Annotated[
-        bool, typer.Option("--log-stderr", help="Show the nodes' logs as they come.")
-    ] = False,
+    log_stderr: Annotated[bool, typer.Option("--log-stderr", help="Stream the nodes' logs.")] = False,
     log_net_send: Annotated[
         bool, typer.Option("--log-net-send", help="Show each message when sent.")
     ] = False,
@@ -145,7 +156,7 @@ def nodes_under_test(
         make_output_option("`verdict`, and `runs` with the verdict.json of each; with --list, `tests`"),
     ] = (Output.table),
 ) -> None:
-    """Test your own node, in any language, by Maelstrom's protocol: exit code 0 Pass, 1 Fail, 2 Inconclusive.
+    """Test your own Maelstrom node, written in any language: exit code 0 Pass, 1 Fail, 2 Inconclusive.
 
     Takes the options of `maelstrom test`. Needs no cluster and no world: the nodes are child processes.
 

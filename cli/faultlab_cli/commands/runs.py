@@ -33,7 +33,7 @@ OutputOfRun = Annotated[
     Output, make_output_option("the verdict, as in verdict.json; everything else goes to standard error")
 ]
 Only = Annotated[
-    str | None, typer.Option("--only", metavar="NAME", help="Run this one of the file's Scenarios.")
+    str | None, typer.Option("--only", metavar="NAME", help="Run only the Scenario with this name.")
 ]
 Settings = Annotated[
     list[str] | None,
@@ -49,7 +49,7 @@ Locustfile = Annotated[
     typer.Option(
         "--locustfile",
         metavar="FILE",
-        help="Load the scenario's service with this Locust file, instead of the scenario's own. The "
+        help="Locust file that sends the requests, instead of the scenario's own. The "
         "modules that it imports, the data that it names and its locust.conf are sent with it.",
     ),
 ]
@@ -58,7 +58,7 @@ Client = Annotated[
     typer.Option(
         "--client",
         metavar="FILE",
-        help="Load a store that has speaks: client with the class Client in this file. The modules that "
+        help="Python file whose Client class sends the requests (for speaks: client). The modules that "
         "it imports and the data that it names are sent with it.",
     ),
 ]
@@ -134,7 +134,7 @@ def run(
     ] = False,
     keep: Annotated[
         bool,
-        typer.Option("--keep", help="Leave the systems and the embedded world running, to look inside."),
+        typer.Option("--keep", help="Leave the systems and the embedded world running, for inspection."),
     ] = False,
     locustfile: Locustfile = None,
     client: Client = None,
@@ -325,7 +325,9 @@ def judge(
     time_limit: Annotated[
         float | None,
         typer.Option(
-            "--time-limit", min=0, help="Seconds for judging; by default 60, and 2 for each MiB of history."
+            "--time-limit",
+            min=0,
+            help="Give up after this many seconds (default: 60, plus 2 per MiB of history).",
         ),
     ] = None,
     output: OutputOfRun = Output.table,
@@ -348,8 +350,8 @@ def check(
         typer.Option(
             "--model",
             "-m",
-            help="The object: mixed, register, cas-register, append, kv, mutex, ... Transactions are "
-            "list-append or rw-register, which is detected.",
+            help="Data type to check against: mixed, register, cas-register, append, kv, mutex, ... "
+            "For transactions, list-append or rw-register is detected.",
         ),
     ] = None,
     consistency: Annotated[
@@ -357,7 +359,7 @@ def check(
         typer.Option(
             "--consistency",
             metavar="MODEL",
-            help="The orders allowed: linearizable (default), sequential, causalConvergence, causalMemory, "
+            help="Consistency model: linearizable (default), sequential, causalConvergence, causalMemory, "
             "causal, session, readYourWrites, monotonicReads, monotonicWrites, writesFollowReads, eventual, "
             "readAtomic, readCommitted. Elle's isolation levels: strictSerializable (default for "
             "transactions), serializable, snapshotIsolation, read-committed (weaker than readCommitted), "
@@ -377,7 +379,7 @@ def check(
         float | None,
         typer.Option(
             "--time-limit",
-            help="Seconds until the answer is unknown; by default 60, and 1 for every 2,000 operations.",
+            help="Give up after this many seconds (default: 60, plus 1 per 2,000 operations).",
         ),
     ] = None,
     as_json: Annotated[bool, typer.Option("--json", help="Same as --output json.")] = False,
@@ -395,7 +397,7 @@ def check(
 
     type is invoke, then ok (it happened), fail (it certainly did not) or info (nobody knows); time is in
     nanoseconds. Jepsen's and Maelstrom's history.edn and Jepsen's logs work too. Files may be compressed
-    with gzip or zstd. docs/histories.md describes the format and the objects; docs/consistency.md the
+    with gzip or zstd. docs/histories.md describes the format and the data types; docs/consistency.md the
     consistency models, and the transaction formats of Elle, Plume and AWDIT.
     """
     from faultlab.checker import cli

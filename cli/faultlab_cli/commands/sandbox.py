@@ -36,7 +36,10 @@ def sandbox(
         ),
     ] = "raft",
     port: Annotated[
-        int, typer.Option(min=0, max=65535, help="The port on localhost; 0 takes 8087, or any free one.")
+        int,
+        typer.Option(
+            min=0, max=65535, help="The port on localhost; 0 means 8087, or a free port if that is taken."
+        ),
     ] = 0,
     no_open: Annotated[bool, typer.Option("--no-open", help="Only print the link.")] = False,
 ) -> None:

@@ -32,19 +32,27 @@ def witness(
         ),
     ],
     delay: Annotated[
-        str | None, _make_expectation_option("--delay", "One-way delay, such as 50ms.", "TIME")
+        str | None, _make_expectation_option("--delay", "Expected one-way delay, such as 50ms.", "TIME")
     ] = None,
-    loss: Annotated[str | None, _make_expectation_option("--loss", "Packets lost.", "PERCENT")] = None,
+    loss: Annotated[
+        str | None, _make_expectation_option("--loss", "Expected share of lost packets.", "PERCENT")
+    ] = None,
     duplicate: Annotated[
-        str | None, _make_expectation_option("--duplicate", "Packets duplicated.", "PERCENT")
+        str | None,
+        _make_expectation_option("--duplicate", "Expected share of duplicated packets.", "PERCENT"),
     ] = None,
     corrupt: Annotated[
-        str | None, _make_expectation_option("--corrupt", "Packets corrupted.", "PERCENT")
+        str | None, _make_expectation_option("--corrupt", "Expected share of corrupted packets.", "PERCENT")
     ] = None,
     rate: Annotated[
-        str | None, _make_expectation_option("--rate", "Such as 1Mbit; saturates the link for 2 s.", "RATE")
+        str | None,
+        _make_expectation_option(
+            "--rate", "Expected bandwidth, such as 1Mbit. Saturates the link for 2 s.", "RATE"
+        ),
     ] = None,
-    partition: Annotated[bool, _make_expectation_option("--partition", "Nothing arrives.")] = False,
+    partition: Annotated[
+        bool, _make_expectation_option("--partition", "Expect that no packet arrives.")
+    ] = False,
     port: Annotated[
         int | None, typer.Option(min=1, max=65_535, help="Send from this port, for a fault on one port.")
     ] = None,
@@ -72,7 +80,7 @@ def witness(
     kubeconfig: Kubeconfig = None,
     lab_namespace: LabNamespace = DEFAULT_LAB_NAMESPACE,
 ) -> None:
-    """Measure whether a fault really acts: between two pods, or as a Chaos Mesh manifest claims.
+    """Measure whether a fault takes effect: between two pods, or as a Chaos Mesh manifest claims.
 
     Exits 0 for confirmed, 1 for mismatch and 2 for inconclusive.
     """

@@ -104,24 +104,25 @@ WRONG_CONTAINER: Final = Doubt(
 )
 IDLE_TARGET: Final = Doubt(
     name="idleTarget",
-    condition="None of a fault's pods had any work, before or during the fault.",
-    template="{fault} met no work: {pods} carried {carried}, before or during it. The traffic went to "
+    condition="None of a fault's pods had any traffic, before or during the fault.",
+    template="{fault} hit an idle target: {pods} carried {carried}, before or during it. The traffic went to "
     "{went}. {change}; if the target is idle on purpose, {remedy}",
     remedy="write `idleTarget: true` beside the fault's `at`",
     invalidates=False,
 )
 IDLE_LINKS: Final = Doubt(
     name="idleLinks",
-    condition="None of the links that a fault cut or degraded carried any work, before or during the fault.",
-    template="{fault} met no work: its links carried none, before or during it. The traffic went to {went}. "
+    condition="None of the links that a fault cut or degraded had any traffic, before or during the fault.",
+    template="{fault} hit idle links: they carried no requests, before or during it. "
+    "The traffic went to {went}. "
     "Choose links that the load's requests use; if these are idle on purpose, {remedy}",
     remedy="write `idleTarget: true` beside the fault's `at`",
     invalidates=False,
 )
 ONLY_AT_START: Final = Doubt(
     name="onlyAtStart",
-    condition="A fault's pods or links had a burst of work when the load's users started, and none since.",
-    template="{fault} met no work: what it hit was only used while the load's users started, as for a login "
+    condition="A fault's pods or links had a burst of traffic when the load's users started, and none since.",
+    template="{fault} hit an idle target: it was only used while the load's users started, as for a login "
     "in `on_start`, and never again. Let some users repeat that in a task; if the target is idle on purpose, "
     "{remedy}",
     remedy="write `idleTarget: true` beside the fault's `at`",
@@ -272,7 +273,7 @@ LOAD_ENDED_EARLY: Final = Doubt(
 )
 USERS_LEFT: Final = Doubt(
     name="usersLeft",
-    condition="Users had stopped or been taken away, and a fault met hardly any request.",
+    condition="Users had stopped or been taken away, and hardly any request was sent during a fault.",
     template="users had left the load, and nobody sent a request for most of a fault",
     remedy="keep users running until the load ends",
     invalidates=False,
@@ -362,14 +363,14 @@ WRITES_NOT_FOLLOWED: Final = Doubt(
 NEVER_SERVED: Final = Doubt(
     name="neverServed",
     condition="Every request for an endpoint failed, before the fault as well as during it.",
-    template="{already}: no request for {endpoints} succeeded, so the fault could not show there",
+    template="{already}: no request for {endpoints} succeeded, so the fault's effect there is unknown",
     remedy="repair the endpoint, or the request for it",
     invalidates=False,
 )
 ANSWERS_TOO_LATE: Final = Doubt(
     name="answersTooLate",
     condition="An endpoint gave good answers, but always after its timeout, even before the fault.",
-    template="an endpoint was always late, so the fault could not show there: {advice}",
+    template="an endpoint was always late, so the fault's effect there is unknown: {advice}",
     remedy="give the endpoint a timeout in `endpointTimeouts`, or raise `requestTimeout`",
     invalidates=False,
 )
@@ -407,7 +408,7 @@ LISTENER_UNFINISHED: Final = Doubt(
 POD_CRASHED: Final = Doubt(
     name="podCrashed",
     condition="A container of a service had exited by itself, and was not ready again at the end.",
-    template="{pod} was not running well at the end: its container {container} had exited with code {code} "
+    template="{pod} was unhealthy at the end: its container {container} had exited with code {code} "
     "and was not ready again. {remedy}",
     remedy="Read its log, or lengthen settle",
     invalidates=False,

@@ -261,7 +261,7 @@ def _check_measure_limit(entry: ExpectEntry, measurements: Sequence[Measurement]
     greatest = worst.number or 0.0
     missing = [measurement.explanation for measurement in measurements if measurement.number is None]
     if missing and greatest <= at_most:
-        return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {missing[0]}")
+        return CheckRecord(name, "unknown", 0, 0.0, f"cannot be measured: {missing[0]}")
     # Rounding must not make an excess look like the limit itself.
     digits = 2
     while round(greatest, digits) <= at_most < greatest:

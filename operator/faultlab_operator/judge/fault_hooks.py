@@ -38,7 +38,7 @@ def run_fault_check(
     try:
         outcome = check.by.run(entry, _build_judged_run(run, timeline))
     except Unmeasurable as error:
-        return CheckRecord(check.name, "unknown", 0, 0.0, f"cannot be stated: {error}")
+        return CheckRecord(check.name, "unknown", 0, 0.0, f"cannot be measured: {error}")
     if outcome.result == "pass" and run.record.abort_reason:
         return CheckRecord(
             check.name, "unknown", 0, 0.0, f"the run was aborted; until then {outcome.message}"

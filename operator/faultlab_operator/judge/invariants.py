@@ -98,19 +98,19 @@ def check_invariants(
         if system is None:
             continue
         system_events = _select_system_events(record, name, by_member)
-        invariants = {
-            check_name: check.by for check_name, check in system.checks.decided_by(Invariant).items()
-        }
+        invariants = system.checks.decided_by(Invariant)
         for part in _list_components(record, name, system) or (None,):
             part_events = [event for event in system_events if system.checks.part(event) == part]
-            needs_history = any(check.again is not None for check in invariants.values())
+            needs_history = any(check.by.again is not None for check in invariants.values())
             part_history = (
                 [event for event in history if not part or event.key == part] if needs_history else []
             )
             for invariant, check in invariants.items():
-                result = _check_events(invariant, check, part_events)
-                if check.again is not None:
-                    result = _combine_events_and_history(result, check.again(part_history, judge), check)
+                result = _check_events(check, part_events)
+                if check.by.again is not None:
+                    result = _combine_events_and_history(
+                        result, check.by.again(part_history, judge), check.by
+                    )
                 results.setdefault(invariant, {})[Scope(name, part)] = result
     return {name: InvariantResult(name, by_scope) for name, by_scope in results.items()}
 
@@ -183,14 +183,14 @@ def _list_components(record: RunRecord, name: str, system: System[Any]) -> tuple
     )
 
 
-def _check_events(name: str, check: Invariant, events: Sequence[RunEvent]) -> CheckRecord:
+def _check_events(check: Check[Invariant], events: Sequence[RunEvent]) -> CheckRecord:
     """Runs an invariant over the events, and returns a timed record with any offending events."""
     started = time.perf_counter()
-    outcome = to_check_outcome(check.run(events))
+    outcome = to_check_outcome(check.by.run(events))
     elapsed_ms = (time.perf_counter() - started) * 1000
     proof = outcome.violation.proof[:MAX_OFFENDING_EVENTS] if outcome.violation else ()
     return convert_outcome_to_record(
-        name, outcome, elapsed_ms, "event", {"events": msgspec.to_builtins(proof)}
+        check, outcome, elapsed_ms, "event", {"events": msgspec.to_builtins(proof)}
     )
 
 
@@ -213,10 +213,7 @@ def _combine_events_and_history(
     elif result not in ("unknown", by_members):
         result = "unknown"
         members_report = by_events.message if by_members == "fail" else "no member reported that"
-        message = (
-            f"judged twice, with two answers: by the clients' history, {by_history.message}; "
-            f"but {members_report}"
-        )
+        message = f"two sources disagree: by the clients' history, {by_history.message}; but {members_report}"
     elif result == "pass" and check.idle and not by_history.operations:
         result, message, exercised = "unknown", check.idle, False
     evidence: dict[str, Any] = {**(by_history.evidence or {}), **(by_events.evidence or {})}

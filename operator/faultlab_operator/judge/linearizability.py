@@ -20,10 +20,7 @@ MODEL = "mixed"
 STALE_MODEL = "stale-reads"
 """The checker's model for `reads: stale`."""
 
-STALE_NOTE = (
-    "judged by what {} promises, not as linearizable (writes have one order; every read "
-    "returned a value that somebody had begun to write): "
-)
+STALE_NOTE = "judged by what {} promises (reads may be stale, but must return a written value): "
 
 MAX_EVIDENCE = 200
 """The limit on the operations of a violating window that are recorded. Minimal windows are far smaller."""
@@ -127,7 +124,9 @@ def _estimate_damage(result: CheckResult) -> Damage:
     """Returns a damage of "at least 1", because the search ends at the first key that has no valid order."""
     left_over = [operation for operation in result.window if operation.index not in result.order]
     onset_ns = max((operation.start for operation in left_over or result.window), default=None)
-    clause = f"answer fits no order of the operations{f' on key {result.key}' if result.key else ''}"
+    clause = (
+        f"answer is inconsistent with the other operations{f' on key {result.key}' if result.key else ''}"
+    )
     return counted_damage(1, clause, clause, [onset_ns], at_least=True)
 
 

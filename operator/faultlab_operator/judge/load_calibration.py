@@ -55,8 +55,8 @@ def build_calibration_notes(
     if target_rate and due and due / steady.seconds < MIN_RATE_SHARE * target_rate:
         writes = measure_offered_writes_per_s(operations, steady)
         remarks.append(
-            f"This machine managed {due / steady.seconds:,.0f} of the {target_rate:,.0f} operations/s "
-            f"that were wanted ({writes:,.0f} writes/s), and was given no more."
+            f"The load was reduced from {target_rate:,.0f} to {due / steady.seconds:,.0f} operations/s "
+            f"({writes:,.0f} writes/s) to suit this machine."
         )
     late_ms = _median_ms(
         count_activity(operations).latencies - Activity(_select_due_during(operations, faults)).latencies
@@ -68,7 +68,7 @@ def build_calibration_notes(
             + (
                 "this machine was slow."
                 if target_rate
-                else "this machine is slow, or the load's users are too many."
+                else "this machine is slow, or the load has too many users."
             )
         )
     return tuple(remarks)

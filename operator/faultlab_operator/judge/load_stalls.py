@@ -12,18 +12,18 @@ from faultlab_operator.judge.steady.requests import make_printable
 
 MAX_LINES: Final = 3
 _ADVICE_BY_LIBRARY: Final = {
-    "grpc": "gRPC waits without letting the others run: call `grpc.experimental.gevent.init_gevent()` "
+    "grpc": "gRPC blocks the other users: call `grpc.experimental.gevent.init_gevent()` "
     "at the top of the Locust file",
-    "psycopg2": "psycopg2 waits without letting the others run: give it a wait callback with "
+    "psycopg2": "psycopg2 blocks the other users: give it a wait callback with "
     "`psycogreen.gevent.patch_psycopg()`, or use psycopg 3",
-    "MySQLdb": "mysqlclient waits without letting the others run: use PyMySQL",
+    "MySQLdb": "mysqlclient blocks the other users: use PyMySQL",
 }
 _ADVICE_FOR_WAITING: Final = (
-    "this call waits without letting the others run: use a client that works with gevent, or run the "
+    "this call blocks the other users: use a client that works with gevent, or run the "
     "call in a thread pool, with `gevent.get_hub().threadpool.apply(function, arguments)`"
 )
 _ADVICE_FOR_COMPUTING: Final = (
-    "this line computes without letting the others run: do the work once, when the file is imported, or call "
+    "this line keeps the CPU from the other users: do the work once, when the file is imported, or call "
     "`gevent.sleep(0)` between its steps, or raise `load.workers`"
 )
 

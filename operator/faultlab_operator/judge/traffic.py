@@ -76,12 +76,12 @@ def build_traffic_notes(record: RunRecord) -> list[str]:
         for traffic in rounds:
             if traffic.met == "unclear":
                 notes.append(
-                    f"{traffic.fault} met only messages that may have been keep-alives or polls, and not "
-                    "work: see the table of traffic."
+                    f"{traffic.fault} hit only messages that may have been keep-alives or polls: "
+                    "see the traffic table."
                 )
             elif traffic.problem:
                 notes.append(
-                    f"The traffic that {traffic.fault} met could not be measured: {traffic.problem}."
+                    f"The traffic that {traffic.fault} hit could not be measured: {traffic.problem}."
                 )
     return notes[:MAX_NOTES]
 

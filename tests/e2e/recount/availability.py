@@ -97,19 +97,19 @@ def extended(run: Run, match: re.Match[str]) -> Values:
     yield match[1], written, next(faults)["spec"]["duration"]
 
 
-@rule(r"^The scenario lowered the operations that a fault must meet from <n> to <n>")
+@rule(r"^The scenario lowered the minimum number of operations per fault from <n> to <n>")
 def lowered_minimum(run: Run, match: re.Match[str]) -> Values:
     """The default is the system's, which no file has."""
     yield match[1], str(run.record["spec"]["minimumOperationsPerFault"])
 
 
-@rule(r"^This machine managed <n> of the <n> operations/s \D+<n> writes/s")
-def managed(run: Run, match: re.Match[str]) -> Values:
-    """The rate that was wanted is a setting, which neither file has."""
+@rule(r"^The load was reduced from <n> to <n> operations/s \D+<n> writes/s")
+def reduced_load(run: Run, match: re.Match[str]) -> Values:
+    """The target rate is a setting, which neither file has."""
     start, end = baseline(run)
     due = [call.is_write for call in run.calls if start <= _due(call) < end]
     seconds = (end - start) / SECOND
-    yield f"{len(due) / seconds:,.0f}", match[2], f"{sum(due) / seconds:,.0f}"
+    yield match[1], f"{len(due) / seconds:,.0f}", f"{sum(due) / seconds:,.0f}"
 
 
 @rule(r"^Half of the answers took longer than <n> ms")

@@ -25,7 +25,9 @@ def first_proof(_run: Run, _: re.Match[str]) -> Values:
     yield (1,)
 
 
-@rule(r"at least <n> answer fits no order of the operations(?: on key ([^\s,;]+?)(?=[,;.]?(?: |$)))?")
+@rule(
+    r"at least <n> answer is inconsistent with the other operations(?: on key ([^\s,;]+?)(?=[,;.]?(?: |$)))?"
+)
 def without_order(run: Run, _: re.Match[str]) -> Values:
     keys = {None, *(call.invoke.get("key") for call in run.calls)}
     return [(1, key) for key in keys]

@@ -103,7 +103,7 @@ def duplicates(run: Run) -> float:
     return len(in_sets) + in_logs + in_queues
 
 
-@rule(r"<n> values? came more than once")
+@rule(r"<n> values? appeared more than once")
 def duplicated_values(run: Run, _: re.Match[str]) -> Values:
     yield (round(duplicates(run)),)
 

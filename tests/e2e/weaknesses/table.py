@@ -35,7 +35,7 @@ POWER_FAILURE = (
 )
 PROXY = (idler("proxy", PYTHON, 15001),)
 LOG_SHIPPER = [idler("logs", PYTHON, 2020, restartPolicy="Always")]
-ONE_POD_IDLE = r"met no work: web-\d carried no traffic.* went to web-\d \(100%\)"
+ONE_POD_IDLE = r"hit an idle target: web-\d carried no traffic.* went to web-\d \(100%\)"
 APPENDS = {"mix": {"read": 20, "write": 0, "append": 80}}
 DURABLE = ("--dir", "/data", "--appendonly", "yes", "--appendfsync", "always")
 
@@ -165,7 +165,7 @@ def jobs_acknowledged_too_early(weak: bool) -> Document:
     return of_example("jobs", f"env.ACK={'early' if weak else 'late'}")
 
 
-@row("answered well after up to .* later than requestTimeout", "Inconclusive")
+@row("succeeded after up to .* later than requestTimeout", "Inconclusive")
 def long_poll(weak: bool) -> Document:
     spec = of_service(shop("", weak), "polls", "/items", PAUSE_STOCK, FEW_ERRORS, RECOVERS)
     return spec if weak else {**spec, "endpointTimeouts": [{"endpoint": "GET /changes", "timeout": "10s"}]}
@@ -254,7 +254,7 @@ def grpc_one_connection(weak: bool) -> Document:
     return one_of_two_frozen(weak, systems, "grpc_callers", "/Shop/Home")
 
 
-@row("met no work: stock-.* carried no traffic.* Send requests that need the target", "Inconclusive")
+@row("hit an idle target: stock-.* carried no traffic.* Send requests that need the target", "Inconclusive")
 def backend_that_no_request_needs(weak: bool) -> Document:
     systems = [*app("web"), *app("stock", probe="httpGet")]
     return of_service(systems, "plain", "/" if weak else "/items", PAUSE_STOCK, FEW_ERRORS)

@@ -27,7 +27,7 @@ from faultlab.history.buckets import GroupedBuckets
 from faultlab.history.events import Event
 from faultlab.history.operations import Operation, pair_events, stream_operations
 from faultlab.history.table import StoredHistory
-from faultlab.text import format_count
+from faultlab.text import format_count, pluralize
 
 MODELS: dict[str, Model] = {
     model.name: model
@@ -91,7 +91,7 @@ def check(
         proven = prove_registers(events, cas=model != "register")
         if proven and (time_limit_s is None or time.monotonic() - started < time_limit_s):
             return CheckResult(
-                "valid", model, *proven, _measure_elapsed_ms(started), _describe_valid(*proven)
+                "valid", model, *proven, _measure_elapsed_ms(started), _describe_valid(model, *proven)
             )
     operations = _pair_operations(
         events, _NON_LOCK_OPERATIONS if isinstance(implementation, MutexModel | FencedMutexModel) else ()
@@ -118,7 +118,7 @@ def check(
         return build_result("unknown", f"out of time after {round(time_limit_s, 2):g} s, {where}")
     if finding.coarse:
         return build_result("unknown", _TOO_COARSE.format(", ".join(finding.coarse[:5])))
-    message = _describe_valid(count, keys)
+    message = _describe_valid(model, count, keys)
     if release := searched.release:
         message += (
             f", but process {release.process} released a lock that it had not acquired (event "
@@ -127,9 +127,11 @@ def check(
     return build_result("valid", message)
 
 
-def _describe_valid(count: int, keys: int) -> str:
-    """Returns the message for a valid history, such as "9 operations on 2 keys have an order"."""
-    return f"{format_count(count, 'operation')} on {format_count(keys, 'key')} have an order"
+def _describe_valid(model: str, count: int, keys: int) -> str:
+    """Returns the message for a valid history, such as "9 operations on 2 keys are linearizable"."""
+    operations = f"{format_count(count, 'operation')} on {format_count(keys, 'key')}"
+    caveat = ", apart from any stale reads" if model == StaleReadsModel.name else ""
+    return f"{operations} {pluralize(count, 'is', 'are')} linearizable{caveat}"
 
 
 def _buffer_if_short(events: Iterable[Event]) -> Iterable[Event]:

@@ -103,8 +103,8 @@ def explain(
     model: Model, name: str, window: Sequence[Operation], *, from_start: bool
 ) -> tuple[str, PartialOrder | None]:
     """Returns one sentence on why the window has no order, and the partial order described, if any."""
-    verb = pluralize(len(window), "has", "have")
-    headline = f"{format_count(len(window), 'operation')} on {name} {verb} no order"
+    verb = pluralize(len(window), "is", "are")
+    headline = f"{format_count(len(window), 'operation')} on {name} {verb} not linearizable"
     if not from_start:
         return f"{headline}, whatever the state before them was", None
     attempt = find_longest_order(model, window)
@@ -112,12 +112,12 @@ def explain(
         return headline, None
     if attempt.stuck is None:
         reads = ", ".join(f"{format_operation(op)} (event {op.index})" for op in window if op.f == "read")
-        return f"{headline}: a read returned what had never been there by then: {reads}", attempt
+        return f"{headline}: a read returned a value that had not been written yet: {reads}", attempt
     stuck = (
         f"{format_operation(attempt.stuck)} (process {attempt.stuck.process}, event {attempt.stuck.index})"
     )
     if not attempt.order and len(window) == 1 and model.is_read_only(attempt.stuck):
-        return f"{headline}: {stuck} returned what nobody had begun to write by then", attempt
+        return f"{headline}: {stuck} returned a value whose write had not begun yet", attempt
     if not attempt.order:
         return (
             f"{headline}: {stuck} cannot happen from the initial state, {model.format_state(attempt.state)}",

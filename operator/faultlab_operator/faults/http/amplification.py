@@ -63,7 +63,7 @@ def _check_amplification(entry: ExpectEntry, run: JudgedRun) -> CheckRecord:
     name = AMPLIFICATION.name
     if not run.record.calls:
         reason = "no calls were counted, which takes an HTTP fault in the scenario's own namespace"
-        return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {reason}")
+        return CheckRecord(name, "unknown", 0, 0.0, f"cannot be measured: {reason}")
     during, baseline = run.get_period(entry.during or "fault"), run.get_period(entry.relative_to or "before")
     worst = max(
         _iter_findings(entry, run, during, baseline),
@@ -94,7 +94,7 @@ def _iter_findings(
             usual = count_baseline_calls(calls, run, baseline)
             yield _compare(entry, calls, count_calls(calls, run, during), usual)
         except NotCounted as error:
-            yield _Finding("unknown", f"cannot be stated for {calls.calls}: {error}")
+            yield _Finding("unknown", f"cannot be measured for {calls.calls}: {error}")
             continue
         # Mild faults must not make up for one that breaks the bound.
         for span in during.spans if len(during.spans) > 1 else ():

@@ -44,11 +44,11 @@ def _check_retry_after(_entry: ExpectEntry, run: JudgedRun) -> CheckRecord:
                 try:
                     records.append(_check_calls(calls, run, int(value) * _UNIT_NS_BY_HEADER[header.lower()]))
                 except NotCounted as error:
-                    message = f"cannot be stated for {calls.calls}: {error}"
+                    message = f"cannot be measured for {calls.calls}: {error}"
                     records.append(CheckRecord(name, "unknown", 0, 0.0, message))
     if not records:
         reason = 'it takes an HTTP fault in the scenario\'s own namespace with headers: {Retry-After: "3"}'
-        return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {reason}")
+        return CheckRecord(name, "unknown", 0, 0.0, f"cannot be measured: {reason}")
     return max(records, key=lambda record: (record.result == "fail", record.result == "unknown"))
 
 

@@ -43,16 +43,22 @@ CONTENT_CHECKS: Final = {
             held="every value had been written",
             violated="the store returned values that nobody had written",
             anomaly="unexpectedValues",
-            by=ContentsRule(_COLLECTION_WORKLOADS, "value came from nobody", "values came from nobody"),
+            by=ContentsRule(
+                _COLLECTION_WORKLOADS,
+                "value was read but never written",
+                "values were read but never written",
+            ),
         ),
         Check(
             name=DUPLICATES,
-            question="Did each value come only once?",
+            question="Was each value returned only once?",
             details=f"{_NEEDS_ANY} Turn the driver's own retries off, or they may be the cause.",
-            held="no value came twice",
-            violated="values came more than once",
+            held="no value was duplicated",
+            violated="values appeared more than once",
             anomaly="duplicatedValues",
-            by=ContentsRule(_COLLECTION_WORKLOADS, "value came more than once", "values came more than once"),
+            by=ContentsRule(
+                _COLLECTION_WORKLOADS, "value appeared more than once", "values appeared more than once"
+            ),
         ),
         Check(
             name=OFFSETS,
@@ -65,7 +71,7 @@ CONTENT_CHECKS: Final = {
         ),
         Check(
             name=LOG_ORDER,
-            question="Did polls return messages in order without skipping one, and did sends go forward?",
+            question="Did polls return messages in order, skipping none, and did sends get rising offsets?",
             details=_NEEDS_A_LOG,
             held="no poll skipped a message",
             violated="operations skipped messages or went back",
@@ -112,15 +118,16 @@ def run_content_check(run: RecordedRun, gap_ns: int | None, name: str) -> CheckR
     """
     if run.contents is None:
         return CheckRecord(name, "unknown", 0, 0.0, explain_workload_mismatch(name, None), exercised=False)
-    violations, rule = run.contents.violations.get(name), CONTENT_CHECKS[name].by
+    check = CONTENT_CHECKS[name]
+    violations, rule = run.contents.violations.get(name), check.by
     if gap_ns is not None:
         return CheckRecord(name, "unknown", 0, 0.0, INCOMPLETE_HISTORY)
     if violations is None:
-        return convert_outcome_to_record(name, CheckOutcome(run.contents.checked), 0.0, "operation", None)
+        return convert_outcome_to_record(check, CheckOutcome(run.contents.checked), 0.0, "operation", None)
     damage = counted_damage(violations.total, rule.singular, rule.plural, [violations.proof[-1].start])
     outcome = CheckOutcome(run.contents.checked, Violation(violations.message, violations.proof, damage))
     return convert_outcome_to_record(
-        name, outcome, 0.0, "operation", {"operations": list(map(serialize_operation, violations.proof))}
+        check, outcome, 0.0, "operation", {"operations": list(map(serialize_operation, violations.proof))}
     )
 
 

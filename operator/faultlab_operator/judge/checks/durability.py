@@ -123,11 +123,12 @@ class DurabilityChecks:
         untested = [name for name, point in self.run.loss_points.items() if point not in durability.tested]
         if untested and self.run.record.workload in COLLECTIONS:
             return (
-                f"a loss could not have shown: the store held nothing during {join_names(untested)}: {advice}"
+                f"a loss would have gone undetected: the store held nothing during {join_names(untested)}: "
+                f"{advice}"
             )
         if untested:
             return (
-                f"a loss could not have shown: no write from before {join_names(untested)} was read "
+                f"a loss would have gone undetected: no write from before {join_names(untested)} was read "
                 f"afterwards before another replaced it: {advice}"
             )
         return ""

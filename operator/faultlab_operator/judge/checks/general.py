@@ -219,7 +219,7 @@ def _check_leader_unchanged(entry: ExpectEntry, findings: CheckContext) -> Check
     later = elections.list_events_since(injected_ns)
     figures = (Figure("elections", "Elections since the fault began", len(later), harm=True),)
     if not later:
-        message = f"{before} led all the time"
+        message = f"{before} remained the leader"
         return CheckRecord("leaderUnchanged", "pass", 0, 0.0, message, figures=figures)
     message = f"{later[0].subject} was elected{format_term_suffix(later[0].term)} after the fault began"
     times_ns = (event.time_ns for event in later)
@@ -262,7 +262,7 @@ def _check_duration_limit(entry: ExpectEntry, findings: CheckContext) -> CheckRe
         damage = _make_duration_damage(f"{prefix} at least", length_ms, measure)
         message = f"between {length_ms:,.0f} and {measure.at_most_ms:,.0f} ms; {expected}"
     else:
-        return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {measure.reason}")
+        return CheckRecord(name, "unknown", 0, 0.0, f"cannot be measured: {measure.reason}")
     if (outage := measure.outage) is not None:
         delay_ms = findings.starvation.delay_ns(outage) / NS_PER_MS
         if delay_ms and length_ms - delay_ms <= limit.ms:
@@ -367,7 +367,7 @@ _DECLARED: Final = (
         "causalConvergence", "all clients saw one causal order", "clients saw no common causal order"
     ),
     _declare_model_check(
-        "causalMemory", "each client kept to one causal order", "a client kept to no causal order"
+        "causalMemory", "each client saw one causal order", "a client saw no consistent causal order"
     ),
     _declare_model_check(
         "causal", "causes were seen before their effects", "an effect was seen without its cause"

@@ -24,7 +24,7 @@ from faultlab_operator.systems.checks import Check, CheckOutcome, Violation
 from faultlab_operator.systems.damage import counted_damage, sample_onsets
 
 NO_OVERLAP: Final = (
-    "no transactions overlapped as an anomaly needs: raise transactions.pause, or lower keys.count"
+    "no transactions overlapped enough for an anomaly: raise transactions.pause, or lower keys.count"
 )
 
 TransactionGroup = Sequence[Operation]
@@ -324,5 +324,5 @@ def run_isolation_check(run: RecordedRun, gap_ns: int | None, name: str) -> Chec
         rule, [step for step in proof[: len(rule.edges)] if isinstance(step, Operation)]
     )
     return convert_outcome_to_record(
-        name, outcome, (time.perf_counter() - started) * 1000, "operation", evidence
+        ISOLATION_CHECKS[name], outcome, (time.perf_counter() - started) * 1000, "operation", evidence
     )

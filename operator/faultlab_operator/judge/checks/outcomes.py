@@ -4,7 +4,7 @@ from typing import Any, Final
 
 from faultlab.contract.run import CheckRecord
 from faultlab.text import format_count
-from faultlab_operator.systems.checks import CheckOutcome
+from faultlab_operator.systems.checks import Check, CheckOutcome
 
 _NOTHING_CHECKED: Final = {
     "event": "no member reported an event to compare",
@@ -13,13 +13,14 @@ _NOTHING_CHECKED: Final = {
 
 
 def convert_outcome_to_record(
-    name: str, outcome: CheckOutcome, elapsed_ms: float, noun: str, evidence: Any
+    check: Check[Any], outcome: CheckOutcome, elapsed_ms: float, noun: str, evidence: Any
 ) -> CheckRecord:
     """Converts a check's outcome into its record.
 
     `noun` is what the check examined: "event" or "operation". `evidence` is the serialized proof of a
     violation.
     """
+    name = check.name
     checked, violation, figures = outcome.checked, outcome.violation, outcome.figures
     if violation is not None:
         message, damage = violation.message, violation.damage
@@ -32,7 +33,5 @@ def convert_outcome_to_record(
         return CheckRecord(
             name, "unknown", 0, elapsed_ms, _NOTHING_CHECKED[noun], exercised=False, figures=figures
         )
-    message = f"none of the {format_count(checked, noun)} checked violates it"
-    if checked == 1:
-        message = f"the only {noun} to check does not violate it"
+    message = f"{check.held} ({format_count(checked, noun)} checked)"
     return CheckRecord(name, "pass", checked, elapsed_ms, message, figures=figures)

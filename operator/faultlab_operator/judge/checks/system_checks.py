@@ -42,5 +42,5 @@ def run_system_check(
             serialize_operation(step) for step in proof[:MAX_EVIDENCE] if isinstance(step, Operation)
         ]
         evidence = {"operations": operations, "count": len(proof)}
-        return convert_outcome_to_record(name, outcome, elapsed_ms, "operation", evidence)
+        return convert_outcome_to_record(check, outcome, elapsed_ms, "operation", evidence)
     return CheckRecord(name, "unknown", 0, 0.0, "the system under load does not have this check")

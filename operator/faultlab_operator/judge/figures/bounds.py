@@ -44,9 +44,9 @@ class FigureChecks:
             divisor = self._measure(figure, baseline)[0] if baseline else 1
             value, text = self._measure(figure, during)
         except Unmeasurable as error:
-            return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {error}")
+            return CheckRecord(name, "unknown", 0, 0.0, f"cannot be measured: {error}")
         if not divisor:
-            return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: it was 0 during {baseline}")
+            return CheckRecord(name, "unknown", 0, 0.0, f"cannot be measured: it was 0 during {baseline}")
         figure_value = FigureValue(self._run.record, figure, during, value)
         value /= divisor
         ratio = f", {value:.2f} times the figure during {baseline}" if baseline else ""

@@ -33,7 +33,7 @@ from faultlab_operator.judge.lost_writes import DurabilityResult, LossPoint
 from faultlab_operator.judge.lost_writes.key_types import get_end_ns
 
 MORE_TIME_ADVICE: Final = "if the store needs longer to recover, raise load.client.finalReadTimeout"
-_NO_FINAL_READS: Final = "the load ended before its final reads, so a loss could not have shown"
+_NO_FINAL_READS: Final = "the load ended before its final reads, so a loss would have gone undetected"
 
 
 class ClientNotes(NamedTuple):
@@ -79,7 +79,7 @@ def explain_rejected_reads(operations: Sequence[Operation], notes: ClientNotes) 
     locations = {assertion.error: assertion.place for _, assertion in notes.assertions}
     for operation in select_started_between(operations, notes.final_reads.last_part_ns, 2**63):
         if operation.error and (location := locations.get(operation.error)):
-            return f"the assert at {location} stopped the final reads, so a loss could not have shown"
+            return f"the assert at {location} stopped the final reads, so a loss would have gone undetected"
     return ""
 
 

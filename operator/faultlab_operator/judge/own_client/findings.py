@@ -45,7 +45,7 @@ def build_client_figures(run: RecordedRun) -> tuple[Figure, ...]:
     if run.contents is None or run.record.workload not in COLLECTIONS or not run.contents.checked:
         return ()
     duplicates = run.contents.violations.get(DUPLICATES)
-    return (Figure("duplicates", "Values that came more than once", duplicates.total if duplicates else 0),)
+    return (Figure("duplicates", "Duplicated values", duplicates.total if duplicates else 0),)
 
 
 def build_client_notes(run: RecordedRun) -> tuple[str, ...]:
@@ -57,6 +57,6 @@ def build_client_notes(run: RecordedRun) -> tuple[str, ...]:
     ):
         return ()
     return (
-        f"{format_count(duplicates.total, 'value')} came more than once. Drivers resend by themselves, "
+        f"{format_count(duplicates.total, 'value')} appeared more than once. Drivers resend by themselves, "
         f"so that fails a run only if it expects {DUPLICATES}.",
     )

@@ -88,7 +88,7 @@ def check_steady_state(state: SteadyState, entry: ExpectEntry) -> CheckRecord:
     except Unmeasurable as error:
         cause = "the run was aborted" if state.record.abort_reason and during != "before" else error
         is_busy = isinstance(cause, StarvedBaseline)
-        return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {cause}", busy_machine=is_busy)
+        return CheckRecord(name, "unknown", 0, 0.0, f"cannot be measured: {cause}", busy_machine=is_busy)
     if record.result == "pass" and state.record.abort_reason and during not in BASELINE_PERIODS:
         return make_undecided(record, f"the run was aborted; until then {record.message}")
     return record
@@ -239,7 +239,7 @@ def _check_recovered(state: SteadyState, name: str, entry: ExpectEntry) -> Check
         raise Unmeasurable(f"{last.describe()}, and then the load ended: {advice}")
     if not last.is_confirmed or last.requests_since < MIN_REQUESTS:
         raise Unmeasurable(
-            f"the service was well for the last {format_duration(last.healthy_ns)} and "
+            f"the service was healthy for the last {format_duration(last.healthy_ns)} and "
             f"{format_count(last.requests_since, 'request')}; "
             f"{format_duration(MIN_HEALTHY_NS)} and {MIN_REQUESTS} are needed: use a longer settle, "
             "or more users"
@@ -316,6 +316,6 @@ def _recovers_within(state: SteadyState, limit_ns: float, baseline: Baseline) ->
 
 def _make_undecided_recovery(name: str, recovery: Recovery, expected: str) -> CheckRecord:
     """Returns the result for a recovery that is late only because an endpoint is rarely used, or silent."""
-    silent = "that may be the doing of the Locust file, which reported no failure"
+    silent = "that may be caused by the Locust file, which reported no failure"
     excuse = "too few requests failed to be sure" if recovery.is_open else silent
     return CheckRecord(name, "unknown", 0, 0.0, f"{recovery.describe()}; {expected}; but {excuse}")

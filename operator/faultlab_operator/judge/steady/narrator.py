@@ -278,7 +278,13 @@ def build_cpu_tables(periods: Sequence[PeriodCpu]) -> tuple[TableRecord, ...]:
 
     The result is empty without periods.
     """
-    heads = ("period", "CPU pressure", "cores of the run", "cores of others", "busy through others")
+    heads = (
+        "period",
+        "CPU pressure",
+        "cores used by the run",
+        "cores used by others",
+        "time under CPU contention",
+    )
     rows = tuple(
         (
             PERIOD_LABELS[period.name],

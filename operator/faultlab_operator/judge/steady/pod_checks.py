@@ -56,7 +56,7 @@ def check_pods(
             if earlier.result == "fail":
                 return CheckRecord(name, "unknown", 0, 0.0, f"{BROKEN_BEFORE}: {earlier.message}")
     except Unmeasurable as error:
-        return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {error}")
+        return CheckRecord(name, "unknown", 0, 0.0, f"cannot be measured: {error}")
     if check.result == "pass" and record.abort_reason:
         return CheckRecord(name, "unknown", 0, 0.0, f"the run was aborted; until then {check.message}")
     return check

@@ -159,7 +159,7 @@ def _describe(late: LatePath) -> str:
     timeout, waited = late.longest.timeout, format_duration(late.longest.latency_ns)
     limit = f"{'its own timeout' if timeout.entry else 'requestTimeout'} of {format_duration(timeout.ns)}"
     if late.was_answered:
-        return f"{late.path} answered well after up to {waited}, which is later than {limit}"
+        return f"{late.path} succeeded after up to {waited}, which is later than {limit}"
     return f"{late.path} was still open after {waited}, which is longer than {limit}"
 
 

@@ -32,7 +32,7 @@ def check_wrong_responses(requests: RequestClassifier, timeline: Timeline) -> Ch
     try:
         judged = list(requests.select(timeline.get_whole_period()))
     except Unmeasurable as error:
-        return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {error}")
+        return CheckRecord(name, "unknown", 0, 0.0, f"cannot be measured: {error}")
     successes = sum(map(_has_success_status, judged))
     if not successes:
         return CheckRecord(name, "unknown", 0, 0.0, "no response had a 2xx status")

@@ -202,7 +202,7 @@ def _build_extension_notes(record: RunRecord) -> list[str]:
         written, actual = entry.fault.spec.duration, None if fault is None else fault.spec.get("duration")
         if entry.extend_up_to and written and actual and Duration(actual).ms > Duration(written).ms:
             subject = "The fault" if len(record.faults) == 1 else f"Fault {index + 1}"
-            notes.append(f"{subject} was extended from {written} to {actual}, to meet enough operations.")
+            notes.append(f"{subject} was extended from {written} to {actual}, to cover enough operations.")
     return notes
 
 
@@ -214,7 +214,7 @@ def _build_lowered_minimum_notes(record: RunRecord) -> list[str]:
     )
     if minimum is None or minimum >= default:
         return []
-    return [f"The scenario lowered the operations that a fault must meet from {default} to {minimum}."]
+    return [f"The scenario lowered the minimum number of operations per fault from {default} to {minimum}."]
 
 
 def _get_client_sides(record: RunRecord, fault: FaultWindow) -> tuple[frozenset[str], ...]:

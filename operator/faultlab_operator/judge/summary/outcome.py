@@ -44,7 +44,7 @@ def describe_outcome(verdict: Verdict, checks: Sequence[CheckRecord]) -> str:
     shown = [_describe_violation(check) for check in checks if is_demonstrated_anomaly(check)]
     failed = [_describe_unexpected(check) for check in select_failures(checks)]
     if verdict == "Inconclusive":
-        return _join("This run proves nothing either way.", _format_sentence("Seen all the same", shown))
+        return _join("This run proves nothing either way.", _format_sentence("Observed anyway", shown))
     if verdict == "Fail":
         unmet = _format_sentence("Not as expected", failed) or "An expectation was not met."
         return _join(unmet, _format_sentence("Shown, as intended", shown))

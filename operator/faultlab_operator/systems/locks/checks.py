@@ -142,9 +142,9 @@ def check_exclusion_in_history(history: Sequence[Event], judge: Judge) -> CheckR
     if record.result == "unknown":
         return msgspec.structs.replace(record, operations=0)
     tenure_count = sum(1 for event in history if event.f == "acquire" and event.type == "ok")
-    message = (
-        f"all {tenure_count} holds came one after the other" if record.result == "pass" else record.message
-    )
+    message = record.message
+    if record.result == "pass":
+        message = f"{format_count(tenure_count, 'acquisition')}, none overlapping"
     return msgspec.structs.replace(record, operations=tenure_count, message=message)
 
 

@@ -43,10 +43,8 @@ def check_contents_agree(history: Sequence[Event], _judge: Judge) -> CheckRecord
         difference = _describe_difference(register, writes, reply_index, began_ns)
         if difference:
             return CheckRecord(NAME, "fail", len(writes), 0.0, f"the {register_name} register {difference}")
-    count = f"{contents.open.writes} and {contents.fenced.writes} writes"
-    return CheckRecord(
-        NAME, "pass", len(writes), 0.0, f"{count} are stored, matching what their clients were told"
-    )
+    count = f"{contents.open.writes:,} unfenced and {contents.fenced.writes:,} fenced writes"
+    return CheckRecord(NAME, "pass", len(writes), 0.0, f"{count} are stored as acknowledged")
 
 
 def find_out_of_order_token(history: Sequence[Event]) -> str | None:

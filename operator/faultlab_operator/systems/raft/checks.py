@@ -77,7 +77,7 @@ def check_log_matching(events: Sequence[RunEvent]) -> CheckOutcome:
             message = (
                 f"{first.subject} and {event.subject} applied different logs up to index {event.index}"
                 if first.subject != event.subject
-                else f"{event.subject} applied another log up to index {event.index} than before its restart"
+                else f"{event.subject} applied a different log up to index {event.index} after its restart"
             )
             logs = _count_different_logs(events)
             damage = Damage(

@@ -52,7 +52,7 @@ CHECKS: Final = (
         details="The bound is the busiest node's load divided by the mean, in the load's last seconds.",
         measures="the busiest node's load in the last seconds, divided by the mean",
         held="the load was spread evenly in the end",
-        violated="one node had far more to do than the others",
+        violated="one node had far more load than the others",
         by=Measure(measure_balance, is_timed=True),
     ),
     Check(

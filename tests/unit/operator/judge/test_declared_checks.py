@@ -66,7 +66,7 @@ def test_no_two_checks_share_a_name_or_an_anomaly() -> None:
 @pytest.mark.parametrize(
     ("outcome", "result", "message", "clause"),
     [
-        (CheckOutcome(1), "pass", "only operation", None),
+        (CheckOutcome(1), "pass", "1 operation", None),
         (CheckOutcome(0), "unknown", "no operation", None),
         (CheckOutcome(9, undecided="the audit failed"), "unknown", "the audit failed", None),
         (CheckOutcome(9, Violation("o1 was free", ())), "fail", "o1 was free", "some was not paid"),

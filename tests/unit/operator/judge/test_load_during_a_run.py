@@ -155,7 +155,7 @@ def test_a_machine_that_managed_less_than_was_wanted_is_reported(tmp_path: Path)
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Pass"
     (note,) = verdict.notes
-    assert_mentions(note, "machine", 400, "1,000 operations/s", "writes/s")
+    assert_mentions(note, "1,000", "400 operations/s", "writes/s", "machine")
     assert verdict.story[0] == note
 
 
@@ -196,7 +196,7 @@ def test_a_closed_loop_with_long_queues_is_reported_and_counts(tmp_path: Path) -
             event.intended -= 900 * MS
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Pass"
-    assert "users are too many" in verdict.notes[0]
+    assert "too many users" in verdict.notes[0]
 
 
 def machine_that_does(capacity: float, offered: float) -> LoadStatus:

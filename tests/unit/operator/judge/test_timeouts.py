@@ -67,7 +67,7 @@ def test_one_late_answer_before_the_fault_excuses_none_during_it(tmp_path: Path)
 
     verdict = polled(tmp_path, service, ERRORS, pollers=4)
     assert verdict.verdict == "Fail"
-    assert_mentions(verdict.reasons[0], "without", "GET /changes", "well")
+    assert_mentions(verdict.reasons[0], "without", "GET /changes", "succeeded")
 
 
 def test_a_service_with_errors_is_still_called_unhealthy(tmp_path: Path) -> None:
@@ -78,7 +78,7 @@ def test_a_service_with_errors_is_still_called_unhealthy(tmp_path: Path) -> None
 
 def test_a_request_that_never_ends_is_not_called_a_good_answer(tmp_path: Path) -> None:
     message = polled(tmp_path, lambda _, asked: Answer(ENDS) if asked == POLL else OK).checks[0].message
-    assert "answered well" not in message
+    assert "succeeded after" not in message
     assert "longer than requestTimeout" in message
 
 

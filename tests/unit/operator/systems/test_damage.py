@@ -87,7 +87,7 @@ DIVERGED = [
             Mentioning("3 reads", "out of date", "399 ms"),
             {"staleReads": 3, "stalestRead": 399},
         ),
-        ("linearizable", OVERWRITTEN, Mentioning("at least 1", "no order", "key a"), {}),
+        ("linearizable", OVERWRITTEN, Mentioning("at least 1", "inconsistent", "key a"), {}),
         (
             "readYourWrites",
             OWN_WRITE_MISSED,

@@ -38,7 +38,7 @@ def test_valid_is_0(tmp_path: Path, history: History) -> None:
     write_events(path, history((0, "write", 1, 0, 1), (1, "read", 1, 2, 3)))
     code, text = ran(path, "register")
     assert code == 0
-    assert_mentions(text, "valid:", "2 operations", "1 key", "model register", absent="no order")
+    assert_mentions(text, "valid:", "2 operations", "1 key", "model register", absent="not linearizable")
 
 
 @pytest.mark.parametrize(("outcome", "warns"), [("fail", True), ("info", True), ("ok", False)])
@@ -64,7 +64,7 @@ def test_an_empty_history_is_unknown(tmp_path: Path, capsys: pytest.CaptureFixtu
 def test_invalid_is_1_with_the_window_as_a_table(stale: Path) -> None:
     code, text = ran(stale, "register")
     assert code == 1
-    assert_mentions(text, "invalid:", "3 operations", "k", "no order", "write 1, write 2")
+    assert_mentions(text, "invalid:", "3 operations", "k", "not linearizable", "write 1, write 2")
     table = text.splitlines()[2:]
     assert table[0].split()[:4] == ["order", "event", "process", "operation"]
     assert [line.split()[0] for line in table[1:4]] == ["1", "2", "-"]

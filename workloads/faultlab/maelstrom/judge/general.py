@@ -14,7 +14,7 @@ from faultlab.maelstrom.router.journal import ARRIVED
 from faultlab.maelstrom.router.nemesis import NODE_FAULTS
 from faultlab.text import format_count
 
-PROTOCOL: Final = Check("protocol", "Did the nodes keep running, and send only messages that fit?")
+PROTOCOL: Final = Check("protocol", "Did the nodes keep running, and send only valid messages?")
 ANSWERS: Final = Check(
     "answers", "Did each kind of request succeed, and did every node still answer after the last fault?"
 )
@@ -35,7 +35,7 @@ def check_protocol(record: Record) -> Finding:
     messages.
     """
     nodes = len(record.options.nodes)
-    finding = PROTOCOL.passed(f"{format_count(nodes, 'node')} kept to it")
+    finding = PROTOCOL.passed(f"no protocol errors on {format_count(nodes, 'node')}")
     # Even if each node tells every other about each operation, and is answered, there are fewer messages.
     if record.operation_count < _MIN_OPERATIONS_FOR_REMARK or record.messages_per_operation < max(
         200, 2 * nodes**2
@@ -189,5 +189,5 @@ def check_faults_hit(record: Record, kinds: Sequence[str]) -> Iterator[Finding]:
                 f"proves nothing about it: {advice}"
             )
         else:
-            remark = "The nodes never sent each other a message, so no fault of the network could touch them."
+            remark = "The nodes never sent each other a message, so no network fault could affect them."
             yield FAULTS_HIT.passed(f"{kind} had no message to hit")._replace(remarks=[remark])

@@ -16,7 +16,7 @@ ONE_LOG: Final = Check(
 )
 IN_ORDER: Final = Check(
     "inOrder",
-    "Did polls return messages in order without skipping one, and did each client's sends go forward?",
+    "Did polls return messages in order without skipping one, and did each client's offsets increase?",
 )
 DELIVERED: Final = Check("delivered", "Did every node deliver every acknowledged message in the end?")
 CHECKS: Final = (ONE_LOG, IN_ORDER, DELIVERED)

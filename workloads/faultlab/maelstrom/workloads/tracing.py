@@ -131,7 +131,9 @@ class ValueTrace:
         if killed_ns is not None and not since_restart:
             story += f": it was killed at {format_seconds(killed_ns)}"
             if not self._is_incomplete():
-                story += ", and nobody told it again" + " in time" * any(map(self._is_late, to_node))
+                story += ", and nobody sent it the value again" + " in time" * any(
+                    map(self._is_late, to_node)
+                )
         return LossExplanation(story, messages, [(str(node), when_ns)])
 
     def _explain_late(self, last: Message) -> LossExplanation:

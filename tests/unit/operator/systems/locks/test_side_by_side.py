@@ -137,7 +137,7 @@ def test_two_judges_that_differ_prove_nothing(tmp_path: Path) -> None:
     for locks in (seen_by_the_guard_alone, known_to_clients_alone):
         verdict = locks.judged(tmp_path, {"check": "mutualExclusion", "of": "redis"})
         assert verdict.verdict == "Inconclusive"
-        assert "judged twice, with two answers" in verdict.reasons[0]
+        assert "two sources disagree" in verdict.reasons[0]
 
 
 @pytest.mark.parametrize(("lock", "token", "result"), [("etcd", 3, "pass"), ("redis", None, "fail")])
