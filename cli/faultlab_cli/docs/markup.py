@@ -14,7 +14,7 @@ import yaml
 from markdown_it import MarkdownIt
 from markdown_it.token import Token
 
-from faultlab_cli.docs.pages import INDEX, MOVED_PAGES, AnchorGenerator, find_manual_folder
+from faultlab_cli.docs.pages import INDEX, MOVED_PAGES, AnchorGenerator
 
 NAVIGATION: Final = "navigation.yaml"
 PARSER: Final = MarkdownIt("commonmark").enable(["table", "strikethrough"])
@@ -67,8 +67,6 @@ def read_navigation(manual: Path, locate: Callable[[Path], object]) -> tuple[lis
 def render_redirect(earlier: str) -> str:
     """Returns the HTML that leads from one of `MOVED_PAGES` to its new address."""
     name, _, section = MOVED_PAGES[earlier].partition("#")
-    if (find_manual_folder() / name / INDEX).is_file():
-        name += "/index"
     page = f"{'../' * earlier.count('/')}{name}.html"
     fragment = f"#{section}" if section else ""
     # Only a script can pass on the fragment of the earlier address.

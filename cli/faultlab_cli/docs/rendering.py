@@ -54,8 +54,6 @@ async def serve_page(request: web.Request) -> web.StreamResponse:
             return _respond(_render_page(source, _read_as_markdown(source, file)))
     if name in pages.MOVED_PAGES:
         return _respond(markup.render_redirect(name))
-    if name.removesuffix("/index") in pages.MOVED_PAGES:
-        raise web.HTTPFound(f"/{name.removesuffix('/index')}.html")
     text = "# Page not found\n\nThe manual has no such page. Start at [its home page](README.md)."
     return _respond(_render_page("docs/404.md", text), status=404)
 
