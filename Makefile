@@ -251,10 +251,12 @@ golden: golden-chart ## Write the golden files anew, after a change of chart, CR
 golden-chart: install
 	FAULTLAB_UPDATE_GOLDEN=1 $(BIN)/pytest -q tests/unit/charts/test_rendering.py -k golden
 
-# cluster.py is left out: it wants a running cluster.
-benchmarks: images ## Run every program of benchmarks/ that needs no cluster, except find.py and standing_lab.py, and leave results/benchmarks/*.json
+# These need a cluster, arguments, or hours, or write no JSON.
+SEPARATE_BENCHMARKS := $(patsubst %,benchmarks/%.py,cluster find meter openapi standing_lab)
+
+benchmarks: images ## Run the programs of benchmarks/ that need no cluster or arguments, and leave results/benchmarks/*.json
 	@mkdir -p results/benchmarks
-	@for program in $(filter-out benchmarks/cluster.py benchmarks/find.py benchmarks/standing_lab.py,$(wildcard benchmarks/*.py)); do \
+	@for program in $(filter-out $(SEPARATE_BENCHMARKS),$(wildcard benchmarks/*.py)); do \
 	  echo "== $$program"; $(BIN)/python $$program --json results/benchmarks/$$(basename $$program .py).json || exit 1; \
 	done
 

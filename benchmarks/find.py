@@ -1,7 +1,7 @@
-"""What `faultlab find` finds within its default budget, and how soon. Goals: see benchmarks/README.md.
+"""What `faultlab find` finds within its default budget, and how soon. Results: docs/benchmarks.md.
 
     python benchmarks/find.py library --json results/benchmarks/find.json
-    python benchmarks/find.py library --only kafka-acks-one --nemesis ../faultlab-0.3.0/.venv/bin/faultlab
+    python benchmarks/find.py library --only kafka-acks-one --nemesis .venv/bin/faultlab
     python benchmarks/find.py shop [--context kind-faultlab]
     python benchmarks/find.py apps --only FOLDER --disposable db [--fix web]
     python benchmarks/find.py healthy
