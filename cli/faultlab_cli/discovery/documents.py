@@ -47,12 +47,6 @@ def choose_container(workloads: Sequence[Workload]) -> str | None:
     return serving.pop() if has_several and len(serving) == 1 else None
 
 
-def build_container_field(workloads: Sequence[Workload]) -> Document:
-    """Returns a fault's field `container`, or an empty dict if the fault should name no container."""
-    container = choose_container(workloads)
-    return {"container": container} if container else {}
-
-
 def build_scenario(
     namespace: str, proposal: Proposal, system: str, spec: Document, load: Document
 ) -> Document:

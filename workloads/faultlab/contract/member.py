@@ -11,9 +11,6 @@ import msgspec
 from faultlab.contract.addresses import strip_host_brackets
 from faultlab.contract.clocks import Stamp
 
-BreakRule = Literal["staleReads", "commitWithoutMajority", "forgetVote"]
-"""Guards that a test of the lab may switch off in the core; see docs/reference/commands.md."""
-
 RaftRole = Literal["follower", "preCandidate", "candidate", "leader"]
 
 

@@ -2,7 +2,7 @@
 
 Each switch removes exactly one guard and adds nothing; simulation/rule_table.py shows what then breaks. The
 setting `break_rule` passes the switch to the component that owns the guard. A RaftCluster offers three of
-them (`contract.member.BreakRule`).
+them in its field `breakRule`.
 """
 
 from collections.abc import Sequence

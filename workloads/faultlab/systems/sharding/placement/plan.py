@@ -1,4 +1,4 @@
-"""Plans moves: between two maps, when nodes join or leave, and when a shard is split.
+"""Plans moves when nodes join or leave, and when a shard is split.
 
 The directory's leader calls `rebalance` whenever no move is in progress, and starts the first move or the
 first few:
@@ -11,7 +11,6 @@ Each plan continues from the current state, so a new directory leader can resume
 """
 
 from collections.abc import Iterable, Mapping
-from typing import TypeAlias
 
 import msgspec
 
@@ -21,37 +20,13 @@ from .guess import common_prefix, guess_split_points
 from .intervals import Intervals
 from .leaders import plan_leader_changes
 from .load_weights import LoadWeights
-from .regions import RangeTransfer, find_transfers
 from .shard_map import ShardId, ShardMap
 from .space import SLOT_TOKENS
-
-Step: TypeAlias = TransferLeadership | MoveShard | RangeTransfer
 
 
 def get_placement(shard_map: ShardMap) -> Placement:
     """Returns the nodes of each shard, leader first."""
     return {shard: record.nodes for shard, record in shard_map.shards.items()}
-
-
-def plan_steps(old: ShardMap | Placement, new: ShardMap | Placement) -> tuple[Step, ...]:
-    """Returns the steps from `old` to `new`, cheapest first: leader changes, moves, then range transfers.
-
-    A shard that exists only in `new` begins with a MoveShard. A shard that exists only in `old` ends when it
-    owns nothing.
-    """
-    before = get_placement(old) if isinstance(old, ShardMap) else old
-    after = get_placement(new) if isinstance(new, ShardMap) else new
-    leader_changes: list[Step] = []
-    moves: list[Step] = []
-    for shard, nodes in after.items():
-        old_nodes = before.get(shard, ())
-        if {*old_nodes} != {*nodes}:
-            moves.append(MoveShard(shard, nodes))
-        elif old_nodes[:1] != nodes[:1]:
-            leader_changes.append(TransferLeadership(shard, nodes[0]))
-    if isinstance(old, ShardMap) and isinstance(new, ShardMap):
-        moves += find_transfers(old.regions, new.regions)
-    return (*leader_changes, *moves)
 
 
 def rebalance(

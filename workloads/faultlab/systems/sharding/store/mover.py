@@ -139,12 +139,6 @@ class Mover:
         self._wait_until_s = 0.0
         self._batch_number = 0
 
-    @property
-    def keys_left(self) -> int | None:
-        """The number of keys still to be copied; None if nothing is being copied."""
-        progress = self._progress
-        return None if progress is None or progress.keys is None else len(progress.keys)
-
     def stop(self) -> None:
         """Forgets the move's progress, because this member is no longer the leader."""
         self._progress = self._pending_request = None

@@ -14,10 +14,9 @@ from faultlab.systems.sharding.placement.plan import (
     find_split_token,
     get_placement,
     mark_settled,
-    plan_steps,
     rebalance,
 )
-from faultlab.systems.sharding.placement.regions import RangeTransfer, reassign_ranges
+from faultlab.systems.sharding.placement.regions import reassign_ranges
 from faultlab.systems.sharding.placement.shard_map import Move, Region, Shard
 
 from tests.support.budget import budget
@@ -30,8 +29,6 @@ LAYOUTS = st.integers(2, 8).flatmap(lambda count: st.tuples(st.just(count), st.i
 def done(store, step):
     """The map after a step of a plan."""
     match step:
-        case RangeTransfer(_, target, tokens):
-            return replace(store, regions=reassign_ranges(store.regions, tokens, target))
         case TransferLeadership(shard, to):
             old = store.shards[shard]
             assert to in old.nodes
@@ -62,32 +59,13 @@ def with_nodes(store, **changed):
     return replace(store, nodes=known)
 
 
-@budget(30)
-@given(st.sampled_from(WAYS), st.sampled_from(WAYS), st.integers(1, 12), st.integers(1, 12), LAYOUTS)
-def test_a_plan_applied_to_the_old_map_gives_the_new_one(way, other, shards, more, layout):
-    count, replicas = layout
-    old = make_initial_map(way, shards, replicas, settings(count))
-    new = make_initial_map(other, more, min(replicas + 1, count), settings(count))
-    if old.space != new.space:
-        other, new = way, make_initial_map(way, more, min(replicas + 1, count), settings(count))
-    reached = old
-    for step in plan_steps(old, new):
-        reached = done(reached, step)
-    assert reached.regions == new.regions
-    owners = {region.shard for region in reached.regions}
-    assert {
-        shard: (nodes[0], {*nodes}) for shard, nodes in get_placement(reached).items() if shard in owners
-    } == {shard: (nodes[0], {*nodes}) for shard, nodes in get_placement(new).items()}
-    assert plan_steps(new, new) == ()
-
-
 def test_one_more_shard_moves_half_of_all_slots_with_hash_and_one_part_on_a_ring():
     shares = {}
     for way in (Partitioning(type="hash"), Partitioning(type="consistentHash")):
         old, new = (make_initial_map(way, shards, 1, settings(1)) for shards in (16, 17))
         before, after = old.list_slot_owners(), new.list_slot_owners()
         shares[way.type] = sum(a != b for a, b in zip(before, after, strict=True)) / len(before)
-        targets = {step.target for step in plan_steps(old, new) if isinstance(step, RangeTransfer)}
+        targets = {target for source, target in zip(before, after, strict=True) if source != target}
         assert (targets == {17}) == (way.type == "consistentHash")
     assert shares["hash"] == pytest.approx(0.5, abs=0.03)
     assert shares["consistentHash"] == pytest.approx(1 / 17, abs=0.02)

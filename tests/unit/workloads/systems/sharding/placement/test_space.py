@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 from redis.crc import key_slot
 
 from faultlab.systems.sharding.placement.intervals import Interval, contains, difference, intersection, union
-from faultlab.systems.sharding.placement.regions import find_transfers, merge_adjacent, reassign_ranges
+from faultlab.systems.sharding.placement.regions import merge_adjacent, reassign_ranges
 from faultlab.systems.sharding.placement.shard_map import Region, ShardMap
 from faultlab.systems.sharding.placement.space import SLOT_TOKENS, SLOTS, TokenSpace
 
@@ -59,16 +59,6 @@ def test_the_given_tokens_pass_and_no_others(regions, places, place):
     after = reassign_ranges(regions, places, 9)
     assert owner(after, place) == (9 if contains(places, place) else owner(regions, place))
     assert after == merge_adjacent(after)
-
-
-@budget(200)
-@given(REGIONS, REGIONS)
-def test_what_passes_is_what_makes_the_difference(old, new):
-    reached = old
-    for _, target, places in find_transfers(old, new):
-        reached = reassign_ranges(reached, places, target)
-    assert reached == new
-    assert find_transfers(new, new) == ()
 
 
 @budget(50)
