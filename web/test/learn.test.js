@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { arrange, chooseLabelled, fitLabel, getOverlapArea, Router } from "../node_modules/.tried/learn/layout.js";
+import { arrange, chooseLabelled, fitLabel, frameSides, getOverlapArea, Router } from "../node_modules/.tried/learn/layout.js";
 import { makeLessonLink, parseRoute, resolveSettings, toLinkSettings } from "../node_modules/.tried/learn/link.js";
 import { Python } from "../node_modules/.tried/learn/python.js";
 
@@ -88,4 +88,12 @@ test("a failure to load is reported, and the next call tries again", async () =>
   await assert.rejects(python.call("echo", {}), { kind: "unavailable", message: /did not load.*no WebAssembly/ });
   assert.deepEqual(await python.call("echo", { x: 2 }), { x: 2 });
   assert.equal(python.state, "ready");
+});
+
+test("only a complete partition into two separate groups gets a frame around each side", () => {
+  const { boxes } = arrange([], [..."abcde"], 500, { width: 90, height: 50 });
+  const split = (near, far) => [...near].flatMap((one) => [...far].flatMap((other) => [[one, other], [other, one]]));
+  const listInside = (frame) => [...boxes.keys()].filter((name) => getOverlapArea(frame, boxes.get(name)) > 0).join("");
+  assert.deepEqual(frameSides(split("abc", "de"), boxes).map(listInside), ["abc", "de"]);
+  for (const cut of [[], split("a", "bcde"), split("ade", "bc"), split("abc", "de").slice(0, -1)]) assert.equal(frameSides(cut, boxes), undefined);
 });

@@ -13,7 +13,10 @@ export const formatSeconds = (ms: number, spanMs: number): string => `${(ms / 10
 const hasFault = (step: Step): boolean => !!step.cut?.length || step.members.some(({ state = "up" }) => state !== "up");
 
 /** Draws the series up to step `index`, or all of it at the last step or if `whole` is set. `minTop` lets two runs share a scale. */
-export function drawChart({ title, points }: Series, steps: Step[], index: number, whole: boolean, minTop: number): HTMLElement {
+export function drawChart({ title, points: allPoints }: Series, steps: Step[], index: number, whole: boolean, minTop: number): HTMLElement {
+  // A real run's clock starts before its clients do.
+  const first = allPoints.findIndex(([ms, value]) => value > 0 || ms >= (steps[0]?.atMs ?? 0));
+  const points = allPoints.slice(Math.max(first, 0));
   const times = [...points.map(([ms]) => ms), ...steps.map(({ atMs }) => atMs)];
   const [firstMs, lastMs] = [Math.min(...times), Math.max(...times)];
   const nowMs = steps[index]?.atMs ?? firstMs;

@@ -80,6 +80,31 @@ export function getOverlapArea(first: Box, second: Box): number {
   return Math.max(0, Math.min(overlapX, first.width, second.width)) * Math.max(0, Math.min(overlapY, first.height, second.height));
 }
 
+/** Returns the smallest box that has a margin around all of these. */
+function enclose(boxes: Box[]): Box {
+  const left = Math.min(...boxes.map(({ x, width }) => x - width / 2)) - MARGIN;
+  const right = Math.max(...boxes.map(({ x, width }) => x + width / 2)) + MARGIN;
+  const top = Math.min(...boxes.map(({ y, height }) => y - height / 2)) - MARGIN;
+  const bottom = Math.max(...boxes.map(({ y, height }) => y + height / 2)) + MARGIN;
+  return { x: (left + right) / 2, y: (top + bottom) / 2, width: right - left, height: bottom - top };
+}
+
+/** Returns a frame for each side, if the cut links separate two groups of several members and no frame would cover an outsider. */
+export function frameSides(cut: [string, string][], boxes: Map<string, Box>): [Box, Box] | undefined {
+  const listUnreachable = (name?: string): string[] => cut.filter(([source]) => source === name).map(([, target]) => target);
+  const far = listUnreachable(cut[0]?.[0]);
+  const near = listUnreachable(far[0]);
+  const isAcross = ([source, target]: [string, string]): boolean => near.includes(source) ? far.includes(target) : far.includes(source) && near.includes(target);
+  if (near.length < 2 || far.length < 2 || cut.length !== 2 * near.length * far.length || !cut.every(isAcross)) return undefined;
+  const frames: Box[] = [];
+  for (const side of [near, far]) {
+    const frame = enclose(side.flatMap((name) => boxes.get(name) ?? []));
+    if ([...boxes].some(([name, box]) => !side.includes(name) && getOverlapArea(frame, box) > 0)) return undefined;
+    frames.push(frame);
+  }
+  return frames as [Box, Box];
+}
+
 function findCheapest<T>(candidates: T[], cost: (candidate: T, index: number) => number): T {
   const costs = candidates.map(cost);
   return candidates[costs.indexOf(Math.min(...costs))] as T;

@@ -1,10 +1,10 @@
-/** One step of a run: members and clients, the messages between them, and the links that are cut. */
+/** One step of a run: members and clients, the messages between them, and the links that work or are cut. */
 
 import { compareNames } from "../model/format.ts";
 import { el, svg } from "../ui/dom.ts";
 import { measureText } from "../ui/text.ts";
 import type { Member, Message, Step } from "./documents.ts";
-import { arrange, chooseLabelled, fitLabel, getPointAlong, Router } from "./layout.ts";
+import { arrange, chooseLabelled, fitLabel, frameSides, getPointAlong, Router } from "./layout.ts";
 import type { Box, Point } from "./layout.ts";
 
 const NAME_PX = 14;
@@ -14,6 +14,7 @@ const MARK_PX = 18;
 const NARROW_PX = 400;
 
 const isClient = (member: Member): boolean => member.role === "client";
+const areReplicas = (one: string, other: string): boolean => one.replace(/\d+$/, "") === other.replace(/\d+$/, "");
 export const toPathData = (points: Point[]): string => `M${points.map(({ x, y }) => `${x.toFixed(1)} ${y.toFixed(1)}`).join("L")}`;
 
 /** Returns the lines that a member's box has below its name. */
@@ -134,8 +135,11 @@ export class Picture {
     }
     // A lost message already shows that its link is cut.
     const hasLostMessage = (from: string, to: string): boolean => !!step.messages?.some(({ source, target, lost }) => lost && source === from && target === to);
-    for (const link of listCutLinks(step).filter(({ source, target, both }) => !hasLostMessage(source, target) && !(both && hasLostMessage(target, source)))) {
-      const line = route(link);
+    const sides = frameSides(step.cut ?? [], boxes);
+    // One cut link between two sides stands for all the links between their members.
+    const cutLinks = sides ? listCutLinks(step).slice(0, 1) : listCutLinks(step).filter(({ source, target, both }) => !hasLostMessage(source, target) && !(both && hasLostMessage(target, source)));
+    for (const link of cutLinks) {
+      const line = sides ? router.routeLine(...sides) : route(link);
       if (!line) continue;
       lines.unshift(svg("g", { class: "severed" }, svg("path", { class: "line", d: toPathData(line) }), !link.both && drawArrowhead(line)));
       marks.unshift(drawCross(router.placeLabel(line, MARK_PX, MARK_PX)));
@@ -147,10 +151,25 @@ export class Picture {
       const box = router.placeLabel(line, measureText(link.label, TEXT_PX) + 12, 19);
       marks.unshift(svg("g", { class: "label slow" }, drawRectangle(box, 5), drawText(link.label, box, box.width - 8, TEXT_PX, 400)));
     }
+    lines.unshift(svg("g", { class: "sides" }, ...(sides ?? []).map((side) => drawRectangle(side, 12))), ...this.#drawHealthyLinks(step, boxes));
 
     const before = new Map(this.steps[index - 1]?.members.map((member) => [member.name, listDetails(member).join()]));
     const members = step.members.map((member) => drawMember(member, boxes.get(member.name) as Box, index > 0 && before.get(member.name) !== listDetails(member).join()));
     this.root.replaceChildren(svg("svg", { viewBox: `0 0 ${width} ${height}`, role: "img", "aria-label": describeStep(step) }, ...lines, ...members, ...marks));
+  }
+
+  /** Draws the working links between replicas, such as node-0 and node-1, if the run cuts any link between replicas. */
+  #drawHealthyLinks({ cut = [], members }: Step, boxes: Map<string, Box>): SVGElement[] {
+    const names = members.filter((member) => !isClient(member)).map(({ name }) => name);
+    if (!this.steps.some((step) => step.cut?.some(([source, target]) => areReplicas(source, target)))) return [];
+    const links: SVGElement[] = [];
+    for (const [index, one] of names.entries()) {
+      for (const other of names.slice(index + 1)) {
+        if (!areReplicas(one, other) || cut.some((link) => link.includes(one) && link.includes(other))) continue;
+        links.push(svg("path", { class: "healthy", d: toPathData([boxes.get(one) as Box, boxes.get(other) as Box]) }));
+      }
+    }
+    return links;
   }
 
   /** Returns the size of all boxes, which fits the longest text of the run. */

@@ -146,7 +146,7 @@ export class Sandbox {
       }
       if (task?.guide) return [el("p", { class: "told" }, el("b", {}, "Solution. "), task.guide, position < end && el("small", {}, " Press Step or Play to go on."))];
       if (position < end) return [el("p", { class: "told" }, "You have gone back. Step and Play repeat what followed, and any action replaces it. ", drawForgetButton())];
-      return [el("p", { class: "how-to" }, "Select a member or a message, then a button below. Click the line between two members to cut their connection. Time passes only with ", el("b", {}, "Step"), " or ", el("b", {}, "Play"), ".",
+      return [el("p", { class: "how-to" }, "Select a member or a message, then an action. Click the line between two members to cut their connection. Time passes only with ", el("b", {}, "Step"), " or ", el("b", {}, "Play"), ".",
         this.system.name === "raft" && " A yellow bar is an election timer. A box shows the value that its member has applied.")];
     });
   }

@@ -42,6 +42,17 @@ async def test_the_command_plays_a_released_link_and_keeps_its_token_out_of_link
     assert chromium.complaints == []
 
 
+async def test_the_sandboxs_actions_need_no_scrolling_on_a_laptop(chromium: Browser) -> None:
+    await chromium.send(
+        "Emulation.setDeviceMetricsOverride", width=1366, height=768, deviceScaleFactor=1, mobile=False
+    )
+    with running_player("sandbox") as (link, _):
+        await chromium.open(link)
+        await SandboxStudent(chromium).sees(".who")
+        bottom = await chromium.run("document.querySelector('.tools').getBoundingClientRect().bottom")
+        assert 0 < bottom <= await chromium.run("innerHeight")
+
+
 async def test_the_command_plays_lessons_and_exercises(chromium: Browser) -> None:
     student, exercise = SandboxStudent(chromium), exercises.list_exercises()[0]
 

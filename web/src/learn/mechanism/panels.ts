@@ -19,6 +19,7 @@ export interface Cell {
 
 export interface Table extends Titled {
   kind: "table";
+  figure?: "history" | "storage";
   columns: string[];
   rows: { name: string; cells: Cell[] }[];
 }

@@ -14,10 +14,10 @@ function drawCell({ text, detail, tone = "plain", share }: Cell): HTMLElement {
   return el("div", { class: `value is-${tone}` }, label, detail && el("small", {}, ` ${detail}`), share !== undefined && drawBar(share));
 }
 
-export function drawTable({ title, columns, rows }: Table, before: Table | undefined): HTMLElement {
+export function drawTable({ title, columns, rows, figure }: Table, before: Table | undefined): HTMLElement {
   const findOldCell = (name: string, index: number): Cell | undefined =>
     before && findByName(before.rows, name)?.cells[before.columns.indexOf(columns[index + 1] as string, 1) - 1];
-  return el("table", { "aria-label": title },
+  return el("table", { "aria-label": title, class: figure && `figure as-${figure}` },
     el("thead", {}, el("tr", {}, ...columns.map((column) => (column ? el("th", { scope: "col" }, column) : el("td"))))),
     el("tbody", {}, ...rows.map(({ name, cells }) => el("tr", {},
       el("th", { scope: "row" }, name),
