@@ -15,6 +15,7 @@ from faultlab_operator.systems.course_lanes import (
     merge_into_spans,
     timeline,
 )
+from faultlab_operator.systems.course_storage import draw_storage, find_power_loss
 
 
 class ClientPanels:
@@ -39,6 +40,21 @@ class ClientPanels:
                 until_ns = min(at_ns, fault.end_ns - HEAL_LAG_NS)
                 yield self._draw_responses_by_server(fault.record.cut_off, fault.start_ns, until_ns)
                 break
+
+    def draw_storage(self, at_ns: int) -> Iterator[Table]:
+        """Yields the page cache and the disk of a store's only server, if that loses power."""
+        run = self._run
+        loss = find_power_loss(run)
+        lost = run.get_figure("writesLost")
+        if loss is None or at_ns < loss.tracked_from_ns or lost is None or len(run.members) > 1:
+            return
+        # A reply that was sent just before the failure can arrive after it.
+        restart_ns = dict(self._restarts).get(loss.dropped.pod, loss.kill.end_ns)
+        ends = [get_end_ns(write) for write in run.operations if write.is_write and write.outcome == "ok"]
+        total = sum(end_ns < restart_ns for end_ns in ends)
+        stored = sum(end_ns <= at_ns for end_ns in ends) if at_ns < loss.kill.start_ns else total
+        title = "Writes that were acknowledged before the power failure"
+        yield draw_storage(loss, at_ns, title=title, noun="write", stored=stored, kept=total - round(lost))
 
     def _draw_writes(self, at_ns: int) -> Timeline:
         """Returns a timeline of the writes acknowledged until `at_ns` and of the killed members' downtime.

@@ -16,6 +16,7 @@ from faultlab_operator.judge.causality.order import CausalOrder
 from faultlab_operator.judge.causality.section import find_widest_inversion
 from faultlab_operator.judge.leadership import is_election
 from faultlab_operator.systems.course import CLIENTS, Cue, FinishedRun, InjectedFault, Teaching
+from faultlab_operator.systems.course_storage import PowerLoss, find_power_loss
 
 MIN_STEPS: Final = 8
 MAX_STEPS: Final = 29
@@ -46,7 +47,7 @@ def pick_cues(
     restarts = [Cue(at_ns, f"{member} runs again.") for member, at_ns in step_builder.list_restarts()]
     cues = [Cue(start_ns, "Everything is running, and the clients are at work.")]
     for fault in run.faults[:_MAX_FAULTS]:
-        cues += _narrate_fault(fault, shown)
+        cues += _narrate_fault(fault, shown, find_power_loss(run))
     cues += restarts[:_MAX_FAULTS]
     cues += _narrate_events(_select_member_events(run, teaching, step_builder), start_ns, end_ns)
     cues += specific_cues
@@ -97,14 +98,19 @@ def _narrate_ending(run: FinishedRun, specific_cues: Sequence[Cue], end_ns: int)
         yield Cue(end_ns, "The run ends.")
 
 
-def _narrate_fault(fault: InjectedFault, shown: Collection[str]) -> Iterator[Cue]:
-    """Yields the cues for a fault's start and, unless it is a kill, for its end."""
+def _narrate_fault(fault: InjectedFault, shown: Collection[str], loss: PowerLoss | None) -> Iterator[Cue]:
+    """Yields the cues for a fault's start and, unless it is a kill or a power failure, for its end."""
     record = fault.record
     pods = list(record.pods or record.onsets)
     victims, several = join_names(pods) if pods else "", len(pods) > 1
     if record.cut_edges:
         yield Cue(fault.start_ns, _describe_partition(record, shown))
         yield Cue(fault.end_ns, "The network is repaired.")
+    elif record.power_failures:
+        text = f"All data of {victims} so far counts as on the disk. From now on, only synced data does."
+        yield Cue(fault.start_ns, text)
+    elif loss and fault is loss.kill:
+        yield Cue(fault.start_ns, f"{victims} {'lose' if several else 'loses'} power.")
     elif record.action == "kill" and victims:
         yield Cue(fault.start_ns, f"{victims} {'are' if several else 'is'} killed.")
     elif record.action == "pause" and victims:

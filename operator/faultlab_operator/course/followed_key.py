@@ -62,23 +62,20 @@ class FollowedKey:
         if self._stale_pair is None:
             return
         write, read = self._stale_pair
-        value, writer, reader = (
-            self._label_value(_format_written_value(write)),
-            _get_server_name(write),
-            _get_server_name(read),
-        )
+        writer, reader = _get_server_name(write), _get_server_name(read)
+        # The write gets no number here, because the logs beside these steps count the writes of all keys.
         yield Cue(
             _get_end_ns(write),
-            f"Follow one key: {writer} says OK to write {value}.",
-            (Message(source=writer, target=CLIENTS, label=f"OK: {value}"),),
+            f"Follow one key: {writer} says OK to a write.",
+            (Message(source=writer, target=CLIENTS, label="OK"),),
         )
         client = "The same client" if write.process == read.process else "A client"
         yield Cue(
             _get_end_ns(read),
             f"{client} reads the same key at {reader}, "
-            f"{_format_length(_get_end_ns(read) - _get_end_ns(write))} after the OK, "
-            f"and write {value} is missing.",
-            (Message(source=reader, target=CLIENTS, label=f"without {value}"),),
+            f"{_format_length(_get_end_ns(read) - _get_end_ns(write))} after the OK from {writer}, "
+            "and that write is missing.",
+            (Message(source=reader, target=CLIENTS, label="stale value"),),
         )
 
     def draw_panels(self, at_ns: int) -> list[Panel]:

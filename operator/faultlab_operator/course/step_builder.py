@@ -28,6 +28,17 @@ class _Outage(NamedTuple):
     state: _State
 
 
+def _find_restart_ns(run: FinishedRun, member: str, killed_ns: int, noticed_ns: int) -> int:
+    """Returns when a killed member first answered again, or when the lab noticed its restart if earlier."""
+    restart_ns = noticed_ns
+    for operation in run.operations:
+        # A reply early in the outage comes from the old process.
+        is_late = (operation.completed or 0) > (killed_ns + noticed_ns) // 2
+        if is_late and operation.outcome == "ok" and operation.last_member == member:
+            restart_ns = min(restart_ns, operation.completed or noticed_ns)
+    return restart_ns
+
+
 class StepBuilder:
     """Turns cues into a lesson's steps, by adding the state of the members and links at each cue's time."""
 
@@ -49,9 +60,11 @@ class StepBuilder:
                 until_ns = (
                     fault.end_ns if until_ms is None or state == "paused" else self._to_history_ns(until_ms)
                 )
-                self._outages.append(
-                    _Outage(member, max(self._to_history_ns(from_ms), fault.start_ns), until_ns, state)
-                )
+                # Rounding to milliseconds must not move the outage behind the step that announces it.
+                from_ns = max(self._to_history_ns(from_ms - 1), fault.start_ns)
+                if state == "down":
+                    until_ns = _find_restart_ns(run, member, from_ns, until_ns)
+                self._outages.append(_Outage(member, from_ns, until_ns, state))
         self._documents = [
             change
             for change in MemberTracker(stored.record, stored.get_system_id).iter_changes(stored.events)

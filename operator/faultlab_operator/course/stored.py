@@ -93,7 +93,9 @@ def _build_steps(
         state = list(teaching.state(run, cue.at_ns))
         # For third-party servers, the lab knows only what clients saw. A short lag also shows best there.
         if not state:
-            state = [*followed_key.draw_panels(cue.at_ns), *client_panels.state(cue.at_ns)]
+            state += client_panels.draw_storage(cue.at_ns)
+            state += followed_key.draw_panels(cue.at_ns)
+            state += client_panels.state(cue.at_ns)
         elif record.weak_reads:
             state += followed_key.draw_panels(cue.at_ns)
         yield step_builder.build_step(cue, state)

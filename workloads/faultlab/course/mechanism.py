@@ -57,6 +57,8 @@ class Table(_Panel, frozen=True, kw_only=True, tag="table"):
     columns: tuple[str, ...]
     """The heading of the rows' names, and then one for each cell."""
     rows: tuple[Row, ...]
+    figure: Literal["history", "storage"] | None = None
+    """How a page draws the cells: as operations on each row's time line, or as a cache and a disk."""
 
 
 class Entry(RunDocument, frozen=True, kw_only=True):

@@ -18,6 +18,7 @@ from faultlab_operator.systems.course_lanes import (
     merge_into_spans,
     timeline,
 )
+from faultlab_operator.systems.course_storage import PowerLoss, draw_storage, find_power_loss
 from faultlab_operator.systems.shop.history import has_role
 
 _HARMS: Final = (
@@ -78,38 +79,68 @@ def get_caption(run: FinishedRun, member: str, at_ns: int) -> str:
 
 
 def draw_panels(run: FinishedRun, at_ns: int) -> Iterator[Panel]:
-    """Yields a table of how many messages were sent to each reader by this time, and how many it received.
+    """Yields a table of how many messages each reader has received by this time, and how many it lacks.
 
-    Yields nothing if no member published any.
+    If the broker loses power, its page cache and disk come first. Yields nothing if no member published.
     """
     works = list(with_facts(run.events, Work))
     roles: set[str] = set()
     for _, report in works:
         roles.update(report.published)
-    past = [(event.subject or "", work) for event, work in works if (event.time_ns or 0) <= at_ns]
+    loss = find_power_loss(run)
+    if roles and loss and loss.tracked_from_ns <= at_ns and has_role(loss.dropped.pod, "broker"):
+        yield _draw_backlog(run, loss, sorted(roles), at_ns)
     rows = []
     for role in sorted(roles):
-        sent = sum(work.published.get(role, 0) for _, work in past)
-        role_works = [work for member, work in past if has_role(member, role)]
-        received = sum(work.taken for work in role_works)
-        offset = _build_offset_cell(run, role, at_ns)
-        arrived = Cell(text=f"{received:,}")
-        if sent > received:
-            arrived = Cell(text=f"{received:,}", detail=f"{sent - received:,} missing", tone="warn")
-        rows.append(make_row(role, f"{sent:,}", arrived, offset))
+        missing = _count_missing(run, role, at_ns)
+        cell = Cell(text=f"{missing:,}", tone="warn" if missing else "plain")
+        received = _count_received(run, role, at_ns)
+        rows.append(make_row(role, f"{received:,}", cell, _build_offset_cell(run, role, at_ns)))
     if rows:
-        note = (
-            "A missing message is on its way, waits at the broker, or is lost. Repeated messages count again."
-            " Each service reports its counts at intervals, and not while it is paused."
-            " So a number can be out of date, and received can be ahead of sent."
-        )
+        note = "A missing message is on its way, waits at the broker, or is lost. Counts are approximate."
         has_offsets = any(work.offset is not None for _, work in works)
         if has_offsets:
-            note += (
-                " The broker uses some offsets for its own records, so there are more offsets than messages."
-            )
-        columns = ("for", "sent", "received", "next offset" if has_offsets else "")
+            note += " Offsets also count the broker's own records."
+        columns = ("for", "received", "missing", "next offset" if has_offsets else "")
         yield Table(title="Messages through the broker", note=note, columns=columns, rows=tuple(rows))
+
+
+def _count_received(run: FinishedRun, role: str, at_ns: int) -> int:
+    """Returns how many messages a role's readers have reported by this time, repeated ones included."""
+    received = 0
+    for event, work in with_facts(run.events, Work):
+        if has_role(event.subject or "", role) and (event.time_ns or 0) <= at_ns:
+            received += work.taken
+    return received
+
+
+def _count_missing(run: FinishedRun, role: str, at_ns: int) -> int:
+    """Returns how many more messages were sent to a role than it has received.
+
+    Services report at intervals, and a message can arrive twice, so a reader may seem to be ahead.
+    """
+    sent = 0
+    for event, work in with_facts(run.events, Work):
+        if (event.time_ns or 0) <= at_ns:
+            sent += work.published.get(role, 0)
+    return max(sent - _count_received(run, role, at_ns), 0)
+
+
+def _draw_backlog(run: FinishedRun, loss: PowerLoss, roles: Sequence[str], at_ns: int) -> Table:
+    """Returns where the broker has the messages of the reader with the longest backlog at its failure."""
+    # No message moves while the broker is down, so the services' reports have caught up by its restart.
+    backlogs = {role: _count_missing(run, role, loss.kill.end_ns) for role in roles}
+    role = max(roles, key=lambda name: backlogs[name])
+    lost = _count_missing(run, role, find_last_end_ns(run)) if run.violated("ordersFinished") else 0
+    stored = _count_missing(run, role, at_ns) if at_ns < loss.kill.start_ns else backlogs[role]
+    title = f"Messages waiting for {role} before the power failure"
+    kept = max(backlogs[role] - lost, 0)
+    for event, jump in with_facts(run.events, OffsetJump):
+        if lost and has_role(event.subject or "", role) and jump.got < jump.wanted:
+            # The log ended before the reader's offset, so what seems to have survived was only read twice.
+            stored = max(stored - kept, 0)
+            kept = 0
+    return draw_storage(loss, at_ns, title=title, noun="message", stored=stored, kept=kept)
 
 
 def draw_orders_timeline(run: FinishedRun, audits: Sequence[Audit], at_ns: int) -> Timeline:

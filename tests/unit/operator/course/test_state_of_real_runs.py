@@ -14,12 +14,15 @@ from faultlab.contract.facts.common import ReplicaState
 from faultlab.contract.facts.shop import OffsetJump, Work
 from faultlab.contract.load import LIST_APPEND, NOT_SERIALIZABLE, TransactionSettings
 from faultlab.contract.member import PeerAddress
+from faultlab.contract.power_failure import PowerFailure
 from faultlab.contract.run import CutEdge, FaultRecord, RunEvent
+from faultlab.contract.summary import Figure
 from faultlab.course.mechanism import Cycle, Logs, Panel, Schedule, Span, Table, Timeline
 from faultlab.history.operations import Operation
 from faultlab.load.drivers.postgres import PostgresConnection
 from faultlab.load.workloads.contract import Invocation
 from faultlab.load.workloads.list_transactions import ListTransactions
+from faultlab_operator.course.client_panels import ClientPanels
 from faultlab_operator.course.schedule import FollowedTransactions
 from faultlab_operator.course.statements import iter_statements
 from faultlab_operator.course.stored import read_lesson_run
@@ -30,7 +33,7 @@ from faultlab_operator.systems.course import FinishedRun, InjectedFault, load_te
 from faultlab_operator.systems.shop import course_broker
 
 from tests.support.sentences import Mentioning, assert_mentions
-from tests.unit.operator.course.stored_example import write_run
+from tests.unit.operator.course.stored_example import OLD, WRITES, write_run
 
 MS = 1_000_000
 S = 1000 * MS
@@ -314,9 +317,8 @@ def test_a_store_that_reports_nothing_shows_the_key_of_a_stale_read(tmp_path: Pa
     steps = read_lesson_run(write_run(tmp_path)).steps
     (written,) = (step for step in steps if "Follow one key" in step.text)
     (read,) = (step for step in steps if "reads the same key" in step.text)
-    value = written.messages[0].label.removeprefix("OK: ")
     assert list(cells(written.state[0])) == ["written"]
-    assert cells(written.state[0])["written"][0].endswith(value)
+    value = cells(written.state[0])["written"][0].split()[-1]
     assert cells(read.state[0])["read at db-1"] == ["…, #6, #7", f"stale: lacks {value}"]
 
 
@@ -414,12 +416,12 @@ def test_a_reader_of_the_broker_shows_what_it_lacks_and_where_its_offset_jumped(
         event(4, "shop-projector-0", "Worked", Work(taken=2, offset=10)),
     ]
     run = FinishedRun({}, (), (), events, None, cast("Any", None))
-    assert cells(state_of("OrderProcessing", run, 2)[0]) == {"projector": ["10", "3", "2"]}
-    assert cells(state_of("OrderProcessing", run, 3)[0]) == {"projector": ["10", "3", "8"]}
+    assert cells(state_of("OrderProcessing", run, 2)[0]) == {"projector": ["3", "7", "2"]}
+    assert cells(state_of("OrderProcessing", run, 3)[0]) == {"projector": ["3", "7", "8"]}
     (reader,) = cast("Table", state_of("OrderProcessing", run, 4)[0]).rows
     assert [(cell.text, cell.detail) for cell in reader.cells] == [
-        ("10", ""),
-        ("5", "5 missing"),
+        ("5", ""),
+        ("5", ""),
         ("10", "jumped from 3 to 8"),
     ]
 
@@ -448,3 +450,49 @@ def test_an_unfinished_order_is_drawn_where_it_was_placed_once_the_books_are_rea
 
     assert lanes(4 * S) == {"accepted": [(1, 1), (3, 3)], "broker is down": [(2, 4)]}
     assert lanes(6 * S)["never finished"] == [(3, 3)]
+
+
+def make_power_failure(member: str, events: list[RunEvent], lost: int) -> FinishedRun:
+    """Returns a run in which the member is without power from 5 s to 7 s."""
+    faults = [
+        fault(S, 9 * S, power_failures=(PowerFailure(member, 1, lost, 100 * lost),)),
+        fault(5 * S, 7 * S, action="kill", pods=(member,)),
+    ]
+    writes = [operation(at * S - MS, at * S, "append", f"{at},", None, member) for at in (1, 2, 3, 4, 9)]
+    figures = [Figure("writesLost", "", lost)]
+    check = SimpleNamespace(check="ordersFinished", result="pass", damage=lost or None, figures=figures)
+    verdict = cast("Any", SimpleNamespace(checks=[check], lesson=None))
+    return FinishedRun({}, (member,), writes, events, (S, 9 * S), verdict, faults)
+
+
+@pytest.mark.parametrize(
+    ("lost", "second", "cached", "on_disk"), [(3, 1, 0, 1), (3, 3, 2, 1), (3, 9, 3, 1), (0, 9, 0, 4)]
+)
+def test_the_page_cache_fills_with_the_writes_that_a_power_failure_then_takes(
+    lost: int, second: int, cached: int, on_disk: int
+) -> None:
+    (storage,) = ClientPanels(make_power_failure("a", [], lost), [("a", 7 * S)]).draw_storage(second * S)
+    assert [int(text.split()[0]) for text in cells(storage)["a"]] == [cached, on_disk]
+    assert (storage.rows[0].cells[0].tone == "bad") == (lost > 0 and second > 5)
+
+
+@pytest.mark.parametrize(("lost", "next_offset", "on_disk"), [(0, 2, 8), (6, 2, 2), (6, 0, 0)])
+def test_the_brokers_disk_has_the_waiting_messages_that_arrive_after_a_power_failure(
+    lost: int, next_offset: int, on_disk: int
+) -> None:
+    events = [
+        event(S, "shop-payments-0", "Worked", Work(published={"orders": 1, "shipping": 10})),
+        event(2 * S, "shop-shipping-0", "Worked", Work(taken=2)),
+        event(8 * S, "shop-shipping-0", "MessagesMissed", OffsetJump(2, next_offset)),
+        event(8 * S, "shop-shipping-0", "Worked", Work(taken=8 - lost)),
+    ]
+    storage, _ = course_broker.draw_panels(make_power_failure("shop-broker-0", events, lost), 9 * S)
+    assert [int(text.split()[0]) for text in cells(storage)["shop-broker-0"]] == [lost, on_disk]
+
+
+def test_a_member_that_answers_before_the_lab_notices_its_restart_is_not_drawn_as_down(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setitem(WRITES, 14.5, OLD)
+    steps = read_lesson_run(write_run(tmp_path)).steps
+    assert next(step.at_ms for step in steps if step.at_ms > 6000 and step.members[0].state == "up") == 14_501

@@ -157,3 +157,14 @@ def test_overlapping_quorums_promise_no_copy_of_a_write_that_was_ignored() -> No
 def test_a_client_s_box_shows_an_old_answer_as_an_answer_and_not_as_the_state() -> None:
     captions = {member.name: member.caption for member in run_of("kafka-or-rabbitmq").steps[10].members}
     assert (captions["ann"], captions["orders-0"]) == ("saw pending", "o1 confirmed")
+
+
+def test_a_member_is_down_in_the_recorded_step_that_kills_it() -> None:
+    states = {}
+    for path in (catalogue.FOLDER.parent / "recordings").glob("*.json"):
+        for step in read_recording(path.stem).steps:
+            for member in step.members:
+                if step.text in (f"{member.name} is killed.", f"{member.name} loses power."):
+                    states[path.stem, step.at_ms] = member.state
+    assert states
+    assert [place for place, state in states.items() if state != "down"] == []

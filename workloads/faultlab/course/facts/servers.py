@@ -8,7 +8,7 @@ FACTS: Final = (
     Fact("cut_off_writes_ok", "count", "Writes that a server acknowledged while it was cut off"),
     Fact("cut_off_reads_ok", "count", "Reads that a server answered while it was cut off"),
     Fact("replica_promoted", "flag", "A replica became the leader"),
-    Fact("two_leaders_s", "s", "Time with two leaders"),
+    Fact("two_leaders_s", "s", "Time in which two leaders took writes"),
     Fact("writes_diverged", "count", "Acknowledged writes that only one of two leaders has"),
     Fact("writes_missing", "count", "Acknowledged writes that a leader lacks in the end"),
     Fact("leader_fenced", "flag", "The old leader was terminated before the new one took over"),

@@ -7,7 +7,7 @@ import pytest
 
 from faultlab.course import catalogue
 from faultlab.course.experiments import ExperimentError, run_experiment
-from faultlab.course.mechanism import Lane, NodeRing, Quorums, SharedLog, SpaceTime, Timeline
+from faultlab.course.mechanism import Lane, NodeRing, Quorums, SharedLog, SpaceTime, Table, Timeline
 from faultlab.course.run import Run, Step
 
 from tests.unit.workloads.course.experiments.test_mechanisms import panel, run_of, step_with, texts
@@ -135,3 +135,20 @@ def test_decisions_that_differ_are_not_green() -> None:
 def test_a_released_lesson_whose_picture_has_changed_still_plays(name: str) -> None:
     lesson = catalogue.read(Path(__file__).parents[1] / "released" / f"{name}.toml")
     assert all(step.state for step in run_experiment(lesson.build_experiment(), lesson.seed).steps)
+
+
+@pytest.mark.parametrize(
+    ("name", "settings", "alice", "bob"),
+    [
+        ("linearizability", {"reads": "stale"}, "- good - good -", "good - bad - good"),
+        ("linearizability", {"reads": "linearizable"}, "- good - good -", "good - warn - good"),
+        ("sequential", {"leaders": "one"}, "good - bad - good -", "- good - good - good"),
+        ("sequential", {"leaders": "many"}, "good - bad - good -", "- good - bad - good"),
+    ],
+)
+def test_each_operation_is_on_its_clients_time_line_with_its_outcome(
+    name: str, settings: dict[str, str], alice: str, bob: str
+) -> None:
+    history = panel(run_of(name, **settings).steps[-1], Table)
+    for row, expected in zip(history.rows, (alice, bob), strict=True):
+        assert [cell.tone if cell.text else "-" for cell in row.cells] == expected.split()

@@ -131,5 +131,7 @@ class Experiment(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     """Selects among the actions that have `only`."""
     watch: tuple[str, ...] = ()
     """The keys whose values are shown at each member."""
+    history: bool = False
+    """Shows each client's operations on a time line, instead of the store's own state."""
     clocks: Literal["none", "lamport", "vector", "entries"] = "none"
     """Shows each member's logical clock instead of its values, or the number of entries in its vector."""

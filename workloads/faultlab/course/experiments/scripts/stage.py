@@ -28,6 +28,7 @@ from ..adapters.requests import Command
 from ..engine import Engine
 from ..experiment import ExperimentError, decode
 from ..mechanisms.clocks import SpaceTimeRecorder, StampedWrite, build_entries_table, format_vector
+from ..mechanisms.history import build_history
 from . import script as s
 from .clients import TIMEOUT_NS, Call, ScriptClients
 from .stores import build_store
@@ -134,7 +135,9 @@ class ScriptStage(Engine):
         return self._story.list_clients()
 
     def build_panels(self) -> tuple[Panel, ...]:
-        """Returns the clocks' panels if the experiment shows clocks, and otherwise the store's."""
+        """Returns the history or the clocks if the experiment shows them, or else the store's panels."""
+        if self._experiment.history:
+            return (build_history([client.name for client in self.show_clients()], self._story.operations),)
         if self._diagram is not None:
             return self._diagram.build_panels(self._writes)
         if self._experiment.clocks == "entries":
@@ -266,6 +269,7 @@ class ScriptStage(Engine):
                 label, verb, rest = "count", "count", f"the keys that begin with “{key}”"
         arrows = [Message(source=client, target=member, label=label)]
         self._story.show_client(client, "waits")
+        self._story.begin_operation(client, f"{verb} {rest}".replace(" = ", "="))
         caption_before = self.show_member(member).caption
         if action.show == "messages":
             self._story.add_step(f"{client} asks {member} to {verb} {rest}.", [arrows.pop()])
@@ -274,8 +278,10 @@ class ScriptStage(Engine):
         missed = self._find_missed_write(call) if isinstance(action, s.Read) else None
         if missed is None:
             self._story.show_client(client, f"got {reply}", failed=call.outcome != "ok")
+            self._story.end_operation(f"got {reply}", "good" if call.outcome == "ok" else "warn")
         else:
             self._story.show_client(client, f"stale: {reply}", failed=True)
+            self._story.end_operation(f"stale: {reply}", "bad")
             note = f" That is stale: {key} = {missed.value} was acknowledged before the read began."
             # The step shows the member after its answer, when read repair may already have changed it.
             if self.show_member(member).caption != caption_before:

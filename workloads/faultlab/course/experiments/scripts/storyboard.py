@@ -5,11 +5,13 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from faultlab.course.mechanism import Cell, Tone
 from faultlab.course.run import Member, Message, Step
 from faultlab.sim.loop import MS
 from faultlab.text import join_names
 
 from ..adapters.adapter import Adapter, MessageContent
+from ..mechanisms.history import ShownOperation
 from ..storyboard import Snapshot
 from .script import Action, Experiment, Request, Traffic
 
@@ -34,6 +36,7 @@ class ScriptStoryboard:
     def __init__(self, experiment: Experiment, store: Adapter, take_snapshot: Callable[[], Snapshot]) -> None:
         self._store, self._loop, self._take_snapshot = store, store.simulation.loop, take_snapshot
         self.steps: list[Step] = []
+        self.operations: list[ShownOperation] = []
         self._clients: dict[str, Member] = {}
         for action in experiment.script:
             is_shown = action.show != "nothing" and action.only in ("", experiment.variant)
@@ -85,6 +88,18 @@ class ScriptStoryboard:
                 name=name, role="client", caption=text[:16], tone="bad" if failed else "plain"
             )
 
+    def begin_operation(self, client: str, request: str) -> None:
+        """Adds a request to its client's time line, unless the action shows nothing."""
+        if self._action.show != "nothing":
+            bar = Cell(text=request, detail="waits")
+            self.operations.append(ShownOperation(client, self._read_clock_ms(), bar))
+
+    def end_operation(self, result: str, tone: Tone) -> None:
+        """Adds the result to the current action's request."""
+        if self._action.show != "nothing":
+            operation = self.operations.pop()
+            self.operations.append(operation._replace(bar=replace(operation.bar, detail=result, tone=tone)))
+
     def add_step(self, text: str, arrows: Iterable[Message] = ()) -> None:
         """Adds a step with a snapshot, `arrows`, and arrows for the messages that no step has shown yet.
 
@@ -96,20 +111,24 @@ class ScriptStoryboard:
         if self._action.show == "nothing":
             return
         names = self._store.names
-        if self._began_ns is None:
-            self._began_ns = self._loop.now
         # A client's request comes first, and the reply to it last.
         in_order = sorted(
             (*between, *arrows), key=lambda arrow: (arrow.source in names, arrow.target not in names)
         )
         by_link = {(arrow.source, arrow.target): arrow for arrow in in_order}
-        at_ms = round((self._loop.now - self._began_ns) / MS, 1)
+        at_ms = self._read_clock_ms()
         members, cut, state, slow = self._take_snapshot()
         messages = tuple(by_link.values())
         step = Step(
             at_ms=at_ms, text=text, members=members, messages=messages, cut=cut, slow=slow, state=state
         )
         self.steps.append(step)
+
+    def _read_clock_ms(self) -> float:
+        """Returns the time since the first request or step that is shown. The first call starts the clock."""
+        if self._began_ns is None:
+            self._began_ns = self._loop.now
+        return round((self._loop.now - self._began_ns) / MS, 1)
 
     def _show_exchange(self) -> None:
         """Adds a step for the messages that have arrived since the last one, if the action shows messages."""
