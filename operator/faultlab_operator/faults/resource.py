@@ -234,7 +234,8 @@ class Onset(Model):
     name: StatusName = Field(description="The pod's name.")
     began_at: Time = Field(description="The earliest moment at which the fault can have acted on this pod.")
     successor: StatusName | None = Field(
-        None, description="The pod that replaces this pod, if the fault affects both until this pod is gone."
+        default=None,
+        description="The pod that replaces this pod, if the fault affects both until this pod is gone.",
     )
 
 
