@@ -126,6 +126,8 @@ class FindCommand:
                 )
                 if self.dry_run:  # Otherwise the summary has it.
                     lines += [f"Advice: {advice}" for advice in list_advice(subject)]
+                if self.dry_run and earlier:
+                    lines.append(self._describe_continuation(subject, earlier))
                 for line in lines:
                     self._print(line)
                 if self.dry_run and self.output is not Format.table:
@@ -154,6 +156,13 @@ class FindCommand:
             raise CliError(
                 "--openapi, --allow-writes and --header generate a load: leave them or --locustfile out"
             )
+
+    def _describe_continuation(self, subject: Subject, earlier: Results) -> str:
+        """Says what a real call would do with the earlier search."""
+        if obstacle := find_obstacle(earlier, compute_fingerprints(subject, self._list_load_options())):
+            return f"{self.continued} would not be continued, because {obstacle}."
+        decided = sum(cell.is_decided for cell in earlier.singles)
+        return f"{self.continued} would be continued. It has decided {decided} of its faults."
 
     def _print(self, line: str) -> None:
         self.console.print(Text(line), soft_wrap=True)
@@ -275,6 +284,11 @@ class FindCommand:
                 copy_search(continued, folder)
             results.findings, results.experiments = earlier.findings, earlier.experiments
             results.workloads, results.links = earlier.workloads, earlier.links
+            self._print(f"Continuing the search in {continued}.")
+            for finding in earlier.findings:
+                results.add_note(f"Finding {finding.number} is from an earlier call.")
+                if not os.path.exists(folder / finding.scenario):
+                    results.add_note(f"The reproducer of finding {finding.number} is missing.")
         return folder, results
 
     def _search(

@@ -5,7 +5,7 @@ from typing import Final, NamedTuple
 
 from faultlab_cli.find import locks
 from faultlab_cli.find.experiments import Experiment
-from faultlab_cli.find.observations import Violation
+from faultlab_cli.find.observations import Observation, Violation
 from faultlab_cli.find.trials import Trial
 
 
@@ -73,6 +73,10 @@ _RECOVERY_BY_SHAPE: Final[Mapping[str, str]] = {
     "replace": "Give each call a deadline, and resolve the name again for each new connection.",
     "slowSpike": "Bound the queues, and drop work whose client has given up.",
 }
+_LOGGED_OUT: Final = Explanation(
+    "The fault logged the users out, and they stayed so. That is expected if it erased their sessions.",
+    "Store the sessions durably. If real clients log in again after a 401, let the Locust file do so too.",
+)
 _OF_DATA: Final = Explanation(
     "The system must keep this guarantee under any fault.",
     "Acknowledge a write only once a majority has synced it to disk, and read through a majority.",
@@ -83,7 +87,9 @@ _OF_OTHER_BOUND: Final = Explanation(
 )
 
 
-def explain(experiment: Experiment, trial: Trial, violation: Violation) -> Explanation:
+def explain(
+    experiment: Experiment, trial: Trial, observation: Observation, violation: Violation
+) -> Explanation:
     """Returns why the violation is a failure under this experiment, and its usual remedy."""
     check, shape = violation.check, experiment.shape
     explanation = _BY_CHECK.get(check, _OF_DATA if violation.is_proof else _OF_OTHER_BOUND)
@@ -91,6 +97,8 @@ def explain(experiment: Experiment, trial: Trial, violation: Violation) -> Expla
         return Explanation("Only one client at a time may act under a lock.", locks.REMEDIES[shape])
     if check == "errorRate":
         explanation = _ERRORS_BY_SHAPE.get(shape, explanation if violation.part else _OF_OTHER_BOUND)
+    elif check == "recovered" and observation.ends_logged_out and (experiment.killed or experiment.wait_s):
+        explanation = _LOGGED_OUT
     elif check == "recovered":
         explanation = explanation._replace(remedy=_RECOVERY_BY_SHAPE.get(shape, explanation.remedy))
     if trial.is_own(violation) and not violation.is_proof:

@@ -106,7 +106,7 @@ class Findings:
     def report(self, failure: Run, violation: Violation) -> Finding:
         """Adds a finding, and writes its Scenario. `refine_next` shrinks and repeats it later."""
         experiment, _, trial, observation = failure
-        rule, remedy = explain(experiment, trial, violation)
+        rule, remedy = explain(experiment, trial, observation, violation)
         number = len(self._results.findings) + 1
         finding = Finding(
             number=number,

@@ -26,7 +26,7 @@ from faultlab_operator.judge.steady.catalog import (
     RESTARTS,
 )
 from faultlab_operator.judge.steady.periods import Period, Timeline
-from faultlab_operator.judge.steady.requests import MAX_TEXT, RequestClassifier
+from faultlab_operator.judge.steady.requests import MAX_TEXT, RequestClassifier, get_status_code
 from faultlab_operator.judge.steady.tally import Tally
 from faultlab_operator.judge.steady.wrong_responses import check_wrong_responses
 from faultlab_operator.judge.windows import find_fault_windows, read_load_changes
@@ -120,6 +120,8 @@ class Observation:
     starts_failing: bool = False
     ends_failing: bool = False
     """Whether a service's requests failed or hung before the first fault, and in the run's last seconds."""
+    ends_logged_out: bool = False
+    """Whether requests failed in the run's last seconds, and all of them with 401 or 403."""
     recovery_s: float | None = None
     failover_s: float | None = None
     per_second: float = 0.0
@@ -141,7 +143,9 @@ class Observation:
         return self.is_down or not _DAMAGE_DOUBTS.isdisjoint(self.doubts)
 
 
-def observe(verdict: VerdictDocument, folder: Path, seconds: float) -> Observation:
+def observe(
+    verdict: VerdictDocument, folder: Path, seconds: float, routine_lines: Collection[str] = ()
+) -> Observation:
     """Returns what the run in the folder showed. Raises RecordError if its files are damaged."""
     run = load_run(folder)
     record = run.record
@@ -150,6 +154,8 @@ def observe(verdict: VerdictDocument, folder: Path, seconds: float) -> Observati
     before = Window(timeline.start_ns, timeline.onset_ns)
     sent = Counter(operation.key for operation in run.operations if before.contains(operation.start))
     recovery_ms = verdict.service.recovery_ms if verdict.service else None
+    ending = (timeline.end_ns - round(OBSERVATION_S * NS_PER_S), timeline.end_ns)
+    ends_failing = bool(verdict.service) and _is_failing(requests, *ending)
     return Observation(
         verdict=verdict.verdict,
         folder=folder,
@@ -178,13 +184,13 @@ def observe(verdict: VerdictDocument, folder: Path, seconds: float) -> Observati
         ],
         is_down=_is_down(run, verdict),
         starts_failing=bool(verdict.service) and _is_failing(requests, timeline.start_ns, timeline.onset_ns),
-        ends_failing=bool(verdict.service)
-        and _is_failing(requests, timeline.end_ns - round(OBSERVATION_S * NS_PER_S), timeline.end_ns),
+        ends_failing=ends_failing,
+        ends_logged_out=ends_failing and _is_logged_out(requests, Period.between(*ending)),
         recovery_s=None if recovery_ms is None else recovery_ms / 1000,
         failover_s=None if verdict.failover_ms is None else verdict.failover_ms / 1000,
         per_second=sent.total() / before.seconds if sent else 0.0,
         is_shaped=bool(record.load_shaped or record.scenario_spec.load.shape),
-        lead=describe_lead(folder),
+        lead=describe_lead(folder, routine_lines),
         exception=describe_load_exception(folder),
     )
 
@@ -192,6 +198,12 @@ def observe(verdict: VerdictDocument, folder: Path, seconds: float) -> Observati
 def _is_failing(requests: RequestClassifier, start_ns: int, end_ns: int) -> bool:
     """Returns whether more requests failed or hung in that time than in a healthy service."""
     return 0 <= start_ns < end_ns and Tally(Period.between(start_ns, end_ns), requests).is_unhealthy
+
+
+def _is_logged_out(requests: RequestClassifier, period: Period) -> bool:
+    """Returns whether requests failed in the period, and all of them for their credential."""
+    statuses = {get_status_code(request.operation) for request in requests.select(period) if request.failed}
+    return bool(statuses) and statuses <= {401, 403}
 
 
 def _is_down(run: RecordedRun, verdict: VerdictDocument) -> bool:

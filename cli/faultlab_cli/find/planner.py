@@ -124,7 +124,8 @@ def _order(experiments: Sequence[Experiment]) -> list[Experiment]:
         has_had_its_turn = bool(untouched) and by_component[experiment.component] >= 2
         uses = by_shape[experiment.shape]
         is_first_probe = experiment.component in untouched and experiment.shape in FAST_FAILURES
-        is_repeat = uses > 0
+        is_second_probe = experiment.shape in FAST_FAILURES and experiment.target not in unprobed
+        is_repeat = uses > 0 or (is_second_probe and bool(unprobed))
         can_wait = is_repeat and experiment.shape not in ("kill", "rollout")
         return is_too_early, has_had_its_turn, is_repeat, is_repeat and not is_first_probe, uses, can_wait
 

@@ -22,6 +22,7 @@ from faultlab_operator.common.readiness import is_pod_ready
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.faults.pod.workloads import RESTARTED_AT
 from faultlab_operator.judge import doubts
+from faultlab_operator.runs.diagnostics import read_logs
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.scenario.raw.manifests import describe_pending_rollout
 from faultlab_operator.systems.existing.selection import find_workload
@@ -53,6 +54,8 @@ class ClusterRunner:
         numbers = [run.name.partition("-")[0] for run in folder.glob(f"{RUNS_FOLDER}/*")]
         self._count = max(map(int, filter(str.isdecimal, numbers)), default=0)
         self._lease: SearchLease | None = None
+        self._routine_lines: set[str] = set()
+        """What the system logged before it got any fault."""
         self._forgotten_restarts: dict[tuple[str, str], int] = {}
         """The restarts that no longer cause a back-off, by the pod's UID and the container's name."""
 
@@ -114,7 +117,11 @@ class ClusterRunner:
                 running.remove(self._console)
                 return None
         try:
-            return observe(running.fetch(view, folder), folder, time.monotonic() - started)
+            verdict = running.fetch(view, folder)
+            if label == "control" and verdict.verdict == "Pass":
+                for log in read_logs(folder).containers:
+                    self._routine_lines.update(line.text for line in log.lines)
+            return observe(verdict, folder, time.monotonic() - started, self._routine_lines)
         except (CliError, RecordError) as error:
             if is_first:
                 raise CliError(str(error)) from error

@@ -341,7 +341,8 @@ def _assess_health(experiment: Experiment, trial: Trial, observation: Observatio
     """Returns in what state a run with faults has left the subject."""
     checks = [violation.check for violation in observation.violations]
     if RECOVERED in checks and observation.ends_failing and (trial.recovery_s or 0) >= RECOVERY_S:
-        return "damaged"
+        # The users of the next run log in anew, which may be all that it takes.
+        return "unknown" if observation.ends_logged_out else "damaged"
     if experiment.worker and not observation.has_audit:
         return "unknown"
     is_intact = observation.has_recovered and not observation.proofs

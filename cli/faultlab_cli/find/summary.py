@@ -108,7 +108,7 @@ def describe_gaps(results: Results) -> Iterator[str]:
             shortened = reason if len(reason) <= MAX_REASON_LENGTH else f"{reason[:MAX_REASON_LENGTH]}…"
             yield f"? {experiment.title}: {shortened} ({RUNS_FOLDER}/{experiment.run})"
         if experiment.suspicion:
-            yield f"! {experiment.title} may be a failure: {experiment.suspicion}."
+            yield f'! "{experiment.title}" may be a failure: {experiment.suspicion}.'
     untried = [
         experiment
         for experiment in results.experiments

@@ -1,5 +1,6 @@
 """Says in one line what may have caused a run's verdict. A run's files are masked when they are written."""
 
+from collections.abc import Collection
 from pathlib import Path
 
 from faultlab.contract.run import VerdictDocument
@@ -11,13 +12,13 @@ from faultlab_operator.common.formatting import format_times
 from faultlab_operator.runs.lead import read_quotes
 
 
-def describe_lead(folder: Path) -> str | None:
+def describe_lead(folder: Path, routine_lines: Collection[str] = ()) -> str | None:
     """Returns a stored run's best lead and its origin as a terminal-safe line, or None if it has none.
 
     Without a logged error, that is a crash or an error response. Raises CliError for a damaged verdict.
     """
     verdict = read_verdict(folder)
-    if verdict is None or not (quotes := read_quotes(folder, verdict)):
+    if verdict is None or not (quotes := read_quotes(folder, verdict, routine_lines)):
         return None
     label, text, details = quotes[0]
     return escape_to_one_line(f"logs {text}" if label == "Logs" else "; ".join([text, *details]))

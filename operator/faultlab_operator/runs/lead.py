@@ -1,5 +1,6 @@
 """`lead.json`: what the summaries of a run quote from its diagnostics, and how they word it."""
 
+from collections.abc import Collection
 from pathlib import Path
 from typing import Final, Literal, NamedTuple
 
@@ -14,6 +15,7 @@ from faultlab_operator.runs.diagnostics import LEAD_FILE, ErrorResponse, Termina
 from faultlab_operator.runs.record import replace_file
 
 MAX_QUOTE_LENGTH: Final = 300
+MAX_RARE_COUNT: Final = 2
 
 Timing = Literal["withFault", "inTarget", "withLoad", "persists", "beforeExit"]
 
@@ -62,6 +64,11 @@ class LoggedError(msgspec.Struct, frozen=True, rename="camel"):
     is_new: bool = True
     """False if it also occurred before the fault, or may have, because that part of the log was cut."""
 
+    @property
+    def is_rare(self) -> bool:
+        """Whether the short time before a fault cannot tell it from a periodic error, or one of a start."""
+        return self.count <= MAX_RARE_COUNT and self.timing != "beforeExit"
+
 
 class Lead(msgspec.Struct, frozen=True, rename="camel"):
     """Where to start looking for the cause of a failure."""
@@ -90,10 +97,13 @@ def write_lead(directory: Path, lead: Lead | None) -> None:
         replace_file(directory / LEAD_FILE, msgspec.json.format(msgspec.json.encode(lead), indent=2))
 
 
-def read_quotes(directory: Path, verdict: VerdictDocument) -> list[Quote]:
+def read_quotes(
+    directory: Path, verdict: VerdictDocument, routine_lines: Collection[str] = ()
+) -> list[Quote]:
     """Returns the quotes from the run's `lead.json`; none if the file is missing or belongs to another run.
 
-    A damaged file yields a quote that says so.
+    A damaged file yields a quote that says so. A rare error is left out if it is in one of the
+    `routine_lines`, which the system logged in runs without faults.
     """
     try:
         lead = decode_stored((directory / LEAD_FILE).read_bytes(), Lead)
@@ -101,6 +111,12 @@ def read_quotes(directory: Path, verdict: VerdictDocument) -> list[Quote]:
         return []
     except (OSError, msgspec.DecodeError) as error:
         return [Quote("Lead", f"{LEAD_FILE} is unreadable ({error}); `faultlab judge` writes it again")]
+    errors = []
+    for error in lead.errors:
+        is_routine = error.is_rare and any(error.message in line for line in routine_lines)
+        if not is_routine:
+            errors.append(error)
+    lead = msgspec.structs.replace(lead, errors=tuple(errors))
     return quote_lead(lead) if lead.started_at == verdict.started_at else []
 
 
@@ -110,6 +126,8 @@ def quote_lead(lead: Lead) -> list[Quote]:
     for error in lead.errors:
         location = [format_frame(error.frame)] if error.frame else []
         caveat = "" if error.timing == "beforeExit" else " (a lead, not proof)"
+        if error.is_rare:
+            caveat = " (it may be routine)"
         quotes.append(Quote("Lead", _shorten(error.message), (*location, describe_origin(error) + caveat)))
     if termination := lead.termination:
         quotes.append(

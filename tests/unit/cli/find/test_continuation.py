@@ -106,3 +106,15 @@ def test_a_fault_that_was_abandoned_under_suspicion_gets_a_full_run_first(find, 
     file.write_text(json.dumps(stored))
     second, _ = find("--budget", "5m")
     assert not is_short(second.scenarios[second.labels.index("pause")]["spec"])
+
+
+def test_a_dry_run_says_whether_it_would_continue(find):
+    find("--budget", "40s")
+    assert "would be continued" in find("--dry-run")[1].output
+    assert "because the load changed" in find("--dry-run", "--set=load.users=3")[1].output
+
+
+def test_earlier_findings_and_their_missing_files_are_named(find, tmp_path):
+    find("--budget", "2m")
+    (tmp_path / "nightly/found-1.yaml").unlink()
+    assert_mentions(find("--budget", "40s")[1].output, "Finding 1 is from an earlier call", "is missing")

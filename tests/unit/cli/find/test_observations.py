@@ -114,3 +114,10 @@ def test_a_keep_alive_race_alone_is_no_finding_of_a_rollout(tmp_path, error, own
     assert verdict.verdict == ("Fail" if checks else "Pass")
     assert ("keep-alive race" in verdict.checks[0].message) == (not checks)
     assert [violation.check for violation in observe(verdict, tmp_path, 30).violations] == checks
+
+
+@pytest.mark.parametrize(("status", "is_logged_out"), [(401, True), (503, False)])
+def test_users_who_only_get_401_at_the_end_are_logged_out(tmp_path, status, is_logged_out):
+    answer = Answer(3 * MS, "fail", status, f"status: {status}")
+    sample = service_run(between(BEGINS, 2 * HEALED, answer), BOUNDS)
+    assert observe(judged(sample, tmp_path), tmp_path, 30).ends_logged_out == is_logged_out

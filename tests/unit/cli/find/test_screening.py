@@ -309,3 +309,22 @@ def test_a_system_that_needed_a_restart_gets_no_fault_without_the_time_to_recove
     )
     lab.search(make_shop(), budget_s)
     assert "Abandoned" not in lab.console.export_text()
+
+
+def test_a_second_link_fails_fast_before_the_first_does_so_again():
+    control = replace(PASS, traffic=[Traffic("web", "bank", 8080, 9), Traffic("web", "cache", 6379, 1)])
+    first, second, *_ = list_experiments(make_shop(), control, allows_data_loss=True)
+    assert (first.target, second.shape, second.target) == ("web → bank", "reset", "web → cache")
+
+
+def test_lost_sessions_are_explained_as_such_and_cause_no_restart(tmp_path):
+    logged_out, restarts = replace(STUCK, ends_logged_out=True), []
+    lab = Lab(
+        tmp_path,
+        lambda spec: logged_out if has_fault(spec, "kill", "database") else PASS,
+        lambda names: restarts.append(names) or "",
+    )
+    findings = lab.search(make_shop(), 900).findings
+    assert findings
+    assert all("log in again" in finding.remedy for finding in findings)
+    assert restarts == []

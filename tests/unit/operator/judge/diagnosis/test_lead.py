@@ -318,3 +318,11 @@ def test_an_exception_of_the_locust_file_is_named_with_its_line(tmp_path: Path) 
     line = r"shop.py, line 9: KeyError: \x1b[2J\n (4 times)"
     assert describe_load_exception(tmp_path) == line
     assert f"Raised  {line}" in render_screen(tmp_path, verdict)
+
+
+@pytest.mark.parametrize("is_rare", [True, False])
+def test_a_rare_error_is_a_weak_lead_and_none_if_it_also_occurs_without_faults(tmp_path, is_rare) -> None:
+    entries = [(12, "ERROR no key")] if is_rare else repeat("ERROR no key", 11, 15)
+    judge(tmp_path, [make_log("web-0", *entries)])
+    assert ("may be routine" in describe_lead(tmp_path)) == is_rare
+    assert (describe_lead(tmp_path, ["12:00 ERROR no key"]) is None) == is_rare
