@@ -13,7 +13,6 @@ it; `both`. Bad input raises `GrudgeError`, whose message says what to write ins
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from itertools import chain
 from typing import Literal, NamedTuple, TypeAlias
 
 from faultlab_chaos.contract.errors import GrudgeError
@@ -201,32 +200,6 @@ def list_cut_edges(grudge: Grudge) -> tuple[Edge, ...]:
     for target, unheard in grudge.items():
         cut_edges += [Edge(source, target) for source in unheard]
     return tuple(sorted(cut_edges))
-
-
-def find_affected_nodes(grudge: Grudge) -> frozenset[str]:
-    """Returns the nodes at either end of any cut edge."""
-    return frozenset(chain.from_iterable(list_cut_edges(grudge)))
-
-
-def validate(nodes: Sequence[str], grudge: Mapping[str, Iterable[str]]) -> Grudge:
-    """Checks a grudge that a user wrote, and returns it in normal form.
-
-    Raises GrudgeError if it names a node that is not among `nodes`, or makes a node drop its own packets.
-    """
-    checked: dict[str, set[str]] = {}
-    _check_members(nodes, at_least=1)
-    for node, unheard in grudge.items():
-        _check_known(nodes, [node], "a grudge")
-        if isinstance(unheard, str):
-            raise GrudgeError(f"what {node} does not hear is a list of nodes: write [{unheard}]")
-        checked[node] = set(unheard)
-        _check_known(nodes, checked[node], f"the grudge of {node}")
-        if node in checked[node]:
-            raise GrudgeError(
-                f"{node} always hears itself: take it out of its own list (to stop a node altogether use a "
-                "ProcessFault, to cut it from all others the topology isolate)"
-            )
-    return _normalize(checked)
 
 
 def _normalize(grudge: Mapping[str, Iterable[str]]) -> Grudge:

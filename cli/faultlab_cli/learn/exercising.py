@@ -133,7 +133,7 @@ class ExerciseSession:
         self._checked_source, self._result = source, result
         if result.run:
             dialogue.print_paragraphs(
-                f"This is the smallest disaster that the simulator found. {self._exercise.legend}"
+                f"This is the smallest failing run that the simulator found. {self._exercise.legend}"
             )
             print_steps(result.run, dialogue.console)
         if result.output:

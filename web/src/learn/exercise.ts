@@ -126,9 +126,9 @@ class ExerciseView {
     }
     if (run) {
       this.#evidence.append(
-        el("h3", {}, "The smallest disaster that the simulator found"),
+        el("h3", {}, "The smallest failing run that the simulator found"),
         ...drawProse(this.exercise.legend),
-        new RunView(run, { name: "The smallest disaster", at: "end" }).root);
+        new RunView(run, { name: "The smallest failing run", at: "end" }).root);
     }
     if (output) this.#evidence.append(el("h3", {}, "The last lines that your code printed"), drawListing("Printed lines", output));
     this.#verdict.scrollIntoView({ block: "nearest" });

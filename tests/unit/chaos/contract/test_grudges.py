@@ -75,7 +75,7 @@ def test_the_bridge_hears_and_is_heard_by_all_and_the_halves_do_not_hear_each_ot
     middle = data.draw(st.none() | st.sampled_from(nodes))
     grudge = grudges.bridge(nodes, middle)
     between = middle if middle is not None else nodes[len(nodes) // 2]
-    assert between not in grudges.find_affected_nodes(grudge)
+    assert all(between not in edge for edge in grudges.list_cut_edges(grudge))
     halves = {hears(grudge, nodes, node) - {between} for node in nodes if node != between}
     assert len(halves) == 2
     first, second = halves
@@ -151,7 +151,8 @@ def test_every_topology_is_valid_and_in_normal_form(nodes: list[str], direction:
         grudges.one_way(nodes, nodes),
         grudges.groups(nodes, [nodes[:1]]),
     ):
-        assert grudges.validate(nodes, grudge) == grudge
+        for source, target in grudges.list_cut_edges(grudge):
+            assert len({source, target}.intersection(nodes)) == 2
         assert grudges.merge(grudge, grudge) == grudge
         assert all(grudge.values())
 
@@ -176,10 +177,6 @@ def test_the_leader_with_one_follower_is_cut_from_three() -> None:
         (lambda: grudges.groups(["a", "b"], [["a", "b"]]), "leave a node out"),
         (lambda: grudges.groups(["a", "b", "c"], [["a"], ["a", "b"]]), "in two groups"),
         (lambda: grudges.separate(["a"], ["a", "b"]), "bridge"),
-        (lambda: grudges.validate(["a", "b"], {"a": ["a"]}), "always hears itself"),
-        (lambda: grudges.validate(["a", "b"], {"z": ["a"]}), "choose from a, b"),
-        (lambda: grudges.validate(["a", "b"], {"a": ["z"]}), "choose from a, b"),
-        (lambda: grudges.validate(["a", "b"], {"a": "b"}), "write [b]"),
     ],
 )
 def test_a_refusal_says_what_to_write_instead(call: object, advice: str) -> None:

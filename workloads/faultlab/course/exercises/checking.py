@@ -31,7 +31,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, rena
     rule: str = ""
     """What the broken invariant demands."""
     run: Run | None = None
-    """The smallest disaster that was found."""
+    """The smallest failing run that was found."""
     output: str = ""
     """The end of what the code printed, in the run that is shown or else in the last one."""
 
@@ -73,7 +73,7 @@ def _load_harness_type(name: str) -> type[Harness]:
 
 
 def _search(student: Student, harness_types: Sequence[type[Harness]]) -> Result:
-    """Returns the smallest disaster of the first harness that finds any, or else a pass."""
+    """Returns the smallest failing run of the first harness that finds any, or else a pass."""
     for harness_type in harness_types:
         failures = [
             _shrink(student, failure)

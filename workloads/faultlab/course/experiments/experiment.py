@@ -12,7 +12,6 @@ import msgspec
 from msgspec import Meta
 
 Milliseconds = Annotated[float, Meta(ge=0, le=60_000)]
-Share = Annotated[float, Meta(ge=0, le=1)]
 Shape = TypeVar("Shape")
 
 LEADER = "leader"
