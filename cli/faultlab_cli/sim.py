@@ -53,8 +53,8 @@ def simulate(
         str | None,
         typer.Option(
             "--break-rule",
-            help="Disable one safety rule to see which invariant breaks. Except for raft and shards, write "
-            "RULE@MEMBER,... to disable it in some members only.",
+            help="Disable one safety rule to see which invariant breaks. Except for raft and shards, "
+            "you can write RULE@MEMBER,... to disable it in some members only.",
         ),
     ] = None,
     settings: Annotated[

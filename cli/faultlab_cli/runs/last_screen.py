@@ -213,9 +213,10 @@ def _format_lead(quotes: Sequence[Quote]) -> Iterator[Paragraph]:
     for position, quote in enumerate(quotes):
         label = _label(quote.label)
         if position == 0:
-            yield Paragraph(label, quote.text, _Priority.LEAD, "lead", excerpt_lines=2)
+            lead = Paragraph(label, quote.text, _Priority.LEAD, "lead", excerpt_lines=2)
+            yield lead
             for detail in quote.details:
-                yield Paragraph(_label(""), detail, _Priority.LEAD)
+                yield Paragraph(_label(""), detail, _Priority.LEAD, parent=lead)
         elif quote.label == "Body":  # It may be a whole error page.
             yield Paragraph(label, quote.text, _Priority.FURTHER_LEAD, "lead", excerpt_lines=1)
         else:

@@ -34,6 +34,8 @@ class Paragraph:
     verbatim: str = ""
     """A path or a command that follows the text. It is never broken or cut, so that it can be copied."""
     style: str = ""
+    parent: "Paragraph | None" = None
+    """The earlier paragraph without which this paragraph makes no sense."""
 
 
 def fit_paragraphs(
@@ -54,7 +56,7 @@ def fit_paragraphs(
             cost = sum(ceil(line.cell_len / width) for line in lines)
         else:
             share = cost = min(len(lines), paragraph.excerpt_lines or len(lines))
-        if cost <= free:
+        if cost <= free and (paragraph.parent is None or paragraph.parent in shares):
             shares[paragraph] = share
             free -= cost
 

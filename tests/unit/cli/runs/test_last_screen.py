@@ -10,12 +10,14 @@ from typing import Any
 import msgspec
 import pytest
 from rich.cells import cell_len
+from rich.text import Text
 
 from faultlab.contract.run import CheckRecord, LockResult, PartRecord, VerdictDocument
 from faultlab.contract.summary import Damage, Remedy, Summary
 from faultlab_cli.runs.last_screen import print_last_screen
 from faultlab_cli.runs.outcome import NextStep, Outcome
 from faultlab_cli.terminal.console import PipedConsole
+from faultlab_cli.terminal.line_budget import Paragraph, fit_paragraphs
 from faultlab_operator.judge.doubt_registry import DOUBTS
 from faultlab_operator.judge.doubts import LOAD_STOOD_STILL, SLOW_WARM_UP
 from faultlab_operator.judge.summary.outcome import choose_tone, describe_outcome
@@ -265,3 +267,10 @@ def test_the_rows_of_locks_replace_only_the_passed_checks_that_they_show() -> No
 def test_without_figures_of_locks_the_checks_are_shown(parts: tuple[PartRecord, ...]) -> None:
     text = "\n".join(screen(verdict_of("Pass", [check("mutualExclusion")], parts=parts)))
     assert_mentions(text, "mutualExclusion", absent=["fencing token"])
+
+
+@pytest.mark.parametrize(("height", "shown"), [(1, 0), (3, 2)])
+def test_a_detail_is_shown_only_with_its_lead(height: int, shown: int) -> None:
+    lead = Paragraph(Text(), "word " * 20, 0)
+    detail = Paragraph(Text(), "at app.py:3", 0, parent=lead)
+    assert len(fit_paragraphs([lead, detail], Console(), 80, height)) == shown
