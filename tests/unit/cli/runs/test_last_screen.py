@@ -10,6 +10,7 @@ from typing import Any
 import msgspec
 import pytest
 from rich.cells import cell_len
+from rich.console import Console
 from rich.text import Text
 
 from faultlab.contract.run import CheckRecord, LockResult, PartRecord, VerdictDocument
