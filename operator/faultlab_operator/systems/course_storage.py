@@ -18,7 +18,7 @@ class PowerLoss(NamedTuple):
 
 
 def find_power_loss(run: FinishedRun) -> PowerLoss | None:
-    """Returns the first kill of a server whose unsynced data a DiskFault was tracking, if there is one."""
+    """Returns the first kill of a server whose unsynced data a disk fault was tracking, if there is one."""
     kills = [fault for fault in run.faults if fault.record.action == "kill"]
     for kill in kills:
         for disk in run.faults:
