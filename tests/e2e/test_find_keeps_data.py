@@ -1,6 +1,6 @@
 """A search with default permissions loses none of a namespace's data, and still restarts what is stateless.
 
-`FAULTLAB_FIND_MINUTES` sets the budget. The test needs the first 33 of 138 faults, or about 15 minutes.
+`FAULTLAB_FIND_MINUTES` sets the budget. The default of `find`, 10, is enough on a quiet machine.
 """
 
 import json
