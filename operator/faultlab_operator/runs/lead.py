@@ -112,10 +112,10 @@ def read_quotes(
     except (OSError, msgspec.DecodeError) as error:
         return [Quote("Lead", f"{LEAD_FILE} is unreadable ({error}); `faultlab judge` writes it again")]
     errors = []
-    for error in lead.errors:
-        is_routine = error.is_rare and any(error.message in line for line in routine_lines)
+    for logged in lead.errors:
+        is_routine = logged.is_rare and any(logged.message in line for line in routine_lines)
         if not is_routine:
-            errors.append(error)
+            errors.append(logged)
     lead = msgspec.structs.replace(lead, errors=tuple(errors))
     return quote_lead(lead) if lead.started_at == verdict.started_at else []
 
