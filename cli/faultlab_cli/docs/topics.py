@@ -35,7 +35,7 @@ SYNONYMS: Final = {
 }
 """Maps common words to the topics under which the manual covers them."""
 _SHARED_LINK: Final = re.compile(r'((?:<a id="[^"]+"></a>)+)\[`[^`]+`\]\(([\w.]*)#([\w-]+)\)')
-"""In the reference: the anchors of a shared field and of the fields in it, and where it is described."""
+"""Matches a link to the description of a shared field. Its groups are the anchors, page and fragment."""
 _FILLER_WORDS: Final = frozenset({"a", "an", "the", "how", "to", "do", "i", "what", "is", "my", "your", "on"})
 
 
