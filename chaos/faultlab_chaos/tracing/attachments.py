@@ -5,6 +5,7 @@ On a busy node, attaching to a process with many threads, such as a JVM, may tak
 
 import itertools
 import json
+import os
 import select
 import subprocess
 import sys
@@ -316,7 +317,9 @@ def _get_brief_lease_ms(timeout_s: float) -> int:
 
 def _start_worker() -> "subprocess.Popen[bytes]":
     """Starts a tracing worker in an isolated Python process, with pipes to its stdin and stdout."""
-    command = [sys.executable, "-ISc", _WORKER_PROGRAM, str(Path(__file__).parents[2])]
+    # coverage.py starts from site-packages, so a worker under `make coverage` has to load them.
+    flags = "-Ic" if "COVERAGE_PROCESS_CONFIG" in os.environ else "-ISc"
+    command = [sys.executable, flags, _WORKER_PROGRAM, str(Path(__file__).parents[2])]
     return subprocess.Popen(command, bufsize=0, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
 
 
