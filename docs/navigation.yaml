@@ -1,7 +1,7 @@
 # The site's navigation. An entry is a page, `Title: page`, or `Title:` with a list of entries. Paths are
 # relative to this folder; a pattern adds the pages that are not listed before it, and a folder without a
 # README.md gets an index. `make docs` fails if a page for users is missing here. The contributors' pages
-# (CONTRIBUTOR_PAGES in cli/faultlab_cli/docs/pages.py) stay outside the navigation and the search.
+# (CONTRIBUTOR_PAGES in operator/faultlab_operator/manual/pages.py) stay outside the navigation and the search.
 - Home:
     - README.md
     - install.md

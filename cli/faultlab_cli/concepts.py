@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from faultlab_cli.docs.pages import find_manual_folder
+from faultlab_operator.manual.pages import find_manual_folder
 
 PAGE: Final = "concepts.md"
 _OPTIONAL_ENDINGS: Final = frozenset(

@@ -18,7 +18,7 @@ from urllib.parse import quote, unquote, urlsplit
 
 from markdown_it.token import Token
 
-from faultlab_cli.docs.markup import (
+from faultlab_operator.manual.markup import (
     NAVIGATION,
     PARSER,
     extract_text,
@@ -27,7 +27,13 @@ from faultlab_cli.docs.markup import (
     read_navigation,
     render_redirect,
 )
-from faultlab_cli.docs.pages import EXPLICIT_ANCHOR, INDEX, MOVED_PAGES, is_for_contributors, to_html_path
+from faultlab_operator.manual.pages import (
+    EXPLICIT_ANCHOR,
+    INDEX,
+    MOVED_PAGES,
+    is_for_contributors,
+    to_html_path,
+)
 
 MERMAID = PurePosixPath("assets/mermaid.js")
 PLAYER = PurePosixPath("learn/index.html")

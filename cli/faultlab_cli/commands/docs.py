@@ -4,9 +4,10 @@ from typing import Annotated, Final
 
 import typer
 
-from faultlab_cli.docs import display, pages, topics
+from faultlab_cli.docs import display, topics
 from faultlab_cli.errors import CliError
 from faultlab_cli.terminal import browser
+from faultlab_operator.manual import pages
 
 MAX_SEE_ALSO: Final = 4
 """How many further matches are listed after the one that is shown."""

@@ -10,9 +10,9 @@ from urllib.parse import quote
 import typer
 
 import faultlab_operator
-from faultlab_cli.docs.pages import EXPLICIT_ANCHOR, to_html_path
 from faultlab_cli.docs.topics import Anchor
 from faultlab_cli.terminal import browser
+from faultlab_operator.manual.pages import EXPLICIT_ANCHOR, to_html_path
 
 SITE: Final = Path(faultlab_operator.__file__).parent / "http" / "site"
 """The folder of the built site. `make docs` writes it, and the operator serves it."""

@@ -9,7 +9,14 @@ from typing import Final
 
 from faultlab_cli.concepts import PAGE as CONCEPTS
 from faultlab_cli.concepts import normalize_term, split_words
-from faultlab_cli.docs.pages import EXPLICIT_ANCHOR, INDEX, MOVED_PAGES, Mark, Page, is_for_contributors
+from faultlab_operator.manual.pages import (
+    EXPLICIT_ANCHOR,
+    INDEX,
+    MOVED_PAGES,
+    Mark,
+    Page,
+    is_for_contributors,
+)
 
 MAX_TOPIC_LENGTH: Final = 200
 """The length limit of a topic, in characters."""

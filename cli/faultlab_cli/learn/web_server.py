@@ -19,7 +19,6 @@ from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
 from faultlab.course.calls import CALLS, CHECK_CALL
-from faultlab_cli.docs.rendering import serve_page
 from faultlab_operator.http import course_engine, manual
 from faultlab_operator.http.guard import SAFE_METHODS, add_headers, make_guard_middleware
 from faultlab_operator.http.player import Player, bind_calls
@@ -45,9 +44,8 @@ def build_application(token: str) -> web.Application:
     app = web.Application(middlewares=[_make_guard(token)])
     app.on_response_prepare.append(add_headers)
     calls = bind_calls(app, CALLS) | {CHECK_CALL: _check_exercise}
-    has_site = (manual.FOLDER / "index.html").is_file()
     app.add_routes(Player("local", calls).routes())
-    app.router.add_get("/{path:.*}", manual.Manual().serve_file if has_site else serve_page)
+    app.router.add_get("/{path:.*}", manual.Manual(manual.FOLDER).serve_file)
     return app
 
 
@@ -55,7 +53,7 @@ def build_manual_application(site: Path | None) -> web.Application:
     """Returns an application with only the manual: the built site, or pages rendered on request."""
     # Rendered pages show a checkout's current files, so they need the guard against DNS rebinding.
     app = web.Application(middlewares=[] if site else [make_guard_middleware(())])
-    app.router.add_get("/{path:.*}", manual.Manual(site).serve_file if site else serve_page)
+    app.router.add_get("/{path:.*}", manual.Manual(site).serve_file)
     return app
 
 

@@ -1,8 +1,9 @@
 """The manual under `/manual/`: the site that `make docs` leaves in `site/`.
 
-An installation without it answers with a page that says how to read the manual, so the link is never dead.
+An installation without it renders the manual's Markdown on request.
 """
 
+import asyncio
 import mimetypes
 import re
 from pathlib import Path
@@ -11,7 +12,6 @@ from typing import Final
 from aiohttp import web
 
 from faultlab_operator.http.guard import DENY_ALL_POLICY
-from faultlab_operator.http.shell import render_html_page
 
 FOLDER: Final = Path(__file__).parent / "site"
 POLICY: Final = (
@@ -26,20 +26,24 @@ _PATH: Final = re.compile(r"(?:[\w-][\w.-]{0,100}/){0,12}[\w-][\w.-]{0,100}", re
 
 
 class Manual:
-    def __init__(self, folder: Path = FOLDER) -> None:
+    def __init__(self, folder: Path | None = FOLDER) -> None:
+        """`folder` holds the built site, if there is one."""
         self._folder = folder
+        self._rendering = asyncio.Lock()
 
     def routes(self) -> list[web.RouteDef]:
         """Returns the route of all files below `/manual/`."""
         return [web.get("/manual/{path:.*}", self.serve_file)]
 
     async def serve_file(self, request: web.Request) -> web.StreamResponse:
-        """Serves a file of the manual or 404, or a substitute page if the manual has not been built."""
-        if not (self._folder / "index.html").is_file():
-            return render_html_page("no_manual.html")
+        """Serves a file of the built site, or a rendered page if there is no site, or 404."""
         name = request.match_info["path"]
         if not name or name.endswith("/"):
             name += "index.html"
+        if self._folder is None or not (self._folder / "index.html").is_file():
+            # One page at a time and in a thread, so that readers do not delay a running scenario.
+            async with self._rendering:
+                return await asyncio.to_thread(_render, name)
         path = self._folder / name
         # The image keeps its largest files only compressed. FileResponse sends that copy to browsers.
         compressed = self._folder / f"{name}.gz"
@@ -51,3 +55,11 @@ class Manual:
             "Content-Type": kind + charset, "Cache-Control": "no-cache", "Content-Security-Policy": POLICY,
         }  # fmt: skip
         return web.FileResponse(path, headers=headers)
+
+
+def _render(name: str) -> web.StreamResponse:
+    from faultlab_operator.manual.rendering import build_response  # Deferred to keep start-up fast.
+
+    response = build_response(name)
+    response.headers["Content-Security-Policy"] = POLICY
+    return response

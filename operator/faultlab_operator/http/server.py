@@ -3,7 +3,7 @@
 Pages (`http_port`), read-only but for `POST /v1/lab/deeds` and `POST /v1/course/NAME/live`:
 
 - `/`: the lab's page (`web_ui.files`). `/runs`: current and past runs, for people (`index`).
-- `/manual/`: the manual's site (`manual`).
+- `/manual/`: the manual (`manual`).
 - `/learn/`: the sandbox (`player`). Its calls are POST requests too, but change nothing.
 - `/healthz`: the process runs. `/readyz`: it leads and has filled its caches; else 503 with the reason.
 - `/metrics`: the lab in numbers, for Prometheus (`metrics`).

@@ -156,5 +156,5 @@ def test_a_wheel_has_the_page_where_it_is_searched_for(
     installed = tmp_path / wheel["sources"]["docs"]
     installed.mkdir(parents=True)
     (installed / concepts.PAGE).write_text("# Concepts\n\n## Here\n\n- A **gadget** breaks (`cap`).\n")
-    monkeypatch.setattr("faultlab_cli.docs.pages.PACKAGE", tmp_path / "faultlab_cli")
+    monkeypatch.setattr("faultlab_operator.manual.pages.IMPORT_ROOT", tmp_path)
     assert search("gadgets") == ["cap"]

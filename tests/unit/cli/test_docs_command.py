@@ -8,11 +8,12 @@ from urllib.parse import urlsplit
 import pytest
 from typer.testing import CliRunner, Result
 
-from faultlab_cli.docs import display, pages, topics
+from faultlab_cli.docs import display, topics
 from faultlab_cli.errors import CliError
 from faultlab_cli.learn import web_launcher
 from faultlab_cli.main import app
 from faultlab_cli.terminal import browser
+from faultlab_operator.manual import pages
 
 from tests.support import ROOT
 
@@ -45,10 +46,10 @@ Never a split brain, says `writesLost`.
 def manual(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     files = {"README.md": "# Home\n", "reference/checks.md": CHECKS, "systems/raft.md": RAFT}
     for name, text in files.items():
-        file = tmp_path / "manual" / name
+        file = tmp_path / pages.WHEEL_FOLDER / name
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text(text)
-    monkeypatch.setattr(pages, "PACKAGE", tmp_path)
+    monkeypatch.setattr(pages, "IMPORT_ROOT", tmp_path)
     monkeypatch.setattr(display, "SITE", tmp_path / "site")
     monkeypatch.setenv("FAULTLAB_HOME", str(tmp_path / "home"))
 
@@ -129,8 +130,10 @@ def test_a_newcomers_words_lead_to_the_guides_and_a_manifests_names_to_the_refer
 
 
 def test_a_contributors_page_is_found_only_by_its_name(tmp_path: Path) -> None:
-    (tmp_path / "manual" / "contributing").mkdir()
-    (tmp_path / "manual" / "contributing" / "tips.md").write_text("# Tips\n\n## Ledgers\n\nKeep a ledger.\n")
+    (tmp_path / pages.WHEEL_FOLDER / "contributing").mkdir()
+    (tmp_path / pages.WHEEL_FOLDER / "contributing" / "tips.md").write_text(
+        "# Tips\n\n## Ledgers\n\nKeep a ledger.\n"
+    )
     manual = pages.read_pages(pages.find_manual_folder())
     assert [anchor.name for anchor in topics.find("tips", manual)] == ["contributing/tips"]
     assert topics.find("ledger", manual) == []

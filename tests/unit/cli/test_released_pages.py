@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from faultlab_cli.docs.pages import MOVED_PAGES, read_pages
+from faultlab_operator.manual.pages import MOVED_PAGES, read_pages
 
 from tests.support import ROOT
 

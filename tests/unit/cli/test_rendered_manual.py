@@ -10,17 +10,20 @@ from urllib.parse import unquote, urldefrag, urljoin
 
 import pytest
 import pytest_asyncio
+from aiohttp import web
 from aiohttp.test_utils import TestClient, TestServer
 from yarl import URL
 
-from faultlab_cli.docs import pages
-from faultlab_cli.docs.diagrams import render_diagram
 from faultlab_cli.learn.web_server import build_manual_application
 from faultlab_cli.library import SCENARIOS
+from faultlab_operator.manual import pages
+from faultlab_operator.manual.diagrams import render_diagram
 
 from tests.support import ROOT
 
 Client = TestClient[Any, Any]
+PREFIX = "/proxy/manual"
+"""A link that assumes the server's root would lead outside this prefix."""
 pytestmark = pytest.mark.slow
 
 
@@ -48,8 +51,10 @@ async def client(
     request: pytest.FixtureRequest, site_packages: Path, monkeypatch: pytest.MonkeyPatch
 ) -> AsyncIterator[Client]:
     if request.param == "wheel":
-        monkeypatch.setattr(pages, "PACKAGE", site_packages / "faultlab_cli")
-    async with TestClient(TestServer(build_manual_application(site=None))) as made:
+        monkeypatch.setattr(pages, "IMPORT_ROOT", site_packages)
+    app = web.Application()
+    app.add_subapp(PREFIX, build_manual_application(site=None))
+    async with TestClient(TestServer(app)) as made:
         yield made
 
 
@@ -61,9 +66,9 @@ async def read(client: Client, address: str) -> str:
 
 
 async def test_every_link_picture_and_anchor_leads_somewhere(client: Client) -> None:
-    links = {f"/{pages.to_html_path(page.path)}" for page in pages.read_pages(ROOT / "docs")}
-    links |= {f"/{name}.html" for name in pages.MOVED_PAGES}
-    links |= {f"/reference/scenarios.html#{name}" for name in SCENARIOS.list_names()}
+    links = {f"{PREFIX}/{pages.to_html_path(page.path)}" for page in pages.read_pages(ROOT / "docs")}
+    links |= {f"{PREFIX}/{name}.html" for name in pages.MOVED_PAGES}
+    links |= {f"{PREFIX}/reference/scenarios.html#{name}" for name in SCENARIOS.list_names()}
     anchors: dict[str, set[str]] = {}
     broken = set()
     while links:
@@ -76,18 +81,21 @@ async def test_every_link_picture_and_anchor_leads_somewhere(client: Client) -> 
         if fragment and unquote(fragment) not in anchors[address]:
             broken.add(f"{address}#{fragment}")
     assert broken == set()
-    assert {"/images/report.png", "/repository/examples/compose/index.html"} <= anchors.keys()
+    assert {
+        f"{PREFIX}/images/report.png",
+        f"{PREFIX}/repository/examples/compose/index.html",
+    } <= anchors.keys()
 
 
 async def test_a_page_has_its_diagram_and_its_place_in_the_navigation(client: Client) -> None:
-    page = await read(client, "/systems/raft.html")
+    page = await read(client, f"{PREFIX}/systems/raft.html")
     assert '<figure class="sequence">' in page
-    assert '<a href="/systems/raft.html" aria-current="page">' in page
-    assert '<a href="/install.html">' in page
+    assert '<a href="../systems/raft.html" aria-current="page">' in page
+    assert '<a href="../install.html">' in page
 
 
 async def test_a_source_file_is_shown_and_not_interpreted(client: Client) -> None:
-    assert "&lt;main&gt;" in await read(client, "/repository/cli/faultlab_cli/docs/page.html.html")
+    assert "-&gt; None" in await read(client, f"{PREFIX}/repository/workloads/faultlab/aliases.py.html")
 
 
 async def test_nothing_but_the_manual_and_the_source_is_served(client: Client) -> None:
@@ -99,11 +107,12 @@ async def test_nothing_but_the_manual_and_the_source_is_served(client: Client) -
         "/repository/.gitignore",
         "/repository/examples/.env",
         "/repository/cli/other.py",
+        "/repository/cli/faultlab_cli/docs/__init__.py",  # The manual has no link to it.
         "/a%00.html",
         "/" + "a" * 300,
     ):
-        assert (await client.get(URL(address, encoded=True))).status == 404, address
-    assert (await client.get("/", headers={"Host": "example.org"})).status == 403
+        assert (await client.get(URL(PREFIX + address, encoded=True))).status == 404, address
+    assert (await client.get(f"{PREFIX}/", headers={"Host": "example.org"})).status == 403
 
 
 def test_every_diagram_is_drawn_with_all_its_labels() -> None:

@@ -101,6 +101,16 @@ def test_the_library_of_scenarios_is_where_the_operator_searches_for_it() -> Non
 
 
 @pytest.mark.usefixtures("image")
+def test_the_manual_can_be_rendered_without_its_site() -> None:
+    probe = (
+        "from faultlab_operator.manual.rendering import build_response\n"
+        "print(build_response('faults.html').status)"
+    )
+    answer = inside("python", "-c", probe)
+    assert answer.stdout == "200\n", answer.stderr
+
+
+@pytest.mark.usefixtures("image")
 def test_there_is_no_compiler_and_no_cache() -> None:
     probe = (
         "for c in gcc cc g++ clang make; do command -v $c; done;"

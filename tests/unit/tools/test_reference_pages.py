@@ -11,7 +11,6 @@ import pytest
 import typer
 import yaml
 
-from faultlab_cli.docs.pages import EXPLICIT_ANCHOR, Page
 from faultlab_cli.docs.topics import Anchor, find_description
 from faultlab_cli.errors import CliError
 from faultlab_cli.library import SCENARIOS
@@ -21,6 +20,7 @@ from faultlab_cli.reference.fields import SCENARIO, load_kinds, to_flow_yaml
 from faultlab_cli.reference.paths import list_check_names
 from faultlab_cli.simulated.admission import Admission
 from faultlab_operator.kinds import KINDS
+from faultlab_operator.manual.pages import EXPLICIT_ANCHOR, Page
 from faultlab_operator.scenario import dry_run, manifests
 from faultlab_operator.scenario.resource import Scenario
 
@@ -84,6 +84,15 @@ def read_description(manual: dict[str, Page], name: str, anchor: str) -> str:
     return found.extract_markdown()
 
 
+def read_rules(manual: dict[str, Page], section: str) -> str:
+    """Returns a section with the shared rules that it links to, and with combined rules written out."""
+    for anchor in re.findall(r"README\.md#(rules-[^)]+)", section):
+        section += "\n" + read_description(manual, "resources/README.md", anchor)
+    for names, predicate in re.findall(r"- each of ((?:\S+, )+\S+) (.+)", section):
+        section += "".join(f"\n{name} {predicate}" for name in names.split(", "))
+    return section
+
+
 @pytest.mark.slow
 def test_every_field_leads_to_its_own_description(tool: Any, manual: dict[str, Page]) -> None:
     text, code = tool.resources.text, tool.resources.code
@@ -103,7 +112,8 @@ def test_every_field_leads_to_its_own_description(tool: Any, manual: dict[str, P
                 file, anchor = re.findall(r"\]\((.+?)#(.+?)\)", found)[0]
                 found = read_description(manual, f"resources/{file}", anchor)
             if field.children:
-                assert [rule for rule in field.rules if text(rule) not in found] == [], field.full_name
+                rules = read_rules(manual, found)
+                assert [rule for rule in field.rules if text(rule) not in rules] == [], field.full_name
 
 
 @pytest.mark.slow

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from staging import NOT_SEARCHED, Staging, write_redirects
 
-from faultlab_cli.docs.pages import MOVED_PAGES, read_pages
+from faultlab_operator.manual.pages import MOVED_PAGES, read_pages
 
 from tests.support import ROOT
 from tests.support.sentences import Fact, Mentioning

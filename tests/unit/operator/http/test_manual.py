@@ -10,7 +10,7 @@ import pytest_asyncio
 from aiohttp import web
 from aiohttp.test_utils import TestClient, TestServer
 
-from faultlab_operator.http.manual import Manual
+from faultlab_operator.http.manual import POLICY, Manual
 
 
 @pytest_asyncio.fixture
@@ -29,10 +29,17 @@ def built(tmp_path: Path) -> None:
     (tmp_path / "beside.html").write_text("not of the site")
 
 
-async def test_without_the_site_a_page_says_how_to_read_the_manual(lab: TestClient[Any, Any]) -> None:
+async def test_without_the_site_the_pages_are_rendered(lab: TestClient[Any, Any]) -> None:
     answer = await lab.get("/manual/")
     assert answer.status == 200
-    assert "faultlab docs" in await answer.text()
+    assert 'href="./install.html"' in await answer.text()
+    assert answer.headers["Content-Security-Policy"] == POLICY
+
+
+async def test_without_the_site_an_exercise_leads_to_its_instructions(lab: TestClient[Any, Any]) -> None:
+    answer = await lab.get("/manual/learn/index.html")
+    assert answer.url.path == "/manual/course.html"
+    assert f'id="{answer.real_url.fragment}"' in await answer.text()
 
 
 @pytest.mark.usefixtures("built")

@@ -1,7 +1,8 @@
 """Renders the manual's pages on request, for an installation without the built site.
 
 Pages have the same addresses as in the site, and source files are shown below `/repository/`. A `source` is
-a path in the repository, such as `docs/faults.md`, wherever the installation keeps that file.
+a path in the repository, such as `docs/faults.md`, wherever the installation keeps that file. All links are
+relative, because the manual may be served below a prefix or through a proxy.
 """
 
 import os
@@ -17,13 +18,12 @@ from urllib.parse import unquote, urlsplit
 from aiohttp import web
 from markdown_it.token import Token
 
-from faultlab_cli.docs import markup, pages
-from faultlab_cli.docs.diagrams import render_diagram
-from faultlab_operator.http.manual import POLICY
+from faultlab_operator.manual import markup, pages
+from faultlab_operator.manual.diagrams import render_diagram
 
 _PICTURES: Final = (".png", ".gif", ".svg", ".jpg")
 _WHEEL_FOLDERS: Final = {
-    "docs": "faultlab_cli/manual",
+    "docs": pages.WHEEL_FOLDER,
     "examples": "faultlab_cli/example_files",
     "chaos/scenarios": "faultlab_cli/manifests/scenarios",
     "chaos/faults": "faultlab_cli/manifests/faults",
@@ -37,11 +37,12 @@ _SOURCE: Final = re.compile(
 """The paths that may be shown. No segment begins with a dot, which excludes `..` and hidden files."""
 
 
-async def serve_page(request: web.Request) -> web.StreamResponse:
-    """Serves the page, source file or picture at the route's `path`, or a page with status 404."""
-    address = request.match_info["path"]
-    if not address or address.endswith("/"):
-        address += "index.html"
+def build_response(address: str) -> web.StreamResponse:
+    """Returns the page, source file or picture at an address such as `systems/raft.html`, or a 404 page."""
+    root = "/".join([".."] * address.count("/")) or "."
+    if address == "learn/index.html":
+        # Lessons link to the site's exercises. This section says how to open them without the site.
+        return web.Response(status=302, headers={"Location": f"{root}/course.html#exercises"})
     name = address.removesuffix(".html")
     if name.startswith("repository/"):
         candidates = [name.removeprefix("repository/").removesuffix("/index")]
@@ -51,31 +52,61 @@ async def serve_page(request: web.Request) -> web.StreamResponse:
         if file := _find_file(source):
             if file.suffix in _PICTURES:
                 return web.FileResponse(file)
-            return _respond(_render_page(source, _read_as_markdown(source, file)))
+            return _respond(_render_page(source, _read_as_markdown(source, file), root))
     if name in pages.MOVED_PAGES:
         return _respond(markup.render_redirect(name))
     text = "# Page not found\n\nThe manual has no such page. Start at [its home page](README.md)."
-    return _respond(_render_page("docs/404.md", text), status=404)
+    return _respond(_render_page("docs/404.md", text, root), status=404)
 
 
 def _respond(page: str, status: int = 200) -> web.Response:
-    headers = {"Content-Security-Policy": POLICY}
-    return web.Response(text=page, status=status, content_type="text/html", headers=headers)
+    return web.Response(text=page, status=status, content_type="text/html")
 
 
 def _find_file(source: str) -> Path | None:
-    """Returns this installation's file or folder, or None if it has none or must not show it."""
+    """Returns this installation's file or folder, or None if it has none or must not show it.
+
+    The pages need no token, so a checkout's file is shown only if the manual links to it or to its folder.
+    """
+    path = PurePosixPath(source)
+    if _list_linked_sources(pages.find_manual_folder()).isdisjoint((path, *path.parents)):
+        return None
+    return _locate_source(source)
+
+
+@cache
+def _list_linked_sources(manual: Path) -> set[PurePosixPath]:
+    """Returns the manual's folder, and the files and folders that its links lead to, directly or not."""
+    linked = {PurePosixPath("docs")}
+    unread = [(f"docs/{page.path}", page.text) for page in pages.read_pages(manual)]
+    while unread:
+        source, text = unread.pop()
+        for link in set(re.findall(r"\]\(([^#):]+)[#)]", text)):
+            target = _resolve_link(source, link)
+            if PurePosixPath(target) not in linked and (file := _locate_source(target)):
+                linked.add(PurePosixPath(target))
+                if file.suffix == ".md":
+                    unread.append((target, _read_as_markdown(target, file)))
+    return linked
+
+
+def _resolve_link(source: str, path: str) -> str:
+    return posixpath.normpath(posixpath.join(posixpath.dirname(source), unquote(path)))
+
+
+def _locate_source(source: str) -> Path | None:
+    """Returns where a checkout or a wheel has the source, or None if it is missing or hidden."""
     if not _SOURCE.fullmatch(source):
         return None
-    file = pages.PACKAGE.parents[1] / source
-    if pages.find_manual_folder().parent == pages.PACKAGE:
+    file = pages.IMPORT_ROOT.parent / source
+    if pages.find_manual_folder().is_relative_to(pages.IMPORT_ROOT):
         installed = source.partition("/")[2]
         for folder, in_wheel in _WHEEL_FOLDERS.items():
             if PurePosixPath(source).is_relative_to(folder):
                 installed = in_wheel + source.removeprefix(folder)
         if not re.match(r"faultlab\w*(/|$)", installed):
             return None
-        file = pages.PACKAGE.parent / installed
+        file = pages.IMPORT_ROOT / installed
     return file if os.path.exists(file) else None  # Path.exists raises if the name is too long.
 
 
@@ -86,7 +117,7 @@ def _resolve_index(source: str) -> str:
 
 
 def _find_address(source: str) -> str | None:
-    """Returns the URL path at which a source is served, or None if it is not."""
+    """Returns a source's URL path from the manual's root, or None if it is not served."""
     source = _resolve_index(source)
     file = _find_file(source)
     if file is None:
@@ -110,13 +141,13 @@ def _read_as_markdown(source: str, file: Path) -> str:
     return text if file.suffix == ".md" else f"# `{source}`\n\n{markup.format_fence(text, 'text')}"
 
 
-def _render_page(source: str, text: str) -> str:
-    """Returns a whole HTML page, with the navigation and the page's table of contents."""
+def _render_page(source: str, text: str, root: str) -> str:
+    """Returns a whole HTML page with its navigation. `root` is the relative URL of the manual's root."""
     tokens = markup.parse_page(text)
     title = source
     contents = ""
     for index, token in enumerate(tokens):
-        _rewrite_links(source, token.children or [])
+        _rewrite_links(source, token.children or [], root)
         if token.info == "mermaid" and (diagram := render_diagram(token.content)):
             tokens[index] = Token("html_block", "", 0, content=diagram)
         elif token.type == "heading_open":
@@ -125,24 +156,26 @@ def _render_page(source: str, text: str) -> str:
                 title = heading
             else:
                 contents += f'<a class="{token.tag}" href="#{token.attrs["id"]}">{heading}</a>'
+    navigation = _load_navigation(pages.find_manual_folder())
     return Template(Path(__file__).with_name("page.html").read_text(encoding="utf-8")).substitute(
         title=title,
-        navigation=_render_navigation(_load_navigation(pages.find_manual_folder()), _find_address(source)),
+        root=root,
+        navigation=_render_navigation(navigation, _find_address(source), root),
         contents=contents,
         body=markup.PARSER.renderer.render(tokens, markup.PARSER.options, {}),
     )
 
 
-def _rewrite_links(source: str, tokens: list[Token]) -> None:
+def _rewrite_links(source: str, tokens: list[Token], root: str) -> None:
     """Points links and images at this server. A link to a file that is not installed becomes text."""
     missing = None
     for index, token in enumerate(tokens):
         attribute = "src" if token.type == "image" else "href"
         link = urlsplit(str(token.attrs.get(attribute, "")))
         if link.path and not link.scheme and not link.netloc:
-            target = posixpath.normpath(posixpath.join(posixpath.dirname(source), unquote(link.path)))
+            target = _resolve_link(source, link.path)
             if address := _find_address(target):
-                token.attrs[attribute] = link._replace(path=address).geturl()
+                token.attrs[attribute] = link._replace(path=root + address).geturl()
             elif token.type == "link_open":
                 token.hidden = True
                 missing = target
@@ -164,17 +197,17 @@ def _load_navigation(manual: Path) -> list[Any]:
     return markup.read_navigation(manual, describe_page)[0]
 
 
-def _render_navigation(entries: list[Any], current: str | None) -> str:
+def _render_navigation(entries: list[Any], current: str | None, root: str) -> str:
     """Returns nested lists of links, in which only the sections around the current page are open."""
     rendered = ""
     for entry in entries:
         title, below = next(iter(entry.items())) if isinstance(entry, dict) else (None, entry)
         if isinstance(below, list):
-            links = _render_navigation(below, current)
+            links = _render_navigation(below, current, root)
             state = " open" if "aria-current" in links else ""
             rendered += f"<details{state}><summary>{escape(str(title))}</summary>{links}</details>"
         else:
             address, heading = below
             state = ' aria-current="page"' if address == current else ""
-            rendered += f'<a href="{address}"{state}>{escape(title or heading)}</a>'
+            rendered += f'<a href="{root}{address}"{state}>{escape(title or heading)}</a>'
     return rendered

@@ -14,7 +14,7 @@ import yaml
 from markdown_it import MarkdownIt
 from markdown_it.token import Token
 
-from faultlab_cli.docs.pages import INDEX, MOVED_PAGES, AnchorGenerator
+from faultlab_operator.manual.pages import INDEX, MOVED_PAGES, AnchorGenerator
 
 NAVIGATION: Final = "navigation.yaml"
 PARSER: Final = MarkdownIt("commonmark").enable(["table", "strikethrough"])

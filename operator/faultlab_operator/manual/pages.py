@@ -1,6 +1,6 @@
 """Reads the manual's Markdown pages, and finds the anchors in them.
 
-A wheel carries the manual in this package's folder `manual`; in a checkout it is read from `docs`. The site's
+A wheel carries the manual in `faultlab_cli/manual`; in a checkout it is read from `docs`. The site's
 build uses this module without the lab's dependencies, so it imports only the standard library.
 """
 
@@ -12,7 +12,9 @@ from functools import cached_property
 from pathlib import Path, PurePosixPath
 from typing import Final
 
-PACKAGE: Final = Path(__file__).parents[1]
+IMPORT_ROOT: Final = Path(__file__).parents[2]
+"""The folder that holds this package: `site-packages`, or a checkout's `operator`."""
+WHEEL_FOLDER: Final = "faultlab_cli/manual"
 INDEX: Final = "README.md"
 """The index page of a folder."""
 MOVED_PAGES: Final = {
@@ -127,8 +129,8 @@ _LINK: Final = re.compile(r"!?\[([^\]]*)\]\([^)]*\)")
 
 def find_manual_folder() -> Path:
     """Returns the folder with the manual's Markdown files, in a wheel or in a checkout."""
-    installed = PACKAGE / "manual"
-    return installed if installed.is_dir() else PACKAGE.parents[1] / "docs"
+    installed = IMPORT_ROOT / WHEEL_FOLDER
+    return installed if installed.is_dir() else IMPORT_ROOT.parent / "docs"
 
 
 def is_for_contributors(path: PurePosixPath) -> bool:
