@@ -3,23 +3,27 @@
 import re
 
 from faultlab_cli.reference.checks import GROUPS, CheckReference, explain_checks
-from reference.markdown import anchor, blocks, code, prose, slug, table, text
+from reference.markdown import anchor, blocks, code, prose, slug, text
 
 
 def page() -> str:
     sections = []
     for group in GROUPS:
         members = [reference for reference in explain_checks().values() if reference.group == group]
-        heads = ("check", "anomaly", "question")
-        sections += [f"## {group}", table(heads, map(_format_row, members)), *map(_format_section, members)]
+        index = ", ".join(f"[{code(member.check.name)}](#{slug(member.check.name)})" for member in members)
+        sections += [f"## {group}", index, *map(_format_section, members)]
     return blocks(prose("checks"), *sections)
 
 
-def _format_row(reference: CheckReference) -> tuple[str, str, str]:
-    check = reference.check
-    systems = f" ({', '.join(reference.systems)})" if reference.systems else ""
-    link = f"[{code(check.name)}](#{slug(check.name)})"
-    return link, code(check.anomaly) if check.anomaly else "", text(check.question) + systems
+def _list_own_facts(reference: CheckReference) -> list[tuple[str, str]]:
+    """Returns the check's facts, without those that the page's introduction gives for all checks."""
+    facts = dict(reference.list_facts())
+    if reference.example.keys() == {"check"}:
+        del facts["Example"]
+    if reference.check.measures and reference.required_fields:
+        del facts["Passes if"], facts["Fails if"]
+        return [("Measures", reference.check.measures), *facts.items()]
+    return list(facts.items())
 
 
 def _format_section(reference: CheckReference) -> str:
@@ -37,7 +41,7 @@ def _format_section(reference: CheckReference) -> str:
 
     facts = [
         f"- **{label}:** {text(line) if label == 'Anomaly' else re.sub('`([^`]+)`', format_link, text(line))}"
-        for label, line in reference.list_facts()
+        for label, line in _list_own_facts(reference)
     ]
     return blocks(
         anchor(reference.check.anomaly)

@@ -1,5 +1,6 @@
 """A page for each kind, with an example from the library and a table for each object of its schema."""
 
+import re
 from collections.abc import Callable, Hashable, Iterator
 from functools import cache
 from typing import Any, Final
@@ -23,7 +24,7 @@ from reference.shared import list_shared
 Document = dict[str, Any]
 _LOAD: Final = "LoadTest"
 MAX_REPEATED: Final = 30
-"""A description of up to this many characters is repeated, because a link to it would be no shorter."""
+"""A description of up to this many characters is repeated, unless its object is linked to anyway."""
 
 
 def pages() -> dict[str, str]:
@@ -50,7 +51,10 @@ def _index() -> str:
             for kind in kinds
         ]
         sections += [f"## {heading}", table(("kind", "short name", "description"), rows)]
-    return blocks("# Resources", *sections, prose("resources"))
+    sections.append(prose("resources"))
+    for title, rules in _find_shared_rules().items():
+        sections += [f"### {title}", _list_rules(rules)]
+    return blocks("# Resources", *sections)
 
 
 def _page(kind: Kind) -> str:
@@ -59,8 +63,7 @@ def _page(kind: Kind) -> str:
     return blocks(
         f"# {kind.name}",
         text(root.description),
-        f"In commands: {names}. `faultlab explain {kind.name}.spec` shows these fields in a terminal. "
-        "[Types and conventions](README.md#conventions).",
+        f"In commands: {names}. [Types and conventions](README.md#conventions).",
         prose("scenario") if kind.name == SCENARIO else _example(kind),
         _own_checks(kind),
         "## Manifest",
@@ -113,15 +116,19 @@ def _link_kinds(field: Field) -> str:
 def _fields(parent: Field) -> str:
     """Returns a table of the object's own fields, and links to those that are described elsewhere."""
     rows, shared = [], []
-    for field in parent.children.values():
-        first = _find_first(field, _identify_field)
-        is_brief = not field.children and len(_describe_field(field)) <= MAX_REPEATED
-        if is_brief or _is_same(first, field):
-            rows.append((_name(field), field.type, _default(field), _describe_field(field)))
+    pairs = [(field, _find_first(field, _identify_field)) for field in parent.children.values()]
+    owners = {
+        _name_owner(first)
+        for field, first in pairs
+        if field.children or len(_describe_field(field)) > MAX_REPEATED
+    }
+    for field, first in pairs:
+        if _is_same(first, field) or _name_owner(first) not in owners:
+            rows.append((_name(field), field.type, _default(field), _summarize_field(field)))
         else:
             is_required = field.required and field.path[0] != "status"
             link = _link_shared(field, first) + (" (**required**)" if is_required else "")
-            shared.append((first.full_name.rpartition(".")[0], link))
+            shared.append((_name_owner(first), link))
     if not rows:
         return list_shared(shared)
     if parent.path[:1] == ("status",):
@@ -129,6 +136,10 @@ def _fields(parent: Field) -> str:
     else:
         own = table(("field", "type", "default", "description"), rows)
     return blocks(own, list_shared(shared))
+
+
+def _name_owner(field: Field) -> str:
+    return field.full_name.rpartition(".")[0]
 
 
 def _name(field: Field) -> str:
@@ -211,6 +222,14 @@ def _describe_field(field: Field) -> str:
     return "<br>".join(lines)
 
 
+def _summarize_field(field: Field) -> str:
+    """Returns the text of a field's row. That has only the first sentence if a section has the rest."""
+    description, *others = _describe_field(field).split("<br>")
+    if _has_section(field):
+        description = re.split(r"(?<=\.) ", description)[0]
+    return "<br>".join([description, *others])
+
+
 @cache
 def _check_names() -> list[str]:
     names: list[str] = []
@@ -219,9 +238,48 @@ def _check_names() -> list[str]:
     return names
 
 
+@cache
+def _find_shared_rules() -> dict[str, list[str]]:
+    """Returns the rules that all objects of a family have, by the title of their section in the index."""
+    roots = {name: kind.root for name, kind in load_kinds().items()}
+    families = {
+        "Rules for every system": [roots[name] for name in SYSTEMS],
+        "Rules for every fault but a partition": [
+            roots[name] for name in FAULTS if name != "NetworkPartition"
+        ],
+        "Rules for the spec of every fault": [roots[name].children["spec"] for name in FAULTS],
+        "Rules for every load": [
+            roots[_LOAD].children["spec"],
+            roots[SCENARIO].children["spec"].children["load"],
+        ],
+    }
+    return {
+        title: [rule for rule in first.rules if all(rule in other.rules for other in others)]
+        for title, (first, *others) in families.items()
+    }
+
+
 def _rules(field: Field) -> str:
-    items = "\n".join(f"- {text(rule)}" for rule in field.rules)
+    """Lists an object's own rules, and links to those of its family."""
+    own, lines = list(field.rules), []
+    for title, rules in _find_shared_rules().items():
+        if rules and {*rules} <= {*own}:
+            own = [rule for rule in own if rule not in rules]
+            lines.append(f"- the [{title.lower()}](README.md#{slug(title)})")
+    items = "\n".join([*lines, _list_rules(own)]).strip()
     return f"**Rules:**\n\n{items}" if items else ""
+
+
+def _list_rules(rules: list[str]) -> str:
+    """Lists rules. Those that say the same about several fields become one item."""
+    subjects: dict[str, list[str]] = {}
+    for rule in rules:
+        subject, _, predicate = text(rule).partition(" ")
+        subjects.setdefault(predicate, []).append(subject)
+    return "\n".join(
+        f"- {'each of ' if len(names) > 1 else ''}{', '.join(names)} {predicate}"
+        for predicate, names in subjects.items()
+    )
 
 
 def _example(kind: Kind) -> str:
@@ -265,8 +323,7 @@ def _fault_example(kind: Kind) -> str:
         "## Example",
         text(FAULT_LIBRARY.read_summary(first)),
         yaml_block(own[first]),
-        "In a scenario's [`timeline`](scenario.md#spec-timeline), write only `kind` and `spec`, and leave "
-        "`selector` out to aim at the system under load. `faultlab faults show NAME` prints these examples:",
+        "The library has these examples, which you can [use in a scenario](README.md#faults-in-a-scenario):",
         table(("name", "what it does, and its `spec`"), rows),
     )
 
