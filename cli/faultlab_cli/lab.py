@@ -80,11 +80,13 @@ def _add_remedy(refusal: world.NamespacesForbidden) -> str:
 
 def _start_at(port: int, persist: bool) -> world.WorldInfo:
     """Starts the embedded world with the lab in it, and its pages on this port."""
+    from faultlab_operator.manual.pages import find_manual_folder  # Deferred to keep start-up fast.
+
     return world.up(
         get_home(),
         build_initial_objects(),
         build_static_pods(f"http://127.0.0.1:{port}"),
-        world.default_table("faultlab/faultlab:*", INSTALLER),
+        world.default_table("faultlab/faultlab:*", INSTALLER, [find_manual_folder()]),
         persist=persist,
         pages_port=port,
         ip_families=read_ip_families(),

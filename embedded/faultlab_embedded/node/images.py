@@ -7,6 +7,7 @@ import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
 from fnmatch import fnmatchcase
+from pathlib import Path
 from typing import Any
 
 from faultlab_embedded.images.errors import UnknownImage
@@ -54,9 +55,16 @@ class ImageTable:
         return cls(tuple(map(Image.from_json, entries)))
 
 
-def default_table(project: str, installer: Sequence[str] = ()) -> ImageTable:
-    """Maps the pattern `project` to this Python environment; other images are pulled on first use."""
+def default_table(
+    project: str, installer: Sequence[str] = (), keep_visible: Sequence[Path] = ()
+) -> ImageTable:
+    """Maps the pattern `project` to this Python environment; other images are pulled on first use.
+
+    `keep_visible` are further directories that its containers must see, even if they are below /tmp.
+    """
     image = replace(make_environment_image(project), installer=tuple(installer), probed_eagerly=True)
+    outside = [str(path) for path in keep_visible if not any(map(path.is_relative_to, image.keep_visible))]
+    image = replace(image, keep_visible=(*image.keep_visible, *outside))
     return ImageTable((image,), ImageSettings.from_environment())
 
 
