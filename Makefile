@@ -99,7 +99,7 @@ coverage: servers ## Branch coverage of the unit tests (or TESTS=PATH) and their
 	$(BIN)/coverage run -m pytest -q -n 2 --dist worksteal -m "$(UNIT_TESTS)" $(TESTS); outcome=$$?; \
 	  $(BIN)/coverage combine -q && $(BIN)/coverage html -q && $(BIN)/coverage report && exit $$outcome
 
-sim: install ## Simulated disasters, SEEDS=300 of them: invariants, and the situations that must have come up
+sim: install ## Simulate SEEDS=300 runs, and check their invariants and coverage points
 	$(BIN)/faultlab sim raft --seeds $(SEEDS) --all-marks
 	$(BIN)/faultlab sim paxos --seeds $(SEEDS) --all-marks
 	$(BIN)/faultlab sim byzantine --seeds $(LIAR_SEEDS) --all-marks
