@@ -95,12 +95,11 @@ def test_shared_operator_code_names_no_system() -> None:
     assert len(folders) >= len(SYSTEMS)
     words = [*SYSTEMS, *(rf"\b{folder.title().replace('_', '')}" for folder in folders)]
     imports = [rf"\bsystems(\.| import .*\b){folder}\b" for folder in folders]
-    named = re.compile("|".join([*words, *imports]))
-    modules = [path for path in OPERATOR.rglob("*.py") if systems not in path.parents]
     # A refusal's reason and a base class: both mean any system without a leader, not `leaderless`.
-    general = re.compile(r'"Leaderless"|\bLeaderlessGroup\b')
-    texts = {str(path.relative_to(OPERATOR)): general.sub("", path.read_text()) for path in modules}
-    found = {path for path, text in texts.items() if named.search(text)}
+    general = r"""Leaderless["']|LeaderlessGroup\b"""
+    named = re.compile(f"(?!{general})(?:{'|'.join([*words, *imports])})")
+    modules = [path for path in OPERATOR.rglob("*.py") if systems not in path.parents]
+    found = {str(path.relative_to(OPERATOR)) for path in modules if _code_matches(path, named)}
     assert found == KNOW_A_SYSTEM.keys()
 
 
@@ -129,16 +128,17 @@ def test_shared_code_names_no_systems_checks() -> None:
         str(path.relative_to(ROOT))
         for top in ("operator", "cli")
         for path in (ROOT / top).rglob("*.py")
-        if OPERATOR / "systems" not in path.parents
-        and named.search(path.read_text())
-        and named.search(ast.unparse(_without_docstrings(path)))
+        if OPERATOR / "systems" not in path.parents and _code_matches(path, named)
     }
     assert not found
 
 
-def _without_docstrings(path: Path) -> ast.Module:
-    """Words for readers do not count."""
-    tree = ast.parse(path.read_text())
+def _code_matches(path: Path, pattern: re.Pattern[str]) -> bool:
+    """Returns whether the pattern occurs in a module outside its comments and docstrings."""
+    text = path.read_text()
+    if not pattern.search(text):  # Parsing every module would be slow.
+        return False
+    tree = ast.parse(text)
     for node in ast.walk(tree):
         if isinstance(node, ast.Module | ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
             node.body = [
@@ -146,7 +146,7 @@ def _without_docstrings(path: Path) -> ast.Module:
                 for each in node.body
                 if not (isinstance(each, ast.Expr) and isinstance(each.value, ast.Constant))
             ] or [ast.Pass()]
-    return tree
+    return bool(pattern.search(ast.unparse(tree)))
 
 
 @pytest.mark.slow
@@ -195,7 +195,7 @@ def test_the_judge_the_report_and_the_phases_name_no_part_of_a_fault() -> None:
     for path in OPERATOR.rglob("*.py"):
         if {OPERATOR / "faults" / "http", OPERATOR / "systems"} & {*path.parents}:
             continue
-        if named.search(path.read_text()) and named.search(ast.unparse(_without_docstrings(path))):
+        if _code_matches(path, named):
             found.add(str(path.relative_to(OPERATOR)))
     assert found == KNOW_HTTP_FAULTS_PARTS.keys()
 
@@ -212,7 +212,7 @@ def _find_mentions(words: Iterable[str], package: Path, kinds: Path) -> set[str]
     imports = [rf"\b{kinds.name}(\.| import .*\b){folder.name}\b" for folder in folders]
     named = re.compile("|".join([*words, *imports]))
     modules = [path for path in package.rglob("*.py") if not {*folders} & {*path.parents}]
-    return {str(path.relative_to(package)) for path in modules if named.search(path.read_text())}
+    return {str(path.relative_to(package)) for path in modules if _code_matches(path, named)}
 
 
 def test_the_pages_shared_code_knows_no_system() -> None:
@@ -223,7 +223,8 @@ def test_the_pages_shared_code_knows_no_system() -> None:
         "|".join([*SYSTEMS, r"system\??\.kind [!=]==", r'/systems/(?!picture\.ts"|table\.ts")'])
     )
     shared = [path for path in sources.rglob("*.ts") if pictures not in path.parents]
-    assert {str(path.relative_to(sources)) for path in shared if named.search(path.read_text())} == set()
+    comment = re.compile(r"(?:^|\s)(?://[^\n]*|/\*.*?\*/)", re.DOTALL)
+    assert [path for path in shared if named.search(comment.sub("", path.read_text()))] == []
 
     listed = set(re.findall(r"^  (\w+),$", (pictures / "table.ts").read_text(), re.MULTILINE))
     drawings = [system.display.drawing for system in SYSTEMS.values() if system.display.drawing]

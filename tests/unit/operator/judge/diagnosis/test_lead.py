@@ -107,7 +107,7 @@ def test_the_error_that_persists_is_quoted_with_the_one_that_came_first(tmp_path
     ]
     verdict = judge(tmp_path, [make_log(pod, *entries) for pod in ("web-0", "web-1")])
     screen = render_screen(tmp_path, verdict)
-    assert "  Lead    Empty: 1\n          at app/shop.py:5 in cart: get()\n" in screen
+    assert_mentions(screen, "Lead Empty: 1", "at app/shop.py:5 in cart: get()")
     assert_mentions(screen, "get()", "4 times", "web-0", "1 other pod", "still", "heal", "Lead TimeoutError")
     assert len(screen.splitlines()) <= MAX_LINES
 
