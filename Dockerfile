@@ -18,7 +18,7 @@ RUN library=$(python3 -c 'import sysconfig; print(sysconfig.get_path("stdlib"))'
 
 # What the lab depends on, under /dependencies as it will lie in the image: a layer that changes with the lock alone.
 FROM ${BASE} AS dependencies
-# One moment for every file's time, so that the same sources give the same layers (2024-01-01 00:00 UTC).
+# A fixed timestamp for all files, so that the same sources give the same layers (2024-01-01 00:00 UTC).
 ARG SOURCE_DATE_EPOCH=1704067200
 ENV PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_NO_CACHE_DIR=1 PIP_NO_INPUT=1 PIP_ROOT_USER_ACTION=ignore PYTHONHASHSEED=0
 WORKDIR /build

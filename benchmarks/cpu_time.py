@@ -1,6 +1,6 @@
 """How much CPU time the lab itself uses, by process.
 
-    python benchmarks/cpu_time.py --before ../faultlab-0.3.0 --rounds 3
+    python benchmarks/cpu_time.py --before OTHER_CHECKOUT --rounds 3
     python benchmarks/cpu_time.py idle
 
 `demo` is the whole of `faultlab run raft-leader-partition`, with the start and the end of its world. `shop`

@@ -1,6 +1,6 @@
 """The first two waits of a new user, in this checkout and in another one.
 
-    python benchmarks/waits.py --before ../faultlab-0.2.0 --rounds 3 --demos 1
+    python benchmarks/waits.py --before OTHER_CHECKOUT --rounds 3 --demos 1
 
 A round measures the time from `faultlab run` to the load's first request, without a running world. It uses
 each checkout's own .venv. A demo is `make demo` in a new clone of the checkout's last commit, with empty

@@ -138,7 +138,7 @@ def measure_failover(operations: Sequence[Operation], injected_ns: int) -> Measu
             "after the first of a later leader: there was no moment at which one took over",
         )
     return measure_outage(
-        Window(last, first), f"from the last ok write of term {old_term} to the first after"
+        Window(last, first), f"between acknowledged writes of term {old_term} and a later term"
     )
 
 
@@ -171,9 +171,9 @@ def _measure_failover_by_member(
         return MeasuredDuration(None, f"no member but {old} answered writes after the fault began")
     new, first = min(after.items(), key=lambda member_and_time: member_and_time[1])
     if writes[old][-1] < first:
-        reason = f"from the last ok write of {old} to the first of {new}"
+        reason = f"from the last acknowledged write of {old} to the first of {new}"
         return measure_outage(Window(writes[old][-1], first), reason)
-    reason = f"from the last ok write before the fault to the first of {new}"
+    reason = f"from the last acknowledged write before the fault to the first of {new}"
     return measure_outage(Window(last, first), f"{reason}, while {old} went on")
 
 

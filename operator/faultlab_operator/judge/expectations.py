@@ -266,6 +266,6 @@ def _check_measure_limit(entry: ExpectEntry, measurements: Sequence[Measurement]
     digits = 2
     while round(greatest, digits) <= at_most < greatest:
         digits += 1
-    message = f"{greatest:.{digits}f}: {worst.explanation}; at most {limit} expected"
+    message = f"{worst.explanation}, which gives {greatest:.{digits}f}; at most {limit} expected"
     record = CheckRecord(name, "pass" if greatest <= at_most else "fail", 0, 0.0, message)
     return msgspec.structs.replace(record, damage=worst.damage, figures=worst.figures)

@@ -207,8 +207,8 @@ def _explain_no_valid_order(key: str | None, possible_values: ValueTrace | None)
     key_text = "the key" if key is None else f"the key {key}"
     if possible_values is None:
         return (
-            f"These operations on {key_text} have no order in which every answer makes sense, although each "
-            "may have taken effect at any moment of its bar."
+            f"These operations on {key_text} are not linearizable: no order explains every answer, although "
+            "each may have taken effect at any moment of its bar."
         )
     client_action = f"Client {possible_values.stuck.process} {_describe_action(possible_values.stuck)}"
     if not possible_values.stretches:
@@ -217,7 +217,7 @@ def _explain_no_valid_order(key: str | None, possible_values: ValueTrace | None)
     alternatives = values[0] if len(values) == 1 else f"{', '.join(values[:-1])} or {values[-1]}"
     return (
         f"{client_action}, but by then {key_text} could only be {alternatives}. "
-        "The store gave an answer that cannot be true: these operations have no order that explains it."
+        "The store gave an answer that cannot be true: these operations are not linearizable."
     )
 
 

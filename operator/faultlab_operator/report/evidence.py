@@ -37,8 +37,8 @@ def list_evidence(proof: Mapping[str, Any], max_rows: int | None = None) -> list
     listings: list[Listing] = []
     if proof.get("window"):
         about = (
-            f"These {len(proof['window'])} operations on key {proof.get('key')} have no order in which "
-            "every answer makes sense, whenever each took effect between its start and its end."
+            f"These {len(proof['window'])} operations on key {proof.get('key')} are not linearizable: "
+            "no order explains every answer, whenever each took effect between its start and its end."
         )
         listings.append(_list_operations(about, proof["window"]))
     if proof.get("operations"):

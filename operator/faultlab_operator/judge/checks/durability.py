@@ -308,5 +308,5 @@ def _describe_stale_reads(reads: Staleness) -> str:
     return (
         f"{format_count(reads.stale, 'read')} returned a value out of date by up to "
         f"{format_duration(reads.worst_ns)}; "
-        f"the first read {read.key} at {format_history_time(read.start)}, from {read.last_member}"
+        f"the first was a read of {read.key} at {format_history_time(read.start)}, from {read.last_member}"
     )

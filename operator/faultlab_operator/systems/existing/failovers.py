@@ -102,7 +102,7 @@ def _measure_slowest_failover(run: SystemRun, failovers: Sequence[_Failover]) ->
             return None, f"no write succeeded at {failover.new.subject}, the new primary of {failover.shard}"
         durations.append(((first_ns - failover.start_ns) / NS_PER_MS, failover.shard))
     ms, shard = max(durations, key=lambda duration_and_shard: duration_and_shard[0])
-    return ms, f"from the fault's start to the first ok write at the new primary of {shard}"
+    return ms, f"from the fault's start to the first acknowledged write at the new primary of {shard}"
 
 
 def _get_shard(election: RunEvent) -> str:

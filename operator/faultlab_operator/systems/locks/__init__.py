@@ -93,14 +93,14 @@ CHECKS: Final = (
     ),
     Check(
         name=STALE_WRITES_REFUSED,
-        question="Where tokens are compared, no write was accepted after a later holder had entered.",
+        question="Where tokens are compared, no write was accepted after a later holder took the lock.",
         held="former lock holders' writes were refused",
         violated="a former lock holder's write was accepted",
         anomaly="staleWriteAccepted",
         by=Invariant(
             check_stale_writes_refused,
             check_late_writes_in_history,
-            idle="nobody wrote after a later holder had entered, so there was nothing to refuse",
+            idle="nobody wrote after a later holder took the lock, so there was nothing to refuse",
         ),
     ),
     Check(

@@ -36,8 +36,8 @@ from faultlab_operator.systems.locks.tenures import Tenure, extract_tenures, fin
 LOCK_OPERATIONS: Final = ("acquire", "release")
 GUARD_OPERATIONS: Final = ("enter", "guarded")
 PROVES: Final = {
-    OVERLAP: "The guard saw a client enter while another was inside with a valid lease.",
-    STALE_WRITE: "The guard accepted a write from an earlier holder after a later one had entered.",
+    OVERLAP: "The guard saw a client acquire the lock while another held a valid lease.",
+    STALE_WRITE: "The guard accepted a write from an earlier holder after a later one took the lock.",
 }
 
 
@@ -74,7 +74,7 @@ def check_mutual_exclusion(events: Sequence[RunEvent]) -> CheckOutcome:
     onsets_ns = sorted(event.time_ns for event in offending if event.time_ns is not None)
     message = (
         f"{lock} had two holders at once, {format_times(len(overlap_starts))}; first: "
-        f"{first.entered} entered while {first.inside} was inside with a valid lease"
+        f"{first.entered} acquired the lock while {first.inside} held a valid lease"
     )
     damage = Damage(len(overlap_starts), "count", clause, tuple(onsets_ns))
     return CheckOutcome(checked, Violation(message, offending, damage), tuple(figures))
@@ -115,8 +115,8 @@ def check_stale_writes_refused(events: Sequence[RunEvent]) -> CheckOutcome:
         return CheckOutcome(len(late), figures=(make_refused_figure(lock, refused),))
     first, evidence = accepted[0][1], index_evidence(events)
     message = (
-        f"{lock} let an earlier holder write after a later one had entered, {format_times(len(accepted))}; "
-        f"first: {first.writer} wrote after {first.latest} had entered"
+        f"{lock} let an earlier holder write after a later one had acquired the lock, "
+        f"{format_times(len(accepted))}; first: {first.writer} wrote after {first.latest} had acquired it"
     )
     onsets_ns: list[int] = []
     for event, write in accepted:
@@ -199,15 +199,17 @@ def check_late_writes_in_history(history: Sequence[Event], _judge: Judge) -> Che
     accepted = [write for write in late if _is_accepted(write)]
     lower = find_out_of_order_token(history)
     if lower is not None:
-        message = f"the register that compares tokens has the write of {lower} after one with a greater token"
+        message = f"the fenced register accepted the write of {lower} after one with a greater token"
         return CheckRecord(name, "fail", max(1, len(late)), 0.0, message)
     unclear = [write for write in writes.answered if _is_accepted(write) and writes.is_late(write) is None]
     in_flight = [write for write in writes.unanswered if writes.is_overtaken(write)]
     if accepted:
         writer = accepted[0].value
-        return CheckRecord(name, "fail", len(late), 0.0, f"{writer} wrote after a later holder had entered")
+        return CheckRecord(
+            name, "fail", len(late), 0.0, f"{writer} wrote after a later holder had acquired the lock"
+        )
     if unclear or in_flight:
-        message = f"{(unclear or in_flight)[0].value} wrote as a later holder entered"
+        message = f"{(unclear or in_flight)[0].value} wrote as a later holder acquired the lock"
         refused = f"{message}, and was refused for its old token"
         return CheckRecord(name, "unknown", len(late) + len(unclear) + len(in_flight), 0.0, refused)
     count_text = "1 late write was" if len(late) == 1 else f"{len(late)} late writes were"

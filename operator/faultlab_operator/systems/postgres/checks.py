@@ -169,7 +169,7 @@ def check_observed_writes_kept(run: SystemRun) -> CheckOutcome:
     )
     message = (
         f"{clause}; {read.last_member} returned {format_appended_value(write)} in {read.key} at "
-        f"{format_history_time(read.start)}, and the final reads do not"
+        f"{format_history_time(read.start)}, but the final reads lack it"
     )
     starts_ns = tuple(sorted(write.start for write, _ in pairs))
     damage = Damage(len(pairs), "count", clause, starts_ns, may_precede_fault=True)

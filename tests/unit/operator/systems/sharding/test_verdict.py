@@ -135,7 +135,7 @@ def test_a_token_that_comes_back_was_given_meanwhile() -> None:
     ) == (5, None)
 
 
-def test_neighbours_are_no_rivals() -> None:
+def test_adjacent_ranges_do_not_overlap() -> None:
     assert owners(
         handover("Took", 0, 1, 1, ("00", "08")),
         handover("Took", 0, 2, 1, ("08", None)),
@@ -296,4 +296,4 @@ def test_a_number_beyond_its_bound_is_not_rounded_down_to_the_bound(share: float
         ExpectEntry(check="refused", at_most="0.05"), [Measurement(share, "measured")]
     )
     assert record.result == "fail"
-    assert record.message.startswith(f"{shown}:")
+    assert f" {shown};" in record.message
