@@ -350,12 +350,12 @@ class KubernetesEnvironment:
 
     async def _heal(self, name: str) -> None:
         """Annotates the named fault to heal at once, if it exists and belongs to this scenario."""
-        candidates = (self._services.cache.get(kind, self._namespace, name) for kind in FAULTS)
-        obj = next((candidate for candidate in candidates if candidate is not None), None)
-        if obj is not None and classify_ownership(obj, self._scenario, self._services.cache) == "ours":
-            # The uid protects a later run's fault of the same name.
-            patch = {"metadata": {"uid": obj["metadata"]["uid"], "annotations": {HEAL_NOW: "now"}}}
-            await self._services.kube.patch(obj["kind"], self._namespace, name, patch)
+        for kind in FAULTS:
+            obj = self._services.cache.get(kind, self._namespace, name)
+            if obj is not None and classify_ownership(obj, self._scenario, self._services.cache) == "ours":
+                # The uid protects a later run's fault of the same name.
+                patch = {"metadata": {"uid": obj["metadata"]["uid"], "annotations": {HEAL_NOW: "now"}}}
+                await self._services.kube.patch(kind, self._namespace, name, patch)
 
     async def _poll_plain_objects(self) -> dict[Key, observation.PlainObject]:
         """Returns the scenario's objects of Kubernetes' own kinds, which are polled until they are ready.
