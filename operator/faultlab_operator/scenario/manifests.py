@@ -244,7 +244,7 @@ def build_fault_manifest(
     target = all_systems[0] if loaded is None and len(all_systems) == 1 else loaded
     if target is not None:
         spec.setdefault("selector", {"system": {"kind": target.kind, "name": target.name}})
-    spec.setdefault("seed", seed + index)
+    spec.setdefault("seed", (seed + index) % 2**53)
     return _build_owned_manifest(scenario, fault.kind, name, spec)
 
 
