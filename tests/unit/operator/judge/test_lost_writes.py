@@ -215,3 +215,30 @@ def test_an_increment_of_unknown_outcome_does_not_make_up_for_one_that_a_read_mi
         ]
     )
     assert (kept.lost_increments, len(kept.overwritten_misses)) == (uncounted, covered)
+
+
+def run_transactions(*transactions: tuple[str, dict[str, int]]) -> list[Operation]:
+    """Returns consecutive transactions, each of which writes (`w`) or reads (`r`) some registers."""
+    events = []
+    for number, (step, values) in enumerate(transactions):
+        f, steps = "txn" if step == "w" else "read", [[step, key, value] for key, value in values.items()]
+        events.append(Event(0, "invoke", f, "group", steps, 10 * number, model="txn"))
+        events.append(Event(0, "ok", f, "group", steps, 10 * number + 1))
+    return pair_events(events)
+
+
+@pytest.mark.parametrize(("x", "y", "is_lost"), [(2, 2, False), (2, 1, True), (1, 2, True), (1, 1, True)])
+def test_a_transaction_is_lost_if_any_of_its_registers_lacks_it(x: int, y: int, is_lost: bool) -> None:
+    operations = run_transactions(("w", {"x": 1, "y": 1}), ("w", {"x": 2, "y": 2}), ("r", {"x": x, "y": y}))
+    _, write, read = operations
+    assert check_durability(operations).lost == ([write] if is_lost else [])
+    assert find_stale_reads(operations) == (1, [(read, write)] if is_lost else [])
+
+
+def test_a_later_transaction_does_not_hide_that_an_earlier_one_was_missing() -> None:
+    operations = run_transactions(
+        ("w", {"x": 1}), ("w", {"x": 2}), ("r", {"x": 1}), ("w", {"x": 3}), ("r", {"x": 3})
+    )
+    durability = check_durability(operations)
+    assert not durability.lost
+    assert [missed.write for missed in durability.overwritten_misses] == [operations[1]]

@@ -251,3 +251,72 @@ def test_a_failover_is_the_gap_in_the_writes_that_lasted(tmp_path, successor, fa
     for second in (21, 45):
         _read(made, "store-0", second * S, [*range(1500), *range(1875, 2500)])
     assert _judged(_ended(made), tmp_path).failover_ms == failover_ms
+
+
+@pytest.mark.parametrize(
+    ("reader", "last_key", "result"),
+    [("a", "lost", "fail"), ("b", "lost", "unknown"), ("a", "other", "unknown"), ("a", None, "unknown")],
+    ids=["confirmed", "only a copy answers", "not read again", "no final reads"],
+)
+def test_a_register_is_lost_only_if_the_final_reads_confirm_it(tmp_path, reader, last_key, result):
+    run = Sample(record_of("register", [KEPT]))
+    _operation(run, "a", S, "write", "lost", "1", "1")
+    _operation(run, reader, 21 * S, "read", "lost")
+    if last_key:
+        _operation(run, reader, 45 * S, "read", last_key)
+        _ended(run)
+    assert check(_judged(run, tmp_path), KEPT).result == result
+
+
+def test_a_queue_without_final_reads_has_lost_nothing(tmp_path):
+    run = Sample(record_of("queue", [KEPT]))
+    _operation(run, "a", S, "enqueue", "queue", 1, 1)
+    _operation(run, "a", 2 * S, "dequeue", "queue")
+    assert check(_judged(run, tmp_path), KEPT).result == "unknown"
+
+
+@pytest.mark.parametrize(("reader", "result"), [("a", "fail"), ("b", "unknown")])
+def test_an_empty_set_proves_a_loss_only_at_the_member_that_took_the_writes(tmp_path, reader, result):
+    run = _ended(_run("set", [(reader, 21, []), (reader, 45, [])]))
+    assert check(_judged(run, tmp_path), KEPT).result == result
+
+
+@pytest.mark.parametrize(("is_complete", "result"), [(True, "fail"), (False, "unknown")])
+def test_a_value_is_unexpected_only_if_its_write_cannot_be_missing(tmp_path, is_complete, result):
+    run = Sample(record_of("set", ["noUnexpectedValues"]))
+    spec = run.record.spec
+    run.change(history_complete=is_complete, spec=spec | {"load": spec["load"] | {"workers": 2}})
+    _read(run, "a", 45 * S, [42])
+    assert check(_judged(_ended(run), tmp_path), "noUnexpectedValues").result == result
+
+
+@pytest.mark.parametrize(("value", "result"), [("1", "pass"), ("2", "unknown"), ("3", "fail")])
+def test_reading_the_value_of_a_failed_cas_casts_doubt_on_the_client(tmp_path, value, result):
+    run = Sample(record_of("register", ["linearizable"]))
+    _operation(run, "a", S, "write", "k", "1", "1")
+    _operation(run, "a", 2 * S, "cas", "k", ["1", "2"])
+    run.history[-1].type = "fail"
+    _operation(run, "a", 45 * S, "read", "k", None, value)
+    assert check(_judged(_ended(run), tmp_path), "linearizable").result == result
+
+
+@pytest.mark.parametrize(
+    ("knows_leader", "outcome", "result"),
+    [(True, "ok", "pass"), (False, "ok", "unknown"), (True, "info", "unknown"), (True, None, "unknown")],
+)
+def test_a_failover_needs_an_earlier_leader_and_a_later_write(tmp_path, knows_leader, outcome, result):
+    run = Sample(record_of("set"))
+    run.change(spec=run.record.spec | {"expect": [{"check": "failover", "atMost": "5s"}]})
+    _killed(run, 6 * S)
+    if knows_leader:
+        run.say("LeaderElected", 0, subject="store-0")
+    run.say("LeaderElected", 7 * S, subject="store-1")
+    for value in range(500):
+        _write(run, "store-0", 4 * S + value * 4 * MS, value)
+    if outcome:
+        _write(run, "store-1", 7 * S, 500)
+        run.history[-1].type = outcome
+    _read(run, "store-1", 45 * S, range(501 if outcome == "ok" else 500))
+    verdict = _judged(_ended(run), tmp_path)
+    assert check(verdict, "failover").result == result
+    assert (verdict.failover_ms is not None) == (result == "pass")

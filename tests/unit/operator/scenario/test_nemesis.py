@@ -162,3 +162,10 @@ def test_faults_are_created_early_and_keep_their_distance_from_a_late_one() -> N
     assert step(spec, 4.5, lead_s=1).actions == (CreateFault(0, "run-fault-1", EPOCH + timedelta(seconds=5)),)
     assert step(spec, 17, healed(9), lead_s=1).actions == ()
     assert step(spec, 19, healed(9), lead_s=1).actions == (CreateFault(1, "run-fault-2"),)
+
+
+def test_the_nemesis_stops_at_a_refused_fault() -> None:
+    refused = replace(healed(10), refused="no member matches")
+    stopped = step(with_nemesis(interval="5s", duration="20s"), 16, refused, recovered_for=1)
+    assert (stopped.progress.phase, stopped.actions) == ("Heal", ())
+    assert "no member matches" in stopped.progress.reasons[0]

@@ -470,3 +470,35 @@ def test_the_first_fault_waits_for_a_machine_that_fell_behind_after_the_warm_up(
     waited = world.fault_at["run-fault-1"] - world.progress.started_at("Fault")
     assert waited.total_seconds() == pytest.approx(waited_s, abs=0.3)
     assert world.progress.reasons == ()
+
+
+@pytest.mark.parametrize("phase", ["Deploy", "WarmUp"])
+def test_no_fault_begins_if_somebody_takes_a_name_after_the_dry_run(phase: str) -> None:
+    def take_name(world: SimulatedWorld) -> None:
+        if world.progress.phase == phase == "Deploy":
+            world.observed = replace(world.observed, systems={DEMO: ObservedSystem(foreign="taken")})
+        elif world.progress.phase == phase:
+            world.observed = replace(world.observed, load=replace(world.observed.load, foreign="taken"))
+
+    world = SimulatedWorld(bend=take_name).run()
+    assert world.progress.reasons == ("taken",)
+    assert not world.fault_at
+
+
+def test_no_fault_begins_if_no_write_succeeds_during_the_warm_up() -> None:
+    def refuse_writes(world: SimulatedWorld) -> None:
+        if (status := world.observed.load.status) is not None:
+            status = msgspec.structs.replace(status, write_problem="READONLY")
+            world.observed = replace(world.observed, load=replace(world.observed.load, status=status))
+
+    world = SimulatedWorld(bend=refuse_writes).run()
+    assert world.progress.reasons == (Mentioning("READONLY"),)
+    assert not world.fault_at
+
+
+def test_a_load_that_fails_while_the_system_settles_is_a_reason() -> None:
+    def fail_load(world: SimulatedWorld) -> None:
+        failed = "OOMKilled" if world.progress.phase == "Settle" else ""
+        world.observed = replace(world.observed, load=replace(world.observed.load, failed=failed))
+
+    assert SimulatedWorld(bend=fail_load).run().progress.reasons == (Mentioning("OOMKilled"),)

@@ -125,3 +125,21 @@ async def test_a_finishing_load_is_polled_sooner_than_a_running_one(monkeypatch:
             await asyncio.wait_for(finished.wait(), TIMEOUT_S)
         finally:
             await hub.close()
+
+
+@pytest.mark.parametrize(
+    ("command", "error"), [(("sh", "-c", "exec sleep 3600"), "checkTimeout"), (("/no/judge",), "/no/judge")]
+)
+async def test_a_judge_that_hangs_or_cannot_start_ends_with_an_error(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, command: tuple[str, ...], error: str
+) -> None:
+    monkeypatch.setattr(judge_process, "COMMAND", command)
+    monkeypatch.setattr(judge_process, "GRACE_S", 0)
+    ended = asyncio.Event()
+    judge = JudgeProcess(tmp_path, print, ended.set)
+    try:
+        judge.begin(0)
+        await asyncio.wait_for(ended.wait(), TIMEOUT_S)
+    finally:
+        await judge.close()
+    assert error in judge.error

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from faultlab.checker import check
-from faultlab.history import Event
+from faultlab.checker import MODELS, check, window
+from faultlab.history import Event, pair_events
 
 from tests.support.sentences import assert_mentions
 
@@ -83,3 +83,20 @@ def test_a_list_with_what_nobody_appended_is_found_at_once(history: History) -> 
 
 def test_no_time_at_all_is_unknown_even_for_an_easy_history(history: History) -> None:
     assert check(history((0, "write", 1, 0, 1)), "register", time_limit_s=0).result == "unknown"
+
+
+@pytest.mark.slow
+def test_the_search_of_commands_keeps_to_the_memory_limit(history: History) -> None:
+    sets = [(n, "set", str(n % 7), 0, 100) for n in range(14)]
+    increments = [(100 + n, "incr", None, 0, 100, "ok", n + 1) for n in range(7)]
+    reads = [(200, "get", "1", 200, 201), (200, "get", "2", 202, 203)]
+    found = check(history(*sets, *increments, *reads), "kv", time_limit_s=60, memory_limit_mb=1)
+    assert found.result == "unknown"
+    assert_mentions(found.message, "out of memory")
+
+
+def test_a_window_that_there_is_no_time_to_shrink_is_the_whole_partition(history: History) -> None:
+    writes = [(0, "write", n, 2 * n, 2 * n + 1) for n in range(4)]
+    operations = pair_events(history(*writes, (1, "read", 0, 10, 11)))
+    found = window.find_window(MODELS["register"], operations, 0, time.monotonic() - 1)
+    assert (found.operations, found.minimal) == (operations, False)

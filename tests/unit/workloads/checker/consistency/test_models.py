@@ -4,11 +4,12 @@ import math
 
 import pytest
 
-from faultlab.checker.consistency import CONSISTENCY_MODELS, check_consistency, check_events
+from faultlab.checker.consistency import CONSISTENCY_MODELS, causal, check_consistency, check_events
 from faultlab.history import Event, HistoryError, pair_events
 
 from benchmarks.common.synthetic_histories import Workload, apply_to_string, generate
 from tests.support.sentences import Mentioning
+from tests.unit.workloads.checker.conftest import history_of
 from tests.unit.workloads.checker.consistency.notation import parse
 from tests.unit.workloads.checker.consistency.oracle import GUARANTEES
 
@@ -204,3 +205,25 @@ def test_eventual_needs_quiet_a_healed_network_and_every_member(
     events += [Event("nemesis", "info", f, None, None, 3 * S) for f in nemesis.split()]
     assert check_events(events, "eventual").result == verdict
     assert check_consistency(pair_events(events), "eventual", healed_ns=math.inf).result == "unknown"
+
+
+@pytest.mark.parametrize(("version", "result"), [(3, "valid"), (1, "invalid")])
+def test_a_version_tells_which_write_of_a_repeated_value_was_read(version: int, result: str) -> None:
+    events = parse("wx1 wx2 wx1 rx1")
+    for completion, number in zip(events[1::2], (1, 2, 3, version), strict=True):
+        completion.version = number
+    assert check_events(events, "readYourWrites").result == result
+
+
+@pytest.mark.parametrize(("text", "result"), [("abcd", "valid"), ("ab", "invalid"), ("cdab", "invalid")])
+def test_appended_strings_of_one_length_need_no_separator(text: str, result: str) -> None:
+    events = history_of((0, "append", "ab", 0, 1), (0, "append", "cd", 2, 3), (0, "read", text, 4, 5))
+    assert check_events(events, "sequential").result == result
+
+
+@pytest.mark.parametrize(
+    ("history", "result"), [("wx1 rx2 | wx2 rx1", "valid"), ("wx1 | wx2 rx1 rx2", "invalid")]
+)
+def test_many_sessions_without_a_sequential_order_are_checked_one_by_one(history: str, result: str) -> None:
+    bystanders = " | rz0" * causal._MAX_SEPARATE_SESSIONS
+    assert check_events(parse(history + bystanders), "causalMemory").result == result
