@@ -128,7 +128,7 @@ def _measure_failover_without_terms(run: MeasureInputs, fault: Window) -> Measur
     if new is None or gap is None:
         return MeasuredDuration(None, f"nobody took over from {old}")
     if gap.end_ns <= fault.start_ns:
-        return MeasuredDuration(None, "no write was attempted after the fault began")
+        return MeasuredDuration(None, "there was no lasting write after the fault began")
     length_ms = gap.length_ns / NS_PER_MS
     if gap.end_ns > max(compute_totals(run.operations).acknowledged[-1:], default=0):
         return MeasuredDuration(None, f"no write succeeded after {new} took over", longer_than_ms=length_ms)
