@@ -193,4 +193,4 @@ def test_a_number_is_bounded_in_every_system_that_has_it(skews, tmp_path, monkey
     made.change(spec={**SPEC, "systems": systems, "expect": [{"check": "skew", "atMost": "1.5"}]})
     record = judged(made, tmp_path).checks[0]
     assert record.result == "fail"
-    assert_mentions(record.message, "2.00", "its skew", "1.5")
+    assert_mentions(record.message, "its skew", "2.00", "1.5")
