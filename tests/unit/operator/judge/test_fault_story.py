@@ -132,8 +132,26 @@ def test_the_story_names_the_container_of_a_pod_that_has_several(tmp_path: Path)
         ((0, 0), {"action": "kill", "kept_down": False}, False),
         ((S, 2 * S), {"spec": {"duration": "2s", "restartAfter": "1s"}}, False),
         ((0, 0), {"spared_containers": {}}, False),
+        ((0, 0), {"injected_at": None}, False),
+        ((0, 0), {"observed_at": None}, False),
+        ((0, 0), {"healed_at": None}, False),
+        ((0, 0), {"spec": {"duration": "1s"}}, True),
+        ((0, 0), {"spec": {"duration": "900ms"}}, False),
     ],
-    ids=["paused", "killed", "hit later", "only others answer", "a quick restart", "resumed early", "named"],
+    ids=[
+        "paused",
+        "killed",
+        "hit later",
+        "only others answer",
+        "a quick restart",
+        "resumed early",
+        "named",
+        "not injected",
+        "no effect observed",
+        "not healed",
+        "just long enough",
+        "too short to tell",
+    ],
 )
 def test_a_member_that_went_on_serving_was_missed(
     tmp_path: Path, silent: tuple[int, int], changed: dict[str, object], missed: bool

@@ -17,6 +17,7 @@ from tests.support.sentences import assert_mentions
 from tests.unit.operator.judge.sample import MS, START, S, Sample, at
 from tests.unit.operator.judge.service_run import BEGINS, ENDS, HEALED, OK, REFUSED, between, service_run
 from tests.unit.operator.judge.short_run import judged, recounted
+from tests.unit.operator.judge.test_load_keeps_asking import two_faults
 
 pytestmark = pytest.mark.slow
 
@@ -115,6 +116,15 @@ def test_an_outage_behind_old_connections_is_named_with_its_length_and_its_remed
 )  # fmt: skip
 def test_new_connections_are_held_to_the_bounds_that_the_load_kept(tmp_path, expect, probe, spec, expected):
     assert outcome(run_of(expect, probe, **spec), tmp_path) == expected
+
+
+@pytest.mark.parametrize(("resumes_s", "expected"), [(19.5, PASSED), (20, DOUBTED)])
+def test_a_reconnecting_load_overrules_the_probe_only_if_it_was_served(tmp_path, resumes_s, expected):
+    """The second fault lasts from 19 s to 20 s, and the load sends nothing from 19 s until it resumes."""
+    run = two_faults(run_of(FEW_ERRORS, failing(19, 20), old_s=[]), 18 * S, 19 * S)
+    unsent = {event.process for event in run.history if 19 * S <= event.time < resumes_s * S}
+    run.history = [event for event in run.history if event.process not in unsent]
+    assert outcome(run, tmp_path) == expected
 
 
 def test_a_mild_fault_does_not_make_up_for_one_that_keeps_new_users_out(tmp_path):

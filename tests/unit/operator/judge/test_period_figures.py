@@ -114,6 +114,23 @@ def test_a_figure_without_data_is_unknown(entry: str, reason: str) -> None:
     assert reason in found.message
 
 
+@pytest.mark.parametrize(
+    ("figure", "during", "reason"),
+    [
+        ("latencyMs", [op("read", outcome="fail", start_ms=7000)], "no operation succeeded"),
+        ("errorRate", [], "no operation began"),
+    ],
+)
+def test_an_upper_bound_is_not_met_by_a_lack_of_operations(
+    figure: str, during: list[Operation], reason: str
+) -> None:
+    operations = [op("read"), *during, op("read", start_ms=10_500)]
+    run = RecordedRun(recorded().record, [], operations, [])
+    found = make_checks(run).check(ExpectEntry(check=figure, during="timeline.0", at_most="1"))
+    assert found.result == "unknown"
+    assert reason in found.message
+
+
 def test_a_part_of_the_history_has_no_figures() -> None:
     run = recorded()
     partial = RecordedRun(replace(run.record, history_complete=False), [], run.operations, run.events)

@@ -256,6 +256,18 @@ def test_a_user_whose_polling_ends_with_a_failure_is_missed(tmp_path: Path) -> N
     assert judged(made, tmp_path).doubts == ("endpointSilent",)
 
 
+@pytest.mark.parametrize(("last", "doubts"), [(OK, ()), (UNAVAILABLE, ("endpointSilent",))])
+def test_polling_that_resumes_and_then_stops_is_missed_only_after_a_failure(
+    tmp_path: Path, last: Answer, doubts: tuple[str, ...]
+) -> None:
+    made = sound(NO_FAULT_BOUND)
+    add(made, "GET /poll", 0, range(0, BEGINS, 250 * MS), status=200)
+    add(made, "GET /poll", 0, range(BEGINS, HEALED, 250 * MS), UNAVAILABLE, 503)
+    add(made, "GET /poll", 0, range(HEALED, 23 * S, 250 * MS), status=200)
+    add(made, "GET /poll", 0, [23 * S], last, last.status)
+    assert judged(made, tmp_path).doubts == doubts
+
+
 @pytest.mark.parametrize(
     "why", ["shares one feed", "is replaced", "has left", "moves on", "asks no more", "has finished"]
 )

@@ -300,6 +300,15 @@ def test_no_bound_is_relative_to_a_figure_that_was_zero(tmp_path: Path) -> None:
     assert_mentions(check.message, 0, "before")
 
 
+def test_no_bound_is_relative_to_a_period_with_too_few_requests(tmp_path: Path) -> None:
+    made = service_run(lambda *_: OK, '{check: p99, during: fault, relativeTo: before, atMost: "2"}')
+    unsent = {event.process for event in made.history if 1200 * MS <= event.time < BEGINS}
+    made.history = [event for event in made.history if event.process not in unsent]
+    (check,) = judged(made, tmp_path).checks
+    assert check.result == "unknown"
+    assert_mentions(check.message, "1 request", "before", 20)
+
+
 def test_a_bound_can_be_relative_to_the_time_before(tmp_path: Path) -> None:
     expect = ", ".join(f'{{check: p99, during: fault, relativeTo: before, atMost: "{n}"}}' for n in (2, 10))
     assert results(verdict_of(tmp_path, between(BEGINS, HEALED, Answer(60 * MS)), expect)) == "fail pass"

@@ -128,6 +128,13 @@ def test_only_recovered_needs_a_success_before_the_next_fault(expect, verdict, t
     assert judged(ask(ask(made, [13.5, 14.5], BROKEN), [25]), tmp_path).verdict == verdict
 
 
+def test_an_endpoint_unused_since_an_earlier_fault_keeps_the_whole_recovery_open(tmp_path: Path) -> None:
+    made = ask(two_faults(tracked(), 11 * S, 19 * S), [13.5, 14.5], BROKEN)
+    verdict = judged(made, tmp_path)
+    assert (verdict.verdict, verdict.doubts) == ("Inconclusive", ("endpointStillFailing",))
+    assert_mentions(verdict.checks[0].message, "10.0 s")
+
+
 def test_a_failed_recovery_names_what_remained_and_not_the_errors_of_the_fault(tmp_path: Path) -> None:
     def service(time_ns: int, endpoint: str) -> Answer:
         if time_ns >= HEALED and endpoint == "GET /cart" and time_ns % 10:

@@ -98,6 +98,15 @@ def test_a_health_check_that_makes_requests_fail_was_no_background_traffic(tmp_p
     assert verdict_of(tmp_path, traffic, service=failing, expect=tolerant).verdict == verdict
 
 
+def test_failures_do_not_show_that_an_idle_target_mattered_without_a_baseline(tmp_path):
+    failing, tolerant = between(BEGINS, HEALED, UNAVAILABLE, "GET /"), ERRORS.replace("0.05", "0.6")
+    run = service_run(failing, tolerant)
+    run.change(traffic=(NOTHING,))
+    unsent = {event.process for event in run.history if event.time < BEGINS}
+    run.history = [event for event in run.history if event.process not in unsent]
+    assert "idleTarget" in judged(run, tmp_path).doubts
+
+
 def test_the_measurement_replaces_the_guess_about_session_affinity(tmp_path):
     def sticky(record):
         return replace(

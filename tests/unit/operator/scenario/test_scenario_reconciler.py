@@ -238,6 +238,25 @@ async def test_pods_of_its_own_are_waited_for_used_and_removed_with_the_run(lab:
     assert record.members == {"store": ("store-0", "store-1")}
 
 
+@pytest.mark.parametrize(("observed", "waits"), [(1, True), (2, False), (None, False)])
+async def test_a_run_waits_while_the_ready_condition_is_for_an_earlier_generation(
+    lab: Lab, observed: int | None, waits: bool
+) -> None:
+    lab.raft_ready = False
+    key = await lab.scenario()
+    reconciler = ScenarioReconciler(lab.services, lab.store)
+    await run(lab, key, reconciler, until="Healthy")
+    cluster = lab.cache.get("RaftCluster", NAMESPACE, "demo")
+    assert cluster is not None
+    ready = {"type": "Ready", "status": "True", "observedGeneration": observed}
+    metadata = {**cluster["metadata"], "generation": 2}
+    lab.kube.put({**cluster, "metadata": metadata, "status": {**cluster["status"], "conditions": [ready]}})
+    for _ in range(3):
+        await reconciler.reconcile(key)
+    await reconciler.close()
+    assert (lab.status(key)["phase"] == "Healthy") == waits
+
+
 async def test_faults_are_refused_at_the_start_where_nobody_allowed_them(lab: Lab) -> None:
     lab.kube.put({"kind": "Namespace", "metadata": {"name": NAMESPACE}})
     key = await lab.scenario()

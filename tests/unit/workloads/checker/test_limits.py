@@ -40,6 +40,21 @@ def test_out_of_memory_is_unknown_and_says_so(history: History) -> None:
     assert_mentions(found.message, "out of memory", "1 MiB", "at k")
 
 
+@pytest.mark.parametrize(("memory_limit_mb", "verdict"), [(1, "unknown"), (64, "invalid")])
+def test_equal_times_with_too_many_overlaps_for_the_memory_are_unknown(
+    memory_limit_mb: int, verdict: str
+) -> None:
+    """One process reads a stale value. All times are 0, so every pair of operations counts as an overlap."""
+    steps = [("write", 1), ("write", 2), *[("read", 1)] * 300]
+    events = []
+    for f, value in steps:
+        events.append(Event(0, "invoke", f, "k", None if f == "read" else value, 0))
+        events.append(Event(0, "ok", f, "k", value, 0))
+    found = check(events, "register", memory_limit_mb=memory_limit_mb)
+    assert found.result == verdict
+    assert ("too coarse" in found.message) == (verdict == "unknown")
+
+
 @pytest.mark.slow
 def test_a_hard_key_does_not_hide_that_another_is_invalid(history: History) -> None:
     easy = history((900, "read", 5, 0, 1, "ok", 5, "z"))

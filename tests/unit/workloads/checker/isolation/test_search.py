@@ -44,6 +44,18 @@ def test_out_of_time_is_unknown_and_never_a_guess(steps: tuple[tuple[str, int], 
     assert check_isolation(operations, "strictSerializable", time_limit_s=1000).result != "unknown"
 
 
+@pytest.mark.parametrize(("read_at", "verdict"), [(7, "unknown"), (8, "invalid")])
+def test_an_ambiguous_read_is_an_anomaly_only_if_every_write_is_ruled_out(read_at: int, verdict: str) -> None:
+    """The first 1 is overwritten. The second may not be if the read begins as the last write ends."""
+    steps = [("w", 1, 0), ("w", 2, 2), ("w", 1, 4), ("w", 3, 6), ("r", 1, read_at)]
+    events = []
+    for process, (f, value, start) in enumerate(steps):
+        events.append(Event(process, "invoke", "txn", None, [[f, "x", value]], start))
+        events.append(Event(process, "ok", "txn", None, [[f, "x", value]], start + 1))
+    found = check_isolation(pair_events(events), "strictSerializable", time_limit_s=100_000)
+    assert (found.result, bool(found.anomalies)) == (verdict, verdict == "invalid")
+
+
 def test_what_needs_no_search_is_decided_without_time() -> None:
     found = check_isolation(in_turn(("w", 1), ("w", 2), ("r", 1)), "strictSerializable", time_limit_s=0)
     assert found.levels["read-committed"] == "valid"
