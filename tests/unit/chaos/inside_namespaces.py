@@ -490,7 +490,13 @@ async def test_what_the_kernel_can_do_is_reported_with_a_message_each(node: Node
     assert {"netem", "tbf", "ptrace"} <= set(able)
 
 
-async def test_repeated_puts_for_five_pods_leave_the_agent_under_60_mb_and_40_descriptors(node: Node) -> None:
+async def test_repeated_puts_for_five_pods_leave_the_agent_under_60_mb_and_40_descriptors(
+    node: Node, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    if "COVERAGE_PROCESS_CONFIG" in os.environ:  # coverage.py would add its own memory to the agent's.
+        monkeypatch.delenv("COVERAGE_PROCESS_CONFIG")
+        node.end_agent(signal.SIGTERM)
+        await node.start_agent()
     await asyncio.to_thread(node.add_pods, 2)
     pods = node.pods
     wanted = injection(

@@ -12,7 +12,7 @@ import subprocess
 import sys
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -88,7 +88,7 @@ class Pod:
         """Returns the lab's tables in this pod's kernel, expired or not."""
 
         def read() -> set[str]:
-            with nftables.open_kernel() as kernel:
+            with closing(nftables.Kernel()) as kernel:
                 return Partitions(kernel).tables()
 
         return self.inside(read)
@@ -97,7 +97,7 @@ class Pod:
         """Removes everything of ours from this pod's kernel tables, behind the agent's back."""
 
         def remove() -> None:
-            with nftables.open_kernel() as kernel:
+            with closing(nftables.Kernel()) as kernel:
                 partitions = Partitions(kernel)
                 partitions.heal(partitions.tables())
 

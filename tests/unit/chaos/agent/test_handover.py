@@ -4,10 +4,13 @@ import asyncio
 from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from aiohttp import web
 
+from faultlab_chaos import main
+from faultlab_chaos.agent import handover
 from faultlab_chaos.agent.handover import ApiServer, Handover, check_handover
 
 DAEMON_SET = "/apis/apps/v1/namespaces/lab/daemonsets/faultlab-agent"
@@ -116,3 +119,15 @@ def test_the_server_is_found_as_kubelet_reports_it(tmp_path: Path) -> None:
     given |= {"KUBERNETES_SERVICE_HOST": "fd00::1", "POD_NAMESPACE": "lab"}
     api = ApiServer.from_environment("agents", given, tmp_path)
     assert (api.url, api.namespace) == ("https://[fd00::1]:6443", "lab")
+
+
+@pytest.mark.parametrize("answer", Handover)
+async def test_an_agent_heals_only_without_a_successor_and_waits_for_the_leases_if_unsure(
+    monkeypatch: pytest.MonkeyPatch, answer: Handover
+) -> None:
+    sleep = AsyncMock()
+    monkeypatch.setattr(main, "asyncio", Mock(sleep=sleep))
+    monkeypatch.setattr(handover, "ApiServer", Mock())
+    monkeypatch.setattr(handover, "check_handover", AsyncMock(return_value=answer))
+    assert await main._should_heal_at_end("ask", "faultlab-agent") == (answer is Handover.NONE)
+    assert sleep.called == (answer is Handover.UNKNOWN)

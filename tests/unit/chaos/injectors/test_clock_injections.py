@@ -9,6 +9,7 @@ import time
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from unittest.mock import Mock
 from urllib.request import urlopen
 
 import pytest
@@ -268,7 +269,11 @@ def test_where_only_a_tracer_may_write_code_pages_are_mapped_once_and_renewals_s
 
 
 @pytest.mark.usefixtures("strict_kernel")
-def test_mapping_pages_neither_wakes_a_paused_process_nor_loses_its_signals(program: Program) -> None:
+def test_mapping_pages_neither_wakes_a_paused_process_nor_loses_its_signals(
+    program: Program, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # Saving coverage data can take the worker so long that its own watchdog kills it.
+    monkeypatch.delenv("COVERAGE_PROCESS_CONFIG", raising=False)
     process = program.process.pid
     pause = Attacher(TIMEOUT_S).attach(Container(POD.name, process, read_start_ticks(process)), 60_000)
     try:
@@ -511,3 +516,84 @@ def test_leases_of_etcd_follow_the_monotonic_clock_and_not_the_wall_clock(
         monotonic = ClockInjection("g", 60_000, (POD,), monotonic=True, jump_ms=HOUR_MS)
         assert one(agent.apply("lab", [monotonic])).message == ""
         assert int(ask("lease/timetolive", ID=lease)["TTL"]) <= 0
+
+
+@pytest.fixture
+def shifts(monkeypatch: pytest.MonkeyPatch) -> Mock:
+    """Replaces the functions that patch and read clocks, so that no helper process starts."""
+    fake = Mock()
+    monkeypatch.setattr(shifting, "shift", fake.shift)
+    monkeypatch.setattr(shifting, "end", fake.end)
+    monkeypatch.setattr(probe.ClockProbe, "read_clocks", fake.read_clocks)
+    monkeypatch.setattr(probe.ClockProbe, "prestart", Mock())
+    monkeypatch.setattr(Attacher, "prestart", Mock())
+    return fake
+
+
+TRUE = ClockReading(0, 0)
+AHEAD = ClockReading(HOUR_MS * 1_000_000, 0)
+
+
+@pytest.mark.parametrize(
+    ("monotonic", "proven"),
+    [(AHEAD, True), (AHEAD._replace(shift_ns=10**9), False), (AHEAD._replace(ppm=5000), False)],
+    ids=["as requested", "too small a jump", "drifting"],
+)
+def test_a_shift_is_proven_only_by_the_requested_offset_and_speed(
+    program: Program, shifts: Mock, monotonic: ClockReading, proven: bool
+) -> None:
+    shifts.read_clocks.return_value = {program.process.pid: Clocks(AHEAD, monotonic)}
+    with injector(program.process.pid) as agent:
+        agent.apply("lab", [ClockInjection("f", HOUR_MS, (POD,), monotonic=True, jump_ms=HOUR_MS)])
+        assert one(agent.active()).applied == proven
+
+
+@pytest.mark.parametrize(
+    "clocks",
+    [Clocks(AHEAD, TRUE), Clocks(TRUE, ClockReading(0, 5000)), None],
+    ids=["still ahead", "still drifting", "unreadable"],
+)
+def test_an_ended_shift_is_reported_until_its_clocks_are_seen_to_be_true(
+    program: Program, shifts: Mock, clocks: Clocks | None
+) -> None:
+    process = program.process.pid
+    first = {process: clocks} if clocks else KernelRefused("no reply")
+    shifts.read_clocks.side_effect = [first, {process: Clocks(TRUE, TRUE)}]
+    with injector(process) as agent:
+        agent.apply("lab", [ClockInjection("f", HOUR_MS, (POD,), jump_ms=HOUR_MS)])
+        agent.apply("lab", [])
+        assert one(agent.active()).id == "f"
+        assert agent.active() == []
+
+
+@pytest.mark.parametrize(("lease_ms", "removals"), [(0, 1), (HOUR_MS, 0)])
+def test_the_sweep_removes_only_an_expired_shift(
+    program: Program, shifts: Mock, lease_ms: int, removals: int
+) -> None:
+    with injector(program.process.pid) as agent:
+        agent.apply("lab", [ClockInjection("f", lease_ms, (POD,), jump_ms=HOUR_MS)])
+        agent.tidy()
+        assert shifts.end.call_count == removals
+
+
+def test_a_changed_shift_replaces_the_old_one_and_is_a_leftover_to_another_agent(program: Program) -> None:
+    with injector(program.process.pid) as other, injector(program.process.pid) as agent:
+        for hours in (1, 2):
+            agent.apply("lab", [ClockInjection("f", HOUR_MS, (POD,), jump_ms=hours * HOUR_MS)])
+            assert round(program.shift()[0] / 3600) == hours
+        assert agent.leftovers() == []
+        assert [leftover.container_id for leftover in other.leftovers()] == [POD.name]
+
+
+@pytest.mark.parametrize(("busy_times", "hours"), [(1, 1), (2, 0)])
+def test_code_that_a_thread_is_executing_is_not_patched_until_a_later_attempt(
+    program: Program, monkeypatch: pytest.MonkeyPatch, busy_times: int, hours: int
+) -> None:
+    monkeypatch.setattr(shifting, "MAX_ATTEMPTS", 2)
+    monkeypatch.setattr(
+        placement.get_trampoline(), "is_inside_jump", Mock(side_effect=[True] * busy_times + [False])
+    )
+    with injector(program.process.pid) as agent:
+        state = one(agent.apply("lab", [ClockInjection("f", HOUR_MS, (POD,), jump_ms=HOUR_MS)]))
+        assert state.applied == bool(hours)
+        assert round(program.shift()[0] / 3600) == hours

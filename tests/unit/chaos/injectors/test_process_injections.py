@@ -7,7 +7,7 @@ import sys
 import time
 from collections.abc import Collection, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from functools import partial
 from pathlib import Path
 
@@ -16,10 +16,10 @@ import pytest
 
 from faultlab_chaos.agent.containers import Container
 from faultlab_chaos.contract.wire import InjectionState, PodRef, ProcessInjection
-from faultlab_chaos.errors import ContainerNotFound
+from faultlab_chaos.errors import ContainerNotFound, KernelRefused
 from faultlab_chaos.injectors.process.injector import ProcessInjector
 from faultlab_chaos.injectors.subject import TIMEOUT_S
-from faultlab_chaos.tracing.attachments import read_process_state
+from faultlab_chaos.tracing.attachments import Attacher, read_process_state
 from faultlab_chaos.tracing.processes import list_threads, read_start_ticks, read_status
 
 from tests.support.concurrently import concurrently
@@ -251,3 +251,21 @@ def test_the_agent_does_not_hold_itself(pods: Pods) -> None:
     assert not state.applied
     assert "the agent itself" in state.message
     pods.process = None
+
+
+def test_a_process_that_reuses_the_pid_of_a_container_is_not_paused(pods: Pods) -> None:
+    process = pods.start(MARKS)
+    ended = Container("demo-0", process, read_start_ticks(process) - 1)
+    with closing(Attacher(TIMEOUT_S)) as attacher, pytest.raises(KernelRefused, match="container has ended"):
+        attacher.attach(ended, HOUR_MS).end()
+    assert read_status(process)["TracerPid"] == "0"
+
+
+def test_a_process_with_another_tracer_is_refused(pods: Pods) -> None:
+    process = pods.start(MARKS)
+    with closing(Attacher(TIMEOUT_S)) as other, injector(pods) as agent:
+        pause = other.attach(Container("other", process, read_start_ticks(process)), HOUR_MS)
+        state = one(agent.apply("lab", [ProcessInjection("f", HOUR_MS, held=(POD,))]))
+        pause.end()
+    assert not state.applied
+    assert "another tracer" in state.message

@@ -389,3 +389,19 @@ def test_draining_closes_after_the_last_pipelined_response_and_says_so() -> None
     link.server_sends(OK + OK)
     assert link.caller_gets() == OK + OK.replace(b"\r\n\r\n", b"\r\nConnection: close\r\n\r\n")
     assert link.outcome == "close"
+
+
+@pytest.mark.parametrize("broken", [False, True])
+def test_a_response_that_ends_with_its_connection_is_patched_unless_that_was_reset(broken: bool) -> None:
+    link = FakeLink(rule("response", patch='{"a":2}'))
+    link.caller_sends(HIT)
+    link.server_sends(b'HTTP/1.1 200 OK\r\n\r\n{"a":1}')
+    link.ends(link.server, broken=broken)
+    assert link.caller_gets().endswith(b'{"a":1}' if broken else b'{"a":2}')
+    assert link.counts.affected == (0 if broken else 1)
+
+
+def test_an_injected_answer_tells_an_http_10_caller_that_its_connection_stays_open() -> None:
+    link = FakeLink(rule(status_code=503))
+    link.caller_sends(b"GET / HTTP/1.0\r\nConnection: keep-alive\r\n\r\n")
+    assert (link.caller_gets(), link.outcome) == (UNAVAILABLE[:-2] + b"Connection: keep-alive\r\n\r\n", None)

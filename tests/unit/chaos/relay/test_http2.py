@@ -642,3 +642,48 @@ def test_arbitrary_frames_neither_crash_the_session_nor_leave_anything_behind(
     assert link.outcome == "close"
     frames(link.caller_gets())
     frames(link.server_gets())
+
+
+@pytest.mark.parametrize("silence_s", [0, MAX_HOLDBACK_S], ids=["with its headers", "after its headers"])
+def test_a_delayed_grpc_message_arrives_whole(silence_s: float) -> None:
+    pair = Pair(rule("response", delay_ms=100, headers={"x-fault": "yes"}))
+    response = pair.request(headers=GRPC)
+    pair.server.h2.send_headers(1, OK + GRPC)
+    pair.settle()
+    pair.wait(silence_s)
+    pair.server.send_body(1, b"message", [("grpc-status", "0")])
+    pair.settle()
+    assert not response.data
+    pair.wait(0.2)
+    heads = [dict(OK + GRPC) | {"x-fault": "yes"}, {"grpc-status": "0"}]
+    assert response == Received(heads, b"message", ended=True)
+
+
+@pytest.mark.parametrize("path", ["/hit", "/other"])
+def test_a_servers_reset_after_its_headers_reaches_the_caller_and_is_not_the_faults(path: str) -> None:
+    pair = Pair(rule("response", path="/hit", grpc_status=14))
+    response = pair.request(path, headers=GRPC)
+    pair.server.h2.send_headers(1, OK + GRPC)
+    pair.settle()
+    pair.server.h2.reset_stream(1, Code.ENHANCE_YOUR_CALM)
+    pair.settle()
+    assert (response.reset, pair.link.counts.affected) == (Code.ENHANCE_YOUR_CALM, 0)
+
+
+def test_a_body_that_waits_for_100_continue_is_asked_for_and_patched() -> None:
+    pair = Pair(rule(patch='{"a":2}'))
+    assert pair.request(body=None, headers=[("expect", "100-continue")]).heads == [{":status": "100"}]
+    pair.caller.send_body(1, b'{"a":1}')
+    pair.settle()
+    assert pair.server.streams[1].data == b'{"a":2}'
+
+
+def test_an_injected_body_waits_for_the_callers_window() -> None:
+    pair = Pair(rule(status_code=503, body="later"))
+    pair.caller.h2.update_settings({SettingCodes.INITIAL_WINDOW_SIZE: 0})
+    pair.settle()
+    response = pair.request()
+    assert not response.data
+    pair.caller.h2.update_settings({SettingCodes.INITIAL_WINDOW_SIZE: 100})
+    pair.settle()
+    assert (response.data, response.ended) == (b"later", True)

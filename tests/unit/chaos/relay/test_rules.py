@@ -161,3 +161,11 @@ def test_a_patch_rounds_no_number() -> None:
 def test_a_body_that_cannot_be_parsed_is_not_patched(body: bytes) -> None:
     with pytest.raises(CannotPatch):
         patch_body(body, b"", '{"b":1}')
+
+
+def test_a_renewed_rule_follows_its_callers_to_their_new_addresses() -> None:
+    rules = rules_with(match=HttpMatch(callers=("10.0.0.1",)))
+    assert chosen(rules)
+    rules.replace([Lease(HttpRule("a", HttpEffects(delay_ms=100), HttpMatch(callers=("10.0.0.2",))), 10)])
+    assert not chosen(rules)
+    assert chosen(rules, address="10.0.0.2")

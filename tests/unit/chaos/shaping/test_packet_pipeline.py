@@ -154,3 +154,18 @@ def test_probes_are_delayed_like_traffic_but_not_counted(data: bytes, counted: i
     slow.heal()
     pipeline.release_healed(0)
     assert delivered == [data]
+
+
+def test_a_delayed_packet_skips_a_fault_that_has_healed_meanwhile() -> None:
+    lossy = fault(effects.Loss(1))
+    pipeline = Pipeline()
+    delivered: list[bytes] = []
+    pipeline.admit(packet(0), 0, (fault(effects.Delay(20)), lossy), delivered.append)
+    lossy.heal()
+    pipeline.release(lambda: 1.0, 1)
+    assert delivered == [packet(0)]
+
+
+def test_a_delay_with_a_chance_spares_the_other_packets() -> None:
+    delays = [round(delay) for _, delay in carry(1000, fault(effects.Delay(50, chance=0.25)))]
+    assert (delays.count(0), delays.count(50)) == pytest.approx((750, 250), abs=50)

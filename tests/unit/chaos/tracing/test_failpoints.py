@@ -94,3 +94,17 @@ def test_no_signal_is_raised_unless_a_tracer_waits_for_that_failpoint(node: Node
     wait_until(lambda: not program.tracer, "detached")
     program("[moment('prepared') for _ in range(9)]")
     assert (node.folder / "log").read_text() == "!"
+
+
+def test_a_clock_jump_that_is_healed_before_its_failpoint_never_begins(node: Node, program: Program) -> None:
+    node.apply(ClockInjection("f", LEASE_MS, (program.pod,), jump_ms=3_600_000, trigger=THIRD))
+    node.apply()
+    assert not program.tracer
+    assert max(program("[moment('prepared') or time.time() for _ in range(4)]")) < time.time() + 3000
+
+
+def test_only_its_own_failpoint_counts_for_each_of_two_faults(node: Node, program: Program) -> None:
+    fault = DiskInjection("f", LEASE_MS, (program.pod,), THIRD, action="error", calls=("write",))
+    node.apply(fault, replace(fault, id="g", trigger=Trigger("begun", nth=99)))
+    assert program(STEPS) == "EIO"
+    assert (node.folder / "log").read_text() == "pcpcp"

@@ -188,3 +188,39 @@ def test_only_the_first_fault_waits_for_a_worker_that_is_slow_to_start(monkeypat
     finally:
         holder.close()
     assert would_wait == [True, False, False]
+
+
+def test_a_hog_that_cannot_join_its_cgroup_is_removed_and_other_faults_go_on(
+    node: Node, program: Program
+) -> None:
+    node.apply(DiskInjection("f", LEASE_MS, (program.pod,), action="error", calls=("write",)))
+    settings = {"cgroups": [str(node.folder / "missing")], "cores": 1}
+    with closing(attachments.Attacher(TIMEOUT_S)) as attacher, pytest.raises(KernelRefused, match="cgroup"):
+        attacher.attach(program.container, LEASE_MS, "cpuHogs", settings)
+    wait_until(lambda: len(read_process_tree(program.tracer)) == 1, "the hog has ended")
+    assert program("os.write(log, b'x')") == "EIO"
+    assert not attachments.describe_stray_tracer(program.container)
+
+
+def test_a_worker_that_does_not_answer_the_heal_is_killed(program: Program) -> None:
+    with closing(attachments.Attacher(TIMEOUT_S)) as attacher:
+        pause = attacher.attach(program.container, LEASE_MS)
+    os.kill(program.tracer, signal.SIGSTOP)
+    pause._timeout_s = 0.01
+    pause.end()
+    assert not program.tracer
+    assert program("1") == 1
+
+
+@pytest.mark.parametrize("kind", ["pause", "clock"])
+def test_a_fault_on_a_container_that_has_ended_is_not_applied(
+    node: Node, program: Program, kind: str
+) -> None:
+    fault = {
+        "pause": ProcessInjection("f", LEASE_MS, held=(program.pod,)),
+        "clock": ClockInjection("f", LEASE_MS, (program.pod,), jump_ms=1000),
+    }[kind]
+    node.apply(fault)
+    program.crash()
+    assert node.request(fault) == ["gone"]
+    assert not any(state.applied for state in node.injectors[type(fault)].active())

@@ -358,3 +358,56 @@ def test_a_later_write_does_not_cut_off_a_synchronous_one_that_is_still_under_wa
 def test_the_worker_and_the_contract_agree() -> None:
     assert unsynced.MAX_REPORTED == wire.MAX_UNFOLLOWED
     assert get_args(wire.UnfollowedReason) == (unsynced.MAPPED, unsynced.IO_URING, unsynced.UNREADABLE)
+
+
+@pytest.mark.parametrize(("bound", "limit"), [("MAX_FILES", 2), ("MAX_BYTES", 5 * len(OLD) // 2)])
+def test_a_full_log_treats_its_oldest_write_as_durable(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, bound: str, limit: int
+) -> None:
+    monkeypatch.setattr(undo_log, bound, limit)
+    log = undo_log.UndoLog()
+    new = b"x" * len(OLD)
+    paths = [tmp_path / name for name in "abc"]
+    for path in paths:
+        path.write_bytes(OLD)
+        with path.open("r+b") as opened:
+            file = OpenFile(os.getpid(), opened.fileno())
+            log.record(read_inode(file.link), Write(file, 0, len(new), synchronous=False))
+            opened.write(new)
+    log.undo()
+    assert [path.read_bytes() for path in paths] == [new, OLD, OLD]
+
+
+def test_a_punched_hole_is_not_filled_with_old_data(store: Store) -> None:
+    store.begin()
+    store("os.write(log, b'new'), os.write(other, b'lost')")
+    keep_size, punch_hole = 1, 2
+    call = "libc.fallocate({}, {}, ctypes.c_long(0), ctypes.c_long(PAGE))"
+    if store.program(call.format("log", keep_size | punch_hole)):
+        pytest.skip("this file system cannot punch holes")
+    store(call.format("other", keep_size))
+    store.crash()
+    assert (store.content(), store.content("other")) == (bytes(PAGE) + OLD[PAGE:], OLD)
+
+
+def test_a_truncation_by_a_path_that_only_the_container_can_follow_is_not_undone(store: Store) -> None:
+    store.begin()
+    store("os.write(log, b'new'), os.truncate('/proc/self/fd/%d' % os.dup2(log, 200), 2)")
+    store.crash()
+    assert store.content() == b"ne"
+
+
+def test_both_of_two_writable_mappings_of_a_file_are_left_alone(store: Store) -> None:
+    store("map_file(log), map_file(log, first=2)")
+    store.begin()
+    store("os.pwrite(log, b'x', 0), os.pwrite(log, b'x', 2 * PAGE)")
+    store.crash()
+    assert store.content()[::PAGE] == b"x.x"
+
+
+def test_an_asynchronous_write_outside_the_path_is_kept(store: Store) -> None:
+    store.fault = replace(store.fault, path=str(store.node.folder / "log"))
+    store.begin()
+    store("submit(iocb('write', other, b'new'), iocb('write', log, b'lost'))")
+    store.crash()
+    assert (store.content("other")[:3], store.content()) == (b"new", OLD)

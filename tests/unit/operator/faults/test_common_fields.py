@@ -4,13 +4,16 @@ import random
 from collections.abc import AsyncIterator
 from datetime import UTC, datetime, timedelta
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 
 from faultlab.contract.member import MemberStatus
 from faultlab.contract.run import MemberView
-from faultlab_operator.faults.errors import Refusal
-from faultlab_operator.faults.reconciler import FaultReconciler
+from faultlab_operator.common.times import format_time
+from faultlab_operator.faults import FAULTS
+from faultlab_operator.faults.errors import NotYet, Refusal
+from faultlab_operator.faults.reconciler import LOOK_UP_EVERY_S, SELECT_WINDOW_S, FaultReconciler
 from faultlab_operator.faults.resource import Side
 from faultlab_operator.faults.roles import Members, members_of
 from faultlab_operator.faults.rounds import compute_next_time
@@ -181,3 +184,54 @@ async def test_a_fault_that_is_created_early_waits_for_its_time(lab: SteppedLab)
     await lab.kube.patch(*key, {"metadata": {"annotations": {BEGIN_AT: begin.isoformat()}}})
     assert not await lab.step(key, 1)
     assert (await lab.step(key, 1))["state"] == "Active"
+
+
+async def test_a_fault_that_is_ended_before_it_begins_injects_nothing(lab: SteppedLab) -> None:
+    key = lab.fault()
+    await lab.kube.patch(*key, {"metadata": {"annotations": {HEAL_NOW: "now"}}})
+    assert (await lab.step(key))["reason"] == "Cancelled"
+    assert lab.conditions(key)["Selected"] == "False"
+    assert not lab.agents.puts
+
+
+async def test_a_fault_does_not_wait_for_a_leader_forever(lab: SteppedLab) -> None:
+    key = lab.fault(target={"role": "leader"})
+    await lab.kube.patch(*key, {"metadata": {"creationTimestamp": format_time(lab.clock.now())}})
+    lab.members.lead(None, MEMBERS)
+    assert (await lab.step(key, SELECT_WINDOW_S - 1))["state"] == "Waiting"
+    status = await lab.step(key, 2)
+    assert (status["state"], status["reason"]) == ("Refused", "NoLeader")
+
+
+async def test_a_fault_that_follows_the_leader_stays_in_place_during_an_election(lab: SteppedLab) -> None:
+    key = lab.fault(target={"role": "leader", "follow": True})
+    await lab.step(key)
+    lab.members.lead(None, MEMBERS)
+    status = await lab.step(key, 1)
+    assert (status["state"], status["targets"]) == ("Active", ["demo-2"])
+    assert injected(lab)
+
+
+async def test_a_paused_schedule_begins_no_round(lab: SteppedLab) -> None:
+    key = lab.fault(schedule="@every 10m", duration="1s")
+    assert "nextAt" in await lab.step(key)
+    await lab.kube.patch(*key, {"spec": {"paused": True}})
+    assert not {"nextAt", "round"} & (await lab.step(key, 600)).keys()
+
+
+async def test_lookups_are_repeated_and_a_failed_one_does_not_end_the_fault(
+    lab: SteppedLab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    look_up = AsyncMock(side_effect=[None, NotYet("NameNotFound", "no answer")])
+    monkeypatch.setitem(FAULTS, "ProcessFault", FAULTS["ProcessFault"]._replace(look_up=look_up))
+    key = lab.fault()
+    for seconds, lookups in ((0, 1), (0, 1), (LOOK_UP_EVERY_S + 0.1, 2), (0, 2)):
+        assert (await lab.step(key, seconds))["state"] == "Active"
+        assert look_up.await_count == lookups
+
+
+async def test_a_pause_that_no_agent_reports_is_not_proven(lab: SteppedLab) -> None:
+    lab.agents.fetch_states = AsyncMock(return_value={})
+    status = await lab.step(lab.fault())
+    assert "injectedAt" in status
+    assert "observedAt" not in status

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 from typing import Any
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -11,10 +12,11 @@ from faultlab_operator.common.containers import DEFAULT_CONTAINER, ClientPort, f
 from faultlab_operator.core import Key
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.contract import Proof
-from faultlab_operator.faults.errors import Refusal
+from faultlab_operator.faults.errors import AgentError, Refusal
 from faultlab_operator.faults.pods import PodLocation, locate_container
 from faultlab_operator.faults.scope import find_scope, locate_pods
 from faultlab_operator.faults.target_selection import choose
+from faultlab_operator.faults.traced import serving
 from faultlab_operator.scenario.observation import observe_fault
 
 from tests.support.polling import until
@@ -360,3 +362,23 @@ async def test_a_fault_in_a_container_that_does_not_serve_is_not_proven(
     found = await FAULTS[kind].prove(node, fault, scope, True)  # type: ignore[arg-type]
     assert found.holds == holds
     assert ("write `container: redis`" in found.said) == bool(fault.refutation) == (not holds)
+
+
+async def test_a_fault_is_not_proven_while_the_other_containers_cannot_be_probed() -> None:
+    lab = lab_with(pod(LOGS, BARE))
+    fault = await chosen(lab, "ClockFault", jump="1h")
+    node = Mock(post=AsyncMock(side_effect=AgentError("no answer")))
+    assert not (
+        await serving.withdraw_if_missed(node, fault, find_scope(fault, lab.cache), Proof(True, ""))
+    ).holds
+
+
+@pytest.mark.parametrize("has_time", [True, False])
+async def test_a_container_that_answers_late_refutes_a_disk_fault(
+    monkeypatch: pytest.MonkeyPatch, has_time: bool
+) -> None:
+    monkeypatch.setattr(serving, "can_recheck", lambda _: has_time)
+    lab = lab_with(pod(LOGS, BARE))
+    fault = await chosen(lab, "DiskFault", action={"full": True})
+    await FAULTS["DiskFault"].measure(Node(6379), fault, find_scope(fault, lab.cache))
+    assert bool(fault.refutation) == has_time

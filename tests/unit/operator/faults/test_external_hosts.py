@@ -1,12 +1,14 @@
 """Which addresses a NetworkFault on outside hosts takes. tests/unit/chaos has its effect and its proof."""
 
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 
 from faultlab_chaos.contract import traffic
 from faultlab_chaos.contract.wire import MAX_EXEMPT, ExternalHosts, PodRef
 from faultlab_operator.core import Key
+from faultlab_operator.errors import Unavailable
 from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.errors import NotYet, Refusal
 from faultlab_operator.faults.network import FAULT
@@ -111,3 +113,15 @@ async def test_a_range_is_refused_unless_all_of_the_clusters_addresses_can_be_ex
     scattered = cluster([f"10.1.{number // 100}.{number % 100 * 2}" for number in range(MAX_EXEMPT + 1)])
     with pytest.raises(Refusal, match="write narrower ranges"):
         await looked_up(chosen("10.0.0.0/8"), scattered)
+
+
+async def test_a_range_spares_the_clusters_load_balancers() -> None:
+    service = {"spec": {}, "status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.7"}, {"hostname": "lb"}]}}}
+    assert (await looked_up(chosen("192.0.2.0/24"), cluster(Service=[service]))).exempt == ("192.0.2.7",)
+
+
+async def test_a_fault_waits_while_the_clusters_addresses_cannot_be_read() -> None:
+    services = cluster()
+    services.kube.list = AsyncMock(side_effect=Unavailable(503, "ServiceUnavailable", "later"))
+    with pytest.raises(NotYet):
+        await looked_up(chosen("192.0.2.0/24"), services)

@@ -6,10 +6,12 @@ from typing import Any
 import pytest
 
 from faultlab_chaos.contract.http import HttpEffects, HttpMatch, Probe
+from faultlab_chaos.contract.wire import WantedInjections
 from faultlab_operator.common.masking import mask_manifest
 from faultlab_operator.core import Key
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.http import FAULT
+from faultlab_operator.faults.leases import OWNER
 from faultlab_operator.faults.reconciler import INJECT_WINDOW_S
 from faultlab_operator.faults.scope import find_scope
 
@@ -223,3 +225,14 @@ def test_the_value_of_a_header_is_masked_unless_the_header_is_known_to_be_harmle
         },
         "set": [f"{override}__MASKED__"],
     }
+
+
+async def test_affected_requests_prove_nothing_while_one_target_has_no_relay() -> None:
+    lab = relay_lab()
+    lab.agents.figures = {"affected": 1}
+    fault = await chosen(lab, "HttpFault", **SPEC)
+    scope = find_scope(fault, lab.cache)
+    await lab.agents.put("node-0", WantedInjections(OWNER, (FAULT.injections(fault, scope.pods)["node-0"],)))
+    assert (await FAULT.prove(lab.agents, fault, scope, True)).holds
+    lab.agents.states.popitem()
+    assert not (await FAULT.prove(lab.agents, fault, scope, True)).holds

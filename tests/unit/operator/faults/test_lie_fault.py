@@ -7,6 +7,7 @@ from contextlib import closing
 from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -15,6 +16,7 @@ from faultlab.systems.raft.kv.commands import COMMANDS, prepare
 from faultlab.systems.raft.kv.store import KeyValueStore
 from faultlab.systems.raft.lies import forge
 from faultlab_chaos.contract.wire import InjectionsStatus, InjectionState, LieInjection, PodRef
+from faultlab_chaos.injectors.lie import injector as lie_injector
 from faultlab_chaos.injectors.lie.injector import LieInjector
 from faultlab_chaos.injectors.subject import Subject, running_subject
 from faultlab_operator.core import Key
@@ -150,3 +152,32 @@ def test_a_forged_set_is_a_valid_command_with_another_value() -> None:
     store.apply(Entry(2, 1, forge(command(b"SET", b"a", b"tea"))))
     store.apply(Entry(3, 1, forge(command(b"REQ", b"%d" % session, b"1", b"SET", b"b", b"milk"))))
     assert (store.value(b"a"), store.value(b"b"), forge(b"")) == (b"forged-tea", b"forged-milk", b"")
+
+
+def test_an_expired_order_is_reported_as_ended_and_later_forgotten(
+    member: Liar, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with closing(LieInjector(member)) as injector:
+        injector.apply("owner", [injection(lease_ms=1)])
+        wait_until(lambda: not injector.active())
+        injector.tidy()
+        assert [state.id for state in injector.ended()] == ["f"]
+        monkeypatch.setattr(lie_injector, "_REPORT_ENDED_MS", -1)
+        injector.tidy()
+        assert not injector.ended()
+
+
+def test_a_member_takes_a_new_order_after_the_first_is_undone(member: Liar) -> None:
+    with closing(LieInjector(member)) as injector:
+        injector.apply("owner", [injection()])
+        injector.undo()
+        assert [state.id for state in injector.ended()] == ["f"]
+        assert member.says() == "None"
+        fault = chosen(replace(SCOPE, system=Key("ByzantineGroup", "lab", "demo")), lie="silent")
+        injector.apply("owner", [FAULT.injections(fault, SCOPE.pods)["node"]])
+        assert member.says() == "silent ('demo-0',)"
+
+
+async def test_a_lie_that_no_agent_reports_is_not_proven() -> None:
+    agents: Any = SimpleNamespace(fetch_active_injections=AsyncMock(return_value=InjectionsStatus(())))
+    assert not (await FAULT.prove(agents, chosen(), replace(SCOPE, members=()), True)).holds

@@ -2,14 +2,16 @@
 
 from dataclasses import replace
 from typing import Any
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from faultlab_chaos.contract.traffic import Outcomes
 from faultlab_chaos.contract.wire import Counter, PodRef, ShapedPod
 from faultlab_operator.core import Key
 from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.errors import Refusal
-from faultlab_operator.faults.network import FAULT
+from faultlab_operator.faults.network import FAULT, proof
 from faultlab_operator.faults.network.figures import compute_figures, make_effect_count
 from faultlab_operator.faults.network.resource import NetworkFault
 from faultlab_operator.faults.pods import PodLocation
@@ -22,12 +24,12 @@ SCOPE = Scope(Key("RaftCluster", "lab", "demo"), tuple("abc"), ("d",), PODS, lea
 LEADER, FOLLOWER, B = {"role": "leader"}, {"role": "follower"}, {"members": ["b"]}
 
 
-def chosen(seed: int = 0, **spec: Any) -> NetworkFault:
+def chosen(seed: int = 0, scope: Scope = SCOPE, **spec: Any) -> NetworkFault:
     metadata = {"name": "fault", "namespace": "lab"}
     fault = NetworkFault.parse(
         {"metadata": metadata, "spec": {"duration": "1s", **spec}, "status": {"seed": seed}}
     )
-    FAULT.choose(fault, SCOPE, ())
+    FAULT.choose(fault, scope, ())
     return fault
 
 
@@ -117,3 +119,33 @@ def test_the_record_says_whether_any_traffic_matched(seen: tuple[int, ...], matc
         make_effect_count(f"n{n}", "epoch", "loss", Counter(packets)) for n, packets in enumerate(seen)
     ]
     assert observe_fault(fault).record.matched_traffic is matched
+
+
+def test_two_sides_with_the_same_labels_never_draw_the_same_pod() -> None:
+    side = {"labels": {"app": "web"}, "mode": "one"}
+    scope = replace(SCOPE, labels=dict.fromkeys("bc", side["labels"]))
+    assert {edges(chosen(seed, scope, between=[side, side])) for seed in range(20)} == {"bc cb"}
+
+
+@pytest.mark.parametrize(
+    ("running", "control", "holds"),
+    [("b", "ok", True), ("b", "nxdomain", False), ("", "ok", False)],
+    ids=["only the test fails", "every lookup fails", "no pod runs"],
+)
+async def test_a_dns_fault_is_proven_only_beside_a_lookup_that_succeeds(
+    running: str, control: str, holds: bool
+) -> None:
+    agents = Mock(post=AsyncMock(return_value=Outcomes(("nxdomain", control))))
+    pods = {name: PODS[name] for name in running}
+    assert (await proof._prove_dns(agents, chosen(of=B), pods, "nxdomain")).holds == holds
+
+
+@pytest.mark.parametrize(
+    ("outcomes", "holds"), [(["reset", "timeout"], True), (["reset", "ok"], False), (["timeout"], False)]
+)
+async def test_a_reset_is_proven_if_a_connection_is_reset_and_none_survives(
+    monkeypatch: pytest.MonkeyPatch, outcomes: list[str], holds: bool
+) -> None:
+    monkeypatch.setattr(proof.probes, "connect", AsyncMock(return_value=list(enumerate(outcomes))))
+    problems = await proof._find_missing_resets(Mock(), chosen(of=B, reset={}), [])
+    assert (not problems) == holds

@@ -6,6 +6,8 @@ from typing import Any
 import pytest
 
 from faultlab_operator.common.times import parse_time
+from faultlab_operator.faults.gaps import LIFT_WINDOW_S
+from faultlab_operator.faults.state import HEAL_NOW
 from faultlab_operator.systems import SYSTEMS
 
 from tests.support.fake_clocks import ManualClock
@@ -407,3 +409,39 @@ async def test_a_second_lapse_is_reported_like_the_first(lab: Lab, monkeypatch: 
             lab.agents.down = set()
         await until(lambda: lab.conditions(key).get("EffectObserved") == "True")
     assert [reason for reason, _ in lab.kube.events].count("Interrupted") == 4, "away and back, twice"
+
+
+async def test_a_cut_that_cannot_be_lifted_interrupts_a_flapping_partition(lab: Lab) -> None:
+    key = await lab.partition(topology=MINORITY, flapping={}, duration="60s")
+    async with driven(lab, key):
+        await until(lambda: lab.status(key).get("observedAt"))
+        lab.agents.is_cut = lambda *_, **__: True
+        await until(lambda: lab.conditions(key).get("Interrupted") == "True", within_s=LIFT_WINDOW_S + 5)
+    assert lab.status(key)["reason"] == "NotLifted"
+    assert len(lab.status(key)["gaps"]) == 1
+
+
+async def test_a_partition_that_is_ended_while_half_injected_is_rolled_back(lab: Lab) -> None:
+    lab.agents.down = {"node-1"}
+    key = await lab.partition(topology=MINORITY)
+    async with driven(lab, key):
+        await until(lambda: lab.agents.cut_on("node-0"))
+        await lab.kube.patch(*key, {"metadata": {"annotations": {HEAL_NOW: "now"}}})
+        await until(lambda: lab.status(key).get("healedAt"), within_s=10)
+    assert not lab.agents.held["node-0"]
+    assert lab.conditions(key)["Injected"] == "False"
+
+
+async def test_a_partition_waits_until_the_heal_of_the_last_one_is_proven(lab: Lab) -> None:
+    first = await lab.partition("first", topology=MINORITY, duration="1s")
+    async with driven(lab, first) as reconciler:
+        await until(lambda: lab.status(first).get("observedAt"))
+        lab.agents.gone = {"demo-1"}
+        await until(lambda: lab.status(first).get("healedAt"))
+        second = await lab.partition("second", topology=MINORITY)
+        await reconciler.reconcile(second)
+        assert lab.conditions(second) == {"Selected": "Unknown"}
+        lab.agents.gone = set()
+        await until(lambda: lab.status(first).get("healVerifiedAt"))
+        await reconciler.reconcile(second)
+        assert "injectedAt" in lab.status(second)

@@ -437,3 +437,67 @@ async def test_a_pause_does_not_follow_and_says_so(lab: WorkloadLab) -> None:
     assert "injectedAt" in await lab.step(pause)
     await lab.begin("delete", "web-a")
     assert (await step_and_get_interruption(lab, pause, 1)).startswith("web-a left the system")
+
+
+async def test_a_fault_that_is_ended_after_its_choice_removes_nothing(lab: WorkloadLab) -> None:
+    key = lab.create("PodFault", "hit", action="delete", target=DB)
+    await lab.step(key)
+    await lab.kube.patch(*key, {"metadata": {"annotations": {HEAL_NOW: "now"}}})
+    assert (await lab.step(key))["reason"] == "Cancelled"
+    assert not lab.requests
+
+
+async def test_pausing_a_scenarios_eviction_stops_its_retries_and_interrupts_it(lab: WorkloadLab) -> None:
+    lab.budgets["db-0"] = "keep-db"
+    key = await lab.begin("evict", "db-0")
+    lab.budgets.clear()
+    await lab.kube.patch(
+        *key, {"spec": {"paused": True}, "metadata": {"ownerReferences": [{"kind": "Scenario"}]}}
+    )
+    await lab.step(key, 1)
+    assert (lab.conditions(key)["Interrupted"], lab.requests) == ("True", [])
+
+
+async def test_the_retries_of_an_eviction_outlast_an_outage_of_the_api_server(lab: WorkloadLab) -> None:
+    lab.budgets["db-0"] = "keep-db"
+    key = await lab.begin("evict", "db-0")
+    lab.budgets.clear()
+    lab.failure = Unavailable(503, "ServiceUnavailable", "later")
+    await lab.step(key, 1)
+    lab.failure = None
+    await lab.step(key, 1)
+    assert lab.requests == [("evict", "db-0", None)]
+
+
+async def test_a_deletion_in_two_workloads_heals_when_both_have_a_successor(lab: WorkloadLab) -> None:
+    key = await lab.begin("delete", "web-a", "db-0")
+    lab.vanish("web-a")
+    lab.run("web-c")
+    await lab.step(key)
+    assert "healedAt" not in await lab.step(key, 3)
+    lab.run("db-0", owner("StatefulSet", "db"))
+    await lab.step(key)
+    await lab.step(key, 3)
+    assert lab.conditions(key) == HEALED
+
+
+async def test_a_pod_that_a_custom_controller_never_replaces_fails_the_heal(lab: WorkloadLab) -> None:
+    lab.run("pg-1", owner("Cluster", "pg"))
+    key = await lab.begin("delete", "pg-1")
+    lab.vanish("pg-1")
+    await lab.step(key)
+    assert (await lab.step(key, 21))["reason"] == "SuccessorNotReady"
+
+
+async def test_the_pod_of_a_suspended_job_is_not_deleted(lab: WorkloadLab) -> None:
+    lab.workload("Job", "other")
+    status = {"conditions": [{"type": "Suspended", "status": "True"}]}
+    lab.kube.put({**lab.cache.get("Job", NAMESPACE, "other"), "status": status})
+    lab.run("other-0", owner("Job", "other"))
+    assert lab.status(await lab.begin("delete", "other-0"))["reason"] == "NotReplaced"
+    assert not lab.requests
+
+
+async def test_a_stateful_set_that_updates_only_some_pods_is_not_restarted(lab: WorkloadLab) -> None:
+    lab.workload("StatefulSet", "db", updateStrategy={"rollingUpdate": {"partition": 1}})
+    assert lab.status(await lab.begin("restart", "db-0"))["reason"] == "NotRestartable"

@@ -14,6 +14,7 @@ from faultlab_operator.faults.resource import Side
 from faultlab_operator.faults.roles import Members, members_of
 from faultlab_operator.scenario.run_record import compute_client_sides
 from faultlab_operator.systems import SYSTEMS
+from faultlab_operator.systems.contract import Place
 
 NAMES = tuple(f"demo-{index}" for index in range(5))
 DEMO = Members(NAMES, "demo-2")
@@ -152,3 +153,32 @@ def test_systems_whose_members_are_all_alike_have_no_roles_but_the_leaders() -> 
         members_of(Side(role="holder"), DEMO, random.Random(3))
     with pytest.raises(Refusal, match="this system has none"):
         members_of(Side(role="any", part="redis"), DEMO, random.Random(3))
+
+
+PLACES = {
+    "a-0": Place("replica", "a", leads=True),
+    "a-1": Place("replica", "a"),
+    "b-0": Place("replica", "b", leads=True),
+    "c-0": Place("replica", "c"),
+}
+SHARDS = Members(tuple(PLACES), "b-0", places=PLACES)
+
+
+@pytest.mark.parametrize(
+    ("side", "expected"),
+    [
+        (Side(role="leader"), ["b-0"]),
+        (Side(role="leader", part="a"), ["a-0"]),
+        (Side(role="leader", mode="all"), ["a-0", "b-0"]),
+        (Side(role="followers", part="a"), ["a-1"]),
+    ],
+)
+def test_roles_are_resolved_in_parts_that_have_their_own_leaders(side: Side, expected: list[str]) -> None:
+    assert members_of(side, SHARDS, random.Random(0)) == expected
+
+
+def test_a_parts_missing_leader_is_awaited_and_its_missing_follower_is_refused() -> None:
+    with pytest.raises(NotYet):
+        members_of(Side(role="leader", part="c"), SHARDS, random.Random(0))
+    with pytest.raises(Refusal, match="no followers"):
+        members_of(Side(role="follower", part="b"), SHARDS, random.Random(0))
