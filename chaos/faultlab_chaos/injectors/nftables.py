@@ -6,8 +6,7 @@ A cut must come whole or not at all, so several messages go to the kernel betwee
 import errno
 import os
 import socket
-from collections.abc import Iterator, Sequence
-from contextlib import closing, contextmanager
+from collections.abc import Sequence
 from functools import lru_cache
 from typing import Final, NamedTuple
 
@@ -142,13 +141,6 @@ class Kernel:
                 fields = dict(parse_attributes(entry[nft.HEADER.size :]))
                 found.append((Table(_FAMILIES[entry[0]], _decode_text(fields[_TABLE])), fields))
         return found
-
-
-@contextmanager
-def open_kernel() -> Iterator[Kernel]:
-    """Opens nftables of the calling thread's network namespace, and closes it."""
-    with closing(Kernel()) as opened:
-        yield opened
 
 
 def add_table(table: Table) -> Message:

@@ -63,7 +63,7 @@ class Member:
 
     def deafen(self, sources: list[str]) -> None:
         def work() -> None:
-            with nftables.open_kernel() as kernel:
+            with contextlib.closing(nftables.Kernel()) as kernel:
                 label = Label("test", "cut", "test", self.name)
                 Partitions(kernel).cut(make_table_name("test", "cut"), label, sources, 60_000)
 
@@ -71,7 +71,7 @@ class Member:
 
     def heal(self) -> None:
         def work() -> None:
-            with nftables.open_kernel() as kernel:
+            with contextlib.closing(nftables.Kernel()) as kernel:
                 partitions = Partitions(kernel)
                 partitions.heal(partitions.tables())
 
