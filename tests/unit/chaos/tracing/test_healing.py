@@ -121,6 +121,26 @@ def test_disk_pause_and_clock_faults_overlap_and_heal_one_by_one(
     assert program("time.time()") > time.time() + 3000
 
 
+def test_a_program_that_a_second_thread_executes_inherits_no_delay_and_can_be_paused(
+    node: Node, program: Program
+) -> None:
+    """The exec ends the main thread inside its delayed call, and gives its id to the second thread."""
+    slow = DiskInjection("f", LEASE_MS, (program.pod,), calls=("write",), delay_ms=3_600_000)
+    node.apply(slow)
+    execute = "lambda: os.read(0, 1) and os.execv('/bin/sh', ['sh', '-c', ': > started; exec cat'])"
+    program.send(f"__import__('_thread').start_new_thread({execute}, ()), os.write(log, b'never')")
+    node.proven(slow)
+    program.send("")
+    wait_until((node.folder / "started").exists, "the new program runs")
+    assert program("1") == 1
+    pause = ProcessInjection("p", LEASE_MS, held=(program.pod,))
+    node.apply(slow, pause)
+    node.proven(pause)
+    node.apply()
+    assert program("2") == 2
+    assert (node.folder / "log").read_bytes() == b""
+
+
 def test_a_traced_pid_1_still_dies_of_a_segmentation_fault(node: Node) -> None:
     require_namespaces()
     code = "import ctypes; print(0, flush=True); input(); ctypes.string_at(0)"

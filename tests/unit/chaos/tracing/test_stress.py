@@ -3,12 +3,14 @@
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import time
 from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -208,6 +210,35 @@ def test_new_descriptors_are_refused_and_open_ones_work(node: Node, program: Pro
     assert program("os.write(log, b'x'), os.get_blocking(log)") == (1, True)
     assert node.heal(fault).counters == {"affected": 4}
     assert len(program("os.pipe()")) == 2
+
+
+@pytest.mark.parametrize(
+    ("family", "host"), [("AF_INET", "127.0.0.1"), ("AF_INET6", "::ffff:127.0.0.1")], ids=["tcp", "tcp6"]
+)
+def test_a_shortage_of_descriptors_is_probed_only_at_the_containers_own_server(
+    node: Node, program: Program, monkeypatch: pytest.MonkeyPatch, family: str, host: str
+) -> None:
+    """The pod's network is a mock, so that a wrong probe cannot reach another server on this machine."""
+    client = Mock(connect=Mock(side_effect=TimeoutError))
+    network = Mock(inode=0, run=lambda _: nullcontext(client))
+    monkeypatch.setattr(node, "open", lambda _: nullcontext(network))
+    program("exec('import _socket; outgoing = _socket.socket()')")
+    if error := program(f"(server := _socket.socket(_socket.{family})).bind(({host!r}, 0))"):
+        pytest.skip(f"cannot bind to {host}: {error}")
+    fault = stress(program, descriptors=True)
+    with socket.create_server(("127.0.0.1", 0)) as sidecar:
+        assert program(f"outgoing.connect({sidecar.getsockname()})") is None
+        node.apply(fault)
+        client.connect.assert_not_called()
+
+        assert program("server.listen()") is None
+        node.apply(fault)
+        client.connect.assert_called_once_with(("127.0.0.1", program("server.getsockname()[1]")))
+
+        client.reset_mock()
+        network.inode = Path("/proc/self/ns/net").stat().st_ino  # As in a pod with hostNetwork.
+        node.apply(fault)
+        client.connect.assert_not_called()
 
 
 @pytest.mark.usefixtures("node")

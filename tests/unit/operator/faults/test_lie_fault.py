@@ -1,15 +1,18 @@
 """LieFault, from the operator's choice to the switch of a real process."""
 
+import socket
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import AsyncExitStack, closing
 from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any
 from unittest.mock import AsyncMock
 
 import pytest
+from aiohttp import web
+from aiohttp.test_utils import RawTestServer
 
 from faultlab.systems.raft.core.messages import Entry
 from faultlab.systems.raft.kv.commands import COMMANDS, prepare
@@ -25,6 +28,7 @@ from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.lie import FAULT, lies
 from faultlab_operator.faults.pods import PodLocation
 
+from tests.support.platforms import needs_linux
 from tests.support.polling import wait_until
 
 POD = PodRef("lab", "demo-0", "c0")
@@ -141,6 +145,47 @@ async def test_a_raft_leaders_lie_is_proven_by_two_logs_that_differ_at_one_index
     agents: Any = SimpleNamespace(fetch_active_injections=active)
     assert (await FAULT.prove(agents, fault, SCOPE, True)).holds == holds
     assert not (await FAULT.prove(agents, fault, SCOPE, False)).holds
+
+
+@needs_linux  # Other systems have only one loopback address.
+async def test_only_members_that_answer_with_their_own_status_are_witnesses(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    responses = {
+        "first": web.json_response({"digest": "a"}),
+        "second": web.json_response({"digest": "b"}),
+        "failing": web.json_response({"digest": "c"}, status=503),
+        "garbled": web.json_response(text="{"),
+        "redirecting": web.Response(status=302, headers={"Location": "/elsewhere"}),
+        "client": web.json_response({"digest": "d"}),
+    }
+    names = {f"127.0.0.{number}": name for number, name in enumerate(responses, 2)}
+
+    async def respond(request: web.BaseRequest) -> web.Response:
+        if request.path != "/status":
+            return web.json_response({"digest": "elsewhere"})
+        return responses[names[str(request.url.host)]]
+
+    async with AsyncExitStack() as stack:
+        refusing = stack.enter_context(socket.socket())
+        refusing.bind(("127.0.0.1", 0))
+        port = refusing.getsockname()[1]
+        pods = {"refusing": PodLocation(POD, "node", ("127.0.0.1",))}
+        for host, name in names.items():
+            await stack.enter_async_context(RawTestServer(respond, host=host, port=port))
+            pods[name] = PodLocation(POD, "node", (host,))
+        monkeypatch.setattr(lies, "ADMIN_PORT", port)
+        monkeypatch.setattr(lies, "_STATUS_TIMEOUT_S", 60)
+        members = ("without-pod", *sorted(pods.keys() - {"client"}))
+        statuses = await lies._fetch_statuses(replace(SCOPE, members=members, pods=pods))
+    assert statuses == {"first": {"digest": "a"}, "second": {"digest": "b"}}
+
+
+async def test_members_that_never_answer_are_left_out(monkeypatch: pytest.MonkeyPatch) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        monkeypatch.setattr(lies, "ADMIN_PORT", silent.getsockname()[1])
+        monkeypatch.setattr(lies, "_STATUS_TIMEOUT_S", 0.01)
+        assert await lies._fetch_statuses(SCOPE) == {}
 
 
 def test_a_forged_set_is_a_valid_command_with_another_value() -> None:
