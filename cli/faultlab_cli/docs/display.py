@@ -64,7 +64,7 @@ def serve(anchor: Anchor, port: int, open_browser: bool) -> None:
     from faultlab_cli.learn import web_launcher, web_server
 
     app = web_server.build_manual_application(SITE if has_site(anchor) else None)
-    with web_launcher.listen(port) as listener:
+    with web_launcher.listen(port, serves_course=has_site(anchor)) as listener:
         target = build_url(anchor, f"http://{web_launcher.LOOPBACK}:{listener.getsockname()[1]}")
         typer.echo(target)
         typer.echo("Ctrl-C stops it.", err=True)

@@ -46,9 +46,9 @@ def serve(fragment: str, port: int, *, open_browser: bool) -> None:
         asyncio.run(run_application(build_application(token), listener))
 
 
-def listen(port: int) -> socket.socket:
+def listen(port: int, *, serves_course: bool = True) -> socket.socket:
     """Returns a socket that listens on loopback. Raises CliError."""
-    if not port:
+    if not port and serves_course:
         with contextlib.suppress(OSError):
             return socket.create_server((LOOPBACK, PREFERRED_PORT))
     try:

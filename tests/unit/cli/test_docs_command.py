@@ -182,12 +182,20 @@ def test_a_pipe_gets_the_home_page_and_no_server_even_on_a_desktop(monkeypatch: 
 
 def test_without_a_site_every_page_is_served(opened: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(web_launcher, "run_application", AsyncMock())
-    monkeypatch.setattr(web_launcher, "PREFERRED_PORT", 0)
     docs("leases")
     docs("leases", "--serve")
     addresses = [(url.scheme, url.path, url.fragment) for url in map(urlsplit, opened)]
     assert addresses == [("http", "/systems/raft.html", "leases")] * 2
     assert docs("raft", "--text").stdout == RAFT
+
+
+def test_pages_without_lessons_leave_the_courses_port_free(
+    opened: list[str], monkeypatch: pytest.MonkeyPatch, unused_tcp_port: int
+) -> None:
+    monkeypatch.setattr(web_launcher, "run_application", AsyncMock())
+    monkeypatch.setattr(web_launcher, "PREFERRED_PORT", unused_tcp_port)
+    docs()
+    assert urlsplit(opened[0]).port != unused_tcp_port
 
 
 @pytest.mark.usefixtures("site")
