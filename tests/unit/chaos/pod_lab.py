@@ -32,6 +32,8 @@ from tests.support.polling import until, wait_until
 
 T = TypeVar("T")
 KEY = "a-key-for-tests-only"
+STOP_SIGNAL = signal.SIGTERM if "COVERAGE_PROCESS_CONFIG" in os.environ else signal.SIGKILL
+"""A killed agent ends sooner, but saves no coverage data."""
 URL = "http://127.0.0.1:7010"
 NODE_ADDRESS = "10.77.0.1"
 NODE_IPV6 = "fd77::1"
@@ -195,7 +197,7 @@ class Node:
         if self.agent is not None and self._options == options:
             return
         if self.agent is not None:
-            self.end_agent(signal.SIGKILL)
+            self.end_agent(STOP_SIGNAL)
         self._options = options
         self._spawn_agent()
         status = await until(self._fetch_health, "the agent answers", ignoring=aiohttp.ClientError)
@@ -270,7 +272,7 @@ class Node:
 
     def end(self) -> None:
         if self.agent is not None:
-            self.end_agent(signal.SIGKILL)
+            self.end_agent(STOP_SIGNAL)
         for pod in self.pods:
             pod.end()
 
