@@ -507,13 +507,8 @@ async def test_repeated_puts_for_five_pods_leave_the_agent_under_60_mb_and_40_de
     await node.probe([(pods[0], pods[1])])
     await node.ask(wire.Capabilities, "GET", "/v1/capabilities")
     resident_kb, descriptors = node.agent_size()
-    # The limit is for the image's Python. The same modules take more memory under later versions.
-    extra_kb = 0
-    if sys.version_info >= (3, 15):
-        extra_kb = 7_000
-    elif sys.version_info >= (3, 14):
-        extra_kb = 3_400
-    assert resident_kb < 60_000 + extra_kb
+    # The limit is for the image's Python. The same modules take 3.4 MB more under Python 3.14.
+    assert resident_kb < 60_000 + (3_400 if sys.version_info >= (3, 14) else 0)
     assert descriptors < 40
 
 
