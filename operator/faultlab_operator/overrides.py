@@ -72,8 +72,10 @@ def apply_overrides(
     causes = []
     for setting in settings:
         path, equals, text = setting.partition("=")
+        # The value may be a secret, and it is part of `path` if a colon or a space replaces the `=`.
+        shown_path = re.split(r"[:\s]", path)[0]
         if not equals or not all(path.split(".")):
-            raise InputError(f"--set {setting!r} is not FIELD=VALUE: {EXAMPLE}")
+            raise InputError(f"--set {shown_path!r}: the argument is not FIELD=VALUE: {EXAMPLE}")
         names = path.split(".")
         if len(names) > MAX_DEPTH:
             raise InputError(f"--set: the path is nested more than {MAX_DEPTH} levels deep")
@@ -81,10 +83,10 @@ def apply_overrides(
         spec = _ensure_field(varied, "spec")
         before = copy.deepcopy(varied)
         if names[0] == ENV:
-            _set_variable(spec, ".".join(names[1:]), value, setting)
+            _set_variable(spec, ".".join(names[1:]), value, shown_path)
         else:
-            target = spec if names[0] in SCENARIO_FIELDS else _find_system_under_load(spec, setting)
-            _set_at_path(target, names, value, text, setting)
+            target = spec if names[0] in SCENARIO_FIELDS else _find_system_under_load(spec, shown_path)
+            _set_at_path(target, names, value, text, shown_path)
         check(varied, f"--set {path}")
         if names[0] not in NEUTRAL_FIELDS and not is_same_experiment(before, varied):
             causes.append(setting)
@@ -181,7 +183,7 @@ def fill_defaults(spec: Document) -> Document:
     return copy.deepcopy(full_spec)
 
 
-def _find_system_under_load(spec: Document, setting: str) -> Document:
+def _find_system_under_load(spec: Document, shown_path: str) -> Document:
     """Returns the spec of the system under load; without a load, that of the scenario's only lab system.
 
     Adds the spec if it is missing. Raises InputError unless exactly one system matches.
@@ -198,17 +200,18 @@ def _find_system_under_load(spec: Document, setting: str) -> Document:
         systems = [system for system in systems if str(system.get("apiVersion", GROUP)).startswith(GROUP)]
     if len(systems) > 1:
         raise InputError(
-            f"--set {setting!r}: the scenario has several systems; say which, as in systems.0.spec.{setting}"
+            f"--set {shown_path!r}: the scenario has several systems; say which, as in "
+            f"systems.0.spec.{shown_path}=VALUE"
         )
     if not systems:
         raise InputError(
-            f"--set {setting!r} is for the system under load, and the scenario creates none: {EXAMPLE}"
+            f"--set {shown_path!r} is for the system under load, and the scenario creates none: {EXAMPLE}"
         )
     system_spec: Document = _ensure_field(systems[0], "spec")
     return system_spec
 
 
-def _set_variable(spec: Document, name: str, value: str | None, setting: str) -> None:
+def _set_variable(spec: Document, name: str, value: str | None, shown_path: str) -> None:
     """Sets an environment variable in every container that already has it.
 
     Raises InputError if no container has it, because adding a variable would hide a misspelt name.
@@ -217,7 +220,9 @@ def _set_variable(spec: Document, name: str, value: str | None, setting: str) ->
     matching = [variable for variable in variables if variable.get("name") == name]
     if not matching:
         known = ", ".join(sorted({str(variable.get("name")) for variable in variables})) or "none"
-        raise InputError(f"--set {setting!r}: no container in systems has this variable; they have {known}")
+        raise InputError(
+            f"--set {shown_path!r}: no container in systems has this variable; they have {known}"
+        )
     for variable in matching:
         variable["value"] = value or ""
 
@@ -233,7 +238,7 @@ def _iter_variables(spec: Document) -> Iterator[Document]:
                 yield from get_list_entries(container, "env")
 
 
-def _set_at_path(node: Any, names: Sequence[str], value: Any, text: str, setting: str) -> None:
+def _set_at_path(node: Any, names: Sequence[str], value: Any, text: str, shown_path: str) -> None:
     """Sets the field at the path `names` to `value`, which is `text` parsed as YAML.
 
     A field that holds a string gets `text` if YAML read a boolean or a number, as in `off` or `1.25`.
@@ -241,19 +246,22 @@ def _set_at_path(node: Any, names: Sequence[str], value: Any, text: str, setting
     *parents, last = names
     for name in parents:
         node = (
-            node[_parse_index(node, name, setting)] if isinstance(node, list) else _ensure_field(node, name)
+            node[_parse_index(node, name, shown_path)]
+            if isinstance(node, list)
+            else _ensure_field(node, name)
         )
         if not isinstance(node, dict | list):
-            raise InputError(f"--set {setting!r}: {name} is a value and has no fields: {EXAMPLE}")
-    key: Any = _parse_index(node, last, setting) if isinstance(node, list) else last
+            raise InputError(f"--set {shown_path!r}: {name} is a value and has no fields: {EXAMPLE}")
+    key: Any = _parse_index(node, last, shown_path) if isinstance(node, list) else last
     old_value = node[key] if isinstance(node, list) else node.get(key)
     node[key] = text if isinstance(old_value, str) and isinstance(value, bool | int | float) else value
 
 
-def _parse_index(entries: list[Any], name: str, setting: str) -> int:
-    """Returns `name` as an index into `entries`. Raises InputError, quoting `setting`, if invalid."""
+def _parse_index(entries: list[Any], name: str, shown_path: str) -> int:
+    """Returns `name` as an index into `entries`. Raises InputError, naming `shown_path`, if invalid."""
     if not re.fullmatch(r"\d{1,9}", name) or int(name) >= len(entries):
         raise InputError(
-            f"--set {setting!r}: {name!r} is not an index into a list of {len(entries)}: indexes start at 0"
+            f"--set {shown_path!r}: {name!r} is not an index into a list of {len(entries)}: "
+            "indexes start at 0"
         )
     return int(name)

@@ -82,6 +82,28 @@ def test_a_path_that_leads_nowhere_is_refused_with_an_example(setting: str, expe
         apply_settings(scenario(), [setting])
 
 
+@pytest.mark.parametrize("system_count", [0, 1, 2])
+@pytest.mark.parametrize(
+    "setting",
+    [
+        "env.PASWORD=hunter2",
+        "env.PASSWORD:hunter2",
+        "env.PASSWORD:hunter2==",
+        "env..PASSWORD=hunter2",
+        "timeline.1.fault.token=hunter2",
+        "load.users.token=hunter2",
+        "preVote.token=hunter2",
+    ],
+)
+def test_a_refused_path_is_named_without_its_value(setting: str, system_count: int) -> None:
+    document = scenario()
+    document["spec"]["systems"][0]["spec"] = {"preVote": True}
+    document["spec"]["systems"] *= system_count
+    with pytest.raises(CliError, match=f"--set '{setting.partition('.')[0]}") as refusal:
+        apply_settings(document, [setting])
+    assert "hunter2" not in str(refusal.value)
+
+
 def kept(folder: Path, scenario: str, age_s: int) -> Path:
     folder.mkdir(parents=True)
     file = folder / "verdict.json"
@@ -122,7 +144,7 @@ def test_without_a_load_a_field_belongs_to_the_only_system() -> None:
     document = locks()
     assert apply_settings(document, ["lease=8s"])["spec"]["systems"][0]["spec"]["lease"] == "8s"
     document["spec"]["systems"] *= 2
-    with pytest.raises(CliError, match=r"several systems.*systems\.0\.spec\.lease=8s"):
+    with pytest.raises(CliError, match=r"several systems.*systems\.0\.spec\.lease=VALUE"):
         apply_settings(document, ["lease=8s"])
 
 
