@@ -85,7 +85,11 @@ async def _inject(fault: PodFault, context: ApiPass) -> float | None:
     """
     status, write = fault.status, context.write
     if context.ending:
-        write.condition("Injected", False, "Cancelled", "ended before it was injected")
+        _record_onsets(fault)
+        message = "ended before it was injected"
+        if status.began_at:
+            message = "ended before the API server had answered every request, so pods may have been removed"
+        write.condition("Injected", False, "Cancelled", message)
         await write.save()
         return None
     try:

@@ -447,6 +447,20 @@ async def test_a_fault_that_is_ended_after_its_choice_removes_nothing(lab: Workl
     assert not lab.requests
 
 
+@pytest.mark.parametrize("is_removed", [False, True])
+async def test_a_fault_that_is_ended_in_an_api_outage_does_not_deny_its_requests(
+    lab: WorkloadLab, is_removed: bool
+) -> None:
+    lab.failure = Unavailable(503, "ServiceUnavailable", "later")
+    key = await lab.begin("delete", "web-a")
+    if is_removed:
+        lab.vanish("web-a")
+    await lab.kube.patch(*key, {"metadata": {"annotations": {HEAL_NOW: "now"}}})
+    assert (await lab.step(key))["reason"] == "Cancelled"
+    assert_mentions(lab.message(key, "Injected"), "may have been removed")
+    assert [onset.name for onset in lab.parsed(key).status.onsets] == (["web-a"] if is_removed else [])
+
+
 async def test_pausing_a_scenarios_eviction_stops_its_retries_and_interrupts_it(lab: WorkloadLab) -> None:
     lab.budgets["db-0"] = "keep-db"
     key = await lab.begin("evict", "db-0")
