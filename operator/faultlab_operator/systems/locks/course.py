@@ -100,6 +100,11 @@ def _get_caption(run: FinishedRun, member: str, at_ns: int) -> str:
 
 def _get_storage_caption(run: FinishedRun, at_ns: int) -> str:
     """Says whose write the storage accepted last; empty before the first."""
+    pause = find_holder_pause(run)
+    if pause and pause.write and at_ns <= pause.written_ns:
+        # The lesson tells of the holder's write at `written_ns`, which may be after the write happened.
+        completed_ns = pause.write.completed or pause.written_ns
+        at_ns = completed_ns if at_ns == pause.written_ns else min(at_ns, completed_ns - 1)
     tenures = extract_tenures(run.operations)
     writes = [op for op in run.operations if op.f == "guarded" and op.outcome == "ok" and is_accepted(op)]
     writes = [write for write in writes if (write.completed or 0) <= at_ns and write.value in tenures]

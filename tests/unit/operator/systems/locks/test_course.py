@@ -68,6 +68,13 @@ def test_the_late_write_comes_after_the_pause_and_leaves_the_storage_as_it_was()
     assert [TEACHING.caption(run, A, second * S) for second in (2, 4)] == ["has the lock", "lease ran out"]
 
 
+def test_the_storage_shows_the_late_write_only_from_the_step_that_tells_of_it() -> None:
+    run = paused_run(lease_ends_s=3, other_at_s=4, accepted=True)
+    *_, late = TEACHING.moments(run)
+    assert TEACHING.caption(run, GUARD, 7 * S) == "B, token 2"
+    assert TEACHING.caption(run, GUARD, late.at_ns) == "A, token 1"
+
+
 WITHOUT_HOLDER = {
     "kind": "LockComparison",
     "metadata": {"name": "locks"},
