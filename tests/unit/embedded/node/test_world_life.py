@@ -380,6 +380,13 @@ def test_two_ups_at_once_are_one_world(home: Path, start_world: Start) -> None:
     assert infos[0] == infos[1]
 
 
+def test_the_labs_image_keeps_a_folder_visible_unless_its_environment_contains_it(tmp_path: Path) -> None:
+    (plain,) = default_table("lab:*").images
+    inside = Path(plain.keep_visible[0], "manual")
+    (image,) = default_table("lab:*", keep_visible=[inside, tmp_path]).images
+    assert image.keep_visible == (*plain.keep_visible, str(tmp_path))
+
+
 def test_taken_port_is_named(home: Path, start_world: Start) -> None:
     api = start_world(home)
     port = int(api.info.api_url.rpartition(":")[2])
