@@ -8,7 +8,7 @@
     python benchmarks/find.py files --only A.yaml B.yaml --repair env.BUG=none [--client client.py]
 
 A search of a file is interrupted once it has the failure that its case is about. Every reproducer is then run
-on the case's repaired twin. All cases together take hours, so the JSON file is extended case by case.
+on the case's alternative. All cases together take hours, so the JSON file is extended case by case.
 
 An app is a folder with k8s.yaml and locustfile.py, and is named like its namespace. `--fix NAME` repairs it
 by setting FIXED=1 in that Deployment.
@@ -309,15 +309,17 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--context", help="a cluster with the lab, instead of an embedded world")
     parser.add_argument("--calls", type=int, default=2, help="for a namespace: the limit with --continue")
     parser.add_argument("--disposable", nargs="+", default=[], help="for apps: their stores")
-    parser.add_argument("--fix", metavar="DEPLOYMENT", help="for apps: the twin has FIXED=1 there")
+    parser.add_argument("--fix", metavar="DEPLOYMENT", help="for apps: the alternative has FIXED=1 there")
     parser.add_argument("--client", type=Path, help="for files: the client of the load")
     parser.add_argument("--set", action="append", default=[], help="for files: a setting of the search")
-    parser.add_argument("--repair", action="append", default=[], help="for files: a setting of the twin")
+    parser.add_argument(
+        "--repair", action="append", default=[], help="for files: a setting of the alternative"
+    )
     parser.add_argument("--checks", nargs="*", help="for files: stop only at these; without names, never")
     parser.add_argument(
         "--unconfirmed", action="store_true", help="stop before reproducers are shrunk and repeated"
     )
-    parser.add_argument("--all-twins", action="store_true", help="also run other findings on the twin")
+    parser.add_argument("--all-twins", action="store_true", help="also run other findings on the alternative")
     parser.add_argument("--keep", type=Path, help="keep the runs in this folder")
     parser.add_argument("--json", type=file_argument, help="add the results to this file")
     options = parser.parse_args()

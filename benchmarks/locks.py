@@ -160,7 +160,9 @@ def _show_timings(console: Console, timings: Mapping[str, Mapping[str, Timing]])
 
 
 def _show_contention(console: Console, crowds: Mapping[str, list[Contention]]) -> None:
-    table = _table("lock", "clients", "holds/s", "acquire p50 ms", "p99 ms", "fairness", "wakes a release")
+    table = _table(
+        "lock", "clients", "acquisitions/s", "acquire p50 ms", "p99 ms", "fairness", "wakes a release"
+    )
     for lock, rows in crowds.items():
         for row in rows:
             table.add_row(

@@ -113,7 +113,7 @@ def _unless_zero(count: int) -> int | None:
 
 
 @rule(
-    r": <n> holds?(?:, <n> while somebody else still held it)?(?:, <n> late writes? accepted)?"
+    r": <n> acquisitions?(?:, <n> while somebody else still held it)?(?:, <n> late writes? accepted)?"
     r"(?:, <n> late writes? refused)?, available <n> % of the time; others waited up to <time>"
 )
 def _totals(run: Run, match: re.Match[str]) -> Rows:

@@ -86,7 +86,7 @@ class ExerciseView {
     this.#savedWhileRunning = this.#running;
     if (this.#running) return;
     this.#setRunning(true);
-    this.#showOutcome("", el("p", {}, "Looking for a disaster …"));
+    this.#showOutcome("", el("p", {}, "Looking for a failing run …"));
     this.#evidence.replaceChildren();
     try {
       this.#show(await this.host.python.call<Result>(CHECK, { name: this.exercise.name, code: this.#editor.code }, CHECK_TIMEOUT_MS));

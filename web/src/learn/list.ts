@@ -57,7 +57,7 @@ export function drawList(source: Source, contents: Contents, exercises: Exercise
       el("div", { class: "chapters" }, ...contents.chapters.filter(({ lessons }) => lessons.length).map(({ title, lessons }) =>
         el("div", { class: "card" }, el("h3", {}, title), el("ul", { class: "entries" }, ...lessons.map(drawLessonItem)))))),
     el("section", { class: "card exercises" }, el("h2", {}, "Exercises"),
-      el("p", {}, "Write the few missing lines of a real protocol in Python. The simulator then looks for a disaster that breaks them."),
+      el("p", {}, "Write the few missing lines of a real protocol in Python. The simulator then looks for a run in which they break an invariant."),
       ...exercises
         ? [el("ul", { class: "entries" }, ...exercises.list.map(({ name, title }) => drawItem(makeExerciseLink(name), title, progress.isDone("exercise", name))))]
         : [el("p", {}, "The lab does not run your code. This command opens them on your own machine:"), drawLabCommand("faultlab learn --web")]),

@@ -168,7 +168,7 @@ def _iter_general_figures(
     if with_faults and waits:
         longest_ms = max(wait.length_ns for wait in waits) / NS_PER_MS
         yield Figure(f"longestWait.{lock}", f"Longest wait ({lock})", longest_ms, "ms")
-    yield Figure(f"holds.{lock}", f"Holds ({lock})", len(tenures))
+    yield Figure(f"holds.{lock}", f"Acquisitions ({lock})", len(tenures))
 
 
 def _pick_headline_incidents(incidents: Sequence[Incident]) -> list[Incident]:
@@ -207,7 +207,7 @@ def measure_losses_noticed_late(run: SystemRun) -> Measurement:
     )
     return Measurement(
         float(count),
-        f"of {lost} lost holds, noticed only after a takeover ({by_lock})",
+        f"of {lost} lost leases, noticed only after a takeover ({by_lock})",
         Damage(count, "count", clause, tuple(sorted(onsets_ns))),
         figures,
     )
@@ -272,7 +272,7 @@ def _describe_outcome(result: LockResult, available_share: float) -> str:
     """Summarizes a lock in one line: its tenures, overlaps, late writes, availability and longest wait."""
     accepted, refused = result.late_writes_accepted, result.late_writes_refused
     sentences = [
-        format_count(result.holds, "hold"),
+        format_count(result.holds, "acquisition"),
         f"{result.overlaps:,} while somebody else still held it" if result.overlaps else "",
         f"{format_count(accepted, 'late write')} accepted" if accepted else "",
         f"{format_count(refused, 'late write')} refused" if refused else "",
@@ -293,4 +293,4 @@ def _describe_throughput(operations: Sequence[Operation], clients: int, during: 
     p50, p99 = format_milliseconds(throughput.acquire_p50_ms), format_milliseconds(throughput.acquire_p99_ms)
     waits = f"a wait of {p50} (p50), {p99} (p99)"
     fairness = f", fairness {throughput.fairness:.2f}" if clients > 1 else ""
-    return f"; {throughput.holds_per_second:.0f} holds a second, {waits}{fairness}"
+    return f"; {throughput.holds_per_second:.0f} acquisitions a second, {waits}{fairness}"

@@ -22,7 +22,7 @@ from faultlab_operator.systems.locks.throughput import (
 HEADINGS: Final = (
     "lock",
     "clients",
-    "holds per second",
+    "acquisitions per second",
     "median wait",
     "99 % wait less than",
     "fairness (1 is best)",
@@ -114,7 +114,7 @@ def iter_step_figures(steps: Sequence[StepResult]) -> Iterator[Figure]:
     """Yields a figure for each lock's throughput with the most clients."""
     for lock, clients, reached, throughput in _select_largest_steps(steps):
         if reached:
-            label = f"Holds with {format_count(clients, 'client')} ({lock})"
+            label = f"Acquisitions with {format_count(clients, 'client')} ({lock})"
             yield Figure(
                 f"crowdedHolds.{lock}",
                 label,

@@ -110,7 +110,7 @@ def test_a_lock_given_away_under_a_valid_lease_is_reported_with_the_end_of_the_l
         ),
     )
     assert [timed.time_ns for timed in summary.timed] == [11_800 * MS, 13_100 * MS]
-    assert_mentions(summary.parts[0].happened, "3 holds", 2, "1 late write")
+    assert_mentions(summary.parts[0].happened, "3 acquisitions", 2, "1 late write")
 
 
 def test_the_damage_of_two_holders_says_how_often_and_for_how_long() -> None:
@@ -187,7 +187,7 @@ def test_waiting_counts_through_retries_even_behind_a_valid_lease(outcome: Event
     script.hold("clients/0-1", 6800, 6900, asked=6200)
     script.hold("clients/0-2", 10_000, 10_100)  # nobody wanted it in between
     summary = script.build_section({"anomaly": "staleWriteAccepted", "preventedBy": "lease=8s"})
-    assert_mentions(summary.parts[0].happened, "3 holds", "34 %", "6.6 s")
+    assert_mentions(summary.parts[0].happened, "3 acquisitions", "34 %", "6.6 s")
     assert summary.parts[0].why == "prevented by lease=8s"
     (part,) = script.build_section(
         {"anomaly": "staleWriteAccepted", "preventedBy": "a=b", "adHoc": True}
@@ -204,7 +204,7 @@ def test_a_client_that_is_cut_off_waits_although_the_lock_is_available() -> None
         script.hold(f"holder/0-{turn}", 500 * turn, 500 * turn + 20)
     script.call("clients", "acquire", None, (100, 4600), "fail")
     summary = script.build_section()
-    assert_mentions(summary.parts[0].happened, "10 holds", "100 %", "4.5 s")
+    assert_mentions(summary.parts[0].happened, "10 acquisitions", "100 %", "4.5 s")
     assert_mentions(summary.headline[0], "without the lock", "4.5 s", "holder", "9 times")
 
 

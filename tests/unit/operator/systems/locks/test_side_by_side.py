@@ -152,7 +152,7 @@ def test_a_late_write_is_refused_where_there_are_tokens(
     assert results(verdict)[f"staleWritesRefused of {lock}"] == result
     assert verdict.verdict == result.title()
     (summary,) = (part for part in verdict.parts if part.name == lock)
-    assert summary.happened.startswith(f"5 holds, 1 late write {'accepted' if taken else 'refused'}")
+    assert summary.happened.startswith(f"5 acquisitions, 1 late write {'accepted' if taken else 'refused'}")
     assert any(mentions(sentence, "0.7 s", "late write") for sentence in verdict.story)
     assert summary.why in (tmp_path / "report.html").read_text()
 
