@@ -11,6 +11,7 @@ __all__ = [
     "NamespaceRefused",
     "RequestRefused",
     "RequestTooLate",
+    "TracerStarting",
 ]
 
 
@@ -29,6 +30,10 @@ class KernelRefused(ChaosError):
         super().__init__(message)
         self.code = code
         """The errno, 0 if there was none."""
+
+
+class TracerStarting(KernelRefused):
+    """The process that is to trace a container has not started yet. A later attempt can use it."""
 
 
 class RequestRefused(ChaosError):

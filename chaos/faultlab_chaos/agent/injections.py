@@ -26,6 +26,7 @@ from faultlab_chaos.injectors.contract import (
     KeepsResults,
     read_active_injections,
 )
+from faultlab_chaos.tracing.attachments import limit_start_wait
 
 
 class InjectionManager:
@@ -39,8 +40,8 @@ class InjectionManager:
         """Applies or renews the requested injections, and undoes all others of the same owner.
 
         Raises RequestRefused, or RequestTooLate after `valid_until_ms`, before changing anything. An
-        injection that cannot be applied (its pod is gone, or the kernel refuses) is reported in its state,
-        and the others are still applied.
+        injection that cannot be applied (its pod is gone, its tracer is still starting, or the kernel
+        refuses) is reported in its state, and the others are still applied.
         """
         check_injection_request(wanted)
         for injection in wanted.injections:
@@ -49,9 +50,10 @@ class InjectionManager:
         if wanted.valid_until_ms and late_ms > 0:
             raise RequestTooLate(f"{late_ms} ms too late: {wanted.owner} must send its injections again")
         states: list[InjectionState] = []
-        for kind, injector in self._injectors.items():
-            injections = [injection for injection in wanted.injections if type(injection) is kind]
-            states += injector.apply(wanted.owner, injections)
+        with limit_start_wait():
+            for kind, injector in self._injectors.items():
+                injections = [injection for injection in wanted.injections if type(injection) is kind]
+                states += injector.apply(wanted.owner, injections)
         return InjectionsStatus(tuple(states), _monotonic_ms())
 
     def read(self) -> InjectionsStatus:
@@ -90,8 +92,9 @@ class InjectionManager:
 
     def tidy(self) -> None:
         """Runs the injectors' cleanup. Call it first, and then periodically."""
-        for injector in self._injectors.values():
-            injector.tidy()
+        with limit_start_wait():
+            for injector in self._injectors.values():
+                injector.tidy()
 
     def undo(self) -> None:
         """Ends every injection, also those of an earlier agent."""

@@ -5,6 +5,7 @@ On a busy node, attaching to a process with many threads, such as a JVM, may tak
 
 import itertools
 import json
+import math
 import os
 import select
 import subprocess
@@ -20,7 +21,7 @@ import msgspec
 
 from faultlab_chaos.agent.containers import Container
 from faultlab_chaos.contract.wire import MAX_DAMAGE, Damage, Trigger, UnfollowedFile
-from faultlab_chaos.errors import KernelRefused
+from faultlab_chaos.errors import KernelRefused, TracerStarting
 from faultlab_chaos.tracing.processes import STAT_STATE, read_process_tree, read_stat, read_status
 
 _WORKER_PROGRAM: Final = (
@@ -29,6 +30,8 @@ _WORKER_PROGRAM: Final = (
 """The worker's program. It runs without site-packages, which would take longer than the rest of its start."""
 REPLY_TIMEOUT_S: Final = 0.8
 """The timeout for a worker's reply. A container with thousands of threads is stopped within a tenth of it."""
+START_WAIT_S: Final = 0.3
+"""How long one request waits for all its workers to start. The operator waits 1 s for the whole response."""
 
 BRIEF_LEASE_MS: Final = 1000
 """The lease of a brief pause, which limits the pause if the agent is stopped meanwhile."""
@@ -37,6 +40,29 @@ _numbers: Final = itertools.count(1)
 _workers: Final[dict[Container, "_Worker"]] = {}
 """The worker of each container. It is shared by all injectors, because a process can have only one tracer."""
 _workers_lock: Final = threading.Lock()
+
+
+class _StartWait(threading.local):
+    """The monotonic time after which a thread no longer waits for workers to start."""
+
+    deadline = math.inf
+
+
+_start_wait: Final = _StartWait()
+
+
+@contextmanager
+def limit_start_wait() -> Iterator[None]:
+    """Makes all attachers wait for starting workers only during the first `START_WAIT_S` of the block.
+
+    Each container needs a worker of its own, so separate timeouts would add up until other leases expire.
+    A worker that is ready is still used later in the block. Other threads are not affected.
+    """
+    _start_wait.deadline = time.monotonic() + START_WAIT_S
+    try:
+        yield
+    finally:
+        _start_wait.deadline = math.inf
 
 
 class Report(msgspec.Struct):
@@ -202,7 +228,6 @@ class Attacher:
     def __init__(self, timeout_s: float | None = None) -> None:
         self._timeout_s = timeout_s or REPLY_TIMEOUT_S
         self._spare: subprocess.Popen[bytes] | None = None
-        self._late_spare: subprocess.Popen[bytes] | None = None
 
     def prestart(self) -> None:
         """Starts a spare worker unless one is running, because starting takes longer than attaching."""
@@ -236,7 +261,7 @@ class Attacher:
         """Starts one of `effects.table.EFFECTS` in the container, or arms it if there is a trigger, and
         returns its handle. Uses the container's worker, or else gives it the spare worker.
 
-        Raises KernelRefused if the effect is refused or the worker is still starting.
+        Raises KernelRefused if the effect is refused, and TracerStarting if the worker is still starting.
         """
         request = {
             "effect": effect,
@@ -252,12 +277,9 @@ class Attacher:
                 if not worker.gone:  # Else its last lease has just expired.
                     raise
         self.prestart()
-        # Many faults may need the same slow worker. If each waited for it, the active leases would expire.
-        wait_s = 0.0 if self._spare is self._late_spare else self._timeout_s
-        if not self.wait_until_ready(time.monotonic() + wait_s):
-            self._late_spare = self._spare
+        if not self.wait_until_ready(min(time.monotonic() + self._timeout_s, _start_wait.deadline)):
             # The worker is kept for the next attempt, because a new worker would start just as slowly.
-            raise KernelRefused("the container's tracer is still starting")
+            raise TracerStarting("the container's tracer is still starting")
         assert self._spare is not None
         with _workers_lock:
             worker = _workers.get(container)  # Another thread may have been faster.

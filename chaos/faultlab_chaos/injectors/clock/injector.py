@@ -14,7 +14,7 @@ from typing import ClassVar, Final, NamedTuple, Protocol
 from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.agent.limits import check_count, check_pod
 from faultlab_chaos.contract.wire import ClockInjection, InjectionState, Leftover, PodRef, SearchFailure
-from faultlab_chaos.errors import ChaosError, ContainerNotFound, KernelRefused, RequestRefused
+from faultlab_chaos.errors import ChaosError, ContainerNotFound, KernelRefused, RequestRefused, TracerStarting
 from faultlab_chaos.injectors.clock import shifting
 from faultlab_chaos.injectors.clock.capability_checks import make_checks
 from faultlab_chaos.injectors.clock.note import Note, hash_names
@@ -60,6 +60,8 @@ class _Shift:
     container: Container
     until_ns: int
     """The deadline in monotonic nanoseconds."""
+    awaits_removal: bool = False
+    """Whether the shift has ended, but no tracer was ready to remove its patch."""
 
 
 class ClockInjector:
@@ -153,7 +155,8 @@ class ClockInjector:
             return states + [_make_state(names, message, 0) for names, message in ended_problems if message]
 
     def tidy(self) -> None:
-        """Ends expired shifts, forgets old ones, and starts the helper processes ahead of need.
+        """Ends expired shifts, removes their patches, forgets old shifts, and starts the helper processes
+        ahead of need.
 
         The first call also adopts the shifts found in processes' memory.
         """
@@ -164,6 +167,7 @@ class ClockInjector:
             now = time.monotonic_ns()
             for key in [key for key, shift in self._shifts.items() if shift.until_ns < now]:
                 self._end(key)
+            self._retry_removals()
             self._armed = {
                 key: armed for key, armed in self._armed.items() if key in self._shifts or not armed[1].ended
             }
@@ -179,6 +183,7 @@ class ClockInjector:
             self._disarm()
             for key in list(self._shifts):
                 self._end(key)
+            self._retry_removals()
 
     def close(self) -> None:
         """Stops waiting for failpoints and closes the helper processes, without ending the shifts."""
@@ -271,6 +276,8 @@ class ClockInjector:
         try:
             shifting.shift(self._attacher, container, shift.note, until)
         except ChaosError as error:
+            if isinstance(error, TracerStarting):
+                shift.until_ns = until  # Only new processes need the tracer. The others have been renewed.
             return _make_state(shift.names, str(error), 0)
         shift.until_ns = until
         self._shifts[key] = shift
@@ -289,12 +296,25 @@ class ClockInjector:
         shift = self._shifts.pop(key)
         if not _is_running(shift.container):
             return
-        try:
-            shifting.end(self._attacher, shift.container, shift.note)
-        except ChaosError as error:
-            _log.info("clocks of pod %s: %s", shift.names.pod.name, error)
+        self._restore_clocks(shift)
         shift.until_ns = time.monotonic_ns()
         self._ended[key] = shift
+
+    def _restore_clocks(self, shift: _Shift) -> None:
+        """Gives the container the true time, and removes the patch or marks it for `_retry_removals`."""
+        shift.awaits_removal = False
+        try:
+            shifting.end(self._attacher, shift.container, shift.note)
+        except TracerStarting:
+            shift.awaits_removal = True
+        except ChaosError as error:
+            _log.info("clocks of pod %s: %s", shift.names.pod.name, error)
+
+    def _retry_removals(self) -> None:
+        """Removes the patches for which no tracer was ready when their shifts ended."""
+        for shift in self._ended.values():
+            if shift.awaits_removal and _is_running(shift.container):
+                self._restore_clocks(shift)
 
     def _read_clocks(self, containers: set[Container]) -> dict[Container, Clocks | str]:
         """Returns the clocks of each running container, or the reason why they cannot be read."""

@@ -28,7 +28,7 @@ from faultlab_chaos.tracing.failpoints import UNNAMED
 MAX_PODS: Final = 64
 MAX_SIGNAL: Final = 64
 EXIT_TIMEOUT_S: Final = 0.5
-"""Timeout after which a killed container is reported as still running."""
+"""Timeout after which the killed containers of a request are reported as still running."""
 EXITED_STATES: Final = ("", "Z")
 """The states of a process that has exited."""
 
@@ -119,7 +119,6 @@ class ProcessInjector:
                 self._targets.pop(key).release()
         self._watch_successors(owner, wanted)
         found = self._finder.find({container_only(pod) for _, _, pod in wanted})
-        states: list[InjectionState] = []
         for key, injection in wanted.items():
             pod = key[2]
             target = self._targets.setdefault(key, _Target(kill=pod in injection.killed))
@@ -131,8 +130,11 @@ class ProcessInjector:
             except ChaosError as error:
                 target.error = str(error)
             target.until = time.monotonic() + injection.lease_ms / 1000
-            states.append(_make_state(key, target, target.error, injection.lease_ms))
-        return states
+        self._wait_for_exits([self._targets[key] for key in wanted])
+        return [
+            _make_state(key, self._targets[key], self._targets[key].error, injection.lease_ms)
+            for key, injection in wanted.items()
+        ]
 
     def active(self) -> list[InjectionState]:
         """Returns the states of the kills, and of the pauses not yet ended, whose leases have time left."""
@@ -226,7 +228,8 @@ class ProcessInjector:
         target: _Target,
         container: Container | ContainerNotFound,
     ) -> None:
-        """Kills the container, now or at its failpoint, and records any problem in `target.error`.
+        """Kills the container, now or at its failpoint, without waiting for its exit. Records any problem in
+        `target.error`, or raises ChaosError.
 
         A tracer is attached only if it has to wait for the failpoint or hide the exit.
         """
@@ -249,14 +252,20 @@ class ProcessInjector:
         elif not target.is_waiting:
             with suppress(ProcessLookupError):
                 os.kill(container.pid, injection.signal)
-        if target.is_waiting:
-            return
-        if pod != SUBJECT_POD:
+        if not target.is_waiting and pod != SUBJECT_POD:
             _log.info("sent signal %d to process %d of pod %s", injection.signal, container.pid, pod.name)
+
+    def _wait_for_exits(self, targets: Sequence[_Target]) -> None:
+        """Waits for the killed containers among the targets to exit, and sets `error` of any that do not.
+
+        They share one timeout, because a container may take seconds to shut down after SIGTERM.
+        """
         deadline = time.monotonic() + self._exit_timeout_s
-        while target.problem and time.monotonic() < deadline:
-            time.sleep(0.005)
-        target.error = target.problem
+        for target in targets:
+            if target.kill and not target.is_waiting and not target.error:
+                while target.problem and time.monotonic() < deadline:
+                    time.sleep(0.005)
+                target.error = target.problem
 
 
 def _make_state(key: _Key, target: _Target, problem: str, lease_ms: int) -> InjectionState:

@@ -194,22 +194,6 @@ def test_a_worker_that_is_slow_to_start_is_kept_for_the_next_attempt(program, mo
         assert [worker.poll() for worker in workers] == [None]
 
 
-def test_only_the_first_fault_waits_for_a_worker_that_is_slow_to_start(monkeypatch):
-    monkeypatch.setattr(attachments, "_WORKER_PROGRAM", "import signal; signal.pause()")
-    holder = attachments.Attacher(timeout_s=3600)
-    would_wait = []
-    monkeypatch.setattr(
-        holder, "wait_until_ready", lambda deadline: would_wait.append(deadline > time.monotonic())
-    )
-    try:
-        for _ in range(3):
-            with pytest.raises(KernelRefused):
-                holder.attach(attachments.Container("unused", 0, 0), 1000)
-    finally:
-        holder.close()
-    assert would_wait == [True, False, False]
-
-
 def test_a_hog_that_cannot_join_its_cgroup_is_removed_and_other_faults_go_on(
     node: Node, program: Program
 ) -> None:
