@@ -22,8 +22,8 @@ RETRY_S: Final = 0.1
 MAX_FAILURES_IN_A_ROW: Final = 3
 """A member that fails this often in a row is skipped while others answer: its pod may be gone."""
 READERS: Final = 16
-MAX_KEYS_FOR_ONE_READER: Final = 500
-"""One reader is enough for up to this many keys."""
+MAX_KEYS_FOR_ONE_READER: Final = 100
+"""One reader is enough for up to this many keys, as long as a read takes less than 200 ms."""
 
 TaskRunner = Callable[[Sequence[Callable[[], None]]], None]
 """A function that runs all the given tasks, and returns when they have ended."""

@@ -1,14 +1,17 @@
 """The end of a load: every key is read once more, and what could not be read is not passed over."""
 
 from pathlib import Path
+from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
 from faultlab.contract.load import Keys, LoadConfig
 from faultlab.contract.member import PeerAddress
 from faultlab.history.reading import read_events
-from faultlab.load.final_read import LIMIT_S
+from faultlab.load.final_read import LIMIT_S, MAX_KEYS_FOR_ONE_READER, FinalRead
 from faultlab.load.worker import StoreWorker, history_path
+from faultlab.load.workloads.contract import READ, Invocation
 
 from tests.unit.workloads.load.fake_member import meta, serving, store
 
@@ -58,3 +61,27 @@ def test_keys_that_cannot_be_read_in_time_are_counted(tmp_path: Path, heals: boo
     assert len(read) == (3 if heals else 0)
     assert lab.worker.unread == 3 - len(read)
     assert lab.now_ns <= (LIMIT_S + 1) * 1e9
+
+
+@pytest.mark.parametrize("count", [MAX_KEYS_FOR_ONE_READER, 500, 2000])
+def test_every_key_of_a_slow_store_is_read_in_time(count: int) -> None:
+    now_ns = 0
+    performed = []
+
+    def perform(read, _intended):
+        nonlocal now_ns
+        now_ns += 150_000_000
+        performed.append(read)
+        return SimpleNamespace(type="ok")
+
+    def run_side_by_side(readers):
+        nonlocal now_ns
+        for reader in readers:
+            now_ns = 0
+            reader()
+
+    reads = [Invocation(READ, f"k{number}", None, "register") for number in range(count)]
+    client = Mock(perform=perform)
+    final_read = FinalRead(reads, lambda: [client], sleep=lambda _: None, clock=lambda: now_ns)
+    final_read.run(run_side_by_side)
+    assert (final_read.unread, performed) == (0, reads)
