@@ -28,9 +28,10 @@ spec:
     - {at: 1s, spec: {nodes: 4}}
   timeline:
     - at: 1s
+      extendUpTo: 1m
       fault:
         kind: ProcessFault
-        spec: {target: {role: leader}, action: kill, duration: 4s}
+        spec: {target: {role: leader}, action: kill, duration: 6s}
   settle: 5s
   expect:
     - {check: linearizable}

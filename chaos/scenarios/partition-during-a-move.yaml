@@ -9,7 +9,7 @@ spec:
   title: The network breaks while keys change hands
   description: >
     demo-4 is leaving, so its shards move to the other nodes. Meanwhile demo-3, which holds some of these
-    shards and receives others, is cut off for five seconds. This is how stores lose writes: the old owner and
+    shards and receives others, is cut off for six seconds. This is how stores lose writes: the old owner and
     the new one both believe they have a key. Here a key changes hands with one entry in one log. A move that
     the cut affects waits, or continues with the remaining majority, and clients are asked to retry.
   systems:
@@ -27,11 +27,12 @@ spec:
     - {at: 1s, spec: {nodes: 4}}
   timeline:
     - at: 1s
+      extendUpTo: 1m
       fault:
         kind: NetworkPartition
         spec:
           topology: {type: isolate, with: {members: [demo-3]}}
-          duration: 5s
+          duration: 6s
   settle: 5s
   expect:
     - {check: linearizable}

@@ -8,7 +8,7 @@ metadata:
 spec:
   title: A lying leader gives its followers different values
   description: >-
-    For three seconds the leader sends one follower other values than the rest, under the same index and term. Raft
+    For seven seconds the leader sends one follower other values than the rest, under the same index and term. Raft
     compares only those numbers, so nobody notices. With reads: follower the deceived member answers from its own
     copy, also after the lie has ended. The run passes when the members' logs differ.
   systems:
@@ -26,9 +26,10 @@ spec:
   warmUp: {duration: 2s, minimumOperationsPerSecond: 100}
   timeline:
     - at: 1s
+      extendUpTo: 1m
       fault:
         kind: LieFault
-        spec: {target: {role: leader}, lie: equivocate, duration: 3s}
+        spec: {target: {role: leader}, lie: equivocate, duration: 7s}
   settle: 3s
   expect:
     - {anomaly: logMatching}

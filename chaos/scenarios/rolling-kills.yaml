@@ -24,22 +24,27 @@ spec:
     keys: {count: 200}
   timeline:
     - at: 3s
+      extendUpTo: 1m
       fault:
         kind: ProcessFault
         spec: {target: {members: [demo-0]}, action: kill, duration: 5s}
     - at: 11s
+      extendUpTo: 1m
       fault:
         kind: ProcessFault
         spec: {target: {members: [demo-1]}, action: kill, duration: 5s}
     - at: 19s
+      extendUpTo: 1m
       fault:
         kind: ProcessFault
         spec: {target: {members: [demo-2]}, action: kill, duration: 5s}
     - at: 27s
+      extendUpTo: 1m
       fault:
         kind: ProcessFault
         spec: {target: {members: [demo-3]}, action: kill, duration: 5s}
     - at: 35s
+      extendUpTo: 1m
       fault:
         kind: ProcessFault
         spec: {target: {members: [demo-4]}, action: kill, duration: 5s}

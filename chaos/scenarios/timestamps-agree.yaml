@@ -25,11 +25,12 @@ spec:
   warmUp: {duration: 2s, minimumOperationsPerSecond: 50}
   timeline:
     - at: 2s
+      extendUpTo: 1m
       fault:
         kind: NetworkPartition
         spec:
           topology: {type: isolate, with: {role: leader}}
-          duration: 6s
+          duration: 8s
   settle: 2s
   expect:
     - {check: wallClockOrder}

@@ -27,15 +27,17 @@ spec:
   warmUp: {duration: 2s, minimumOperationsPerSecond: 50}
   timeline:
     - at: 0s
+      extendUpTo: 1m
       fault:
         kind: ClockFault
-        spec: {target: {members: [demo-1]}, jump: 5s, duration: 7s}
+        spec: {target: {members: [demo-1]}, jump: 5s, duration: 9s}
     - at: 2s
+      extendUpTo: 1m
       fault:
         kind: NetworkPartition
         spec:
           topology: {type: isolate, with: {role: leader}}
-          duration: 6s
+          duration: 8s
   settle: 2s
   expect:
     - {anomaly: timestampsMisordered}

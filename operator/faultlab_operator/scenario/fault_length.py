@@ -31,7 +31,7 @@ def choose_extended_duration(
 ) -> Duration | None:
     """Returns a longer duration for the entry's fault; None if the fault keeps the one that was written."""
     written, limit, rate = entry.fault.spec.duration, entry.extend_up_to, _estimate_rate(spec, observed)
-    if written is None or limit is None or not rate or _has_fixed_schedule(spec):
+    if written is None or limit is None or not rate or _has_fixed_end(spec, entry):
         return None
     needed_s = ceil(EXTENSION_MARGIN * get_needed_operations(spec, observed.load) / rate)
     duration = limit if needed_s >= limit.seconds else Duration(f"{needed_s}s")
@@ -71,7 +71,7 @@ def describe_shortfall(spec: ScenarioSpec, index: int, observed: Observation) ->
     if expected >= WARNING_MARGIN * needed:
         return ""
     enough_s = ceil(EXTENSION_MARGIN * needed / rate)
-    field = "fault.spec.duration" if _has_fixed_schedule(spec) else "extendUpTo"
+    field = "fault.spec.duration" if _has_fixed_end(spec, entry) else "extendUpTo"
     return (
         f"at {rate:.0f} operations/s, a fault of {duration} meets at most about {expected} operations, and "
         f"{needed} are needed, so the run may be Inconclusive. Use `--set timeline.{index}.{field}="
@@ -79,9 +79,12 @@ def describe_shortfall(spec: ScenarioSpec, index: int, observed: Observation) ->
     )
 
 
-def _has_fixed_schedule(spec: ScenarioSpec) -> bool:
-    """Returns whether something else happens at fixed times, which a longer fault would run into."""
-    return bool(spec.changes) or (spec.load is not None and bool(spec.load.shape or spec.load.stop))
+def _has_fixed_end(spec: ScenarioSpec, entry: TimelineEntry) -> bool:
+    """Returns whether a longer fault could run into a later change, or into the load's own schedule."""
+    if spec.load is not None and (spec.load.shape or spec.load.stop):
+        return True
+    duration = entry.fault.spec.duration
+    return duration is not None and any(change.at.ms >= entry.at.ms + duration.ms for change in spec.changes)
 
 
 def _estimate_rate(spec: ScenarioSpec, observed: Observation) -> float | None:

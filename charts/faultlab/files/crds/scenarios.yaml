@@ -1339,8 +1339,9 @@ spec:
                       description: Lets the fault last up to this long (at most 1h) if a store's load
                         is too slow to reach `minimumOperationsPerFault` within the fault's `duration`.
                         The length is chosen before the fault begins. Later faults and the scenario's
-                        `timeout` move by the added time. It never shortens a fault, and has no effect
-                        in a scenario with `changes`, `load.shape` or `load.stop`.
+                        `timeout` move by the added time. It never shortens a fault. It has no effect
+                        with `load.shape` or `load.stop`, or if one of the `changes` is due after the
+                        fault.
                   required:
                   - at
                   - fault

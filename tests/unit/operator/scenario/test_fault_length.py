@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 from datetime import timedelta
+from math import inf
 from pathlib import Path
 from typing import Any
 
@@ -39,6 +40,10 @@ def entry(at: str = "0s", **fields: Any) -> dict[str, Any]:
     return {"at": at, "fault": {"kind": "NetworkPartition", "spec": {"duration": "6s"}}, **fields}
 
 
+def change(at: str) -> dict[str, Any]:
+    return {"at": at, "spec": {"replicas": 5}}
+
+
 def observe(rate: float, *faults: ObservedFault, completed: float | None = None) -> Observation:
     pace = LoadPace(3.0, completed or rate, 5.0)
     status = msgspec.structs.replace(load_status("running", 0), offered_per_second=rate, pace=pace)
@@ -68,7 +73,8 @@ def step(scenario: ScenarioSpec, seen: Observation, elapsed_s: float = 0) -> Ste
         (observe(100), None, {}, None),
         (observe(100), "3s", {}, None),
         (observe(100), "1m", {"minimumOperationsPerFault": 100}, None),
-        (observe(100), "1m", {"changes": [{"at": "9s", "spec": {"replicas": 5}}]}, None),
+        (observe(100), "1m", {"changes": [change("5s")]}, "15s"),
+        (observe(100), "1m", {"changes": [change("5s"), change("6s")]}, None),
     ],
 )
 def test_a_fault_is_extended_only_as_far_as_needed_and_allowed(seen, limit, fields, duration) -> None:
@@ -125,15 +131,22 @@ def test_the_run_announces_a_fault_that_is_too_short_or_extended(
         assert words in event["message"]
 
 
+@pytest.mark.parametrize(("changed_at", "field"), [("7s", "extendUpTo"), ("8s", "fault.spec.duration")])
+def test_a_warning_names_the_setting_that_can_lengthen_the_fault(changed_at, field) -> None:
+    scenario = spec(timeline=[entry("2s")], changes=[change(changed_at)])
+    assert f"`--set timeline.0.{field}=60s`" in describe_shortfall(scenario, 0, observe(25))
+
+
 @pytest.mark.slow
-def test_no_scenario_of_the_library_gets_a_warning_at_its_own_rate() -> None:
+@pytest.mark.parametrize("sustained_rate", [inf, 100], ids=["fast machine", "slow machine"])
+def test_no_scenario_of_the_library_gets_a_warning(sustained_rate) -> None:
     warnings = []
     for path in sorted((ROOT / "chaos/scenarios").glob("*.yaml")):
         scenario = ScenarioSpec.model_validate(yaml.safe_load(path.read_text())["spec"])
         load = scenario.load
         if load is None or load.locustfile is not None or not load.arrival.operations_per_second:
             continue
-        seen = observe(load.arrival.operations_per_second)
+        seen = observe(min(load.arrival.operations_per_second, sustained_rate))
         minimum = SYSTEMS[load.system.kind].clients.load_profile({}).min_operations_per_fault
         seen = replace(seen, load=replace(seen.load, min_operations_per_fault=minimum))
         warnings += [
