@@ -203,11 +203,12 @@ MACHINE_BUSY: Final = Doubt(
 TOO_FEW_OPERATIONS: Final = Doubt(
     name="tooFewOperations",
     condition="A store got fewer operations during a fault than `minimumOperationsPerFault`, usually 500. "
-    "The faults that a nemesis draws count together by kind, such as all kills.",
+    "The faults that a nemesis draws count together by kind, such as all kills. In most scenarios, "
+    "`extendUpTo` beside a fault's `at` lets the lab lengthen the fault.",
     template="only {count} operations were invoked during {fault}; "
     "at least {minimum} are needed to say anything",
-    remedy="use more load, allow a longer fault with `extendUpTo` beside its `at` (for a nemesis, write a "
-    "longer `nemesis.duration`), or lower `minimumOperationsPerFault`",
+    remedy="use more load, write a longer `duration` for the fault or the nemesis, or lower "
+    "`minimumOperationsPerFault`",
     invalidates=True,
 )
 SIDE_WITHOUT_LOAD: Final = Doubt(

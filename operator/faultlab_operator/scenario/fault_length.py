@@ -70,12 +70,16 @@ def describe_shortfall(spec: ScenarioSpec, index: int, observed: Observation) ->
     needed, expected = get_needed_operations(spec, observed.load), int(rate * duration.seconds)
     if expected >= WARNING_MARGIN * needed:
         return ""
-    enough_s = ceil(EXTENSION_MARGIN * needed / rate)
-    field = "fault.spec.duration" if _has_fixed_end(spec, entry) else "extendUpTo"
+    enough_s = min(ceil(EXTENSION_MARGIN * needed / rate), int(MAX_EXTENDED.seconds))
+    advice = f"`--set timeline.{index}.extendUpTo={enough_s}s`"
+    if _has_fixed_end(spec, entry):
+        advice = (
+            f"`--set timeline.{index}.fault.spec.duration={enough_s}s` and delay what is due after the fault"
+        )
     return (
         f"at {rate:.0f} operations/s, a fault of {duration} meets at most about {expected} operations, and "
-        f"{needed} are needed, so the run may be Inconclusive. Use `--set timeline.{index}.{field}="
-        f"{min(enough_s, int(MAX_EXTENDED.seconds))}s`, or lower `minimumOperationsPerFault`"
+        f"{needed} are needed, so the run may be Inconclusive. Use {advice}, or lower "
+        "`minimumOperationsPerFault`"
     )
 
 

@@ -223,8 +223,8 @@ class TimelineEntry(Model):
         description="Lets the fault last up to this long (at most 1h) if a store's load is too slow to reach "
         "`minimumOperationsPerFault` within the fault's `duration`. The length is chosen before the fault "
         "begins. Later faults and the scenario's `timeout` move by the added time. It never shortens a "
-        "fault. It has no effect with `load.shape` or `load.stop`, or if one of the `changes` is due after "
-        "the fault.",
+        "fault. It has no effect with `load.shape` or `load.stop`, or if one of the `changes` is due at or "
+        "after the fault's `at` plus `duration`.",
     )
 
     rules: ClassVar[tuple[Rule, ...]] = (

@@ -1340,8 +1340,8 @@ spec:
                         is too slow to reach `minimumOperationsPerFault` within the fault's `duration`.
                         The length is chosen before the fault begins. Later faults and the scenario's
                         `timeout` move by the added time. It never shortens a fault. It has no effect
-                        with `load.shape` or `load.stop`, or if one of the `changes` is due after the
-                        fault.
+                        with `load.shape` or `load.stop`, or if one of the `changes` is due at or after
+                        the fault's `at` plus `duration`.
                   required:
                   - at
                   - fault

@@ -131,10 +131,16 @@ def test_the_run_announces_a_fault_that_is_too_short_or_extended(
         assert words in event["message"]
 
 
-@pytest.mark.parametrize(("changed_at", "field"), [("7s", "extendUpTo"), ("8s", "fault.spec.duration")])
-def test_a_warning_names_the_setting_that_can_lengthen_the_fault(changed_at, field) -> None:
+@pytest.mark.parametrize(
+    ("changed_at", "advice"),
+    [
+        ("7s", "`--set timeline.0.extendUpTo=60s`, or"),
+        ("8s", "`--set timeline.0.fault.spec.duration=60s` and delay what is due after the fault, or"),
+    ],
+)
+def test_a_warning_names_the_setting_that_can_lengthen_the_fault(changed_at, advice) -> None:
     scenario = spec(timeline=[entry("2s")], changes=[change(changed_at)])
-    assert f"`--set timeline.0.{field}=60s`" in describe_shortfall(scenario, 0, observe(25))
+    assert advice in describe_shortfall(scenario, 0, observe(25))
 
 
 @pytest.mark.slow
