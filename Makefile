@@ -67,7 +67,7 @@ test: install ## The quick unit tests, some simulations, a real run of each of t
 	@$(BESIDE) "$(MAKE) --no-print-directory sim-sample" "$(MAKE) --no-print-directory essential"
 	@$(SKIPPED)
 
-# Its seeds come after those of `sim` and of the soak. So few miss many situations, which only a failure should list.
+# Its seeds come after those of `sim`. So few miss many situations, which only a failure should list.
 sim-sample: install
 	@for sample in "raft --seeds 20" "shards --seeds 5"; do \
 	  report=$$($(BIN)/faultlab sim $$sample --first-seed 10001) || { echo "$$report"; exit 1; }; \

@@ -1,5 +1,6 @@
-"""The simulators of `make sim`, with many more seeds."""
+"""The simulators of `make sim`, with many more seeds, and other ones in each run."""
 
+import random
 import subprocess
 
 import pytest
@@ -19,7 +20,11 @@ SEEDS = {
 
 
 @pytest.mark.parametrize("system", SEEDS)
-def test_no_seed_violates_an_invariant(system: str) -> None:
-    command = [*FAULTLAB, "sim", system, "--seeds", str(SEEDS[system]), "--all-marks"]
-    done = subprocess.run(command, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stdout + done.stderr
+def test_no_seed_violates_an_invariant(system: str, capsys: pytest.CaptureFixture[str]) -> None:
+    first_seed = random.SystemRandom().randrange(10**9)
+    arguments = ["sim", system, "--first-seed", str(first_seed), "--seeds", str(SEEDS[system]), "--all-marks"]
+    command = f"faultlab {' '.join(arguments)}"
+    with capsys.disabled():
+        print(f"\n{command}")
+    done = subprocess.run([*FAULTLAB, *arguments], capture_output=True, text=True, check=False)
+    assert done.returncode == 0, f"{command}\n{done.stdout}{done.stderr}"

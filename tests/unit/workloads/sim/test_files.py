@@ -121,20 +121,34 @@ def test_a_full_disk_says_so_and_works_again_when_there_is_room() -> None:
     assert files.read(FILE) == b"x"
 
 
+LAST_WRITE = (1400, b"c" * 700)
+SYNCS = {
+    "appends": [[(700, b"b" * 700)], [LAST_WRITE]],
+    "the last one written again": [[(700, b"b" * 700)], [LAST_WRITE], [LAST_WRITE]],
+    "zeros written ahead": [[(700, b"b" * 700 + bytes(700))], [LAST_WRITE]],
+    "a torn tail zeroed": [[(700, b"b" * 700)], [LAST_WRITE], [(2100, bytes(700)), LAST_WRITE]],
+}
+"""The (offset, data) of the writes of each sync."""
+
+
+@pytest.mark.parametrize("syncs", SYNCS.values(), ids=SYNCS)
 @pytest.mark.parametrize("kind", ["flip", "lost", "misdirected"])
-def test_damage_hits_what_was_synced_but_never_the_last_of_it_which_no_log_could_miss(kind: str) -> None:
+def test_damage_hits_what_was_synced_but_never_the_last_of_it_which_no_log_could_miss(
+    kind: str, syncs: list[list[tuple[int, bytes]]]
+) -> None:
     hit = 0
     for seed in range(100):
         files = _disk(seed)
         _synced(files, b"a" * 700)
         file = files.open(FILE)
-        for at, letter in ((700, b"b"), (1400, b"c")):
-            file.write_at(at, letter * 700)
+        for writes in syncs:
+            for offset, data in writes:
+                file.write_at(offset, data)
             file.sync()
         before = files.read(FILE)
         assert damage(files, FOLDER, kind, 0.5, random.Random(seed))
         found = files.read(FILE)
-        assert found[1400:] == b"c" * 700
+        assert found[1400:] == before[1400:]
         assert len(found) == len(before)
         hit += found != before
 

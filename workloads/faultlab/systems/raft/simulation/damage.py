@@ -1,8 +1,8 @@
 """Corrupts synced data as a disk can: flipped bits, lost writes and misdirected writes.
 
-Lost and misdirected writes are simulated on old writes, as they would be found at the next start. Only writes
-that were followed by a later one are damaged. No log can tell a disk that lost its very last acknowledged
-write from a disk that never got that write (docs/contributing/raft-storage.md).
+Lost and misdirected writes are simulated on old writes, as they would be found at the next start. The bytes of
+a log's last write are never damaged. No log can tell a disk that lost its very last acknowledged write from a
+disk that never got that write (docs/contributing/raft-storage.md).
 """
 
 from itertools import chain
@@ -39,11 +39,15 @@ def damage(files: SimFiles, directory: Path, kind: str, share: float, rng: Rando
 def _list_provably_synced_writes(name: str, inode: Inode) -> list[tuple[int, int]]:
     """Returns (offset, length) of the writes that the file's reader can tell were synced.
 
-    For a log these are all but those of the last sync. For a snapshot they are all writes, because it is
-    renamed only after its sync.
+    For a snapshot these are all writes, because it is renamed only after its sync. For a log they are the
+    parts that lie before the last sync's first byte. An earlier write can reach further: recovery writes the
+    last group a second time, and zeros are written where later groups go.
     """
-    syncs = inode.synced_writes if name.endswith(".snap") else inode.synced_writes[:-1]
-    return list(chain.from_iterable(syncs))
+    writes = list(chain.from_iterable(inode.synced_writes))
+    if name.endswith(".snap"):
+        return writes
+    end = min(offset for offset, _ in inode.synced_writes[-1])
+    return [(offset, min(length, end - offset)) for offset, length in writes if offset < end]
 
 
 def _overwrite(inode: Inode, offset: int, data: bytes) -> None:

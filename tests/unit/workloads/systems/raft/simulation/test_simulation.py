@@ -141,3 +141,11 @@ def test_a_mark_that_is_not_registered_is_a_mistake_of_the_simulator() -> None:
 
     assert marks.counts() == {"busy": 1}
     assert len(MARKS) >= 25
+
+
+def test_damage_right_after_a_restart_spares_the_group_that_recovery_wrote_again() -> None:
+    _, plan = draw_options_and_plan(54942184)
+    restart_and_damage = [action for action in plan if action.id in (0, 1, 3)]
+    assert [action.kind for action in restart_and_damage] == ["crash", "crash", "damage"]
+
+    assert simulate(54942184, plan=restart_and_damage).violation is None
