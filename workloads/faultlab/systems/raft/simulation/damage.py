@@ -1,8 +1,8 @@
 """Corrupts synced data as a disk can: flipped bits, lost writes and misdirected writes.
 
-Lost and misdirected writes are simulated on old writes, as they would be found at the next start. The bytes of
-a log's last write are never damaged. No log can tell a disk that lost its very last acknowledged write from a
-disk that never got that write (docs/contributing/raft-storage.md).
+Lost and misdirected writes are simulated on old writes, as they would be found at the next start. The bytes
+of a log's last write are never damaged. No log can tell a disk that lost its very last acknowledged write
+from a disk that never got that write (docs/contributing/raft-storage.md).
 """
 
 from itertools import chain
