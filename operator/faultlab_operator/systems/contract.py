@@ -238,6 +238,12 @@ class Clients(NamedTuple):
     Its argument is the system's name. The system's reconciler makes the LoadsHub follow that StatefulSet's
     only pod.
     """
+    shared_by_loads: Callable[[Mapping[str, Any]], str] = lambda _: ""
+    """Returns what all loads on the system share although each has its own keys, given the raw spec.
+
+    That is a phrase such as `its stock`, or empty if they share nothing. If they do, no run has a load beside
+    its own.
+    """
 
 
 class Checks(NamedTuple):
