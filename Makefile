@@ -225,7 +225,7 @@ lock: install ## Write the locks anew from pyproject's ranges (LOCK_FLAGS=--upgr
 	@{ $(REQUIRED) build; printf '%s\n' pip editables setuptools; } | $(COMPILE) pyproject.toml --extra dev - --no-annotate \
 	  --constraint requirements.lock --constraint requirements-build.lock --output-file requirements-dev.lock
 
-kind-up: ## Make or upgrade a kind cluster with the lab in it (needs docker, kind, kubectl, helm)
+kind-up: ## Make, start or upgrade a kind cluster with the lab in it (needs docker, kind, kubectl, helm)
 	@charts/kind.sh up
 
 kind-load: ## Build the image and load it into the kind cluster's nodes

@@ -5,9 +5,11 @@
 #   KIND_CLUSTER          the cluster's name                        faultlab
 #   KIND_NODE_IMAGE       the nodes' image                          the one that charts/kind.yaml names
 #   KIND_IGNORE_LIMITS    if set, low inotify limits and too little memory only warn
+#   KIND_START_SECONDS    how long started nodes may take to answer 120
 #   FAULTLAB_PAGES_PORT   this machine's port of the lab's pages    8080 (taken when the cluster is made)
 #   FAULTLAB_LOCUST_PORT  this machine's port of Locust's page      8089 (likewise)
-# Needs bash 3.2 or later, docker, kind, kubectl, helm. Every step may be run again; `up` goes on where it stopped.
+# Needs bash 3.2 or later, docker, kind, kubectl, helm 3.14 or later.
+# Every step may be run again; `up` goes on where it stopped.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -22,6 +24,7 @@ MIN_INOTIFY_WATCHES=16384
 MIN_MEMORY_MIB=3500
 MAX_MTU=1500
 CLUSTER=${KIND_CLUSTER:-faultlab}
+START_SECONDS=${KIND_START_SECONDS:-120}
 NETWORK=kind-$CLUSTER-mtu-$MAX_MTU
 NETWORK_LABEL=faultlab.dev/kind-cluster=$CLUSTER
 CONTEXT=kind-$CLUSTER
@@ -65,6 +68,15 @@ step() {
   readable_log | tail -n 25 | sed 's/^/    /' >&2
   say "  full log: $LOG" >&2
   return 1
+}
+
+# retry COMMAND...: repeats a command until it succeeds, for at most START_SECONDS.
+retry() {
+  local deadline=$((SECONDS + 10#$START_SECONDS))
+  until "$@"; do
+    [ "$SECONDS" -lt "$deadline" ] || return 1
+    sleep 2
+  done
 }
 
 half_made=
@@ -216,7 +228,49 @@ check_memory() {
 # Not grep -q: it stops reading at the first match, and under pipefail kind's broken pipe would count as "no".
 cluster_exists() { kind get clusters 2>/dev/null | grep -Fx "$CLUSTER" >/dev/null; }
 
-cluster_answers() { kubectl --context "$CONTEXT" --request-timeout 5s get --raw /readyz >/dev/null 2>&1; }
+list_nodes() { kind get nodes --name "$CLUSTER" | sort; }
+
+api_get() { kubectl --context "$CONTEXT" --request-timeout 5s get --raw "$1" >/dev/null; }
+
+# A node's Ready condition may date from before it was stopped, and its address may have changed since. So each kubelet
+# is asked through the API server, which dials the address that the node has registered.
+cluster_answers() {
+  local node
+  api_get /readyz || return 1
+  for node in $(list_nodes); do
+    api_get "/api/v1/nodes/$node/proxy/healthz" || return 1
+  done
+}
+
+# The kubeconfig may lack the cluster, or name an earlier one. kind reads the right one from the running control plane.
+connect_to_cluster() {
+  api_get /readyz || kind export kubeconfig --name "$CLUSTER" || return 1
+  cluster_answers
+}
+
+start_cluster() {
+  local node
+  for node in $(list_nodes); do
+    case $(docker inspect --format '{{.State.Status}}' "$node") in
+      running) ;;
+      paused) docker unpause "$node" || return 1 ;;
+      *) docker start "$node" || return 1 ;;
+    esac
+  done
+  retry connect_to_cluster
+}
+
+explain_failed_start() {
+  if grep -Eq 'port is already allocated|address already in use' "$LOG"; then
+    fail "  another program has taken a port of the cluster; end that program, then:  make kind-up"
+  fi
+  # A reboot resets limits that were raised with sysctl.
+  (KIND_IGNORE_LIMITS=1 check_inotify_limits) >/dev/null || true
+  fail "  to see why:  make kind-logs" \
+    "  to try again, which loses nothing:  docker restart $(list_nodes | tr '\n' ' ')&& make kind-up" \
+    "  as a last resort:  make kind-down kind-up" \
+    "    That deletes every system in the cluster with its data, the stored runs, and the Helm values that you set."
+}
 
 listens() { (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
 
@@ -272,7 +326,7 @@ explain_failed_creation() {
   fail "  the nodes' logs: $folder (start with kubelet.log and serial.log)" "  to try again:  make kind-up"
 }
 
-# The cluster, new or as it was. A kubeconfig that does not know it yet is told.
+# Makes the cluster, or starts those of its nodes that do not run.
 ensure_cluster() {
   local pages=${FAULTLAB_PAGES_PORT:-8080} locust=${FAULTLAB_LOCUST_PORT:-8089}
   if ! cluster_exists; then
@@ -285,9 +339,7 @@ ensure_cluster() {
     half_made=
     return
   fi
-  cluster_answers || kind export kubeconfig --name "$CLUSTER" >>"$LOG" 2>&1 || true
-  cluster_answers || fail "the cluster $CLUSTER is there, but its API does not answer (half made, or the machine was restarted)" \
-    "  recreate it:  make kind-down kind-up"
+  cluster_answers 2>/dev/null || step "starting the cluster $CLUSTER" start_cluster || explain_failed_start
   say "cluster $CLUSTER exists: upgrading it"
 }
 
@@ -343,12 +395,13 @@ image_id() { docker image inspect --format '{{.Id}}' "$IMAGE"; }
 
 # --- the lab --------------------------------------------------------------------------------------------------------
 
-# The image's id stands in the pods' annotations: a new image under the same tag still rolls them.
+# The image's id is in the pods' annotations, so that a new image under the same tag still rolls them. The operator
+# then rolls the systems' pods. Values that the user has set are kept, except for those that are given here.
 install_chart() {
   local id
   id=$(image_id)
   helm upgrade --install "$RELEASE" charts/faultlab --kube-context "$CONTEXT" \
-    --namespace "$RELEASE_NAMESPACE" --create-namespace --values charts/kind-values.yaml \
+    --namespace "$RELEASE_NAMESPACE" --create-namespace --reset-then-reuse-values --values charts/kind-values.yaml \
     --set-string "pages.url=$(host_url 30080),pages.locustURL=$(host_url 30089)" \
     --set-string "operator.podAnnotations.faultlab\.dev/image-id=$id" \
     --set-string "agent.podAnnotations.faultlab\.dev/image-id=$id" \
@@ -359,6 +412,9 @@ install_chart() {
 
 explain_failed_install() {
   local kube="kubectl --context $CONTEXT --request-timeout 10s -n $RELEASE_NAMESPACE"
+  if grep -q 'unknown flag: --reset-then-reuse-values' "$LOG"; then
+    fail "  this needs helm 3.14 or later; upgrade it:  $(how_to_get helm)"
+  fi
   {
     $kube get pods
     $kube get events --field-selector type=Warning --sort-by=.lastTimestamp | tail -n 8
@@ -372,9 +428,10 @@ explain_failed_install() {
 }
 
 # page_link URL: with the token by which the page can act, where the operator says it.
+# After a start of the nodes, the operator's pod may count as ready before it runs again.
 page_link() {
   local link
-  link=$(kubectl --context "$CONTEXT" --namespace "$RELEASE_NAMESPACE" --request-timeout 20s \
+  link=$(retry kubectl --context "$CONTEXT" --namespace "$RELEASE_NAMESPACE" --request-timeout 20s \
     exec deployment/faultlab-operator -- faultlab-operator --page 2>>"$LOG") || true
   say "${link:-$1}"
 }
@@ -407,6 +464,7 @@ END
 # --- the commands ---------------------------------------------------------------------------------------------------
 
 up() {
+  case $START_SECONDS in *[!0-9]*) fail "KIND_START_SECONDS=$START_SECONDS: expected a number of seconds" ;; esac
   need docker kind kubectl helm
   check_kind_version
   ensure_cluster

@@ -48,7 +48,8 @@ operator:
       memory: 192Mi
     limits:
       memory: 2Gi
-  # -- Annotations of the pod.
+  # -- Annotations of the pod. A new value of `faultlab.dev/image-id` also restarts the members and standing loads that
+  # run the lab's image; `make kind-up` sets it, so that they get a rebuilt image of the same tag.
   podAnnotations: {}
   # -- Labels of the pod, added to the chart's own.
   podLabels: {}

@@ -66,6 +66,11 @@ spec:
               value: kubernetes
             - name: FAULTLAB_IMAGE
               value: {{ include "faultlab.image" . }}
+            {{- with get (.Values.operator.podAnnotations | default dict) "faultlab.dev/image-id" }}
+            # Tells builds of one tag apart. When it changes, the operator restarts the pods that run the lab's image.
+            - name: FAULTLAB_IMAGE_ID
+              value: {{ include "faultlab.text" . | quote }}
+            {{- end }}
             - name: FAULTLAB_IMAGE_PULL_POLICY
               value: {{ include "faultlab.pullPolicy" . }}
             - name: FAULTLAB_NAMESPACES

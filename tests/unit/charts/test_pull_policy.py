@@ -62,3 +62,13 @@ def test_an_explicit_policy_is_honoured(image: Object) -> None:
 )
 def test_the_reused_default_of_an_older_chart_is_not_explicit(image: Object, wanted: str) -> None:
     assert policy({"image": image, "valuesVersion": None}) == wanted
+
+
+@pytest.mark.parametrize("image_id", ["sha256:1234", None])
+def test_the_operator_is_given_the_images_id_from_its_annotation(image_id: str | None) -> None:
+    annotations = {"faultlab.dev/image-id": image_id} if image_id else None
+    deployment = one(render({"operator": {"podAnnotations": annotations}}), "Deployment", "faultlab-operator")
+    (container,) = deployment["spec"]["template"]["spec"]["containers"]
+
+    environment = {variable["name"]: variable.get("value") for variable in container["env"]}
+    assert environment.get("FAULTLAB_IMAGE_ID") == image_id

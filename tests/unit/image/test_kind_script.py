@@ -46,7 +46,10 @@ NEEDED = (
 STAND_IN = """#!/bin/bash
 name=${0##*/}
 echo "$name $*" >>"$STATE/calls"
-case "$name $*" in
+call="$name $*"
+# Whether this call is one of the first REFUSALS of its kind.
+is_slow() { [ -n "$REFUSALS" ] && [ "$(grep -cFx "$call" "$STATE/calls")" -le "$REFUSALS" ]; }
+case "$call" in
   "docker version"*) [ -z "$ENGINE_SAYS" ] || { echo "$ENGINE_SAYS" >&2; exit 1; }; echo 28.0.0 ;;
   "docker info"*"{{${MEMORY_FIELD:-.MemTotal}}}") echo $((${MEMORY_MIB:-8000} << 20)) ;;
   "docker info"*MemTotal*) exit 125 ;;
@@ -65,6 +68,13 @@ case "$name $*" in
   "docker image inspect"*) echo sha256:1234 ;;
   "docker build"*) [ -z "$BUILD_FAILS" ] || { echo "no space left on device"; exit 1; } ;;
   "kind get clusters") cat "$STATE/clusters" 2>/dev/null ;;
+  "kind get nodes"*) printf '%s\\n' "$4-worker2" "$4-control-plane" "$4-worker" ;;
+  "docker inspect"*) cat "$STATE/node-${!#}" 2>/dev/null || echo running ;;
+  "docker start"*)
+    [ -z "$START_SAYS" ] || { echo "$START_SAYS" >&2; exit 1; }
+    grep -q exited "$STATE/node-$2" && rm "$STATE/node-$2" ;;
+  "docker unpause"*) grep -q paused "$STATE/node-$2" && rm "$STATE/node-$2" ;;
+  "kind export kubeconfig"*) rm -f "$STATE/stale-kubeconfig" ;;
   "kind create cluster"*)
     cat >"$STATE/config"; echo "$4" >>"$STATE/clusters"
     echo "${KIND_EXPERIMENTAL_DOCKER_NETWORK:-kind}" >"$STATE/joined"
@@ -74,8 +84,13 @@ case "$name $*" in
   "kind export logs"*) [ -z "$EXPORT_FAILS" ] ;;
   "kind delete cluster"*) rm -f "$STATE/clusters" ;;
   "kubectl "*" wait "*) [ -z "$NODES_DOWN" ] || { echo "timed out waiting"; exit 1; } ;;
-  "kubectl "*" --page") echo "$LINK" ;;
-  "kubectl "*/readyz) [ -z "$API_DEAD" ] ;;
+  "kubectl "*" --page") is_slow && exit 1; echo "$LINK" ;;
+  "kubectl "*/readyz)
+    [ -z "$API_DEAD" ] && [ ! -e "$STATE/node-faultlab-control-plane" ] &&
+      [ ! -e "$STATE/stale-kubeconfig" ] ;;
+  "kubectl "*/proxy/healthz)
+    node=${!#}; node=${node#*/nodes/}
+    [ ! -e "$STATE/node-${node%%/*}" ] && ! is_slow ;;
   "kubectl "*) [ -z "$API_DEAD" ] || { echo "connection refused" >&2; exit 1; } ;;
   "helm upgrade"*) [ -z "$HELM_SAYS" ] || { echo "$HELM_SAYS"; exit 1; } ;;
 esac
@@ -131,6 +146,15 @@ class Bench:
 
     def has_cluster(self, name: str = "faultlab") -> None:
         (self.state / "clusters").write_text(f"{name}\n")
+
+    def has_nodes(self, states: dict[str, str]) -> None:
+        """Sets Docker's state of the cluster's nodes that do not run, by the ends of their names."""
+        for node, state in states.items():
+            (self.state / f"node-faultlab-{node}").write_text(state)
+
+    def skip_sleeps(self) -> None:
+        (self.bin / "sleep").unlink()
+        (self.bin / "sleep").symlink_to(shutil.which("true") or "")
 
     def has_networks(self, mtus: dict[str, str]) -> None:
         for name, mtu in mtus.items():
@@ -305,12 +329,81 @@ def test_a_release_held_by_a_dead_helm_is_reported_with_the_way_out(bench: Bench
     assert "delete secret -l 'owner=helm,name=faultlab,status in (pending-install" in output
 
 
-def test_a_cluster_whose_api_is_dead_is_not_built_for(bench: Bench) -> None:
+@pytest.mark.parametrize(
+    "states",
+    [
+        {"control-plane": "exited", "worker": "exited", "worker2": "exited"},
+        {"worker2": "exited"},
+        {"control-plane": "paused", "worker": "exited"},
+        {},
+    ],
+    ids=["all", "one worker", "paused", "none"],
+)
+def test_up_starts_exactly_the_nodes_that_do_not_run(bench: Bench, states: dict[str, str]) -> None:
     bench.has_cluster()
-    code, output = bench.run("up", API_DEAD="1")
+    bench.has_nodes(states)
+    code, output = bench.run("up", KIND_START_SECONDS="0")
+    assert code == 0, output
+    started = [call.split()[-1] for call in bench.calls("docker start") + bench.calls("docker unpause")]
+    assert sorted(started) == [f"faultlab-{node}" for node in states]
+    assert bench.calls("helm upgrade")
+    assert not bench.calls("kind create") + bench.calls("kind delete")
+
+
+def test_up_waits_for_kubelets_and_an_operator_that_answer_late(bench: Bench) -> None:
+    bench.has_cluster()
+    bench.has_nodes({"control-plane": "exited"})
+    bench.skip_sleeps()
+    code, output = bench.run("up", REFUSALS="2", LINK="http://localhost:8080/#token=abc")
+    assert code == 0, output
+    before_load = bench.calls()[: bench.calls().index(bench.calls("kind load")[0])]
+    assert sum(call.endswith("/faultlab-worker2/proxy/healthz") for call in before_load) == 3
+    assert "#token=abc" in output
+
+
+def test_up_repairs_a_kubeconfig_that_does_not_lead_to_the_cluster(bench: Bench) -> None:
+    bench.has_cluster()
+    (bench.state / "stale-kubeconfig").touch()
+    code, output = bench.run("up", KIND_START_SECONDS="0")
+    assert code == 0, output
+
+
+def test_deletion_is_advised_last_and_with_its_price_once_starting_has_failed(bench: Bench) -> None:
+    bench.has_cluster()
+    bench.has_nodes({"control-plane": "exited"})
+    code, output = bench.run("up", API_DEAD="1", KIND_START_SECONDS="0", LIMITS="128 65536")
     assert code == 1
-    assert "make kind-down kind-up" in output
-    assert not bench.calls("docker build")
+    assert bench.calls("docker start")
+    harmless, price = output.split("make kind-down kind-up")
+    assert (
+        "docker restart faultlab-control-plane faultlab-worker faultlab-worker2 && make kind-up" in harmless
+    )
+    assert "fs.inotify.max_user_instances=512" in harmless
+    assert_mentions(price, "data", "runs", "Helm values")
+    assert not bench.calls("docker build") + bench.calls("kind delete")
+
+
+def test_a_taken_port_is_no_reason_to_delete_a_stopped_cluster(bench: Bench) -> None:
+    bench.has_cluster()
+    bench.has_nodes({"control-plane": "exited"})
+    code, output = bench.run("up", START_SAYS="Bind for 127.0.0.1:8080 failed: port is already allocated")
+    assert code == 1
+    assert "127.0.0.1:8080" in output
+    assert "kind-down" not in output
+
+
+def test_a_time_to_start_that_is_no_number_is_refused(bench: Bench) -> None:
+    code, output = bench.run("up", KIND_START_SECONDS="2m")
+    assert (code, bench.calls()) == (1, [])
+    assert "KIND_START_SECONDS=2m" in output
+
+
+def test_up_keeps_the_users_values_and_names_the_helm_that_can(bench: Bench) -> None:
+    bench.has_cluster()
+    code, output = bench.run("up", HELM_SAYS="Error: unknown flag: --reset-then-reuse-values")
+    assert code == 1
+    assert "--reset-then-reuse-values --values charts/kind-values.yaml" in bench.calls("helm upgrade")[0]
+    assert "helm 3.14" in output
 
 
 def test_nodes_that_never_get_ready_are_reported_with_the_kernels_bound(bench: Bench) -> None:
