@@ -7,6 +7,7 @@ nameReference:
       - {group: faultlab.dev, path: spec/system/name}
       - {group: faultlab.dev, path: spec/selector/system/name}
       - {group: faultlab.dev, path: spec/load/system/name}
+      - {group: faultlab.dev, path: spec/timeline/fault/spec/selector/system/name}
   - {group: faultlab.dev, kind: LockComparison, fieldSpecs: *system}
   - {group: faultlab.dev, kind: ShardedStore, fieldSpecs: *system}
   - {group: faultlab.dev, kind: ByzantineGroup, fieldSpecs: *system}
