@@ -1,11 +1,12 @@
 """Applies the children of a system's resource and follows its members' pods."""
 
+import copy
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from faultlab.contract.member import MemberStatus
-from faultlab_operator.children.common import compute_digest
-from faultlab_operator.children.ownership import is_terminating
+from faultlab_operator.children.common import IMAGE_ID, compute_digest
+from faultlab_operator.children.ownership import adopt_volumes, is_terminating, list_own_pods
 from faultlab_operator.core import Key
 from faultlab_operator.services import Services
 
@@ -17,7 +18,7 @@ class _AppliedChildren(NamedTuple):
     """A record of the children that were last applied."""
 
     children_digest: str
-    """A digest of the children."""
+    """A digest of the children, and of the uids of their pods."""
     generations: Mapping[str, int | None]
     """The StatefulSets' generations after the apply; a different one means that somebody changed a spec."""
     applied_at: float
@@ -34,10 +35,10 @@ class ChildrenApplier:
         """Forgets what was applied for a resource that has been deleted."""
         self._applied.pop(key, None)
 
-    def _are_applied(self, key: Key, uid: str, children: Sequence[Mapping[str, Any]]) -> bool:
+    def _are_applied(self, key: Key, digest: str) -> bool:
         """Returns whether these children were applied recently, and no StatefulSet has changed since."""
         applied = self._applied.get(key)
-        if applied is None or applied.children_digest != compute_digest(uid, children):
+        if applied is None or applied.children_digest != digest:
             return False
         if self._services.clock.monotonic() - applied.applied_at >= REAPPLY_S:
             return False
@@ -51,15 +52,39 @@ class ChildrenApplier:
         )
 
     async def apply(self, key: Key, uid: str, children: Sequence[dict[str, Any]]) -> None:
-        """Applies the children unless they are up to date. Raises Refused if the API server refuses one."""
-        if self._are_applied(key, uid, children):
+        """Applies the children unless they are up to date, and adopts their volumes.
+
+        Raises Refused if the API server refuses a child.
+        """
+        # A new pod needs its ConfigMap and its Service, whose deletion no watch reports.
+        pods = list_own_pods(self._services.cache, key, uid)
+        digest = compute_digest(uid, children, [pod["metadata"]["uid"] for pod in pods])
+        if self._are_applied(key, digest):
             return
-        now, generations = self._services.clock.monotonic(), dict[str, int | None]()
+        now = self._services.clock.monotonic()
+        generations: dict[str, int | None] = {}
         for child in children:
-            applied = await self._services.kube.apply(child)
+            applied = await self._services.kube.apply(self._add_image_id(child))
             if child["kind"] == "StatefulSet":
                 generations[child["metadata"]["name"]] = applied["metadata"].get("generation")
-        self._applied[key] = _AppliedChildren(compute_digest(uid, children), generations, now)
+        for child in children:
+            if pods and child["kind"] == "StatefulSet" and "volumeClaimTemplates" in child["spec"]:
+                await adopt_volumes(self._services.kube, child, pods)
+        self._applied[key] = _AppliedChildren(digest, generations, now)
+
+    def _add_image_id(self, child: dict[str, Any]) -> dict[str, Any]:
+        """Returns the child, with the image's id in the template if it is a StatefulSet of the lab's image.
+
+        A rebuilt image under the same tag then starts a rollout.
+        """
+        settings = self._services.settings
+        if child["kind"] != "StatefulSet" or not settings.image_id:
+            return child
+        child = copy.deepcopy(child)
+        template = child["spec"]["template"]
+        if any(container["image"] == settings.image for container in template["spec"]["containers"]):
+            template["metadata"].setdefault("annotations", {})[IMAGE_ID] = settings.image_id
+        return child
 
 
 def get_replicas(services: Services, key: Key) -> int | None:

@@ -13,6 +13,7 @@ from faultlab_operator.children.group import (
     build_group_selector,
     map_members_to_roles,
 )
+from faultlab_operator.children.ownership import get_own_pod, list_own_pods
 from faultlab_operator.children.reconciler import (
     BaseReconciler,
     Prerequisites,
@@ -79,7 +80,7 @@ class GroupReconciler(BaseReconciler[Group]):
         """Makes the hub follow the members that run a program of the lab. A server has no admin port."""
         roles = map_members_to_roles(key.name, plan.roles)
         names = [name for name, role in roles.items() if plan.role(role).program]
-        pods = self._services.cache.list("Pod", key.namespace, build_group_selector(group, plan))
+        pods = list_own_pods(self._services.cache, key, group.metadata.uid)
         follow_pods(self._services, key, names, pods, self.status_type)
 
     async def _write_status(self, key: Key, group: Group, status: GroupStatus) -> float:
@@ -98,7 +99,7 @@ class GroupReconciler(BaseReconciler[Group]):
         """
         plan, generation = self._plan(group), group.metadata.generation
         members = [
-            self._build_member_entry(key, plan, name, role, views.get(name))
+            self._build_member_entry(group, plan, name, role, views.get(name))
             for name, role in map_members_to_roles(key.name, plan.roles).items()
         ]
         ready = blocker or self._compute_ready_condition(members)
@@ -119,7 +120,7 @@ class GroupReconciler(BaseReconciler[Group]):
         )
 
     def _build_member_entry(
-        self, key: Key, plan: Plan, name: str, role: str, view: MemberView | None
+        self, group: Group, plan: Plan, name: str, role: str, view: MemberView | None
     ) -> Member:
         """Returns a member's entry in the status.
 
@@ -128,7 +129,8 @@ class GroupReconciler(BaseReconciler[Group]):
         pods, member = plan.role(role), _convert_view_to_member(view, name)
         if pods.server is None:
             return member
-        pod_ready = is_pod_ready(self._services.cache.get("Pod", key.namespace, name))
+        pod = get_own_pod(self._services.cache, group.metadata.namespace, name, group.metadata.uid)
+        pod_ready = is_pod_ready(pod)
         if pods.program is None:
             return Member(name=name, role=role, reachable=pod_ready, ready=pod_ready)
         return member.model_copy(update={"ready": member.ready and pod_ready})

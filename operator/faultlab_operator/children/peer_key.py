@@ -6,9 +6,11 @@ overwritten, because members may be running with its key. Loads and agents never
 
 import hmac
 import logging
+from datetime import datetime
 from typing import Any, Final, NamedTuple
 
 from faultlab_operator.children.members import build_peer_secret_metadata
+from faultlab_operator.common.times import parse_time
 from faultlab_operator.core.clock import Clock
 from faultlab_operator.core.keys import Key
 from faultlab_operator.errors import Conflict, NotFound, SecretUnusable
@@ -28,6 +30,10 @@ class _CachedKey(NamedTuple):
     """The uid of the system that owns the key."""
     value: bytes
     read_at: float
+    created_at: datetime
+    """When the Secret was created."""
+    pod_uids: set[str]
+    """The system's pods at the time of the read."""
 
 
 class PeerKeys:
@@ -38,14 +44,18 @@ class PeerKeys:
         self._clock = clock
         self._known: dict[Key, _CachedKey] = {}
 
-    async def establish(self, key: Key, owner: Metadata, labels: dict[str, str]) -> None:
-        """Reads the system's Secret, or creates it with these labels. Does nothing if it was read recently.
+    async def establish(
+        self, key: Key, owner: Metadata, labels: dict[str, str], pod_uids: set[str]
+    ) -> datetime:
+        """Reads the system's Secret or creates it with these labels, and returns the time of its creation.
 
+        A recent read is reused, unless the system has a new pod, which cannot start without the Secret.
         Raises SecretUnusable or KubeError.
         """
-        known, now = self._known.get(key), self._clock.monotonic()
-        if known is not None and known.uid == owner.uid and now - known.read_at < REREAD_S:
-            return
+        known = self._known.get(key)
+        now = self._clock.monotonic()
+        if known and known.uid == owner.uid and now - known.read_at < REREAD_S and pod_uids <= known.pod_uids:
+            return known.created_at
         metadata = build_peer_secret_metadata(key.kind, owner, labels)
         namespace, name = metadata["namespace"], metadata["name"]
         try:
@@ -62,10 +72,12 @@ class PeerKeys:
             problem = describe_secret_problem(secret, "bytes")
             raise SecretUnusable(
                 f"Secret {namespace}/{name} {problem}, and the operator does not overwrite it: "
-                f"delete it (`kubectl -n {namespace} delete secret {name}`) and the members' pods, and the "
-                "operator makes a new one"
+                f"delete it (`kubectl -n {namespace} delete secret {name}`), and the operator makes a new "
+                "one and restarts the members"
             )
-        self._known[key] = _CachedKey(owner.uid, key_bytes, now)
+        created_at = parse_time(secret["metadata"]["creationTimestamp"])
+        self._known[key] = _CachedKey(owner.uid, key_bytes, now, created_at, pod_uids)
+        return created_at
 
     def compute_admin_token(self, key: Key) -> str:
         """Returns the KEY_HEADER value for POSTs to the members; call `establish` first."""

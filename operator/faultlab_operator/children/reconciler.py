@@ -9,9 +9,15 @@ from typing import Final, Generic, NamedTuple, TypeVar
 from pydantic import ValidationError
 
 from faultlab_operator.children.apply import ChildrenApplier
-from faultlab_operator.children.ownership import get_controller_uid, has_leftover_volumes, is_terminating
+from faultlab_operator.children.ownership import (
+    get_controller_uid,
+    has_leftover_volumes,
+    is_terminating,
+    list_own_pods,
+)
 from faultlab_operator.children.peer_key import PeerKeys
 from faultlab_operator.children.validation_messages import describe_validation_error
+from faultlab_operator.common.times import parse_time
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.errors import BadSpec, Blocked, Refused, SecretUnusable
@@ -77,7 +83,7 @@ class BaseReconciler(ABC, Generic[ResourceT]):
         prerequisites = self._list_prerequisites(resource)
         try:
             self._check_names_are_free(key, resource, prerequisites)
-            await self._check_old_volumes_are_gone(key, prerequisites)
+            await self._check_old_volumes_are_gone(key, resource, prerequisites)
             await self._establish_key(key, resource, prerequisites)
             return await self._converge(key, resource)
         except Blocked as blocked:
@@ -139,29 +145,40 @@ class BaseReconciler(ABC, Generic[ResourceT]):
             if owner_uid != resource.metadata.uid:
                 raise Blocked(WAITING_FOR_PREDECESSOR, f"another StatefulSet {name} has to be deleted first")
 
-    async def _check_old_volumes_are_gone(self, key: Key, prerequisites: Prerequisites) -> None:
+    async def _check_old_volumes_are_gone(
+        self, key: Key, resource: ResourceT, prerequisites: Prerequisites
+    ) -> None:
         """Raises Blocked if a new system's members would start with the data of an earlier one."""
         cache, selector = self._services.cache, prerequisites.volume_selector
         if selector is None:
             return
         if any(cache.get("StatefulSet", key.namespace, name) for name in prerequisites.stateful_sets):
             return  # The system has started, so the volumes are its own.
-        if await has_leftover_volumes(self._services.kube, key.namespace, selector):
+        if await has_leftover_volumes(self._services.kube, key.namespace, selector, resource.metadata.uid):
             message = f"volumes of an earlier {key.kind} {key.name} are still being deleted"
             raise Blocked(WAITING_FOR_PREDECESSOR, message)
 
     async def _establish_key(self, key: Key, resource: ResourceT, prerequisites: Prerequisites) -> None:
         """Reads or creates the members' key, unless the system needs none.
 
+        Members read the key once, so all pods that are older than its Secret are deleted together.
         Raises Blocked if the API server refuses, or the Secret is unusable.
         """
         if prerequisites.key_labels is None:
             return
+        pods = list_own_pods(self._services.cache, key, resource.metadata.uid)
+        pod_uids = {pod["metadata"]["uid"] for pod in pods}
         try:
             with block_on_refusal():
-                await self._keys.establish(key, resource.metadata, prerequisites.key_labels)
+                created_at = await self._keys.establish(
+                    key, resource.metadata, prerequisites.key_labels, pod_uids
+                )
         except SecretUnusable as error:
             raise Blocked("KeyUnusable", str(error)) from error
+        for pod in pods:
+            metadata = pod["metadata"]
+            if not is_terminating(pod) and parse_time(metadata["creationTimestamp"]) < created_at:
+                await self._services.kube.delete("Pod", key.namespace, metadata["name"], uid=metadata["uid"])
 
 
 @contextmanager

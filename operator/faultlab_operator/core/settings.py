@@ -34,6 +34,8 @@ class Settings:
     """The namespaces whose custom resources are served; empty means all."""
     image: str = DEFAULT_IMAGE
     """The image of member and load pods."""
+    image_id: str = ""
+    """The id of the image's build, for a tag that is built again. A new id restarts the pods that run it."""
     image_pull_policy: str = ""
     """When nodes pull `image`; empty leaves it to `PullPolicies`."""
     world: str = "kubernetes"
@@ -79,7 +81,7 @@ class Settings:
         The variables are POD_NAMESPACE, FAULTLAB_NAMESPACES, FAULTLAB_IMAGE, FAULTLAB_WORLD,
         FAULTLAB_DATA_DIR, POD_NAME, POD_UID, FAULTLAB_PAGES_URL, FAULTLAB_LOCUST_URL, FAULTLAB_HTTP_PORT,
         FAULTLAB_LOCUST_PORT, FAULTLAB_KEEP_RUNS, FAULTLAB_KEEP_BYTES, FAULTLAB_KEEP_AGE, FAULTLAB_SCENARIOS,
-        FAULTLAB_SINGLE_USER and FAULTLAB_IMAGE_PULL_POLICY.
+        FAULTLAB_SINGLE_USER, FAULTLAB_IMAGE_ID and FAULTLAB_IMAGE_PULL_POLICY.
         """
         namespace = environ.get("POD_NAMESPACE", "")
         if not namespace and _SERVICE_ACCOUNT_NAMESPACE.exists():
@@ -90,6 +92,7 @@ class Settings:
             identity=_build_identity(environ),
             watch_namespaces=watched,
             image=environ.get("FAULTLAB_IMAGE") or DEFAULT_IMAGE,
+            image_id=environ.get("FAULTLAB_IMAGE_ID", ""),
             image_pull_policy=read_choice(environ, "FAULTLAB_IMAGE_PULL_POLICY", PULL_POLICIES),
             world=environ.get("FAULTLAB_WORLD") or "kubernetes",
             data_dir=Path(environ.get("FAULTLAB_DATA_DIR") or "/data"),

@@ -36,7 +36,7 @@ WRITTEN = {
     "create pods/eviction",
     *(f"{verb} pods" for verb in ("create", "patch", "delete")),
     *(f"{verb} secrets" for verb in ("create", "get")),
-    *(f"{verb} persistentvolumeclaims" for verb in ("list", "delete")),
+    *(f"{verb} persistentvolumeclaims" for verb in ("list", "patch", "delete")),
 }
 CLUSTER_WIDE = {
     f"{verb} {kind}"

@@ -10,6 +10,8 @@ import msgspec
 from faultlab.contract.member import PeerAddress, RaftConfig
 from faultlab_operator.children.common import (
     CONFIG_HASH,
+    IMAGE_ID,
+    RESTARTED_AT,
     Object,
     build_child_labels,
     build_child_metadata,
@@ -170,9 +172,15 @@ def compute_template_hash(cluster: RaftCluster, pod_spec: Object) -> str:
     return compute_digest(build_raft_config(cluster, Membership((), "new", 0, 0)), pod_spec)
 
 
-def get_config_hash(stateful_set: Mapping[str, Any]) -> str:
-    """Returns the hash that pods of the StatefulSet's current template carry; "" if it was removed."""
-    return str((stateful_set["spec"]["template"]["metadata"].get("annotations") or {}).get(CONFIG_HASH, ""))
+def get_revision(pod: Mapping[str, Any]) -> str:
+    """Returns the revision of a pod or pod template: a member restarts if its revision is not the template's.
+
+    The revision changes with the spec, with a rebuilt image, and with `kubectl rollout restart`.
+    """
+    annotations = pod["metadata"].get("annotations") or {}
+    return " ".join(
+        annotations[name] for name in (CONFIG_HASH, IMAGE_ID, RESTARTED_AT) if name in annotations
+    )
 
 
 def _build_pod_spec(cluster: RaftCluster, image: str, pulls: PullPolicies) -> Object:

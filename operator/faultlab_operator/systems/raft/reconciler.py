@@ -5,7 +5,7 @@ from typing import Any, Final
 
 from faultlab.contract.member import RaftStatus
 from faultlab_operator.children.apply import REAPPLY_S, follow_pods, get_replicas
-from faultlab_operator.children.ownership import get_controller_uid
+from faultlab_operator.children.ownership import list_own_pods
 from faultlab_operator.children.reconciler import (
     CHILD_REFUSED,
     BaseReconciler,
@@ -22,7 +22,7 @@ from faultlab_operator.systems.raft.children import (
     build_raft_children,
     build_raft_labels,
     build_raft_selector,
-    get_config_hash,
+    get_revision,
     list_member_names,
 )
 from faultlab_operator.systems.raft.elections import ElectionEventPublisher
@@ -100,19 +100,22 @@ class RaftClusterReconciler(BaseReconciler[RaftCluster]):
             await self._children.apply(key, cluster.metadata.uid, children)
         await self._membership.clean_up(key, cluster, pods, outcome)
         self._follow(key, cluster, outcome)
-        wanted_hash = get_config_hash(next(child for child in children if child["kind"] == "StatefulSet"))
+        stateful_set = self._services.cache.get("StatefulSet", key.namespace, key.name)
+        if stateful_set is None:  # It was deleted during this pass.
+            return NOT_READY_REQUEUE_S
+        revision = get_revision(stateful_set["spec"]["template"])
         names = list_member_names(key.name, outcome.membership.pods)
-        await self._roller.restart_next(key, cluster, names, wanted_hash, lambda: self._list_pods(cluster))
-        return await self._write_status(key, cluster, outcome, wanted_hash)
+        await self._roller.restart_next(key, cluster, names, revision, lambda: self._list_pods(cluster))
+        return await self._write_status(key, cluster, outcome, revision)
 
     async def _write_status(
-        self, key: Key, cluster: RaftCluster, outcome: MembershipResult, wanted_hash: str
+        self, key: Key, cluster: RaftCluster, outcome: MembershipResult, revision: str
     ) -> float:
         """Writes the status, posts Events for changes, and returns the requeue delay."""
         services = self._services
         views = services.members.get_views(key)
         names = list_member_names(key.name, outcome.membership.pods)
-        members = observe_members(names, self._list_pods(cluster), wanted_hash, views)
+        members = observe_members(names, self._list_pods(cluster), revision, views)
         status = build_cluster_status(cluster, summarize(views), members, outcome, now=services.clock.now())
         if await services.kube.patch_status(*key, status.wire(), uid=cluster.metadata.uid):
             rolled = derive_rollout_event(cluster.status, status)
@@ -143,12 +146,8 @@ class RaftClusterReconciler(BaseReconciler[RaftCluster]):
     def _list_pods(self, cluster: RaftCluster) -> list[Mapping[str, Any]]:
         """Returns the pods of this cluster's own StatefulSet, including terminating ones."""
         metadata = cluster.metadata
-        stateful_set = self._services.cache.get("StatefulSet", metadata.namespace, metadata.name)
-        if stateful_set is None:
-            return []
-        uid = stateful_set["metadata"].get("uid")
-        selected = self._services.cache.list("Pod", metadata.namespace, build_raft_selector(cluster))
-        return [pod for pod in selected if get_controller_uid(pod) == uid]
+        key = Key(cluster.kind_name, metadata.namespace, metadata.name)
+        return list_own_pods(self._services.cache, key, metadata.uid)
 
     async def _report_blocked(self, key: Key, cluster: RaftCluster, blocked: Blocked) -> float:
         """Sets Ready and Progressing to false with the blocking reason, and returns the requeue delay."""

@@ -11,7 +11,7 @@ from faultlab_operator.core import Key
 from faultlab_operator.errors import MemberRefused, MemberUnreachable
 from faultlab_operator.services import Services
 from faultlab_operator.systems.raft.admin_commands import compute_command_timeout_s, transfer_leadership
-from faultlab_operator.systems.raft.children import get_config_hash
+from faultlab_operator.systems.raft.children import get_revision
 from faultlab_operator.systems.raft.resource import RaftCluster
 from faultlab_operator.systems.raft.rollout import (
     RolloutMember,
@@ -40,16 +40,16 @@ class RolloutController:
         self._restarted.pop(key, None)
 
     async def restart_next(
-        self, key: Key, cluster: RaftCluster, names: Sequence[str], wanted_hash: str, pods: Pods
+        self, key: Key, cluster: RaftCluster, names: Sequence[str], revision: str, pods: Pods
     ) -> None:
         """Deletes the pod of one outdated member, if a fresh poll shows that this is safe, and posts an
         Event. A leader is first asked to hand over. Raises KubeError.
         """
-        if not self._is_template_observed(key, wanted_hash):
+        if not self._is_template_observed(key, revision):
             return
 
         def observe(views: Mapping[str, MemberView]) -> tuple[ClusterSummary, tuple[RolloutMember, ...]]:
-            return summarize(views), observe_members(names, pods(), wanted_hash, views)
+            return summarize(views), observe_members(names, pods(), revision, views)
 
         summary, members = observe(self._services.members.get_views(key))
         if pick_next_to_restart(members, summary.leader) is None:
@@ -91,13 +91,13 @@ class RolloutController:
             return f", though it did not hand over: {error}"
         return f", after {new_leader or to.name} has taken over"
 
-    def _is_template_observed(self, key: Key, wanted_hash: str) -> bool:
+    def _is_template_observed(self, key: Key, revision: str) -> bool:
         """Returns whether the StatefulSet's controller has seen the template.
 
         Until then it may create old pods.
         """
         stateful_set = self._services.cache.get("StatefulSet", key.namespace, key.name)
-        if stateful_set is None or get_config_hash(stateful_set) != wanted_hash:
+        if stateful_set is None or get_revision(stateful_set["spec"]["template"]) != revision:
             return False
         observed_generation = (stateful_set.get("status") or {}).get("observedGeneration", 0)
         return bool(observed_generation >= stateful_set["metadata"].get("generation", 0))

@@ -15,9 +15,9 @@ from typing import Any, Final, Literal
 
 from faultlab.contract.member import RaftStatus
 from faultlab.contract.run import MemberView
-from faultlab_operator.children.common import CONFIG_HASH
 from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.common.readiness import is_pod_ready
+from faultlab_operator.systems.raft.children import get_revision
 from faultlab_operator.systems.raft.summary import summarize
 
 MAX_LAG_ENTRIES: Final = 1000
@@ -36,7 +36,7 @@ class RolloutMember:
     created_at: str = ""
     """When the pod was created, in RFC 3339; empty without a pod."""
     template: str = ""
-    """The hash of the template from which the pod was created."""
+    """The revision of the template from which the pod was created."""
     stale: bool = False
     """Whether the pod runs an outdated template."""
     running: bool = False
@@ -50,14 +50,14 @@ class RolloutMember:
 
 
 def observe_members(
-    names: Sequence[str], pods: Sequence[Mapping[str, Any]], wanted_hash: str, views: Mapping[str, MemberView]
+    names: Sequence[str], pods: Sequence[Mapping[str, Any]], revision: str, views: Mapping[str, MemberView]
 ) -> tuple[RolloutMember, ...]:
     """Returns the members with their problems. `pods` are all of the cluster's, terminating ones too."""
     by_name = {str(pod["metadata"]["name"]): pod for pod in pods}
     leader = summarize(views).leader
     leader_view = views.get(leader or "")
     return tuple(
-        _observe_member(name, by_name.get(name), wanted_hash, views.get(name), leader_view) for name in names
+        _observe_member(name, by_name.get(name), revision, views.get(name), leader_view) for name in names
     )
 
 
@@ -127,7 +127,7 @@ def describe_pod_error(pod: Mapping[str, Any]) -> str:
 def _observe_member(
     name: str,
     pod: Mapping[str, Any] | None,
-    wanted_hash: str,
+    revision: str,
     view: MemberView | None,
     leader_view: MemberView | None,
 ) -> RolloutMember:
@@ -137,7 +137,7 @@ def _observe_member(
     if pod is None:
         return RolloutMember(name, "missing", problem="its pod does not exist yet")
     metadata = pod["metadata"]
-    template = str((metadata.get("annotations") or {}).get(CONFIG_HASH))
+    template = get_revision(pod)
     terminating = is_terminating(pod)
     ready, pod_error = is_pod_ready(pod), describe_pod_error(pod)
     return RolloutMember(
@@ -146,7 +146,7 @@ def _observe_member(
         uid=str(metadata.get("uid") or ""),
         created_at=str(metadata.get("creationTimestamp") or ""),
         template=template,
-        stale=template != wanted_hash,
+        stale=template != revision,
         running=_is_running(pod),
         ready=ready and not terminating,
         pod_error=pod_error,

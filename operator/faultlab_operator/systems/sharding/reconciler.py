@@ -4,6 +4,7 @@ from typing import Final
 
 from faultlab.contract.sharding import ShardsStatus
 from faultlab_operator.children.apply import follow_pods, get_replicas
+from faultlab_operator.children.ownership import list_own_pods
 from faultlab_operator.children.reconciler import (
     BaseReconciler,
     Prerequisites,
@@ -87,14 +88,14 @@ class ShardedStoreReconciler(BaseReconciler[ShardedStore]):
 
     def _follow(self, key: Key, store: ShardedStore, pods: int) -> None:
         """Follows the store's first `pods` nodes, and subscribes to their events."""
-        node_pods = self._services.cache.list("Pod", key.namespace, build_store_selector(store))
+        node_pods = list_own_pods(self._services.cache, key, store.metadata.uid)
         follow_pods(self._services, key, list_node_names(key.name, pods), node_pods, ShardsStatus)
         self._events.watch(key)
 
     async def _write_status(self, key: Key, store: ShardedStore, settled: ConditionValue, pods: int) -> float:
         """Writes the store's status from its nodes' reports, and returns the seconds until the next pass."""
         views = self._services.members.get_views(key)
-        node_pods = self._services.cache.list("Pod", key.namespace, build_store_selector(store))
+        node_pods = list_own_pods(self._services.cache, key, store.metadata.uid)
         now = self._services.clock.now()
         status = build_store_status(store, views, find_directory_leader(views), settled, node_pods, pods, now)
         await self._services.kube.patch_status(*key, status.wire(), uid=store.metadata.uid)

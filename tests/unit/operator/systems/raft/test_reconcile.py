@@ -1,5 +1,6 @@
 """A RaftCluster from its manifest to its status, on the embedded API with members of the test's own."""
 
+import asyncio
 from collections.abc import AsyncIterator
 from typing import Any
 
@@ -7,7 +8,9 @@ import pytest
 
 from faultlab.contract.member import PeerProgress
 from faultlab_operator.api import RaftCluster
-from faultlab_operator.core import Key
+from faultlab_operator.children.apply import REAPPLY_S
+from faultlab_operator.children.common import IMAGE_ID, RESTARTED_AT
+from faultlab_operator.core import Key, Settings
 from faultlab_operator.systems.raft.children import build_raft_selector
 
 from tests.support.polling import until
@@ -226,14 +229,6 @@ async def test_volumes_that_are_still_to_go_are_waited_for(lab: Lab, members: li
     await ready(lab)
 
 
-async def test_a_child_that_somebody_deleted_comes_back(lab: Lab, members: list[Any]) -> None:
-    elect(members, 0, 1)
-    lab.apply("RaftCluster", "demo", {})
-    await ready(lab)
-    lab.registry.delete("statefulsets.apps", NAMESPACE, "demo")
-    await until(lambda: lab.get("StatefulSet", "demo") is not None)
-
-
 async def test_a_stateful_set_that_somebody_scaled_is_put_right_at_once(lab: Lab, members: list[Any]) -> None:
     elect(members, 0, 1)
     lab.apply("RaftCluster", "demo", {})
@@ -278,3 +273,64 @@ async def test_a_pod_that_is_not_ready_is_waited_for_by_the_rollout_and_by_the_c
     for name in ("demo-1", "demo-2"):
         lab.set_pod_status(name, {"conditions": [{"type": "Ready", "status": "True"}]})
     await until(lambda: len(lab.deleted_pods) >= 3, within_s=15)
+
+
+@pytest.mark.slow
+async def test_kubectl_rollout_restart_restarts_the_members_and_the_leader_last(
+    lab: Lab, members: list[Any]
+) -> None:
+    elect(members, 1, 1)
+    lab.apply("RaftCluster", "demo", {})
+    await ready(lab)
+    template = {"metadata": {"annotations": {RESTARTED_AT: "2027-01-01T00:00:00Z"}}}
+    lab.registry.patch("statefulsets.apps", NAMESPACE, "demo", {"spec": {"template": template}})
+    await until(lambda: len(lab.deleted_pods) >= 3, within_s=15)
+    await until(lambda: lab.condition("RaftCluster", "demo", "Progressing").get("reason") == "Complete")
+    assert lab.deleted_pods == ["demo-2", "demo-0", "demo-1"]
+
+
+@pytest.mark.slow
+async def test_a_rebuilt_image_is_rolled_out(members: list[Any]) -> None:
+    elect(members, 1, 1)
+    async with running_lab(members, settings=Settings(image_id="sha256:old")) as lab:
+        lab.apply("RaftCluster", "demo", {})
+        await ready(lab)
+        object.__setattr__(lab.services.settings, "image_id", "sha256:new")
+        await until(lambda: len(lab.deleted_pods) >= 3, within_s=90)
+        assert lab.deleted_pods == ["demo-2", "demo-0", "demo-1"]
+        await until(lambda: lab.get("Pod", "demo-1"))
+        assert lab.get("Pod", "demo-1")["metadata"]["annotations"][IMAGE_ID] == "sha256:new"
+
+
+async def test_the_volumes_outlive_a_deleted_stateful_set(lab: Lab, members: list[Any]) -> None:
+    elect(members, 0, 1)
+    uid = lab.apply("RaftCluster", "demo", {})["metadata"]["uid"]
+    await ready(lab)
+    for index in range(3):
+        (owner,) = lab.get("PersistentVolumeClaim", f"data-demo-{index}")["metadata"]["ownerReferences"]
+        assert (owner["uid"], owner["controller"]) == (uid, False)
+    lab.registry.delete("statefulsets.apps", NAMESPACE, "demo")
+    await until(lambda: lab.get("StatefulSet", "demo"))
+
+
+async def test_a_new_pod_finds_the_objects_that_somebody_deleted(lab: Lab, members: list[Any]) -> None:
+    elect(members, 0, 1)
+    lab.apply("RaftCluster", "demo", {})
+    await ready(lab)
+    deleted_at = lab.services.clock.monotonic()
+    lab.registry.delete("configmaps", NAMESPACE, "demo-config")
+    lab.registry.delete("pods", NAMESPACE, "demo-2", grace_seconds=0)
+    await until(lambda: lab.get("ConfigMap", "demo-config"), within_s=2 * REAPPLY_S)
+    assert lab.services.clock.monotonic() - deleted_at < REAPPLY_S / 2
+
+
+@pytest.mark.slow
+async def test_a_new_key_restarts_all_members_once(lab: Lab, members: list[Any]) -> None:
+    elect(members, 0, 1)
+    lab.apply("RaftCluster", "demo", {})
+    await ready(lab)
+    lab.registry.delete("secrets", NAMESPACE, "demo-peers")
+    await until(lambda: len(lab.deleted_pods) >= 3, within_s=150)
+    await ready(lab)
+    await asyncio.sleep(5)  # In virtual time.
+    assert sorted(lab.deleted_pods) == ["demo-0", "demo-1", "demo-2"]
