@@ -160,10 +160,10 @@ rules:
   - apiGroups: [""]
     resources: [secrets]
     verbs: [create, get]
-  # The volumes of members that were removed.
+  # A system becomes an owner of its members' volumes, and those of members that were removed are deleted.
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
-    verbs: [list, delete]
+    verbs: [list, patch, delete]
   # A load's pod is made, a member's is deleted to be rolled out or replaced.
   - apiGroups: [""]
     resources: [pods]
