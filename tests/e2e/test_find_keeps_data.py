@@ -17,6 +17,7 @@ Document = dict[str, Any]
 NAMESPACE = "t-find-keeps-data"
 MINUTES = int(os.environ.get("FAULTLAB_FIND_MINUTES", "60"))
 MARKER = "do-not-lose-me"
+DURABLE = ("--appendonly", "yes", "--appendfsync", "always")
 RESTARTS = {"kill", "rollout", "replace"}
 
 
@@ -87,7 +88,7 @@ WAYS = {
     "scratch": Way(None, [python("scratch")], (("emptyDir", "/tmp"),), frozenset(RESTARTS)),
     "durable": Way(
         "redis",
-        [redis("--appendonly", "yes", "--dir", "/data")],
+        [redis(*DURABLE, "--dir", "/data")],
         (("claim", "/data"),),
         frozenset({"kill", "replace"}),
     ),
@@ -96,7 +97,7 @@ WAYS = {
     ),
     "cache": Way("redis", [redis("--save", "", livenessProbe=LIVENESS)]),
     "snapshots": Way("redis", [redis("--dir", "/data")], (("claim", "/data"),)),
-    "misplaced-log": Way("redis", [redis("--appendonly", "yes", "--dir", "/tmp")], (("claim", "/data"),)),
+    "misplaced-log": Way("redis", [redis(*DURABLE, "--dir", "/tmp")], (("claim", "/data"),)),
     "sidecar": Way("redis", [python("memory"), redis("--save", "")]),
     "backed-up": Way("postgres", [POSTGRES], (("claim", "/backups"),)),
     "settings": Way("etcd", [ETCD]),

@@ -1,7 +1,7 @@
 """Searches a container's writable file systems for database files, which it recognizes by their content.
 
-It reads through `/proc/PID/root`, so the image needs no shell. It writes nothing, follows no symbolic link,
-and reports no content.
+It also looks for settings that turn a store's durability off. It reads through `/proc/PID/root`, so the image
+needs no shell. It writes nothing, follows no symbolic link, and reports no content.
 """
 
 import os
@@ -10,8 +10,9 @@ import stat
 import time
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager, suppress
+from dataclasses import dataclass
 from pathlib import Path
-from typing import Final
+from typing import Final, Literal
 
 from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.contract.data_search import (
@@ -26,11 +27,15 @@ from faultlab_chaos.contract.data_search import (
 from faultlab_chaos.contract.wire import PodRef
 from faultlab_chaos.tracing.processes import read_process_tree
 
+MountUse = Literal["data", "settings", "other"]
+"""A mount is writable, or it is a Secret, a ConfigMap or a projected volume, or it is not searched."""
+
 MAX_MOUNT_S: Final = SEARCH_TIMEOUT_S / 2
 """The time for one mount, so that a large volume leaves time for the others."""
 MAX_DEPTH: Final = 100
 _HEAD_BYTES: Final = 256
-_MAX_CONFIGURATION_BYTES: Final = 65_536
+_MAX_CONFIGURATION_BYTES: Final = 2**20
+_CONFIGURATION_SUFFIXES: Final = (".conf", ".cnf")
 _START_SLACK_S: Final = 2
 """The runtime notes a container's start in whole seconds, and after its program has begun."""
 _SIGNATURES: Final = {
@@ -46,7 +51,7 @@ _SIGNATURES: Final = {
     "ZooKeeper": rb"ZK(LG|SN)\0",
     "Kafka": rb"version: 0\ntopic_id: ",
     "LevelDB": rb"MANIFEST-\d+\n",
-    "LMDB": rb"(.{12}|.{16})\xde\xc0\xef\xbe",
+    "LMDB": rb"(.{12}|.{16}|.{24})\xde\xc0\xef\xbe",
     "Berkeley DB": rb".{12}(\x62\x31\x05|\x61\x15\x06)\0",
     "dbm": rb"[\xcd-\xd1]\x9a\x57\x13|'[^\n]*', \(\d+, \d+\)\n",
     "DuckDB": rb".{8}DUCK",
@@ -72,26 +77,35 @@ def search_container(finder: ContainerFinder, request: SearchContainer) -> Conta
     (container,) = finder.find([PodRef("", "", request.container_id)]).values()
     if not isinstance(container, Container):
         return ContainerData(error=str(container))
+    booted_at_s = time.time() - time.clock_gettime(time.CLOCK_BOOTTIME)
+    forked_at_s = booted_at_s + container.start_ticks / os.sysconf("SC_CLK_TCK")
+    # If the clock has been set forward since, the process seems to be younger than it is.
+    forked_at_s = min(forked_at_s, request.started_at_s + 1)
     try:
-        return search_process(container.pid, request.started_at_s - _START_SLACK_S)
+        return search_process(container.pid, request.started_at_s - _START_SLACK_S, forked_at_s)
     except OSError as error:
         return ContainerData(error=f"its files cannot be read: {error.strerror}")
 
 
-def search_process(pid: int, written_since_s: float) -> ContainerData:
-    """Searches the file systems that a process sees. Raises OSError if it ends, or may not be inspected."""
+def search_process(pid: int, written_since_s: float, forked_at_s: float = 0) -> ContainerData:
+    """Searches the file systems that a process sees. Raises OSError if it ends, or may not be inspected.
+
+    `written_since_s` is a little before the container's start, and `forked_at_s` is when its process began.
+    """
     mounts, deadline = _read_mounts(pid), time.monotonic() + SEARCH_TIMEOUT_S
     files: dict[tuple[str, str], DataFile] = {}
     plain_files: dict[str, DataFile] = {}
     unfinished, has_durability_off = [], False
-    for mount in sorted(point for point, is_writable in mounts.items() if is_writable):
+    for mount in sorted(point for point, use in mounts.items() if use != "other"):
         since_s = written_since_s if mount == "/" else 0
-        walk = _Walk(mounts, since_s, min(deadline, time.monotonic() + MAX_MOUNT_S))
+        is_settings = mounts[mount] == "settings"
+        walk = _Walk(mounts, since_s, min(deadline, time.monotonic() + MAX_MOUNT_S), forked_at_s, is_settings)
         try:
             for path, modified_s, head in walk.read_heads(f"/proc/{pid}/root{mount}", mount):
-                if name := next((name for name, pattern in _FORMATS.items() if pattern.match(head)), None):
+                name = next((name for name, pattern in _FORMATS.items() if pattern.match(head)), None)
+                if name and not is_settings:
                     files.setdefault((name, mount), DataFile(name, _make_printable(path), mount))
-                elif path.endswith((".conf", ".cnf")):
+                elif is_settings or path.endswith(_CONFIGURATION_SUFFIXES):
                     has_durability_off |= bool(DURABILITY_OFF.search(head.decode(errors="replace")))
                 elif modified_s >= written_since_s and not _TRANSIENT_PATH.search(path):
                     plain_files.setdefault(mount, DataFile(PLAIN, _make_printable(path), mount))
@@ -103,6 +117,7 @@ def search_process(pid: int, written_since_s: float) -> ContainerData:
             program = Path(f"/proc/{process}/comm").read_text(errors="replace").strip()
             logs = list(_list_open_logs(process))
             programs.add(program)
+            has_durability_off |= bool(DURABILITY_OFF.search(_read_process_settings(process)))
             has_unlogged_redis |= program in _REDIS_PROGRAMS and not logs
             for path in logs:
                 mount = max((point for point in mounts if Path(path).is_relative_to(point)), key=len)
@@ -119,16 +134,29 @@ def search_process(pid: int, written_since_s: float) -> ContainerData:
     )
 
 
-def _read_mounts(pid: int) -> dict[str, bool]:
-    """Returns each mount point of the process, and whether it can store files there."""
-    mounts = {"/": True}
+def _read_mounts(pid: int) -> dict[str, MountUse]:
+    """Returns each mount point of the process, with what it may hold."""
+    mounts: dict[str, MountUse] = {"/": "data"}
     for line in Path(f"/proc/{pid}/mountinfo").read_text(errors="replace").splitlines():
         fields = line.split(" ")
         point = re.sub(r"\\([0-7]{3})", lambda escape: chr(int(escape[1], 8)), fields[4])
         file_system = fields[fields.index("-", 6) + 1]
-        is_kernels = file_system in _KERNEL_FILE_SYSTEMS or point.startswith(("/proc/", "/sys/"))
-        mounts[point] = "rw" in fields[5].split(",") and not is_kernels
+        if file_system in _KERNEL_FILE_SYSTEMS or point.startswith(("/proc/", "/sys/")):
+            mounts[point] = "other"
+        elif "rw" in fields[5].split(","):
+            mounts[point] = "data"
+        # The kubelet keeps settings in a folder `..DATE`, to which `..data` links. A subPath is a part of it.
+        elif re.search(r"/\.\.\w", fields[3]) or os.path.islink(f"/proc/{pid}/root{point}/..data"):
+            mounts[point] = "settings"
+        else:
+            mounts[point] = "other"
     return mounts
+
+
+def _read_process_settings(pid: int) -> str:
+    """Returns a line for each variable and argument of the process, which has its Secrets' values by now."""
+    variables = Path(f"/proc/{pid}/environ").read_text(errors="replace")
+    return (variables + Path(f"/proc/{pid}/cmdline").read_text(errors="replace")).replace("\0", "\n")
 
 
 def _list_open_logs(pid: int) -> Iterator[str]:
@@ -157,11 +185,16 @@ def _open(path: str, flags: int, directory: int | None = None) -> Iterator[int]:
         os.close(descriptor)
 
 
+@dataclass(frozen=True)
 class _Walk:
-    """Reads the beginnings of one mount's files that have changed since a time."""
+    """Reads the beginnings of one mount's files that have changed since a time, and its settings."""
 
-    def __init__(self, mounts: Collection[str], since_s: float, deadline: float) -> None:
-        self._mounts, self._since_s, self._deadline = mounts, since_s, deadline
+    mounts: Collection[str]
+    since_s: float
+    deadline: float
+    forked_at_s: float = 0
+    is_settings: bool = False
+    """Whether every file is read as a configuration file, whatever its name."""
 
     def read_heads(
         self, name: str, path: str, parent: int | None = None
@@ -171,7 +204,7 @@ class _Walk:
         `name` is relative to the descriptor `parent`, and `path` is the container's name for it. Raises
         OSError if something cannot be read, and at the deadline.
         """
-        if time.monotonic() > self._deadline or path.count("/") > MAX_DEPTH:
+        if time.monotonic() > self.deadline or path.count("/") > MAX_DEPTH:
             raise TimeoutError
         # O_PATH opens nothing yet, so the container cannot put a device or a pipe in the file's place.
         with suppress(FileNotFoundError), _open(name, os.O_PATH | os.O_NOFOLLOW, parent) as handle:
@@ -179,9 +212,20 @@ class _Walk:
             if stat.S_ISDIR(status.st_mode):
                 with _open(reopened, os.O_RDONLY) as directory, os.scandir(directory) as entries:
                     for entry in entries:
-                        if (child := f"{path.rstrip('/')}/{entry.name}") not in self._mounts:
+                        if (child := f"{path.rstrip('/')}/{entry.name}") not in self.mounts:
                             yield from self.read_heads(entry.name, child, directory)
-            elif stat.S_ISREG(status.st_mode) and status.st_size and status.st_ctime >= self._since_s:
-                size = _MAX_CONFIGURATION_BYTES if path.endswith((".conf", ".cnf")) else _HEAD_BYTES
-                with _open(reopened, os.O_RDONLY | os.O_NONBLOCK) as file:
-                    yield path, status.st_mtime, os.read(file, size)
+            elif stat.S_ISREG(status.st_mode) and status.st_size:
+                is_settings = self.is_settings or path.endswith(_CONFIGURATION_SUFFIXES)
+                # Outside /etc, an image's configuration files are mostly samples.
+                if self._is_written(status) or (is_settings and path.startswith("/etc/")):
+                    size = _MAX_CONFIGURATION_BYTES if is_settings else _HEAD_BYTES
+                    with _open(reopened, os.O_RDONLY | os.O_NONBLOCK) as file:
+                        yield path, status.st_mtime, os.read(file, size)
+
+    def _is_written(self, status: os.stat_result) -> bool:
+        """Returns whether the container may have written the file.
+
+        A pull gives its files a new ctime and an old mtime. So does `mv`, but only once the process exists.
+        """
+        is_unpacked = status.st_ctime < self.forked_at_s and status.st_mtime < self.since_s
+        return not self.since_s or (status.st_ctime >= self.since_s and not is_unpacked)

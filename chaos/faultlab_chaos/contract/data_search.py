@@ -13,10 +13,10 @@ PLAIN: Final = "plain"
 """The `format` of a file that is no database."""
 DURABILITY_OFF: Final = re.compile(
     r"^[^#\n]*?(?:(?:(?<![\w-])fsync|synchronous.commit(?:_mode)?)\W{1,4}(?:off|false|no|0)\b"
-    r"|unsafe.no.fsync(?!\W{1,4}false)|innodb.flush.log.at.trx.commit\W{1,4}[02]|nojournal)",
+    r"|unsafe.no.fsync(?!\W{1,4}false)|innodb.flush.log.at.trx.commit\W{1,4}[02])",
     re.IGNORECASE | re.MULTILINE,
 )
-"""The settings with which PostgreSQL, etcd, MySQL and MongoDB acknowledge writes that are not stored yet."""
+"""The settings with which PostgreSQL, etcd and MySQL acknowledge writes that are not stored yet."""
 
 
 class SearchContainer(msgspec.Struct, frozen=True, rename="camel"):
@@ -39,9 +39,9 @@ class ContainerData(msgspec.Struct, frozen=True, rename="camel"):
     programs: tuple[str, ...] = ()
     """The names of the running programs."""
     has_durability_off: bool = False
-    """Whether a configuration file that the container can write matches `DURABILITY_OFF`."""
+    """Whether a configuration file, or a process's variable or argument, matches `DURABILITY_OFF`."""
     unfinished_mounts: tuple[str, ...] = ()
-    """The writable mounts that were too large, or had something unreadable."""
+    """The mounts that were too large, or had something unreadable."""
     error: str | None = None
     """Why the container could not be searched at all."""
     plain_files: tuple[DataFile, ...] = ()

@@ -202,10 +202,10 @@ class DataRule:
         return self.find_container_file(workload) is not None
 
     def _get_permission(self, workload: Workload) -> Permission:
-        if workload in self.created and not self._may_have_container_file(workload):
-            return "created"
         if workload.name in self.protected:
             return "withheld"
+        if workload in self.created and not self._may_have_container_file(workload):
+            return "created"
         return "granted" if self.allows_data_loss or workload.name in self.disposable else "missing"
 
     def _list_holdings(self, workload: Workload, search: DataSearch | None) -> Iterator[Holding]:
@@ -288,10 +288,18 @@ def _list_in_store(
 
     is_redis = store.speaks == "redis"
     # A log that was turned on at run time is not read at the next start.
-    logs_writes = re.findall(r"appendonly\W+(yes|no)", format_command_line(container))[-1:] == ["yes"]
+    options = dict(re.findall(r"(appendonly|appendfsync)\W+(\w+)", format_command_line(container)))
     settings = [format_settings(container), *(f"{name}={value}" for name, value in workload.settings)]
-    if is_redis and not logs_writes:
+    if is_redis and options.get("appendonly") != "yes":
         yield report_no_evidence("whose command line lacks --appendonly yes")
+    elif is_redis and options.get("appendfsync") not in ("always", "no"):
+        # By default, it keeps acknowledged writes in memory for as long as a sync is in progress.
+        yield report_no_evidence(
+            "which can acknowledge writes before it logs them, without --appendfsync always"
+        )
+    elif store.title == "MongoDB":
+        # Each client chooses whether to wait for the journal, so no setting of the server is evidence.
+        yield report_no_evidence("which can acknowledge writes before they are in its journal")
     elif DURABILITY_OFF.search("\n".join(settings)) or any(data.has_durability_off for data in results):
         yield report_no_evidence("with durability turned off")
     elif not results:

@@ -100,9 +100,10 @@ def read_mounted_text(pod: Object, config_maps: ConfigMaps) -> str:
     """Returns the text of the ConfigMaps among the pod's volumes, without comment lines."""
     lines: list[str] = []
     for volume in pod["spec"].get("volumes") or ():
-        name = (volume.get("configMap") or {}).get("name", "")
-        for text in config_maps.get(name, {}).values():
-            lines += text.splitlines()
+        for source in (volume.get("projected") or {}).get("sources") or [volume]:
+            name = (source.get("configMap") or {}).get("name", "")
+            for text in config_maps.get(name, {}).values():
+                lines += text.splitlines()
     return "\n".join(line for line in lines if not line.lstrip().startswith("#"))
 
 

@@ -169,7 +169,9 @@ def test_the_kill_names_the_stores_container(objects: list[Object]) -> None:
 
 
 def test_a_proposal_that_can_destroy_data_is_marked() -> None:
-    durable = redis("--appendonly yes") | {"volumeMounts": [{"name": "data", "mountPath": "/data"}]}
+    durable = redis("--appendonly yes --appendfsync always") | {
+        "volumeMounts": [{"name": "data", "mountPath": "/data"}]
+    }
     assert "! kill-db" in plan_text(workload("db", "app=db"))
     assert "can destroy data of db" in proposed(workload("db", "app=db"))["kill-db"]["description"]
     assert "destroy" not in plan_text(workload("db", "app=db", durable))

@@ -25,7 +25,9 @@ from tests.unit.cli.find.test_command import find, serve
 EMPTY, CLAIM = {"emptyDir": {}}, {"persistentVolumeClaim": {"claimName": "claim"}}
 READ_ONLY_CLAIM = {"persistentVolumeClaim": {"claimName": "claim", "readOnly": True}}
 HOST = {"hostPath": {"path": "/mnt"}}
-WEB, AOF = container("main", "python:3.11", port=8080), redis("--appendonly yes", 6379)
+DURABLE = "--appendonly yes --appendfsync always"
+WEB = container("main", "python:3.11", port=8080)
+AOF = redis(DURABLE, 6379)
 LIVENESS = {"livenessProbe": {"httpGet": {"port": 8080}}}
 QUICK_LIVENESS = {"livenessProbe": {"httpGet": {"port": 8080}, "periodSeconds": 1}}
 NOTHING, KILL, RESTART, ALL = "pause", "kill pause", "kill pause replace", "clock kill pause replace"
@@ -138,6 +140,21 @@ SEARCHED = {
     "Redis with its log elsewhere": (deploy(AOF, {"/data": CLAIM}), found(f"{REDIS_LOG}:/"), NOTHING),
     "Redis whose log was turned off": (deploy(AOF, {"/data": CLAIM}), found("Redis:/data"), NOTHING),
     "Redis whose log was turned on": (deploy(redis(port=6379), {"/data": CLAIM}), found(LOG), NOTHING),
+    "Redis that syncs each second": (
+        deploy(redis("--appendonly yes", 6379), {"/data": CLAIM}),
+        found(LOG),
+        NOTHING,
+    ),
+    "Redis that never syncs, and so never postpones a write": (
+        deploy(redis("--appendonly yes --appendfsync no", 6379), {"/data": CLAIM}),
+        found(LOG),
+        RESTART,
+    ),
+    "MongoDB with its files on a claim": (
+        deploy(container("main", "mongo:8", port=27017), {"/data/db": CLAIM}),
+        found("MongoDB:/data/db"),
+        NOTHING,
+    ),
     "Bitnami's PostgreSQL": (
         deploy(postgres(), {"/bitnami/postgresql": CLAIM}),
         found("PostgreSQL:/bitnami/postgresql"),
@@ -184,12 +201,27 @@ def test_a_workload_gets_only_the_faults_that_its_data_is_known_to_survive(case)
         (postgres("17"), {PG_HOME: CLAIM}, NOTHING),
         (postgres("17"), {f"{PG_HOME}/data": CLAIM}, RESTART),
         (postgres(PGDATA="/a/b"), {"/a": CLAIM, PG_HOME: EMPTY}, RESTART),
-        (redis("--appendonly yes --dir /database", 6379), {"/data": CLAIM}, NOTHING),
-        (redis("--appendonly yes --dir $(DIR)", 6379), {"/data": CLAIM}, NOTHING),
+        (redis(f"{DURABLE} --dir /database", 6379), {"/data": CLAIM}, NOTHING),
+        (redis(f"{DURABLE} --dir $(DIR)", 6379), {"/data": CLAIM}, NOTHING),
     ],
 )
 def test_without_a_search_a_stores_folder_follows_from_its_settings(main, volumes, permitted):
     assert list_permitted(build_subject(deploy(main, volumes))) == permitted
+
+
+@pytest.mark.parametrize(("value", "permitted"), [("on", RESTART), ("off", NOTHING)])
+def test_settings_in_a_projected_config_map_count(value, permitted):
+    volume = {"projected": {"sources": [{"secret": {"name": "login"}}, {"configMap": {"name": "settings"}}]}}
+    data = {"pg.conf": f"synchronous_commit = {value}"}
+    settings = {"kind": "ConfigMap", "metadata": {"name": "settings"}, "data": data}
+    subject = build_subject([*deploy(postgres(), {PG_HOME: CLAIM, "/conf": volume}), settings])
+    assert list_permitted(subject) == permitted
+
+
+def test_a_workload_that_the_scenario_creates_can_be_protected():
+    subject = replace(build_subject(deploy(WEB), protected=["it"]), is_disposable=True)
+    assert list_permitted(subject, allows_data_loss=True) == NOTHING
+    assert list_permitted(subject, target="front") == ALL
 
 
 def test_a_port_that_only_looks_like_http_counts_once_the_first_run_has_shown_it():
@@ -356,7 +388,7 @@ def plan(cluster, monkeypatch):
 
 
 CALLER = deploy(container("main", "python:3.11", port=8080, REDIS_HOST="it"), name="cart")
-CARTS = redis("--appendonly yes --dir /data --maxmemory-policy noeviction", 6379)
+CARTS = redis(f"{DURABLE} --dir /data --maxmemory-policy noeviction", 6379)
 REPORTED = {
     "redis-with-carts": ([*CALLER, *deploy(CARTS, {"/data": EMPTY})], found(LOG), KILL),
     "sqlite-in-emptydir": (deploy(WEB, {"/data": EMPTY}), found("SQLite:/data"), KILL),

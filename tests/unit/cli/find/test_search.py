@@ -390,7 +390,9 @@ def test_a_protected_workload_is_neither_killed_nor_replaced_nor_reset():
     assert subject.list_restartable(subject.build_data_rule()) == ["web"]
 
 
-@pytest.mark.parametrize(("arguments", "is_refused"), [("", True), ("--appendonly yes", False)])
+@pytest.mark.parametrize(
+    ("arguments", "is_refused"), [("", True), ("--appendonly yes --appendfsync always", False)]
+)
 def test_a_redis_on_a_volume_is_killed_without_the_option_only_if_it_logs_its_writes(arguments, is_refused):
     server = redis(arguments) | {"volumeMounts": [{"name": "claim", "mountPath": "/data"}]}
     subject = replace(
