@@ -10,9 +10,10 @@ import math
 import re
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, BinaryIO, Final
+from typing import Any, BinaryIO, ClassVar, Final
 
 import yaml
+from yaml.composer import Composer
 
 from faultlab_kube.errors import InputError, UnknownTag
 
@@ -73,13 +74,14 @@ def decode(stream: BinaryIO, source: str) -> str:
         raise InputError(f"{source}, line {line}: not valid {encoding}; save the file as UTF-8") from error
 
 
-def parse(text: str, source: str) -> list[Any]:
+def parse(text: str, source: str, *, as_text: bool = False) -> list[Any]:
     """Returns the YAML or JSON documents of a text, without the empty ones.
 
-    `source` names the text in errors.
+    `source` names the text in errors. `as_text` is for a file that another program will interpret: YAML's
+    scalars are then text or None, tags are ignored, and an anchor may be defined again.
     """
     text = text.lstrip("\ufeff")
-    documents = _parse_json(text, source) or _parse_yaml(text, source)
+    documents = _parse_json(text, source) or _parse_yaml(text, source, _TextLoader if as_text else _Loader)
     converter = _JsonConverter(source)
     return [converter.convert(document) for document in documents if document is not None]
 
@@ -166,7 +168,25 @@ for _tag in ("int", "float", "bool"):
     _Loader.add_constructor(f"tag:yaml.org,2002:{_tag}", _construct_scalar)
 
 
-def _parse_yaml(text: str, source: str) -> list[Any]:
+class _TextLoader(_Loader, Composer):
+    """Builds the nodes in Python, because libyaml refuses an anchor that is defined again."""
+
+    yaml_constructors: ClassVar = {"tag:yaml.org,2002:null": _Loader.construct_yaml_null}
+    yaml_multi_constructors: ClassVar = {}
+    check_node = Composer.check_node
+    get_node = Composer.get_node
+
+    def __init__(self, text: str) -> None:
+        super().__init__(text)
+        Composer.__init__(self)
+
+    def compose_node(self, parent: yaml.Node | None, index: int) -> yaml.Node | None:
+        if not self.check_event(yaml.AliasEvent):
+            self.anchors.pop(self.peek_event().anchor, None)
+        return super().compose_node(parent, index)
+
+
+def _parse_yaml(text: str, source: str, loader: type[_Loader]) -> list[Any]:
     """Returns all documents of a YAML text.
 
     Raises InputError, naming `source`, if the text is invalid or too deeply nested.
@@ -176,7 +196,7 @@ def _parse_yaml(text: str, source: str) -> list[Any]:
         raise InputError(f"{source} is not YAML: line {line}: character U+{ord(match[0]):04X} is not allowed")
     try:
         _check_expansion(text, source)
-        return list(yaml.load_all(text, _Loader))
+        return list(yaml.load_all(text, loader))
     except RecursionError as error:  # a long chain of merge keys
         raise InputError(f"{source}: {_TOO_DEEP}") from error
     except _TagError as error:

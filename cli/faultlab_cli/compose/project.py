@@ -5,21 +5,22 @@ import os
 import re
 import shutil
 import subprocess
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
 from rich.console import Console
 
+from faultlab_cli.compose.sources import Sources
 from faultlab_cli.errors import CliError
 from faultlab_cli.images import open_resolver, show_progress_bar
 from faultlab_cli.manifest_files import Document
-from faultlab_kube import parsing
-from faultlab_kube.errors import InputError
 
 MAX_SERVICES: Final = 100
 CONFIG_TIMEOUT_S: Final = 60
+_LIMIT_MEMORY: Final = ("sh", "-c", 'ulimit -d 1048576 2>/dev/null; exec "$@"', "sh")
+"""Gives a command 1 GiB, in case Compose expands a project further than `Sources` has foreseen."""
 TIME_ZONE_FILES: Final = ("/etc/localtime", "/etc/timezone")
 _HOST_ACCESS_KEYS: Final = ("privileged", "devices", "gpus", "use_api_socket", "provider")
 _NAMESPACE_KEYS: Final = ("network_mode", "pid", "ipc", "uts", "userns_mode", "cgroup")
@@ -52,7 +53,11 @@ class Project:
     root: Path
     """The folder outside of which nothing is mounted or built."""
     text: str
-    """The Compose files as written. A value that is not in this text came from a variable or another file."""
+    """The Compose files as written. A value that is not in this text came from a variable or an env file."""
+    env_files: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    """The paths of each service's env files and label files, which the model does not name."""
+    variable_files: Collection[Path] = ()
+    """All files from which variables or labels were read, also for the whole project."""
 
     @property
     def services(self) -> dict[str, Document]:
@@ -64,12 +69,12 @@ def read_project(options: ComposeOptions, console: Console) -> Project:
     """Returns the project without the services that are left out. Raises CliError."""
     file = options.file
     files = [file, *options.overrides]
+    root = _find_root(file)
+    sources = Sources(root)
     if not options.overrides and file.stem in ("compose", "docker-compose"):
-        files += sorted(file.parent.glob(f"{file.stem}.override.y*ml"))[-1:]
-    try:
-        text = "\n".join(map(parsing.read_text, files))
-    except InputError as error:
-        raise CliError(str(error)) from error
+        files += map(sources.confine, sorted(file.parent.glob(f"{file.stem}.override.y*ml"))[-1:])
+    sources.read(files)
+    text = "\n".join(sources.texts.values())
     command = [*_find_compose(console), *(f"--file={path}" for path in files), "config"]
     process = _run_compose([*command, "--format", "json"], file)
     # Compose's own warnings may quote a part of a secret, so only names from the Compose files are shown.
@@ -83,7 +88,7 @@ def read_project(options: ComposeOptions, console: Console) -> Project:
             listing = _run_compose([*command, "--environment"], file).stdout
             match = re.search(rf"^{re.escape(variable)}=(.*?)\n(?=[\w.]+=(?!=)|\Z)", listing, re.M | re.S)
             source["content"] = os.environ.get(variable, match[1] if match else "")
-    project = Project(model, _find_root(file), text.replace("$$", "$"))
+    project = Project(model, root, text.replace("$$", "$"), sources.env_files, sources.variable_files)
     select_services(project, options.without)
     return project
 
@@ -100,7 +105,7 @@ def select_services(project: Project, without: Sequence[str]) -> None:
             service.setdefault("build", builds[service.get("image")])
         if name in without or count_replicas(service) == 0:
             del services[name]
-        elif needs := list(_list_host_access(project, service)):
+        elif needs := list(_list_host_access(project, name)):
             refusals[name] = f"\n  {name} needs {', '.join(needs)}"
     if refusals:
         advice = " ".join(f"--without {name}" for name in refusals)
@@ -114,8 +119,9 @@ def count_replicas(service: Document) -> int:
     return int(service.get("scale", service.get("deploy", {}).get("replicas", 1)))
 
 
-def _list_host_access(project: Project, service: Document) -> Iterator[str]:
+def _list_host_access(project: Project, name: str) -> Iterator[str]:
     """Yields a phrase for each thing that the service needs from the host."""
+    service = project.services[name]
     yield from (key for key in _HOST_ACCESS_KEYS if service.get(key))
     yield from (f"{key}: host" for key in _NAMESPACE_KEYS if service.get(key) == "host")
     if service.get("deploy", {}).get("resources", {}).get("reservations", {}).get("devices"):
@@ -125,6 +131,7 @@ def _list_host_access(project: Project, service: Document) -> Iterator[str]:
     paths += filter(os.path.isabs, [build.get("context", ""), *build.get("additional_contexts", {}).values()])
     if os.path.isabs(build.get("context", "")):
         paths.append(os.path.join(build["context"], build.get("dockerfile", "")))
+    paths += project.env_files.get(name, ())
     for kind in ("secrets", "configs"):
         paths += [project.model[kind][entry["source"]].get("file") for entry in service.get(kind, ())]
     for path in filter(None, paths):
@@ -162,13 +169,18 @@ def _run_compose(command: Sequence[str], file: Path) -> subprocess.CompletedProc
     """Runs the command, and returns its outputs. Raises CliError with Compose's own message."""
     try:
         process = subprocess.run(
-            command, capture_output=True, encoding="utf-8", errors="replace", timeout=CONFIG_TIMEOUT_S
+            [*_LIMIT_MEMORY, *command],
+            capture_output=True,
+            encoding="utf-8",
+            errors="replace",
+            timeout=CONFIG_TIMEOUT_S,
         )
     except (OSError, subprocess.TimeoutExpired) as error:
         raise CliError(f"Compose could not read {file}: {error}") from error
     if process.returncode:
         message = "\n".join(line for line in process.stderr.splitlines() if "level=warning" not in line)
-        # Compose quotes a malformed line of an env file, which may be a secret.
-        message = re.sub(r"(quoted value|in variable name|nvalid template).*", r"\1", message, flags=re.S)
+        # Compose quotes a malformed line of an env file, which may be a secret. A crash ends with its stacks.
+        last_words = "quoted value|in variable name|nvalid template|out of memory|allocate memory"
+        message = re.sub(f"({last_words}).*", r"\1", message, flags=re.S)
         raise CliError(f"Compose could not read {file}: {message[:2000]}")
     return process

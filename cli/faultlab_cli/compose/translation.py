@@ -56,13 +56,17 @@ class Translation:
         self.workloads: dict[str, Document] = {}
         """The Deployment or Job of each service, after those that it depends on."""
         dependencies = {name: service.get("depends_on", ()) for name, service in project.services.items()}
-        for name in graphlib.TopologicalSorter(dependencies).static_order():
-            if name in project.services:
-                self.workloads[name] = self._build_workload(
-                    name, images.get(name) or get_image(project, name)
-                )
-        for text in self.volumes.files.configuration.values():
-            self.secret_finder.for_a_file().mask(text, "config")
+        order = list(graphlib.TopologicalSorter(dependencies).static_order())
+        # The first pass collects the secrets. The second also hides them where no name marks them.
+        for _ in range(2):
+            self._masker = Masker(self.secret_finder.values, public=" ".join(self._hosts))
+            self.volumes.secrets.pop(ENVIRONMENT_SECRET, None)
+            for name in order:
+                if name in project.services:
+                    image = images.get(name) or get_image(project, name)
+                    self.workloads[name] = self._build_workload(name, image)
+            for text in self.volumes.files.configuration.values():
+                self.secret_finder.for_a_file().mask(text, "config")
         self.services = list(self._build_services())
         self.outside_references = list(list_outside_references(project, self.volumes.files.configuration))
 
@@ -139,7 +143,7 @@ class Translation:
                 continue
             renamed = rename_hosts(value, self._hosts, variable)
             literal = rf"""\b{re.escape(variable)}["']?(=|: )["']?{re.escape(value)}(["' ,\]}}]|$)"""
-            if re.search(literal, self._written) and Masker().mask_value(variable, value) == value:
+            if re.search(literal, self._written) and self._masker.mask_value(variable, value) == value:
                 container["env"].append({"name": variable, "value": _escape(renamed)})
             elif variable in self._written or not _UNUSUAL_NAME.fullmatch(variable):
                 self._add_private_variable(container, renamed, variable)
@@ -176,7 +180,8 @@ class Translation:
         masked = mask_manifest({"command": words})["command"]
         for previous, word, masked_word in zip(["", *words], words, masked, strict=False):
             is_public = word == masked_word and " ".join(word.split()) in self._written
-            yield rename_hosts(word, self._hosts, previous), is_public
+            has_known_secret = any(self._masker.find_known_values(word))
+            yield rename_hosts(word, self._hosts, previous), is_public and not has_known_secret
 
     def _add_private_variable(self, container: Document, value: str, name: str | None = None) -> str:
         """Gives the container a variable whose value is in the Secret, and returns the variable's name."""

@@ -3,7 +3,6 @@
 import base64
 import os
 import posixpath
-import re
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
@@ -39,9 +38,7 @@ class Volumes:
         self._data_folders = set(_list_data_folders(project))
         sources = project.model.get("secrets", {}).values()
         secret_files = [Path(os.path.realpath(source["file"])) for source in sources if "file" in source]
-        # Compose's output no longer names the env files.
-        for entry in re.findall(r"env_file:(.*(?:\n\s*(?:-|required:|format:).*)*)", project.text):
-            secret_files += [project.root / word for word in re.findall(r"[\w./-]+", entry)]
+        secret_files += [path.resolve() for path in project.variable_files]
         self.files = ProjectFiles(
             project.root, map_hosts(project.services), {*self._data_folders, *secret_files}
         )

@@ -109,14 +109,14 @@ def test_a_folder_is_copied_without_credentials_outside_files_and_a_stores_data(
     root = tmp_path / "project"
     (root / "pg").mkdir(parents=True)
     (root / "uploads").mkdir()
-    for name in ("main.py", ".env", "id_rsa", "app.db", "vars", "uploads/a", "pg/PG_VERSION", "../private"):
+    for name in ("main.py", ".env", "id_rsa", "app.db", "uploads/a", "pg/PG_VERSION", "../private"):
         (root / name).write_text("x")
     (root / "tls.pem").write_text("-----BEGIN PRIVATE KEY-----")
     for link, target in {"out": "../private", "up": "..", "alias": ".env", "loop": "loop"}.items():
         (root / link).symlink_to(target)
     os.mkfifo(root / "pipe")
     database = {"image": "postgres:16"} | bind(root / "pg", "/var/lib/postgresql/data/")
-    translation = translate(root, "env_file:\n  - ./vars", web=bind(root), db=database)
+    translation = translate(root, web=bind(root), db=database)
     assert list_copied(translation) == ["main.py"]
     assert "initContainers" not in get_pod(translation, "db")
     with pytest.raises(CliError, match="outside the project"):
@@ -207,3 +207,16 @@ def test_a_name_from_an_env_file_is_not_printed_because_it_may_be_a_wrapped_secr
     (source,) = get_pod(translation)["containers"][0]["envFrom"]
     assert translation.volumes.secrets[source["secretRef"]["name"]]["data"] == {"c2Vjb25kbGluZQ": "PQ=="}
     assert "c2Vjb25kbGluZQ" not in translation.format_manifests()
+
+
+def test_a_password_is_hidden_wherever_it_is_repeated(tmp_path: Path) -> None:
+    web = {
+        "command": ["add-admin", "boss", "canary-77"],
+        "environment": {"FIRST_LOGIN": "boss/canary-77"},
+        "healthcheck": {"test": ["CMD", "check", "canary-77"]},
+    }
+    translation = translate(tmp_path, web=web, db={"environment": {"ADMIN_PASSWORD": "canary-77"}})
+    assert "canary" not in translation.format_manifests()
+    assert get_pod(translation)["containers"][0]["args"] == ["add-admin", "boss", "$(COMPOSE_VALUE_1)"]
+    values = translation.volumes.secrets["compose-environment"]["data"]
+    assert base64.b64decode(values["web.COMPOSE_VALUE_1"]) == b"canary-77"
