@@ -172,15 +172,15 @@ class _TextLoader(_Loader, Composer):
     """Builds the nodes in Python, because libyaml refuses an anchor that is defined again."""
 
     yaml_constructors: ClassVar = {"tag:yaml.org,2002:null": _Loader.construct_yaml_null}
-    yaml_multi_constructors: ClassVar = {}
+    yaml_multi_constructors: ClassVar[dict[str, Any]] = {}
     check_node = Composer.check_node
     get_node = Composer.get_node
 
     def __init__(self, text: str) -> None:
-        super().__init__(text)
+        super().__init__(text)  # type: ignore[call-arg]  # mypy cannot see the base class of _Loader.
         Composer.__init__(self)
 
-    def compose_node(self, parent: yaml.Node | None, index: int) -> yaml.Node | None:
+    def compose_node(self, parent: yaml.Node | None, index: Any) -> yaml.Node:
         if not self.check_event(yaml.AliasEvent):
             self.anchors.pop(self.peek_event().anchor, None)
         return super().compose_node(parent, index)
