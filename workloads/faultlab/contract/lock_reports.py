@@ -56,3 +56,5 @@ class ClientsReport(msgspec.Struct, frozen=True, rename="camel"):
     """Whether all users have ended, and no calls follow these."""
     cpu_percent: float = 0.0
     memory_bytes: _Count = 0
+    incarnation: Annotated[str, msgspec.Meta(max_length=32)] | None = None
+    """Identifies the pod's process. Each one numbers its calls from 0."""

@@ -26,6 +26,9 @@ earlier releases take:
 - `OverlapEnded`, the same detail: one of the two has left, or its lease has run out.
 - `StaleWrite`, `LOCK WRITER LATEST accepted|refused`: a write arrived after a later holder had entered.
 - `Evidence`, an `Evidence` as JSON: follows each `Overlap` and `StaleWrite`.
+- `LockRecovered`: a client got a lock that had been unavailable. Only clients without a history report that.
+- `HolderReturned`: a client that never left its last tenure, as after a kill, holds the lock again.
+- `TokensRestarted`: a lock's servers have lost their data, and give out low tokens again.
 
 Runs recorded by older releases have neither `OverlapEnded` nor `Evidence`.
 """
@@ -50,6 +53,9 @@ OVERLAP: Final = "Overlap"
 OVERLAP_ENDED: Final = "OverlapEnded"
 STALE_WRITE: Final = "StaleWrite"
 EVIDENCE: Final = "Evidence"
+LOCK_RECOVERED: Final = "LockRecovered"
+HOLDER_RETURNED: Final = "HolderReturned"
+TOKENS_RESTARTED: Final = "TokensRestarted"
 HOLDERS: Final = "holders"
 """The key of the guard's status that has the token of each holder that is inside with a valid lease."""
 LEASES: Final = "leasesLeftMs"

@@ -1,7 +1,14 @@
 """The facts of the events of a LockComparison's guard. Tenures are named as in `faultlab.contract.locks`."""
 
 from faultlab.contract.facts import Facts
-from faultlab.contract.locks import EVIDENCE, OVERLAP, OVERLAP_ENDED, STALE_WRITE
+from faultlab.contract.locks import (
+    EVIDENCE,
+    HOLDER_RETURNED,
+    LOCK_RECOVERED,
+    OVERLAP,
+    OVERLAP_ENDED,
+    STALE_WRITE,
+)
 
 
 class TwoHolders(Facts, frozen=True):
@@ -31,6 +38,18 @@ class LateWrite(Facts, frozen=True):
     """The writer's fencing token; None if the lock has none, and in runs of earlier releases."""
     highest_token: int | None = None
     """The highest token that the guard had seen by then."""
+
+
+class Recovery(Facts, frozen=True):
+    """A lock or one of its clients is back.
+
+    `LockRecovered`: clients had waited for `after_ms`, in which nobody got the lock. `HolderReturned`: a
+    client holds the lock again, `after_ms` after it began a tenure that it never left.
+    """
+
+    EVENTS = (LOCK_RECOVERED, HOLDER_RETURNED)
+    lock: str
+    after_ms: int
 
 
 class GuardEvidence(Facts, frozen=True):

@@ -144,6 +144,53 @@ def test_a_client_reports_each_call_with_its_outcome(
     assert all(bool(message) == (outcome != "ok") for _, _, outcome, message in calls)
 
 
+def start_standing_client(lock: Mock, guard: Mock) -> Client:
+    config = LockersConfig("pod", "x", "", "", clients=1, work_ms=0, extend=False, record=False)
+    contender = Client(0, config, lambda: lock, lambda _: guard, Recorder("x", "pod", 0), threading.Event())
+    contender.open()
+    return contender
+
+
+def list_commands(guard: Mock, name: str) -> list[tuple[Any, ...]]:
+    return [call.args[2:] for call in guard.send.call_args_list if call.args[0] == name]
+
+
+def test_a_standing_client_follows_the_guards_clock_and_names_no_tenure_twice() -> None:
+    lock, guard = Mock(attempts=0), Mock()
+    lock.acquire.return_value = Hold("x", "secret", time.monotonic() + 3600)
+    clock_ms = iter([10**9, 0, 0])
+    guard.send.side_effect = lambda name, *_: [next(clock_ms) if name == "CLOCK" else [1, 1]]
+    contender = start_standing_client(lock, guard)
+    contender.contend()
+    contender.contend()
+    start_standing_client(lock, guard).contend()
+    names, _, ends_ms = zip(*list_commands(guard, "ENTER"), strict=True)
+    assert len(set(names)) == 3
+    assert ends_ms[1] <= 3_600_000 < 10**9 < ends_ms[0]
+
+
+def test_a_standing_client_reports_a_long_wait_from_its_first_attempt(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    now_s = 100.0
+    outcomes = iter([False, False, True, True])
+
+    def acquire(name: str, *_: float) -> Hold:
+        nonlocal now_s
+        now_s += 0.75
+        if not next(outcomes):
+            raise Busy("held")
+        return Hold(name, "secret", now_s + 2)
+
+    monkeypatch.setattr(client, "time", Mock(wraps=time, monotonic=lambda: now_s))
+    guard = Mock()
+    guard.send.side_effect = lambda name, *_: [1 if name == "CLOCK" else [1, 1]]
+    contender = start_standing_client(Mock(attempts=0, acquire=acquire), guard)
+    for _ in range(4):
+        contender.contend()
+    assert [waited_ms for _, waited_ms in list_commands(guard, "WAITED")] == [2250]
+
+
 def test_the_statistics_that_clients_share_change_only_under_the_recorders_lock() -> None:
     unguarded: list[str] = []
 

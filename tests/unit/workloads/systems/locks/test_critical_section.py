@@ -6,11 +6,13 @@ import msgspec
 import pytest
 
 from faultlab.contract.facts import facts_of
-from faultlab.contract.facts.locks import LateWrite
+from faultlab.contract.facts.locks import LateWrite, Recovery
 from faultlab.contract.locks import Contents, GuardedRegister, LockCounts
-from faultlab.runtime.hosted.protocol import Answer, Place, Request
+from faultlab.runtime.hosted.protocol import Answer, Event, Place, Request
 from faultlab.systems.locks.critical_section import protocol
 from faultlab.systems.locks.critical_section.protocol import Guard, NoState
+
+from tests.support.sentences import assert_mentions
 
 
 class Section:
@@ -22,6 +24,7 @@ class Section:
             Place("demo-guard", {"guard": ("demo-guard",)}, Random(1)), NoState(), lambda: self.now
         )
         self.events: list[str] = []
+        self.last_event: Event | None = None
 
     def ask(self, command: str, *args: str) -> object:
         self.guard.step(
@@ -29,6 +32,7 @@ class Section:
         )
         ready = self.guard.ready()
         self.events += [event.type for event in ready.events]
+        self.last_event = ready.events[0] if ready.events else self.last_event
         (answer,) = ready.messages
         assert isinstance(answer, Answer)
         return answer.result
@@ -168,6 +172,72 @@ def test_an_overlap_ends_when_either_holder_leaves_or_its_lease_runs_out(leaves:
     section.ask("CLOCK")
     assert section.events == ["Overlap", "Evidence", "OverlapEnded"]
     assert list(section.guard.shows["x"]["holders"]) == ["a" if leaves == "b" else "b"]
+
+
+def test_a_restarted_guard_does_not_judge_the_write_of_a_holder_that_entered_before() -> None:
+    section = Section()
+    section.enter("etcd", "clients/0-1", "8")
+    assert str(section.ask("WRITE", "etcd", "holder/0-1", "x")).startswith("-ERR")
+    assert section.events == []
+    assert section.counts("etcd") == LockCounts(holds=1)
+
+
+def test_a_late_write_is_refused_however_many_holders_came_between(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(protocol, "MAX_TENURES", 3)
+    section = Section()
+    section.enter("etcd", "holder/0-1", "1")
+    section.now += 2
+    for token in range(2, 9):
+        section.enter("etcd", f"clients/0-{token}", str(token))
+        section.ask("LEAVE", "etcd", f"clients/0-{token}")
+    assert section.ask("WRITE", "etcd", "holder/0-1", "x") == [1, 0]
+    assert section.last_event is not None
+    assert_mentions(section.last_event.message, "etcd", "refused", "token 1", "8")
+
+
+def test_servers_that_start_again_empty_get_no_write_refused() -> None:
+    section = Section()
+    for number, (pod, token) in enumerate([("a", 50), ("b", 51), ("b", 2), ("a", 3), ("b", 4)]):
+        name = f"{pod}/0-{number}"
+        section.enter("etcd", name, str(token))
+        assert section.ask("WRITE", "etcd", name, "x") == [1, 1]
+        section.ask("LEAVE", "etcd", name)
+    assert section.events == ["TokensRestarted"]
+
+
+@pytest.mark.parametrize(("late", "lease_s"), [("b/0-1", 1.0), ("a/0-1", -1.0)])
+def test_an_entry_that_was_overtaken_does_not_lower_the_highest_token(late: str, lease_s: float) -> None:
+    section = Section()
+    section.enter("etcd", "a/0-2", "9")
+    section.ask("LEAVE", "etcd", "a/0-2")
+    section.ask("ENTER", "etcd", late, "8", str(section.until_ms(lease_s)))
+    assert section.ask("WRITE", "etcd", late, "x") == [1, 0]
+
+
+def test_a_killed_holder_makes_the_lock_unavailable_and_then_returns() -> None:
+    section = Section()
+    section.enter("redlock", "holder/0-1")
+    section.now += 2
+    section.enter("redlock", "clients/0-1")
+    section.ask("WAITED", "redlock", "clients/0-1", "1800")
+    assert section.last_event is not None
+    assert section.last_event.facts == Recovery("redlock", 1800)
+    section.ask("LEAVE", "redlock", "clients/0-1")
+    section.now += 0.5
+    section.enter("redlock", "holder/0-700")
+    # Others got the lock during this wait.
+    section.ask("WAITED", "redlock", "holder/0-700", "1500")
+    assert section.events == ["LockRecovered", "HolderReturned"]
+    assert section.last_event.facts == Recovery("redlock", 2500)
+    section.guard.tick()
+    assert section.guard.shows["redlock"]["superseded"] == []
+
+
+def test_a_restarted_client_does_not_overlap_with_itself() -> None:
+    section = Section()
+    section.enter("redis", "holder/0-1")
+    section.enter("redis", "holder/0-700")
+    assert section.counts("redis").overlaps == 0
 
 
 def test_what_is_no_command_harms_nobody() -> None:

@@ -7,6 +7,7 @@ import sys
 import time
 import urllib.request
 from pathlib import Path
+from unittest.mock import Mock
 
 import msgspec
 import pytest
@@ -16,6 +17,7 @@ from faultlab.contract.locks import LockersConfig
 from faultlab.history.events import Event
 from faultlab.history.operations import pair_events
 from faultlab.locks.servers import Servers
+from faultlab.systems.locks.clients.process import LockClientsProcess
 
 from tests.support.platforms import needs_linux
 from tests.support.polling import MAX_WAIT_S, wait_until
@@ -117,3 +119,16 @@ def test_clients_that_wait_for_their_turn_are_ready_and_leave_the_lock_alone(tmp
     with redis(store, tmp_path), started([*command, *ports], page):
         wait_until(lambda: json.loads(asked(page, "/faultlab/status")).get("runningSinceMonotonicNs"))
         assert asked(page, "/faultlab/history") == b""
+
+
+@pytest.mark.parametrize(("record", "signals"), [(False, [signal.SIGTERM]), (True, [])])
+def test_a_client_that_crashes_ends_its_process_unless_that_has_a_history(
+    monkeypatch: pytest.MonkeyPatch, record: bool, signals: list[int]
+) -> None:
+    sent: list[int] = []
+    monkeypatch.setattr("os.kill", lambda _pid, number: sent.append(number))
+    config = LockersConfig("pod", "redis", "redis://127.0.0.1:1", "127.0.0.1:1", record=record)
+    user = Mock(run=Mock(side_effect=RuntimeError("broken")))
+    with pytest.raises(RuntimeError):
+        LockClientsProcess(config, "127.0.0.1", 0, 0)._run_user(user)
+    assert sent == signals

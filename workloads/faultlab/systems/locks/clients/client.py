@@ -14,7 +14,7 @@ from typing import Any, Final
 import msgspec
 
 from faultlab.contract.lock_reports import CallName, CallOutcome
-from faultlab.contract.locks import CONTENTS, LOST, WAIT, LockersConfig, WriteResults
+from faultlab.contract.locks import CONTENTS, LOST, UNAVAILABLE_AFTER_S, WAIT, LockersConfig, WriteResults
 from faultlab.locks import Busy, Hold, Locker, LockError, Lost
 from faultlab.locks.lease_renewal import LeaseRenewer
 from faultlab.locks.servers import Servers
@@ -69,7 +69,11 @@ class Client:
         """A lower bound on how far the guard's clock is ahead of ours."""
         self._recorder = recorder
         self._stopping = stopping
-        self._tenure_count = 0
+        self._is_standing = config.record is False
+        # A standing client restarts, and must not use the names of its earlier tenures again.
+        self._tenure_count = time.time_ns() // 1000 if self._is_standing else 0
+        self._waiting_since: float | None = None
+        """When the first of the attempts for the next tenure began."""
 
     @property
     def backend(self) -> str:
@@ -98,11 +102,14 @@ class Client:
         assert self._locker is not None, "the client is open"
         contenders, left_s = self._time_slots.at(time.time(), self.number)
         if self._time_slots.steps and self.number >= contenders:
+            self._waiting_since = None
             self._stopping.wait(left_s)
             return
+        self._waiting_since = self._waiting_since or time.monotonic()
         tenure = self._acquire(self._locker, contenders or None, min(self._wait_s, left_s))
         if tenure is not None:
-            self._run_critical_section(self._locker, tenure)
+            self._run_critical_section(self._locker, tenure, time.monotonic() - self._waiting_since)
+            self._waiting_since = None
             self._stopping.wait(self._config.rest_ms / 1000)
         elif self._time_slots.steps:  # a step is probably ending, so do not retry at once
             self._stopping.wait(PAUSE_S)
@@ -178,7 +185,7 @@ class Client:
         """The name of the current tenure, unique within the comparison."""
         return f"{self._config.name}/{self.number}-{self._tenure_count}"
 
-    def _run_critical_section(self, locker: Locker, tenure: Hold) -> None:
+    def _run_critical_section(self, locker: Locker, tenure: Hold, waited_s: float) -> None:
         """Enters at the guard, writes, works for the configured time, leaves, and releases the lock.
 
         With `extend`, the lease is renewed meanwhile, and its loss ends the work early.
@@ -186,7 +193,12 @@ class Client:
         self.tenure = tenure
         lost = threading.Event()
         token = "" if tenure.token is None else str(tenure.token)
+        if self._is_standing:
+            # Clocks drift apart over days, and the guard may have restarted on another node.
+            self._ahead_s = None
         self._notify_guard("enter", "ENTER", token, self._get_lease_end_ms(tenure))
+        if self._is_standing and waited_s > UNAVAILABLE_AFTER_S:
+            self._guard.send("WAITED", self._config.backend, self._tenure_name, round(waited_s * 1000))
         if self._config.extend:
             name = self._tenure_name
 
@@ -247,6 +259,7 @@ class Client:
         attempt = self._recorder.begin(self.number, f, self._tenure_name)
         (answer,) = self._guard.send(command, self._config.backend, self._tenure_name, *args)
         if isinstance(answer, Exception):
+            self._ahead_s = None  # The guard may restart with another clock.
             attempt.end("info", error=str(answer) or type(answer).__name__)
         else:
             verdicts = WriteResults(*map(bool, answer)) if isinstance(answer, list) else ()
@@ -270,10 +283,9 @@ class Client:
 
         Runs in the renewing thread, and so uses its own connection.
         """
-        if self._ahead_s is not None:
-            self._renewal_guard.send(
-                "EXTEND", self._config.backend, self._tenure_name, self._get_lease_end_ms(tenure)
-            )
+        if (ahead_s := self._ahead_s) is not None:
+            until_ms = int((tenure.valid_until + ahead_s) * 1000)
+            self._renewal_guard.send("EXTEND", self._config.backend, self._tenure_name, until_ms)
 
     def _release(self, locker: Locker, tenure: Hold, left_at: float) -> None:
         """Releases the lock, and records the release.

@@ -4,8 +4,10 @@ import asyncio
 import functools
 import importlib
 import logging
+import os
 import re
 import secrets
+import signal
 import threading
 import time
 from collections.abc import Mapping
@@ -132,6 +134,11 @@ class LockClientsProcess:
         """Runs a Locust user. When a run finishes, the last user waits until the reports are delivered."""
         try:
             user.run()
+        except Exception:
+            if self._config.record is False:
+                # The kubelet restarts a process that has ended, but does not see a thread end.
+                os.kill(os.getpid(), signal.SIGTERM)
+            raise
         finally:
             # A run saves Locust's tables once all pods have finished, and they should be complete then.
             if self._reporter is not None and self._reporter.end_user() and self._finish_requested:

@@ -3,6 +3,7 @@
 import http.client
 import itertools
 import logging
+import secrets
 import threading
 import time
 from collections import deque
@@ -45,6 +46,7 @@ class Reporter:
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
         self._pod = pod
+        self._incarnation = secrets.token_hex(8)
         self._users = users
         self._send = send
         self._usage = usage
@@ -106,7 +108,11 @@ class Reporter:
             for ended, name, outcome, latency_ms, error in batch
         ]
         try:
-            self._send(ClientsReport(self._pod, first_call, calls, users, finished, *self._usage()))
+            self._send(
+                ClientsReport(
+                    self._pod, first_call, calls, users, finished, *self._usage(), self._incarnation
+                )
+            )
         except OSError as error:
             if not self._is_failing:
                 log.info("Locust's dashboard does not answer (%s); the clients continue", error)

@@ -8,24 +8,31 @@ ledger of who wrote, so that its final content can be compared with the acknowle
 Two different things can go wrong. Tenures *overlap* if one enters while another is inside and may still rely
 on its lease. A write is *stale* if a later tenure has begun since the writer entered: the writer was paused,
 or its packet was late.
+
+The guard reports only what it has seen. After a restart it does not know the tenures that had begun before,
+and answers their writes with an error.
 """
 
 import time
 from collections import deque
 from collections.abc import Callable
-from typing import Final
+from typing import Any, Final
 
 import msgspec
 
-from faultlab.contract.facts.locks import GuardEvidence, LateWrite, TwoHolders
+from faultlab.contract.facts import Facts
+from faultlab.contract.facts.locks import GuardEvidence, LateWrite, Recovery, TwoHolders
 from faultlab.contract.locks import (
     EVIDENCE,
+    HOLDER_RETURNED,
     HOLDERS,
     LEASES,
+    LOCK_RECOVERED,
     OVERLAP,
     OVERLAP_ENDED,
     STALE_WRITE,
     SUPERSEDED,
+    TOKENS_RESTARTED,
     UNAVAILABLE_AFTER_S,
     Contents,
     Evidence,
@@ -33,21 +40,18 @@ from faultlab.contract.locks import (
     LockCounts,
     parse_tenure_owner,
 )
-from faultlab.runtime.hosted.protocol import Answer, MemberContext, Message, ProtocolRole, Request
+from faultlab.runtime.hosted.protocol import Answer, Event, MemberContext, Message, ProtocolRole, Request
 
 MAX_LOCKS: Final = 64
 MAX_TENURES: Final = 10_000
-"""The tenures of one lock that the guard remembers.
-
-The oldest are forgotten, and their writes count as stale.
-"""
+"""The tenures of one lock that the guard remembers, beside the latest one of each client."""
 
 MAX_LEDGER: Final = 500
 """The writes that a register's ledger names. The oldest are forgotten, and only counted."""
 
 
 class NoState(msgspec.Struct, frozen=True):
-    """The guard's durable state, which is empty, because no fault in a run targets the guard."""
+    """The guard's durable state, which is empty, so that no reply waits for a disk."""
 
 
 class Tenure(msgspec.Struct):
@@ -59,6 +63,9 @@ class Tenure(msgspec.Struct):
     """The tenure's position in the order of entering, from 1."""
     until_ms: int
     """When the lease ends, by the guard's clock. This is never later than the holder assumes."""
+    entered_ms: int = 0
+    gap_ms: int = 0
+    """The time since the previous tenure of any client began."""
 
 
 class Register:
@@ -87,6 +94,8 @@ class Section:
         self.tenures: dict[str, Tenure] = {}
         self.inside: dict[str, Tenure] = {}
         """The tenures that have not left."""
+        self.latest: dict[tuple[str, int], Tenure] = {}
+        """The latest tenure of each client, by pod and number."""
         self.overlaps: dict[str, list[str]] = {}
         """The ongoing overlaps: for each tenure that entered second, the tenures that it met."""
         self.entered = 0
@@ -100,12 +109,34 @@ class Section:
         self._unavailable_ms = 0
         """How long the lock had been unavailable by then."""
 
-    def record_entry(self, now_ms: int) -> None:
-        """Records that a client has got the lock, for the measure of availability."""
+    def begin_tenure(self, name: str, token: int | None, until_ms: int, now_ms: int) -> None:
+        """Records that a client has got the lock, and raises the highest token to its token."""
         if self._first_ms is None:
             self._first_ms = self._last_entered_ms = now_ms
-        self._unavailable_ms += _count_as_unavailable(now_ms - self._last_entered_ms)
+        gap_ms = now_ms - self._last_entered_ms
+        self._unavailable_ms += _count_as_unavailable(gap_ms)
         self._last_entered_ms = now_ms
+        self.entered += 1
+        self.highest_token = max(self.highest_token, token or 0)
+        tenure = Tenure(name, token, self.entered, until_ms, now_ms, gap_ms)
+        self.tenures[name] = self.inside[name] = self.latest[parse_tenure_owner(name)] = tenure
+        _drop_oldest(self.tenures)
+        _drop_oldest(self.inside)
+        _drop_oldest(self.latest)
+
+    def get_tenure(self, name: str) -> Tenure:
+        """Returns a tenure by its name. Raises ValueError if the guard does not know it."""
+        tenure = self.inside.get(name) or self.tenures.get(name)
+        if tenure is None:
+            raise ValueError("the guard has not seen this holder enter, and may have restarted since")
+        return tenure
+
+    def forget_tenures(self) -> None:
+        """Forgets all tenures and the highest token, but keeps the counts."""
+        self.tenures.clear()
+        self.inside.clear()
+        self.latest.clear()
+        self.highest_token = 0
 
     def holders(self, now_ms: int) -> dict[str, int | None]:
         """Returns the tokens of the tenures that are inside with a valid lease, by name."""
@@ -129,6 +160,12 @@ class Section:
         unavailable_ms = self._unavailable_ms + _count_as_unavailable(now_ms - self._last_entered_ms)
         share = 1 - unavailable_ms / (now_ms - self._first_ms)
         return msgspec.structs.replace(self.counts, available_percent=round(100 * share, 1))
+
+
+def _drop_oldest(tenures: dict[Any, Tenure]) -> None:
+    """Removes the first entry if there are more than MAX_TENURES."""
+    if len(tenures) > MAX_TENURES:
+        del tenures[next(iter(tenures))]
 
 
 def _count_as_unavailable(time_ms: int) -> int:
@@ -216,6 +253,9 @@ class Guard(ProtocolRole[NoState]):
             return self._enter(lock, section, name, int(token) if token else None, int(until_ms))
         if command == "WRITE":
             return self._write(lock, section, name, rest[0])
+        if command == "WAITED":
+            self._report_recovery(lock, min(int(rest[0]), section.get_tenure(name).gap_ms))
+            return "+OK"
         if command == "EXTEND":
             if name in section.inside:
                 section.inside[name].until_ms = int(rest[0])
@@ -243,7 +283,7 @@ class Guard(ProtocolRole[NoState]):
         it.
         """
         about = _format_detail(violation)
-        self.emit(event, message, detail=about, facts=violation)
+        self._announce(event, message, violation, about)
         earlier = Evidence(
             about, evidence.lease_left_ms, evidence.before, evidence.after, evidence.highest_token
         )
@@ -251,6 +291,36 @@ class Guard(ProtocolRole[NoState]):
         self.emit(
             EVIDENCE, f"records the details of {about}", detail=detail, weight="checkpoint", facts=evidence
         )
+
+    def _announce(
+        self, event: str, message: str, facts: Facts | None = None, detail: str | None = None
+    ) -> None:
+        """Emits an event about a lock. Unlike `emit`, it does not put the guard's name first."""
+        self._events.append(Event(type=event, message=message, detail=detail, facts=facts))
+
+    def _report_recovery(self, lock: str, unavailable_ms: int) -> None:
+        """Emits an event if nobody got the lock for long enough that it counts as unavailable."""
+        if _count_as_unavailable(unavailable_ms):
+            message = f"{lock} is available again: nobody could get it for {unavailable_ms / 1000:.1f} s"
+            self._announce(LOCK_RECOVERED, message, Recovery(lock, unavailable_ms))
+
+    def _end_previous_tenure(self, lock: str, section: Section, name: str, token: int | None) -> None:
+        """Ends the previous tenure of a client that enters with a valid lease, and compares their tokens.
+
+        A client holds the lock once at a time. So a lower token than its previous one proves that the lock's
+        servers have lost their data, and no later write would ever pass the old highest token.
+        """
+        pod, client = parse_tenure_owner(name)
+        previous = section.latest.get((pod, client))
+        if previous is None:
+            return
+        if section.inside.pop(previous.name, None) is not None:
+            away_ms = self._now_ms - previous.entered_ms
+            message = f"{pod} is back after {away_ms / 1000:.1f} s, and has the lock again"
+            self._announce(HOLDER_RETURNED, message, Recovery(lock, away_ms))
+        if token is not None and token < (previous.token or 0):
+            section.forget_tenures()
+            self._announce(TOKENS_RESTARTED, f"{lock} lost its data: its tokens start again at {token}")
 
     @property
     def _now_ms(self) -> int:
@@ -263,16 +333,11 @@ class Guard(ProtocolRole[NoState]):
         same.
         """
         now_ms = self._now_ms
+        if until_ms > now_ms:  # Otherwise this message may have been overtaken by the client's next one.
+            self._end_previous_tenure(lock, section, name, token)
         # A client that enters after its own lease has expired knows that, so this is not an overlap.
         inside = [tenure for tenure in section.inside.values() if min(tenure.until_ms, until_ms) > now_ms]
-        section.record_entry(now_ms)
-        section.entered += 1
-        section.highest_token = max(section.highest_token, token or 0)
-        section.tenures[name] = section.inside[name] = Tenure(name, token, section.entered, until_ms)
-        while len(section.tenures) > MAX_TENURES:
-            oldest = next(iter(section.tenures))
-            del section.tenures[oldest]
-            section.inside.pop(oldest, None)
+        section.begin_tenure(name, token, until_ms, now_ms)
         counts = section.counts
         section.counts = msgspec.structs.replace(counts, holds=counts.holds + 1)
         if inside:
@@ -282,8 +347,7 @@ class Guard(ProtocolRole[NoState]):
             overlap = TwoHolders(lock, name, first)
             self._report(
                 OVERLAP,
-                f"sees two holders of {lock} at once: {name} enters while {first} is inside "
-                f"with {left_ms / 1000:.1f} s of its lease left",
+                f"{lock} has two holders at once: the first still has {left_ms / 1000:.1f} s of its lease",
                 overlap,
                 GuardEvidence(overlap=overlap, lease_left_ms=left_ms),
             )
@@ -293,22 +357,20 @@ class Guard(ProtocolRole[NoState]):
         """Writes to both registers, and returns 1 or 0 for whether the open and the fenced one accepted.
 
         The open one always accepts, and the fenced one refuses a token below the highest. A write by a holder
-        that is not the latest is reported as stale.
+        that is not the latest is reported as stale. Raises ValueError for an unknown tenure.
         """
-        tenure = section.tenures.get(name)
-        stale = tenure is None or tenure.number < section.entered
-        token = None if tenure is None else tenure.token
+        tenure = section.get_tenure(name)
         before = section.fenced.value
         section.open.write(name, value)
-        taken = token is None or token >= section.highest_token
+        taken = tenure.token is None or tenure.token >= section.highest_token
         if taken:
             section.fenced.write(name, value)
-        if stale:
-            self._report_stale_write(lock, section, name, before, taken=taken)
+        if tenure.number < section.entered:
+            self._report_stale_write(lock, section, tenure, before, taken=taken)
         return [1, int(taken)]
 
     def _report_stale_write(
-        self, lock: str, section: Section, name: str, before: str | None, *, taken: bool
+        self, lock: str, section: Section, tenure: Tenure, before: str | None, *, taken: bool
     ) -> None:
         """Counts and reports a write that came after another client entered.
 
@@ -321,25 +383,24 @@ class Guard(ProtocolRole[NoState]):
             stale_refused=counts.stale_refused + (not taken),
         )
         latest_first = reversed(section.tenures.values())
-        later = next((other.name for other in latest_first if other.name != name), "another")
-        tenure, after = section.tenures.get(name), section.fenced.value
-        was = "empty" if before is None else f'"{before}"'
-        outcome = (
-            f'accepted, the value changes from {was} to "{after}"'
-            if taken
-            else f"refused for its old token, the value stays {was}"
-        )
-        token, highest_token = None if tenure is None else tenure.token, section.highest_token or None
-        write = LateWrite(lock, name, later, accepted=taken, token=token, highest_token=highest_token)
+        later = next((other.name for other in latest_first if other is not tenure), "another")
+        highest_token = section.highest_token or None
+        if not taken:
+            message = f"{lock} refused a late write: token {tenure.token} is older than {highest_token}"
+        elif tenure.token is None:
+            message = f"{lock} accepted a late write: it has no token to check"
+        else:
+            message = f"{lock} accepted a late write: token {tenure.token} is still the highest"
+        write = LateWrite(lock, tenure.name, later, taken, tenure.token, highest_token)
         self._report(
             STALE_WRITE,
-            f"gets a write from {name} for {lock} after {later} has entered: {outcome}",
+            message,
             write,
             GuardEvidence(
                 late_write=write,
-                lease_left_ms=None if tenure is None else tenure.until_ms - self._now_ms,
+                lease_left_ms=tenure.until_ms - self._now_ms,
                 before=before,
-                after=after,
+                after=section.fenced.value,
                 highest_token=highest_token,
             ),
         )

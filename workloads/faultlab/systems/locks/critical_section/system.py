@@ -31,6 +31,9 @@ SYSTEM = HostedSystem(
         "EXTEND": Command(
             CommandSpec("extend", 4, Kind.WRITE, "LOCK TENURE UNTIL_MS: extends the lease."), GUARD
         ),
+        "WAITED": Command(
+            CommandSpec("waited", 4, Kind.WRITE, "LOCK TENURE MS: how long the client waited for it."), GUARD
+        ),
         "CLOCK": Command(
             CommandSpec("clock", 1, Kind.READ, "The guard's clock in ms, by which leases end."), GUARD
         ),

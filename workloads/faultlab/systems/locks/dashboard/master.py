@@ -37,6 +37,7 @@ class ObservingMaster(MasterRunner):  # type: ignore[misc]
         self._backends = config.backends
         self._counts = counts
         self._next_call = dict.fromkeys(config.backends, 0)
+        self._incarnations: dict[str, str | None] = {}
         self._reported_at: dict[str, float] = {}
 
     def add_report(self, report: ClientsReport, now_s: float) -> None:
@@ -47,6 +48,9 @@ class ObservingMaster(MasterRunner):  # type: ignore[misc]
         if not self._reported_at:
             self.stats.reset_all()  # Rates are not to include the time in which the servers started.
         self._reported_at[report.pod] = now_s
+        if self._incarnations.get(report.pod) != report.incarnation:
+            self._incarnations[report.pod] = report.incarnation
+            self._next_call[report.pod] = 0
         backend, counted = self._backends[report.pod], self._next_call[report.pod]
         for call in report.calls[max(0, counted - report.first_call) :]:
             error = self._counts.add(report.pod, backend, call, now_s)
