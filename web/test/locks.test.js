@@ -56,6 +56,14 @@ test("late writes are counted by lock, and a refused write does not hide an acce
   assert.deepEqual(Object.values(rows).map((row) => [row.accepted, row.refused, row.lateWrite?.accepted]), [[1, 0, true], [1, 1, true], [0, 0, undefined]]);
 });
 
+test("a row has its last outage, and then the return of the holder that caused it", () => {
+  const recovery = (atMs, event, afterMs) => ({ type: "mark", of: ID, atMs, event, facts: { lock: "etcd", afterMs } });
+  const changes = [recovery(1, "LockRecovered", 1900), recovery(2, "HolderReturned", 7000), recovery(3, "LockRecovered", 10_000)];
+  const getRow = (count) => rowsAt(9, changes.slice(0, count), { settings: { ...SETTINGS, record: false } }).etcd;
+  assert.deepEqual([1, 2, 3].map(getRow).map((row) => [row.unavailableMs, row.awayMs, row.overlaps]), [[1900, undefined, 0], [1900, 7000, 0], [10_000, undefined, 0]]);
+  assert.deepEqual([getRow(0).reportsOutages, rowsAt(0, []).etcd.reportsOutages], [true, false]);
+});
+
 test("two holders are named although no sample saw them, and stay counted afterwards", () => {
   const clash = { id: "x", lock: "redis", holders: [hold("redis", "holder"), hold("redis", "clients")] };
   const changes = ["Overlap", "OverlapEnded"].map((event, index) => ({ type: "mark", of: ID, atMs: 10 + index, event, clash }));

@@ -50,23 +50,31 @@ function drawOverlaps({ overlaps }: LockRow): Content {
   return overlaps ? [drawLine(`✗ ${overlaps === 1 ? "once" : `${formatNumber(overlaps)} times`}`, "bad"), drawRemark("the lock failed")] : [drawLine("never", "plain")];
 }
 
-const COLUMNS: readonly [title: string, draw: (row: LockRow) => Content][] = [
+function drawOutage({ unavailableMs, awayMs }: LockRow): Content {
+  const outage = unavailableMs === undefined ? drawLine("none", "plain") : drawLine(formatSeconds(unavailableMs), "warn");
+  return [outage, awayMs !== undefined && drawRemark(`holder back after ${formatSeconds(awayMs)}`)];
+}
+
+type Column = [title: string, draw: (row: LockRow) => Content];
+
+const COLUMNS: readonly Column[] = [
   ["Held by", drawHolders], ["Lease left", drawLeases], ["Fencing token", drawTokens], ["Late writes", drawLateWrites], ["Two holders", drawOverlaps],
 ];
 
-function drawRow(row: LockRow): HTMLElement {
+function drawRow(row: LockRow, columns: readonly Column[]): HTMLElement {
   const about = row.faults.length ? el("small", { class: "tone-bad" }, row.faults.join("; ")) : drawRemark(formatCount(row.servers, "server"));
   return el("tr", { "data-lock": row.lock },
     el("th", { scope: "row" }, drawLine(row.lock), about),
-    ...COLUMNS.map(([title, draw]) => el("td", { "data-name": title }, ...draw(row))));
+    ...columns.map(([title, draw]) => el("td", { "data-name": title }, ...draw(row))));
 }
 
 export function drawBoard(rows: readonly LockRow[]): Content {
-  const titles = ["Lock", ...COLUMNS.map(([title]) => title)];
+  const columns: readonly Column[] = rows[0]?.reportsOutages ? [...COLUMNS, ["Last outage", drawOutage]] : COLUMNS;
+  const titles = ["Lock", ...columns.map(([title]) => title)];
   return [
     el("table", { class: "lock-board", "aria-label": "The locks side by side" },
       el("thead", {}, el("tr", {}, ...titles.map((title) => el("th", { scope: "col" }, title)))),
-      el("tbody", {}, ...rows.map(drawRow))),
+      el("tbody", {}, ...rows.map((row) => drawRow(row, columns)))),
     el("p", { class: "legend" }, "A late write arrives after another client has taken the lock. Only a fencing token lets the storage refuse it."),
   ];
 }

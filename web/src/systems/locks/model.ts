@@ -16,6 +16,12 @@ export interface LateWrite {
   highestToken?: number;
 }
 
+/** `Recovery` of workloads/faultlab/contract/facts/locks.py. */
+interface Recovery {
+  lock: string;
+  afterMs: number;
+}
+
 /** What the guard has reported about one lock. */
 export interface Tally {
   accepted: number;
@@ -23,6 +29,10 @@ export interface Tally {
   /** The latest accepted write, or else the latest refused write. */
   lateWrite?: LateWrite;
   overlaps: number;
+  /** How long nobody got the lock, the last time that it was unavailable. */
+  unavailableMs?: number;
+  /** How long a client that died with the lock was away, if one has come back since. */
+  awayMs?: number;
 }
 
 /** By the lock's name. */
@@ -31,6 +41,7 @@ export type Tallies = Map<string, Tally>;
 /** The fields of a LockComparison's spec that the picture reads. */
 interface Settings {
   backends?: { type: string; client?: string }[];
+  record?: boolean;
   lease?: string;
   workPerHold?: string;
   holder?: { workPerHold?: string; extend?: boolean };
@@ -56,6 +67,8 @@ export interface LockRow extends Tally {
   leaseMs: number;
   /** Whether the guard sees two holders now, or did very recently. */
   hasTwoHolders: boolean;
+  /** Whether the clients report that the lock was unavailable. In a run, the verdict measures that instead. */
+  reportsOutages: boolean;
 }
 
 const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
@@ -69,16 +82,22 @@ function parseDuration(text = ""): number {
 
 export function tallyMark(tallies: Tallies, { event, facts, clash }: Mark): void {
   const lateWrite = event === "StaleWrite" ? (facts as LateWrite | undefined) : undefined;
-  const lock = event === "Overlap" ? clash?.lock : lateWrite?.lock;
+  const recovery = event === "LockRecovered" || event === "HolderReturned" ? (facts as Recovery | undefined) : undefined;
+  const lock = event === "Overlap" ? clash?.lock : (lateWrite ?? recovery)?.lock;
   if (lock === undefined) return;
   const tally = tallies.get(lock) ?? { accepted: 0, refused: 0, overlaps: 0 };
   tallies.set(lock, tally);
-  if (!lateWrite) {
+  if (lateWrite) {
+    tally[lateWrite.accepted ? "accepted" : "refused"] += 1;
+    if (lateWrite.accepted || !tally.accepted) tally.lateWrite = lateWrite;
+  } else if (event === "LockRecovered") {
+    tally.unavailableMs = recovery?.afterMs;
+    tally.awayMs = undefined;
+  } else if (recovery) {
+    tally.awayMs = recovery.afterMs;
+  } else {
     tally.overlaps += 1;
-    return;
   }
-  tally[lateWrite.accepted ? "accepted" : "refused"] += 1;
-  if (lateWrite.accepted || !tally.accepted) tally.lateWrite = lateWrite;
 }
 
 /** Returns a pod's name without the names of its system and its lock: `holder`, `clients`, `server 0`. */
@@ -149,6 +168,7 @@ export function buildLockRows(scene: Scene<Tallies>): LockRow[] {
       // The libraries' locks give out no token, even on etcd.
       hasTokens: last ? last.token !== undefined : !backend?.client && ["etcd", "raft"].includes(backend?.type ?? ""),
       leaseMs: parseDuration(settings.lease),
+      reportsOutages: settings.record === false,
       hasTwoHolders: findRecentOverlaps(state, system.id, atMs).some((overlap) => overlap.lock === lock),
     };
   });
