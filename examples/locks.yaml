@@ -2,6 +2,7 @@
 #
 #   kubectl apply -f examples/locks.yaml
 #   kubectl apply -f chaos/faults/locks-pause-holder.yaml
+#   kubectl apply -f chaos/faults/locks-kill-holder.yaml
 #   kubectl apply -f chaos/faults/locks-partition.yaml
 #   kubectl get lockcomparisons -w
 apiVersion: faultlab.dev/v1alpha1

@@ -4,6 +4,6 @@ kind: NetworkFault
 metadata: {name: delay}
 spec:
   selector: {system: {kind: RaftCluster, name: demo}}
-  between: [{role: leader}, {role: follower}]
+  between: [{role: leader, follow: false}, {role: follower, follow: false}]
   delay: {time: 100ms, jitter: 20ms}
   duration: 10s

@@ -103,6 +103,45 @@ def test_only_etcd_fences_the_paused_holder_and_both_locks_outlive_a_partition(
     await_more_holds()
 
 
+@pytest.mark.soak
+def test_the_comparison_outlives_a_killed_holder_and_deleted_pods(world_lab: Lab, namespace: str) -> None:
+    holds = {"redlock": 0, "etcd": 0}
+
+    def get_status() -> dict[str, Any]:
+        status = world_lab.status_of("lockcomparison", "my-locks", namespace)
+        for backend in status.get("backends", []):
+            assert backend["holds"] >= holds[backend["type"]]
+            holds[backend["type"]] = backend["holds"]
+        return status
+
+    def await_recovery() -> None:
+        wait_until(lambda: get_status().get("readyMembers") == "13/13", "all members are ready", START_S)
+        before = dict(holds)
+        wait_until(
+            lambda: get_status() and all(holds[lock] > before[lock] + 20 for lock in holds),
+            "both locks are taken",
+            START_S,
+        )
+
+    def await_damage() -> None:
+        wait_until(lambda: get_status()["readyMembers"] != "13/13", "a member is missing", WITHIN_S)
+
+    apply(world_lab, namespace, "examples/locks.yaml")
+    await_recovery()
+    inject(world_lab, namespace, "locks-kill-holder")
+    await_damage()
+    await_recovery()
+    pods = ["guard-0", "locust-0", "etcd-2", "redlock-0", "etcd-holder", "redlock-clients"]
+    for doomed in (pods, [f"etcd-{index}" for index in range(3)]):
+        names = [f"my-locks-{pod}" for pod in doomed]
+        deleted = world_lab.faultlab("delete", "pod", *names, "--wait=0", "-n", namespace)
+        assert deleted.returncode == 0, deleted.stderr
+        await_damage()
+        await_recovery()
+    status = get_status()
+    assert (status["overlaps"], status["staleAccepted"]) == ("0", "0")
+
+
 def test_the_mitigator_relieves_the_hot_node_while_it_is_switched_on(world_lab: Lab, namespace: str) -> None:
     def get_status() -> dict[str, Any]:
         return world_lab.status_of("shardedstore", "my-shards", namespace)

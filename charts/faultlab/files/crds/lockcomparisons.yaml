@@ -84,18 +84,16 @@ spec:
                       description: 'For etcd and raft: the number of members; 3 by default.'
                       format: int64
                     persistence:
-                      default: none
                       description: 'For redis and redlock: what a server retains after it was killed.
-                        none: nothing. everysec: all but the last second. always: everything.'
+                        none, the default: nothing. everysec: all but the last second. always: everything.'
                       enum:
                       - none
                       - everysec
                       - always
                       type: string
                     restarts:
-                      default: atOnce
-                      description: 'For redlock: when a restarted server takes part again. delayed: after
-                        one lease, when every lock that it may have forgotten has expired.'
+                      description: 'For redlock: when a restarted server takes part again; atOnce by default.
+                        delayed: after one lease, when every lock that it may have forgotten has expired.'
                       enum:
                       - atOnce
                       - delayed
@@ -114,10 +112,11 @@ spec:
                     rule: '!has(self.members) || self.type in [''etcd'', ''raft'']'
                   - message: 'persistence belongs to redis and redlock: etcd and raft keep everything;
                       leave it out'
-                    rule: self.type in ['redis', 'redlock'] || self.persistence == 'none'
+                    rule: self.type in ['redis', 'redlock'] || !has(self.persistence) || self.persistence
+                      == 'none'
                   - message: 'restarts: delayed belongs to redlock, whose other servers go on meanwhile:
                       leave it out'
-                    rule: self.type == 'redlock' || self.restarts == 'atOnce'
+                    rule: self.type == 'redlock' || !has(self.restarts) || self.restarts == 'atOnce'
                   - message: 'client: redis-py needs type: redis, and client: etcd3 needs type: etcd'
                     rule: '!has(self.client) || self.type == (self.client == ''etcd3'' ? ''etcd'' : ''redis'')'
                 maxItems: 6
@@ -229,11 +228,24 @@ spec:
                 type: boolean
                 description: 'Keep every operation in the history that a Scenario checks. On unless it
                   is false. Turn it off for a comparison that runs for hours: the clients then keep only
-                  their counts, and etcd compacts its old revisions.'
+                  their counts, come back after a restart and can be edited, and etcd compacts its old
+                  revisions.'
             type: object
             x-kubernetes-validations:
-            - message: 'a comparison is made once: delete this resource and apply it again'
-              rule: self == oldSelf
+            - message: 'backends and record cannot be changed: delete this resource and apply it again'
+              rule: 'self.backends.map(b, [b.type, has(b.client) ? b.client : '''', has(b.persistence)
+                ? b.persistence : ''none'', has(b.restarts) ? b.restarts : ''atOnce'']) == oldSelf.backends.map(b,
+                [b.type, has(b.client) ? b.client : '''', has(b.persistence) ? b.persistence : ''none'',
+                has(b.restarts) ? b.restarts : ''atOnce'']) && self.backends.map(b, [has(b.servers) ?
+                b.servers : 0, has(b.members) ? b.members : 0]) == oldSelf.backends.map(b, [has(b.servers)
+                ? b.servers : 0, has(b.members) ? b.members : 0]) && (has(self.record) && !self.record)
+                == (has(oldSelf.record) && !oldSelf.record)'
+            - message: 'a comparison that records a history is made once: delete this resource and apply
+                it again, with record: false if you want to edit it later'
+              rule: (has(self.record) && !self.record) || (self.lease == oldSelf.lease && self.clients
+                == oldSelf.clients && self.workPerHold == oldSelf.workPerHold && self.rest == oldSelf.rest
+                && self.holder == oldSelf.holder && has(self.steps) == has(oldSelf.steps) && (!has(self.steps)
+                || self.steps == oldSelf.steps))
             - message: 'a backend is there twice: write each type once for each client'
               rule: self.backends.all(b, self.backends.filter(o, o.type == b.type && has(o.client) ==
                 has(b.client)).size() == 1)
@@ -332,10 +344,6 @@ spec:
                 items:
                   description: What was seen of one lock.
                   properties:
-                    type:
-                      description: The backend's client if it names one, else its type.
-                      maxLength: 16
-                      type: string
                     holds:
                       minimum: 0
                       type: integer
@@ -356,6 +364,34 @@ spec:
                       type: integer
                       description: Of these, how many a register that compares tokens refused.
                       format: int64
+                    type:
+                      description: The backend's client if it names one, else its type.
+                      maxLength: 16
+                      type: string
+                    beforeRestart:
+                      description: The part of the counters that dates from before the guard's last start.
+                      properties:
+                        holds:
+                          minimum: 0
+                          type: integer
+                          description: How often the lock was acquired.
+                          format: int64
+                        overlaps:
+                          minimum: 0
+                          type: integer
+                          description: Tenures that began while another could still rely on its lease.
+                          format: int64
+                        staleWrites:
+                          minimum: 0
+                          type: integer
+                          description: Writes that arrived after a later holder had entered.
+                          format: int64
+                        staleRefused:
+                          minimum: 0
+                          type: integer
+                          description: Of these, how many a register that compares tokens refused.
+                          format: int64
+                      type: object
                     acquireP50Ms:
                       minimum: 0
                       type: number
@@ -368,9 +404,9 @@ spec:
                       maximum: 100
                       minimum: 0
                       type: number
-                      description: The share of the time since the first hold in which the lock was available.
-                        It is unavailable whenever a client waits and nobody gets it for more than a second,
-                        even if somebody holds it.
+                      description: The share of the time in which the lock was available, since the first
+                        hold after the guard's last start. It is unavailable whenever a client waits and
+                        nobody gets it for more than a second, even if somebody holds it.
                   required:
                   - type
                   type: object
@@ -380,6 +416,30 @@ spec:
                 maxLength: 16
                 type: string
                 description: Ready members out of all, as `kubectl get` shows it.
+              startedClients:
+                default: []
+                description: The client pods that have been created. Those that record a history are created
+                  once.
+                items:
+                  maxLength: 63
+                  type: string
+                maxItems: 12
+                type: array
+              etcdVolumes:
+                additionalProperties:
+                  items:
+                    maxLength: 63
+                    type: string
+                  maxItems: 9
+                  type: array
+                default: {}
+                description: The uids of the volume claims of etcd's members, by backend.
+                maxProperties: 2
+                type: object
+              guardStartedAt:
+                maxLength: 40
+                type: string
+                description: When the guard last started; RFC 3339.
               overlaps:
                 maxLength: 192
                 type: string
@@ -388,6 +448,10 @@ spec:
                 maxLength: 192
                 type: string
                 description: Late writes that a register without fencing accepted, by backend.
+              staleAccepted:
+                maxLength: 192
+                type: string
+                description: Late writes that even a register with fencing accepted, by backend.
               staleRefused:
                 maxLength: 192
                 type: string
@@ -429,14 +493,18 @@ spec:
       type: string
       jsonPath: .status.overlaps
       description: Times that two held the lock at once.
-    - name: StaleWrites
+    - name: StaleAccepted
       type: string
-      jsonPath: .status.staleWrites
-      description: Writes that arrived late and were accepted.
+      jsonPath: .status.staleAccepted
+      description: Late writes that were accepted.
     - name: StaleRefused
       type: string
       jsonPath: .status.staleRefused
-      description: Of these, by their tokens.
+      description: Late writes refused for their token.
+    - name: StaleWrites
+      type: string
+      jsonPath: .status.staleWrites
+      description: All late writes.
       priority: 1
     - name: Holds
       type: string

@@ -18,7 +18,12 @@ from faultlab_operator.children.common import (
     build_http_probe,
     build_selector_labels,
 )
-from faultlab_operator.children.members import build_headless_service, build_member_pod, build_stateful_set
+from faultlab_operator.children.members import (
+    build_data_claim,
+    build_headless_service,
+    build_member_pod,
+    build_stateful_set,
+)
 from faultlab_operator.core.images import DEFAULT_PULLS, PullPolicies
 from faultlab_operator.resources.base import API_VERSION
 from faultlab_operator.resources.containers import Resources
@@ -42,6 +47,7 @@ from faultlab_operator.systems.locks.resource import Backend, LockComparison
 APP: Final = "locks"
 SERVER_USER: Final = 1000
 """The uid of the servers. Their images run as root, which the Pod Security level `restricted` forbids."""
+_VOLUME_SIZE: Final = "1Gi"
 _ETCD_COMPACTION_OPTIONS: Final = ("--auto-compaction-retention=5m", "--snapshot-count=2000", "--max-wals=1")
 """By default etcd keeps every revision, up to 100,000 entries in memory, and five log files of 64 MB."""
 
@@ -72,27 +78,24 @@ def build_server_children(
 
 def build_client_children(
     comparison: LockComparison, image: str, pulls: PullPolicies = DEFAULT_PULLS
-) -> list[Object]:
-    """Returns a ConfigMap and a Pod for each backend's clients, and for its holder.
+) -> list[tuple[Object, Object]]:
+    """Returns a ConfigMap and its Pod for each backend's clients, and for its holder.
 
-    The Pods have no controller, because a recreated pod would come back without its history.
+    Only a standing comparison's containers restart, because the others would come back without their history.
     """
-    children: list[Object] = []
+    children: list[tuple[Object, Object]] = []
     dashboard = f"{get_host(comparison, get_dashboard_pod_name(comparison.metadata.name))}:{PEER_PORT}"
     for backend in comparison.spec.backends:
         for role, pod in get_locker_names(comparison.metadata.name, backend).items():
             labels = build_labels(comparison, role)
             kind, metadata = comparison.kind_name, comparison.metadata
             config = _build_lockers_config(comparison, backend, role, pod)
-            children += [
-                build_config_map(f"{pod}-config", kind, metadata, labels, config),
-                {
-                    "apiVersion": "v1",
-                    "kind": "Pod",
-                    "metadata": build_child_metadata(pod, kind, metadata, labels),
-                    "spec": _build_locker_pod(image, pulls, f"{pod}-config", config.clients, dashboard),
-                },
-            ]
+            spec = _build_locker_pod(image, pulls, f"{pod}-config", config.clients, dashboard)
+            spec["restartPolicy"] = "Always" if comparison.is_standing else "Never"
+            config_map = build_config_map(f"{pod}-config", kind, metadata, labels, config)
+            pod_metadata = build_child_metadata(pod, kind, metadata, labels)
+            manifest = {"apiVersion": "v1", "kind": "Pod", "metadata": pod_metadata, "spec": spec}
+            children.append((config_map, manifest))
     return children
 
 
@@ -216,6 +219,13 @@ def _build_servers(comparison: LockComparison, backend: Backend) -> Object:
         "readinessProbe": probe,
         "volumeMounts": [{"name": "data", "mountPath": "/data"}, {"name": "tmp", "mountPath": "/tmp"}],
     }
+    volumes: list[Object] = [{"name": "tmp", "emptyDir": {}}]
+    claim = None
+    # etcd refuses a known member that comes back empty, and a Redis with persistence has promised its keys.
+    if backend.type == "etcd" or backend.persistence != "none":
+        claim = build_data_claim(build_labels(comparison, backend.name), _VOLUME_SIZE, None)
+    else:
+        volumes.insert(0, {"name": "data", "emptyDir": {}})
     spec = {
         "terminationGracePeriodSeconds": 2,
         "automountServiceAccountToken": False,
@@ -227,9 +237,9 @@ def _build_servers(comparison: LockComparison, backend: Backend) -> Object:
             "fsGroup": SERVER_USER,
         },
         "containers": [container],
-        "volumes": [{"name": "data", "emptyDir": {}}, {"name": "tmp", "emptyDir": {}}],
+        "volumes": volumes,
     }
-    return _build_component(comparison, backend.name, backend.count, spec)
+    return _build_component(comparison, backend.name, backend.count, spec, claim)
 
 
 def _build_redis_command(backend: Backend) -> list[str]:
@@ -258,7 +268,9 @@ def _build_etcd_command(comparison: LockComparison, backend: Backend) -> list[st
     ]
 
 
-def _build_component(comparison: LockComparison, component: str, replicas: int, pod: Object) -> Object:
+def _build_component(
+    comparison: LockComparison, component: str, replicas: int, pod: Object, data_claim: Object | None = None
+) -> Object:
     """Returns the StatefulSet of the guard, the dashboard or a backend's servers."""
     metadata, labels = comparison.metadata, build_labels(comparison, component)
     return build_stateful_set(
@@ -267,13 +279,13 @@ def _build_component(comparison: LockComparison, component: str, replicas: int, 
         replicas=replicas,
         selector=build_selector_labels(APP, component, metadata.name),
         pod=pod,
+        data_claim=data_claim,
     )
 
 
 def _build_locker_pod(image: str, pulls: PullPolicies, config: str, clients: int, dashboard: str) -> Object:
-    """Returns the spec of a pod that runs lock clients once, from the ConfigMap named `config`."""
+    """Returns the spec of a pod that runs lock clients, from the ConfigMap named `config`."""
     return {
-        "restartPolicy": "Never",
         "terminationGracePeriodSeconds": 5,
         "automountServiceAccountToken": False,
         "enableServiceLinks": False,

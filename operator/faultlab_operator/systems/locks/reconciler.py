@@ -1,18 +1,20 @@
 """Reconciles a LockComparison: servers and guard first, then the clients, then the status."""
 
-import math
 from typing import Final
 
-from faultlab_operator.children.apply import REAPPLY_S, follow_pods
+from faultlab_operator.children.apply import follow_pods
+from faultlab_operator.children.common import Object, compute_digest
+from faultlab_operator.children.ownership import get_controller_uid, get_own_pod
 from faultlab_operator.children.reconciler import (
+    WAITING_FOR_PREDECESSOR,
     BaseReconciler,
     Prerequisites,
     block_on_refusal,
 )
+from faultlab_operator.children.standing_pod import delete_if_obsolete, has_ended, keep_pod
 from faultlab_operator.children.status_types import ConditionValue
 from faultlab_operator.common.readiness import is_pod_ready
-from faultlab_operator.core import Key
-from faultlab_operator.core.cache import Object
+from faultlab_operator.core import Key, cache
 from faultlab_operator.errors import Blocked
 from faultlab_operator.kube.conditions import has_condition
 from faultlab_operator.members.loads import make_hub_name
@@ -20,6 +22,7 @@ from faultlab_operator.services import Services
 from faultlab_operator.systems.locks.children import build_client_children, build_server_children
 from faultlab_operator.systems.locks.events import LockEventPublisher
 from faultlab_operator.systems.locks.members import (
+    DASHBOARD,
     GUARD,
     build_placements,
     get_dashboard_pod_name,
@@ -28,10 +31,14 @@ from faultlab_operator.systems.locks.members import (
 )
 from faultlab_operator.systems.locks.resource import LockComparison
 from faultlab_operator.systems.locks.status import LocksStatus, build_comparison_status
+from faultlab_operator.systems.locks.volumes import prepare_volumes
 
 NOT_READY_REQUEUE_S: Final = 0.5
 POLL_INTERVAL_S: Final = 2.0
 """The poll interval for the counts of a Ready comparison."""
+
+Pods = dict[str, cache.Object | None]
+"""The pod of each member, by name."""
 
 
 class LockComparisonReconciler(BaseReconciler[LockComparison]):
@@ -39,18 +46,16 @@ class LockComparisonReconciler(BaseReconciler[LockComparison]):
 
     def __init__(self, services: Services) -> None:
         super().__init__(services, LockComparison)
-        self._next_apply_at: dict[Key, dict[str, float]] = {}
-        """When each stage of a comparison, `servers` or `clients`, is due to be applied again."""
         self._events = LockEventPublisher(services)
 
     def _list_prerequisites(self, comparison: LockComparison) -> Prerequisites:
-        """Returns the name of the guard's StatefulSet, which nobody else may be using."""
-        # The guard is applied first, so it stands for all of the comparison's StatefulSets.
-        return Prerequisites(stateful_sets=[f"{comparison.metadata.name}-{GUARD}"])
+        """Returns the names of the comparison's StatefulSets, which nobody else may be using."""
+        servers = [backend.name for backend in comparison.spec.backends if backend.type != "raft"]
+        names = [f"{comparison.metadata.name}-{component}" for component in (GUARD, *servers, DASHBOARD)]
+        return Prerequisites(stateful_sets=names)
 
     def _forget(self, key: Key) -> None:
         """Drops all that is kept for a comparison, and stops following its dashboard and events."""
-        self._next_apply_at.pop(key, None)
         self._services.loads.forget(key.namespace, make_hub_name(get_dashboard_pod_name(key.name)))
         self._events.forget(key)
         super()._forget(key)
@@ -63,73 +68,119 @@ class LockComparisonReconciler(BaseReconciler[LockComparison]):
         pods = self._get_pods(key, comparison)
         # The pods that exist are followed even if another child is refused.
         self._follow(key, comparison, pods)
-        self._follow_dashboard(key)
+        self._follow_dashboard(key, comparison)
+        settings = self._services.settings
+        clients = build_client_children(comparison, settings.image, settings.pull_policies)
         with block_on_refusal():
-            await self._apply_children(key, comparison, pods)
+            children = await self._prepare_servers(key, comparison)
+            children += [config_map for config_map, _ in clients]
+            await self._children.apply(key, comparison.metadata.uid, children)
+            await self._run_clients(comparison, clients, pods)
         return await self._write_status(key, comparison, pods)
 
     async def _report_blocked(self, key: Key, comparison: LockComparison, blocked: Blocked) -> float:
         """Writes a status that says why the comparison is blocked, and returns the requeue delay."""
         return await self._write_status(key, comparison, self._get_pods(key, comparison), blocked.condition)
 
-    def _get_pods(self, key: Key, comparison: LockComparison) -> dict[str, Object | None]:
-        """Returns each member's pod, or None if it does not exist."""
+    def _get_pods(self, key: Key, comparison: LockComparison) -> Pods:
+        """Returns each member's pod, or None if it is missing, is being deleted, or is somebody else's."""
         names = build_placements(key.name, comparison.spec.backends)
-        return {name: self._services.cache.get("Pod", key.namespace, name) for name in names}
+        return {
+            name: get_own_pod(self._services.cache, key.namespace, name, comparison.metadata.uid)
+            for name in names
+        }
 
-    async def _apply_children(
-        self, key: Key, comparison: LockComparison, pods: dict[str, Object | None]
+    async def _prepare_servers(self, key: Key, comparison: LockComparison) -> list[Object]:
+        """Returns the children to apply, except the clients. Raises Blocked if others are in their way."""
+        settings = self._services.settings
+        backends = {f"{key.name}-{backend.name}": backend for backend in comparison.spec.backends}
+        children: list[Object] = []
+        for child in build_server_children(comparison, settings.image, settings.pull_policies):
+            name = child["metadata"]["name"]
+            if child["kind"] == "RaftCluster":
+                cluster = self._services.cache.get("RaftCluster", key.namespace, name)
+                if cluster is not None and get_controller_uid(cluster) != comparison.metadata.uid:
+                    raise Blocked(
+                        WAITING_FOR_PREDECESSOR, f"another RaftCluster {name} has to be deleted first"
+                    )
+            has_volumes = "volumeClaimTemplates" in child.get("spec", {})
+            if not has_volumes or await prepare_volumes(self._services, comparison, backends[name], child):
+                children.append(child)
+        return children
+
+    async def _run_clients(
+        self, comparison: LockComparison, clients: list[tuple[Object, Object]], pods: Pods
     ) -> None:
-        """Applies the servers regularly, and the clients once, when the servers are ready. Raises Refused."""
-        settings, clock = self._services.settings, self._services.clock
-        next_apply_at = self._next_apply_at.setdefault(key, {"servers": 0.0, "clients": 0.0})
-        if clock.monotonic() >= next_apply_at["servers"]:
-            for child in build_server_children(comparison, settings.image, settings.pull_policies):
-                await self._services.kube.apply(child)
-            next_apply_at["servers"] = clock.monotonic() + REAPPLY_S
+        """Starts the clients when the servers are ready, and notes that in the status. Raises Refused.
 
+        A standing comparison's clients are then kept running. The others are never created again, because
+        they would begin a second history. A pod that is deleted here is also removed from `pods`.
+        """
         lockers = _list_lockers(comparison)
         servers_ready = all(is_pod_ready(pod) for name, pod in pods.items() if name not in lockers)
-        if servers_ready and clock.monotonic() >= next_apply_at["clients"]:
-            for child in build_client_children(comparison, settings.image, settings.pull_policies):
-                # A pod that has ended is not created again, because it would begin another history.
-                if child["kind"] != "Pod" or pods[child["metadata"]["name"]] is None:
-                    await self._services.kube.apply(child)
-            next_apply_at["clients"] = math.inf
+        started = comparison.status.started_clients
+        for config_map, manifest in clients:
+            name = manifest["metadata"]["name"]
+            pod = pods[name]
+            if pod is not None and name not in started:
+                started.append(name)
+            if not (comparison.is_standing if name in started else servers_ready):
+                continue
+            config_hash = compute_digest(config_map["data"], manifest["spec"])
+            if pod is None:
+                await keep_pod(self._services, manifest, config_hash)
+            elif await delete_if_obsolete(self._services, pod, config_hash):
+                pods[name] = None
 
     async def _write_status(
         self,
         key: Key,
         comparison: LockComparison,
-        pods: dict[str, Object | None],
+        pods: Pods,
         blocker: ConditionValue | None = None,
     ) -> float:
         """Writes the status, posts Events for new violations, and returns the requeue delay."""
         services = self._services
         ready = {name: is_pod_ready(pod) for name, pod in pods.items()}
         views = services.members.get_views(key)
+        blocker = blocker or _describe_ended_clients(comparison, pods)
         status = build_comparison_status(comparison, ready, views, blocker, services.clock.now())
         await services.kube.patch_status(*key, status.wire(), uid=comparison.metadata.uid)
         await self._events.post(key, comparison.metadata.uid)
         return POLL_INTERVAL_S if has_condition(status.conditions, "Ready") else NOT_READY_REQUEUE_S
 
-    def _follow(self, key: Key, comparison: LockComparison, pods: dict[str, Object | None]) -> None:
+    def _follow(self, key: Key, comparison: LockComparison, pods: Pods) -> None:
         """Makes the hub follow the guard and the client pods. Only their clients talk to the servers."""
         followed = [get_guard_name(key.name), *_list_lockers(comparison)]
         existing_pods = [pod for name in followed if (pod := pods[name]) is not None]
         follow_pods(self._services, key, followed, existing_pods, LocksStatus)
 
-    def _follow_dashboard(self, key: Key) -> None:
+    def _follow_dashboard(self, key: Key, comparison: LockComparison) -> None:
         """Makes the loads hub follow Locust's dashboard, or forget it while its pod has no address.
 
         Neither the clients nor Ready wait for the dashboard.
         """
         name, hub = get_dashboard_pod_name(key.name), self._services.loads
-        pod = self._services.cache.get("Pod", key.namespace, name) or {}
+        pod = get_own_pod(self._services.cache, key.namespace, name, comparison.metadata.uid) or {}
         if address := (pod.get("status") or {}).get("podIP"):
             hub.follow(key.namespace, make_hub_name(name), address, notify=False)
         else:
             hub.forget(key.namespace, make_hub_name(name))
+
+
+def _describe_ended_clients(comparison: LockComparison, pods: Pods) -> ConditionValue | None:
+    """Returns the Ready condition if clients have ended that will not come back, and otherwise None."""
+    ended = [
+        name for name in comparison.status.started_clients if (pod := pods[name]) is None or has_ended(pod)
+    ]
+    if comparison.is_standing or not ended:
+        return None
+    metadata = comparison.metadata
+    message = (
+        f"{', '.join(ended)} ended, and clients that record a history run only once. To start again: kubectl "
+        f"-n {metadata.namespace} get lockcomparison {metadata.name} -o yaml | kubectl replace --force -f -"
+    )
+    return False, "ClientsEnded", message
 
 
 def _list_lockers(comparison: LockComparison) -> list[str]:

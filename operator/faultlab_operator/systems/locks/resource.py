@@ -1,6 +1,6 @@
 """LockComparison: one critical section, guarded by several locks side by side."""
 
-from typing import Annotated, ClassVar, Final, Literal
+from typing import Annotated, Any, ClassVar, Final, Literal
 
 from pydantic import Field
 
@@ -11,6 +11,8 @@ from faultlab_operator.resources.base import (
     Resource,
     Rule,
     Status,
+    StatusName,
+    Time,
     build_system_name_rules,
 )
 from faultlab_operator.resources.duration import Duration, get_cel_pattern
@@ -18,6 +20,28 @@ from faultlab_operator.resources.duration import Duration, get_cel_pattern
 BackendType = Literal["redis", "redlock", "etcd", "raft"]
 DEFAULT_SERVER_COUNTS: Final[dict[str, int]] = {"redis": 1, "redlock": 5, "etcd": 3, "raft": 3}
 """The number of servers of each type of backend, unless the spec gives one."""
+
+_BACKEND_SETTINGS: Final = (
+    "backends.map(b, [b.type, has(b.client) ? b.client : '', "
+    "has(b.persistence) ? b.persistence : 'none', has(b.restarts) ? b.restarts : 'atOnce'])",
+    "backends.map(b, [has(b.servers) ? b.servers : 0, has(b.members) ? b.members : 0])",
+)
+"""The backends in CEL with their defaults filled in, as earlier releases stored them."""
+_CLIENT_SETTINGS: Final = ("lease", "clients", "workPerHold", "rest", "holder")
+
+
+def _omit_default(schema: dict[str, Any]) -> None:
+    """Leaves a field's default to the operator.
+
+    If the API server filled it into a list's item, the stored list would differ from the manifest's. Every
+    `kubectl apply` would then be a change, and a server-side one a conflict.
+    """
+    del schema["default"]
+
+
+def _require_unchanged(*paths: str) -> str:
+    """Returns a CEL expression that holds if an edit changes the value of none of the paths."""
+    return " && ".join(f"self.{path} == oldSelf.{path}" for path in paths)
 
 
 class Backend(Model):
@@ -40,13 +64,15 @@ class Backend(Model):
     )
     persistence: Literal["none", "everysec", "always"] = Field(
         default="none",
-        description="For redis and redlock: what a server retains after it was killed. none: nothing. "
-        "everysec: all but the last second. always: everything.",
+        description="For redis and redlock: what a server retains after it was killed. none, the default: "
+        "nothing. everysec: all but the last second. always: everything.",
+        json_schema_extra=_omit_default,
     )
     restarts: Literal["atOnce", "delayed"] = Field(
         default="atOnce",
-        description="For redlock: when a restarted server takes part again. delayed: after one lease, when "
-        "every lock that it may have forgotten has expired.",
+        description="For redlock: when a restarted server takes part again; atOnce by default. delayed: "
+        "after one lease, when every lock that it may have forgotten has expired.",
+        json_schema_extra=_omit_default,
     )
 
     rules: ClassVar[tuple[Rule, ...]] = (
@@ -64,11 +90,11 @@ class Backend(Model):
             "members belong to etcd and raft: redis is one server, and redlock has servers",
         ),
         Rule(
-            "self.type in ['redis', 'redlock'] || self.persistence == 'none'",
+            "self.type in ['redis', 'redlock'] || !has(self.persistence) || self.persistence == 'none'",
             "persistence belongs to redis and redlock: etcd and raft keep everything; leave it out",
         ),
         Rule(
-            "self.type == 'redlock' || self.restarts == 'atOnce'",
+            "self.type == 'redlock' || !has(self.restarts) || self.restarts == 'atOnce'",
             "restarts: delayed belongs to redlock, whose other servers go on meanwhile: leave it out",
         ),
         Rule(
@@ -153,14 +179,22 @@ class LockComparisonSpec(Model):
     record: bool | None = Field(
         default=None,
         description="Keep every operation in the history that a Scenario checks. On unless it is false. "
-        "Turn it off for a comparison that runs for hours: the clients then keep only their counts, and etcd "
-        "compacts its old revisions.",
+        "Turn it off for a comparison that runs for hours: the clients then keep only their counts, come "
+        "back after a restart and can be edited, and etcd compacts its old revisions.",
     )
 
     rules: ClassVar[tuple[Rule, ...]] = (
         Rule(
-            "self == oldSelf",
-            "a comparison is made once: delete this resource and apply it again",
+            f"{_require_unchanged(*_BACKEND_SETTINGS)} && "
+            "(has(self.record) && !self.record) == (has(oldSelf.record) && !oldSelf.record)",
+            "backends and record cannot be changed: delete this resource and apply it again",
+            transition=True,
+        ),
+        Rule(
+            f"(has(self.record) && !self.record) || ({_require_unchanged(*_CLIENT_SETTINGS)} && "
+            "has(self.steps) == has(oldSelf.steps) && (!has(self.steps) || self.steps == oldSelf.steps))",
+            "a comparison that records a history is made once: delete this resource and apply it again, "
+            "with record: false if you want to edit it later",
             transition=True,
         ),
         Rule(
@@ -189,10 +223,9 @@ class LockComparisonSpec(Model):
     )
 
 
-class BackendStatus(Model):
-    """What was seen of one lock."""
+class Counts(Model):
+    """The counters of one lock."""
 
-    type: str = Field(max_length=16, description="The backend's client if it names one, else its type.")
     holds: int | None = Field(default=None, ge=0, description="How often the lock was acquired.")
     overlaps: int | None = Field(
         default=None, ge=0, description="Tenures that began while another could still rely on its lease."
@@ -202,6 +235,15 @@ class BackendStatus(Model):
     )
     stale_refused: int | None = Field(
         default=None, ge=0, description="Of these, how many a register that compares tokens refused."
+    )
+
+
+class BackendStatus(Counts):
+    """What was seen of one lock."""
+
+    type: str = Field(max_length=16, description="The backend's client if it names one, else its type.")
+    before_restart: Counts | None = Field(
+        default=None, description="The part of the counters that dates from before the guard's last start."
     )
     acquire_p50_ms: float | None = Field(
         default=None, ge=0, description="The median time to acquire it, in ms."
@@ -213,9 +255,9 @@ class BackendStatus(Model):
         default=None,
         ge=0,
         le=100,
-        description="The share of the time since the first hold in which the lock was available. It is "
-        "unavailable whenever a client waits and nobody gets it for more than a second, even if somebody "
-        "holds it.",
+        description="The share of the time in which the lock was available, since the first hold after the "
+        "guard's last start. It is unavailable whenever a client waits and nobody gets it for more than a "
+        "second, even if somebody holds it.",
     )
 
 
@@ -232,9 +274,23 @@ class LockComparisonStatus(Status):
     ready_members: str | None = Field(
         default=None, max_length=16, description="Ready members out of all, as `kubectl get` shows it."
     )
+    started_clients: list[StatusName] = Field(
+        default_factory=list,
+        max_length=12,
+        description="The client pods that have been created. Those that record a history are created once.",
+    )
+    etcd_volumes: dict[str, Annotated[list[StatusName], Field(max_length=9)]] = Field(
+        default_factory=dict,
+        max_length=2,
+        description="The uids of the volume claims of etcd's members, by backend.",
+    )
+    guard_started_at: Time | None = Field(default=None, description="When the guard last started; RFC 3339.")
     overlaps: ByBackend | None = Field(default=None, description="By backend, for `kubectl get`.")
     stale_writes: ByBackend | None = Field(
         default=None, description="Late writes that a register without fencing accepted, by backend."
+    )
+    stale_accepted: ByBackend | None = Field(
+        default=None, description="Late writes that even a register with fencing accepted, by backend."
     )
     stale_refused: ByBackend | None = Field(
         default=None, description="Late writes that a register with fencing refused, by backend."
@@ -257,10 +313,9 @@ class LockComparison(Resource):
         Column("Ready", '.status.conditions[?(@.type=="Ready")].status'),
         Column("Members", ".status.readyMembers"),
         Column("Overlaps", ".status.overlaps", description="Times that two held the lock at once."),
-        Column(
-            "StaleWrites", ".status.staleWrites", description="Writes that arrived late and were accepted."
-        ),
-        Column("StaleRefused", ".status.staleRefused", wide=True, description="Of these, by their tokens."),
+        Column("StaleAccepted", ".status.staleAccepted", description="Late writes that were accepted."),
+        Column("StaleRefused", ".status.staleRefused", description="Late writes refused for their token."),
+        Column("StaleWrites", ".status.staleWrites", wide=True, description="All late writes."),
         Column("Holds", ".status.holds", wide=True),
         Column("P50(ms)", ".status.acquireP50", wide=True, description="To acquire the lock."),
         Column("P99(ms)", ".status.acquireP99", wide=True, description="To acquire the lock."),
@@ -272,3 +327,9 @@ class LockComparison(Resource):
 
     spec: LockComparisonSpec = Field(default_factory=LockComparisonSpec)
     status: LockComparisonStatus = Field(default_factory=LockComparisonStatus)
+
+    @property
+    def is_standing(self) -> bool:
+        """Whether the clients are kept running: they record no history, and belong to no Scenario."""
+        owner_kinds = {owner.kind for owner in self.metadata.owner_references}
+        return self.spec.record is False and "Scenario" not in owner_kinds

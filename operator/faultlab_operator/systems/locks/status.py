@@ -1,5 +1,6 @@
 """Builds a comparison's status from what its members report. Pure."""
 
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
 from typing import Any
@@ -15,6 +16,7 @@ from faultlab_operator.systems.locks.members import get_guard_name, get_locker_n
 from faultlab_operator.systems.locks.resource import (
     Backend,
     BackendStatus,
+    Counts,
     LockComparison,
     LockComparisonStatus,
 )
@@ -37,8 +39,8 @@ def build_comparison_status(
 ) -> LockComparisonStatus:
     """Builds the comparison's status.
 
-    `pods` says for every member whether its pod is Ready. `blocker` is the Ready condition if something keeps
-    the children from being applied.
+    `pods` says for every member whether its pod is Ready. `blocker` is the Ready condition if waiting for the
+    pods would not help.
     """
     missing = [name for name, ready in pods.items() if not ready]
     condition: ConditionValue
@@ -49,9 +51,8 @@ def build_comparison_status(
     else:
         condition = (True, "AllMembersReady", f"{len(pods)} of {len(pods)} members are ready")
     guard = _get_locks_status(views.get(get_guard_name(comparison.metadata.name)))
-    counts = {lock: msgspec.convert(raw, LockCounts) for lock, raw in guard.shows.items()} if guard else {}
     backends = [
-        _build_backend_status(comparison, backend, counts, views) for backend in comparison.spec.backends
+        _build_backend_status(comparison, backend, guard, views) for backend in comparison.spec.backends
     ]
     return LockComparisonStatus(
         observed_generation=comparison.metadata.generation,
@@ -64,8 +65,14 @@ def build_comparison_status(
         ),
         backends=backends,
         ready_members=f"{len(pods) - len(missing)}/{len(pods)}",
+        started_clients=comparison.status.started_clients,
+        etcd_volumes=comparison.status.etcd_volumes,
+        guard_started_at=comparison.status.guard_started_at if guard is None else guard.started_at,
         overlaps=_format_by_backend(backends, lambda backend: backend.overlaps),
         stale_writes=_format_by_backend(backends, lambda backend: backend.stale_writes),
+        stale_accepted=_format_by_backend(
+            backends, lambda backend: (backend.stale_writes or 0) - (backend.stale_refused or 0)
+        ),
         stale_refused=_format_by_backend(backends, lambda backend: backend.stale_refused),
         holds=_format_by_backend(backends, lambda backend: backend.holds),
         acquire_p50=_format_by_backend(backends, lambda backend: backend.acquire_p50_ms),
@@ -83,13 +90,14 @@ def _get_locks_status(view: MemberView | None) -> LocksStatus | None:
 def _build_backend_status(
     comparison: LockComparison,
     backend: Backend,
-    counts: Mapping[str, LockCounts],
+    guard: LocksStatus | None,
     views: Mapping[str, MemberView],
 ) -> BackendStatus:
     """Returns one lock's entry in the status: its counts, and the highest acquire latencies of its client
     pods.
     """
-    count = counts.get(backend.name, LockCounts())
+    counts = msgspec.convert({} if guard is None else guard.shows.get(backend.name, {}), LockCounts)
+    totals, earlier = _accumulate_counts(comparison.status, backend, guard, counts)
     lockers = [
         _get_locks_status(views.get(pod))
         for pod in get_locker_names(comparison.metadata.name, backend).values()
@@ -97,11 +105,12 @@ def _build_backend_status(
     reporting = [locker for locker in lockers if locker is not None]
     return BackendStatus(
         type=backend.name,
-        holds=count.holds,
-        overlaps=count.overlaps,
-        stale_writes=count.stale_accepted,
-        stale_refused=count.stale_refused,
-        available_percent=count.available_percent,
+        holds=totals["holds"],
+        overlaps=totals["overlaps"],
+        stale_writes=totals["stale_writes"],
+        stale_refused=totals["stale_refused"],
+        before_restart=Counts(**earlier) if earlier.total() else None,
+        available_percent=counts.available_percent,
         acquire_p50_ms=max(
             (locker.acquire_p50_ms for locker in reporting if locker.acquire_p50_ms is not None), default=None
         ),
@@ -109,6 +118,33 @@ def _build_backend_status(
             (locker.acquire_p99_ms for locker in reporting if locker.acquire_p99_ms is not None), default=None
         ),
     )
+
+
+def _accumulate_counts(
+    status: LockComparisonStatus, backend: Backend, guard: LocksStatus | None, counts: LockCounts
+) -> tuple[Counter[str], Counter[str]]:
+    """Returns a lock's total counts, and the part of them that dates from before the guard's last start.
+
+    A guard counts from zero at each start, so the previous `status` carries the totals on.
+    """
+    previous = next((entry for entry in status.backends if entry.type == backend.name), None)
+    totals = _to_counter(previous)
+    earlier = _to_counter(previous and previous.before_restart)
+    current = Counter(
+        holds=counts.holds,
+        overlaps=counts.overlaps,
+        stale_writes=counts.stale_accepted,
+        stale_refused=counts.stale_refused,
+    )
+    if guard is not None and guard.started_at != status.guard_started_at:
+        # The status of an earlier release does not say whether this guard counted its totals.
+        earlier = totals - current if status.guard_started_at is None else totals
+    return totals | (earlier + current), earlier
+
+
+def _to_counter(counts: Counts | None) -> Counter[str]:
+    """Returns the counters by their field's name; those that are unset are 0."""
+    return Counter({name: getattr(counts, name, None) or 0 for name in Counts.model_fields})
 
 
 def _format_by_backend(

@@ -80,10 +80,10 @@ async def test_nothing_is_kept_of_a_deleted_comparison(lab: Lab) -> None:
     lab.apply(LOCKS.kind, "demo", LOCKS.spec)
     await until(lambda: list_reasons(lab, LOCKS.kind))
     await reconciler.reconcile(key)
-    assert reconciler._next_apply_at
+    assert reconciler._children._applied
 
     lab.registry.delete(resource_of(LOCKS.kind), NAMESPACE, "demo")
     await until(lambda: lab.services.cache.get(*key) is None)
     await reconciler.reconcile(key)
 
-    assert not reconciler._next_apply_at
+    assert not reconciler._children._applied

@@ -20,7 +20,7 @@ from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.locks.children import build_client_children, build_server_children
 from faultlab_operator.systems.locks.events import LockEventPublisher
-from faultlab_operator.systems.locks.resource import LockComparison
+from faultlab_operator.systems.locks.resource import LockComparison, LockComparisonStatus
 from faultlab_operator.systems.locks.status import LocksStatus, build_comparison_status
 from faultlab_operator.systems.locks.throughput import find_common_window, measure_throughput
 
@@ -41,7 +41,10 @@ def manifest(**spec: Any) -> dict[str, Any]:
 def test_every_pod_but_the_dashboard_is_a_member_so_that_faults_can_name_it() -> None:
     made = comparison()
     pods = set()
-    for child in (*build_server_children(made, "image"), *build_client_children(made, "image")):
+    for child in (
+        *build_server_children(made, "image"),
+        *(pod for _, pod in build_client_children(made, "image")),
+    ):
         name = child["metadata"]["name"]
         if child["kind"] == "Pod":
             pods.add(name)
@@ -62,8 +65,7 @@ def test_the_holder_is_distinguished_from_the_other_clients() -> None:
     )
     configs = {
         child["metadata"]["name"]: msgspec.json.decode(child["data"]["config.json"], type=LockersConfig)
-        for child in build_client_children(made, "image")
-        if child["kind"] == "ConfigMap"
+        for child, _ in build_client_children(made, "image")
     }
     clients, holder = configs["cmp-redlock-clients-config"], configs["cmp-redlock-holder-config"]
     assert (
@@ -78,9 +80,7 @@ def test_the_holder_is_distinguished_from_the_other_clients() -> None:
 def test_a_redlock_with_delayed_restarts_configures_all_its_clients() -> None:
     backend = {"type": "redlock", "servers": 3, "restarts": "delayed"}
     made = build_client_children(comparison(backends=[backend]), "image")
-    configs = [
-        msgspec.json.decode(child["data"]["config.json"]) for child in made if child["kind"] == "ConfigMap"
-    ]
+    configs = [msgspec.json.decode(child["data"]["config.json"]) for child, _ in made]
     assert len(configs) == 2
     for config in configs:
         assert config["url"].endswith("?restarts=delayed")
@@ -109,6 +109,49 @@ def test_the_status_says_of_each_lock_what_the_guard_counted() -> None:
     pods["cmp-etcd-2"] = False
     waits = build_comparison_status(made, pods, views, None, NOW)
     assert waits.conditions[0].message == "not ready: cmp-etcd-2"
+
+
+def report(made: LockComparison, started_at: str | None, **counts: int) -> LockComparisonStatus:
+    """Gives the comparison the status that follows from a guard's counts for etcd, or from no guard."""
+    guard = LocksStatus(
+        system="guard", member="cmp-guard-0", ready=True, started_at=started_at or "", shows={"etcd": counts}
+    )
+    views = {} if started_at is None else {guard.member: MemberView(guard.member, True, guard)}
+    status = build_comparison_status(made, {}, views, None, NOW)
+    made.status = LockComparisonStatus.model_validate(status.wire())
+    return made.status
+
+
+def test_the_counters_go_on_across_restarts_of_the_guard_and_of_the_operator() -> None:
+    made = comparison(backends=[{"type": "etcd"}], record=False)
+    reports = [("a", 10), (None, 0), ("a", 12), ("b", 0), ("b", 3), (None, 0), ("b", 4), ("c", 20)]
+    holds = [report(made, started_at, holds=count).backends[0].holds for started_at, count in reports]
+    assert holds == [10, 10, 12, 12, 15, 15, 16, 36]
+
+
+@pytest.mark.parametrize(("counts", "expected"), [((105, 110), [105, 110]), ((0, 5), [100, 105])])
+def test_the_counters_of_an_earlier_release_are_neither_lost_nor_doubled(
+    counts: tuple[int, int], expected: list[int]
+) -> None:
+    made = comparison(backends=[{"type": "etcd"}], record=False)
+    made.status = LockComparisonStatus.model_validate({"backends": [{"type": "etcd", "holds": 100}]})
+    assert [report(made, "a", holds=count).backends[0].holds for count in counts] == expected
+
+
+def test_kubectl_shows_which_lock_accepted_a_late_write_and_which_refused_it() -> None:
+    made = comparison(backends=[{"type": "redlock"}, {"type": "etcd"}])
+    shows = {"redlock": {"staleAccepted": 1}, "etcd": {"staleAccepted": 1, "staleRefused": 1}}
+    guard = LocksStatus(system="guard", member="cmp-guard-0", ready=True, shows=shows)
+    status = build_comparison_status(
+        made, {}, {guard.member: MemberView(guard.member, True, guard)}, None, NOW
+    )
+    cells = {
+        column.name: status.wire().get(column.path.removeprefix(".status."))
+        for column in made.columns
+        if not column.wide and column.name.startswith("Stale")
+    }
+    assert cells == {"StaleAccepted": "redlock 1", "StaleRefused": "etcd 1"}
+    assert status.stale_writes == "redlock 1, etcd 1"
 
 
 def test_a_wait_lasts_from_the_first_attempt_on_and_who_never_got_the_lock_counts_as_well() -> None:
@@ -245,7 +288,7 @@ async def test_each_overlap_and_each_late_write_becomes_one_event() -> None:
 )
 def test_without_a_history_clients_only_count_and_etcd_compacts(spec: dict[str, Any], records: bool) -> None:
     made = comparison(backends=[{"type": "etcd"}], **spec)
-    config_map = next(child for child in build_client_children(made, "image") if child["kind"] == "ConfigMap")
+    config_map, _ = build_client_children(made, "image")[0]
     config = msgspec.json.decode(config_map["data"]["config.json"], type=LockersConfig)
     assert (config.record is not False) == records
     etcd = next(
